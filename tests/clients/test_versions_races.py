@@ -208,6 +208,17 @@ def test_what_is_stored_meanwhile_is_not_deleted_for_another_end(crowd, conn, ma
         assert read(conn, container, name) == b"stays"
 
 
+@pytest.mark.parametrize("header", [None, "X-Versions-Enabled", "X-Versions-Location", "X-History-Location"])
+def test_an_object_whose_end_was_put_off_is_not_deleted_for_the_old_end(crowd, conn, made, header):
+    container = made(header and {header: "true" if header == "X-Versions-Enabled" else made()})
+    for number in range(ROUNDS // 4):
+        name = f"o{number}"
+        put(conn, container, name, b"", **{"X-Delete-At": "9000000000"})
+        statuses = race(crowd, lambda c: refused(c.post_object, container, name, {"X-Delete-At": "9000000001"}),
+                        lambda c: refused(c.delete_object, container, name, headers={"X-If-Delete-At": "9000000000"}))
+        assert (*statuses, read(conn, container, name)) in [(None, 412, b""), (404, None, None)]
+
+
 def slow(conn, container, name, meanwhile, **headers):
     """Stores an object, and does something when most of it is sent: more than waits between client and server."""
     most = b"slow " * (4 << 20)

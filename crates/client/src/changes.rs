@@ -17,6 +17,11 @@ impl Changes {
     }
 }
 
+/// A change of `delete_at` for a message, where 0 says that the version does not expire.
+pub(crate) fn expiry_to(change: Option<Option<u64>>) -> Option<u64> {
+    change.map(|at| at.map_or(0, |seconds| seconds.max(1)))
+}
+
 /// Makes a builder with a method `run(self)` awaitable.
 macro_rules! awaitable {
     ($name:ident => $output:ty) => {
@@ -75,6 +80,38 @@ macro_rules! takes_properties {
             /// Adds properties.
             pub fn properties(mut self, properties: model::Properties) -> Self {
                 self.$($field).+.extend(properties);
+                self
+            }
+        }
+    };
+}
+
+/// The methods of a builder that names a revision, over its field `which`.
+macro_rules! names_revision {
+    ($name:ident) => {
+        impl $name {
+            /// The revision with this number, in place of the current version.
+            pub fn version(self, version: model::Version) -> Self {
+                self.which(model::Which::Number(version))
+            }
+
+            /// The revision that is meant; the current version otherwise.
+            pub fn which(mut self, which: model::Which) -> Self {
+                self.which = which;
+                self
+            }
+        }
+    };
+}
+
+/// The method of a builder of a change with conditions, over the field that holds them.
+macro_rules! takes_conditions {
+    ($name:ident: $($field:ident).+) => {
+        impl $name {
+            /// Adds a condition, up to [`MAX_CONDITIONS`](model::MAX_CONDITIONS). Unless all hold when
+            /// the change is applied, nothing changes.
+            pub fn condition(mut self, condition: model::Condition) -> Self {
+                self.$($field).+.push(condition);
                 self
             }
         }
@@ -176,7 +213,9 @@ macro_rules! lists {
     };
 }
 
-pub(crate) use {awaitable, changes_properties, lists, takes_properties};
+pub(crate) use {
+    awaitable, changes_properties, lists, names_revision, takes_conditions, takes_properties,
+};
 
 /// Entries of a page unless the caller asks for another number.
 pub(crate) const DEFAULT_LIMIT: u32 = 1000;

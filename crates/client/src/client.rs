@@ -12,7 +12,7 @@ use crate::{
     session::{Identity, Session},
 };
 use checksum::Hashers;
-use model::{TraceId, UserKey, UserName};
+use model::{Rules, TraceId, UserKey, UserName};
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
 use transport::{AccessKey, Connect, HttpPool, TcpConnector};
@@ -24,6 +24,7 @@ const DEFAULT_DEADLINE: Duration = Duration::from_secs(30);
 #[derive(Clone)]
 pub struct Client {
     pub(crate) inner: Arc<Inner>,
+    pub(crate) rules: Option<Rules>,
 }
 
 pub(crate) struct Inner {
@@ -94,6 +95,18 @@ impl Client {
         self.with(self.inner.metadata.traced(&trace), Arc::new(self.inner.servers.traced(&trace)))
     }
 
+    /// The same client, which follows the rules of a gateway's protocol where S3 and Swift differ.
+    /// Its reads and listings show only the revisions that the protocol shows, and any of those keeps
+    /// a container from being deleted. Its changes need feature level 2.
+    ///
+    /// Without rules, changes follow those of S3 and reads show every revision, as do all reads from
+    /// servers of the first release. Calls that cannot follow Swift's rules are [`Error::Invalid`]
+    /// under them: appends, `delete_object` and `delete_objects` (see [`Client::remove_object`]), and
+    /// an expiry by `update_object` (see [`Client::describe_object`]).
+    pub fn with_rules(&self, rules: Rules) -> Client {
+        Client { inner: self.inner.clone(), rules: Some(rules) }
+    }
+
     fn with(&self, metadata: Metadata, servers: Arc<ChunkServers>) -> Client {
         let inner = &self.inner;
         Client {
@@ -106,7 +119,13 @@ impl Client {
                 names: inner.names.clone(),
                 defaults: inner.defaults,
             }),
+            rules: self.rules,
         }
+    }
+
+    /// The threads that compute the MD5 of this client's uploads.
+    pub fn hashers(&self) -> Hashers {
+        self.inner.hashers()
     }
 
     /// Counters of the work that this client has done.
@@ -230,7 +249,7 @@ impl ClientBuilder {
         let names = Arc::default();
         let (hashers, defaults) = (self.hashers, self.defaults);
         let inner = Inner { metadata, servers, memory, hashers, counters, names, defaults };
-        Ok(Client { inner: Arc::new(inner) })
+        Ok(Client { inner: Arc::new(inner), rules: None })
     }
 
     /// The client, after a metadata node has answered.

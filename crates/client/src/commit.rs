@@ -1,91 +1,214 @@
-//! Making an upload a version.
+//! Making a version of durable chunks: the end of uploads and of links.
 
 use crate::{
-    Error, Stored,
-    conclude::{abort, conclude},
-    counters::Counters,
+    Changed, Error,
+    commit_outcome::{abort, conclude},
+    container::Place,
+    leftovers::Leftovers,
+    level,
     metadata::{Metadata, ask},
-    prepare::Prepared,
-    put::Upload,
     table::new_extents,
-    traces::Traces,
-    writer::Written,
 };
-use model::{ContentId, Version};
+use model::{
+    BlobId, Condition, ContentId, Description, Extent, Hash, Lock, MAX_CONDITIONS, Notes,
+    ObjectName, PolicyName, Precondition, Properties,
+};
 use proto::{
-    convert::properties_to,
-    v1::{self, metadata_client::MetadataClient},
+    convert::{conditions_to, lock_to, properties_to, rules_to},
+    v1::{self, CommitMode, metadata_client::MetadataClient},
 };
 use std::sync::Arc;
 
 /// The media type of objects whose writer gave none.
-const DEFAULT_MIME_TYPE: &str = "application/octet-stream";
+const DEFAULT_MEDIA_TYPE: &str = "application/octet-stream";
 
-/// The end of an upload whose chunks are durable.
+/// The options that uploads and links share.
+#[derive(Default)]
+pub(crate) struct Options {
+    pub(crate) content: Option<ContentId>,
+    pub(crate) mode: CommitMode,
+    pub(crate) description: Option<Description>,
+    /// In the flat form.
+    pub(crate) mime_type: Option<String>,
+    pub(crate) delete_at: Option<u64>,
+    pub(crate) precondition: Precondition,
+    pub(crate) conditions: Vec<Condition>,
+    pub(crate) lock: Lock,
+}
+
+impl Options {
+    /// Whether the first release has all of these options.
+    pub(crate) fn are_plain(&self) -> bool {
+        self.description.is_none() && self.conditions.is_empty() && self.lock.is_empty()
+    }
+
+    /// Refuses too many conditions before any chunk is written.
+    pub(crate) fn check(&self) -> Result<(), Error> {
+        let count = self.conditions.len() + usize::from(self.precondition != Precondition::None);
+        if count > MAX_CONDITIONS {
+            let message = format!("a request has at most {MAX_CONDITIONS} conditions, not {count}");
+            return Err(Error::invalid(message));
+        }
+        Ok(())
+    }
+
+    /// The description that was given, with the media type and the properties that were given apart.
+    pub(crate) fn describe(&self, properties: Properties) -> Description {
+        let apart = Description::from_flat(
+            self.mime_type.as_deref().unwrap_or(DEFAULT_MEDIA_TYPE),
+            properties,
+        );
+        let Some(mut description) = self.description.clone() else { return apart };
+        if self.mime_type.is_some() || description.media_type.is_empty() {
+            description.media_type = apart.media_type;
+        }
+        if !apart.notes.is_empty() {
+            description.notes = apart.notes;
+        }
+        description.headers.extend(apart.headers);
+        description.properties.extend(apart.properties);
+        description
+    }
+}
+
+/// Whether the flat form holds all of a description.
+fn is_flat(description: &Description) -> bool {
+    description.tags.is_empty()
+        && description.checksum.is_none()
+        && Notes::split(&description.flat_media_type()).1 == description.notes
+}
+
+/// A new version whose chunks are durable.
 pub(crate) struct Commit<'a> {
-    pub(crate) upload: &'a Upload,
-    pub(crate) prepared: &'a Prepared,
-    pub(crate) traces: Arc<Traces>,
+    pub(crate) place: &'a Place,
+    pub(crate) incarnation: u64,
+    pub(crate) object: &'a ObjectName,
+    pub(crate) options: &'a Options,
+    pub(crate) description: Description,
+    /// The blobs that were prepared: one for each extent, and one for an empty content.
+    pub(crate) blobs: &'a [BlobId],
+    pub(crate) size: u64,
+    pub(crate) hash: Option<Hash>,
+    pub(crate) md5: Option<[u8; 16]>,
+    pub(crate) policy: &'a PolicyName,
+}
+
+/// The answer to a commit.
+pub(crate) struct Committed {
+    pub(crate) changed: Changed,
+    pub(crate) content: ContentId,
+    pub(crate) tolerance: u32,
+    pub(crate) dropped: u32,
+}
+
+/// The request of a commit. Every release takes the plain one, at every feature level.
+#[derive(Clone)]
+enum Request {
+    Plain(Box<v1::CommitRequest>),
+    Full(Box<v1::StoreObjectRequest>),
+}
+
+impl Request {
+    async fn send(
+        self,
+        metadata: Arc<Metadata>,
+        place: &Place,
+    ) -> Result<v1::CommitResponse, Error> {
+        let route = place.route();
+        match self {
+            Self::Plain(request) => {
+                ask!(metadata, route, Write, MetadataClient::commit, *request).await
+            }
+            Self::Full(request) => {
+                let level = if request.lock.is_some() { level::LOCKS } else { level::REVISIONS };
+                ask!(metadata, route, Write, MetadataClient::store_object, *request, level).await
+            }
+        }
+    }
 }
 
 impl Commit<'_> {
-    pub(crate) async fn run(self, written: Written) -> Result<Stored, Error> {
-        let place = &self.upload.place;
-        let blobs = [self.prepared.blob];
-        let request = match self.request(&written).await {
-            Ok(request) => request,
+    pub(crate) async fn run(
+        self,
+        extents: Vec<Extent>,
+        leftovers: &Leftovers,
+    ) -> Result<Committed, Error> {
+        let (place, blobs) = (self.place, self.blobs);
+        let request = match new_extents(place, self.incarnation, extents).await {
+            Ok(extents) if self.is_plain() => Request::Plain(Box::new(self.plain(extents))),
+            Ok(extents) => Request::Full(Box::new(self.full(extents))),
             Err(error) => {
-                // Nothing that names the chunks was sent; what was staged expires otherwise.
-                abort(place, &blobs).await.ok();
+                // No request names the chunks. Without the abort, staged pages stay until they expire.
+                abort(place, blobs).await.ok();
                 return Err(error);
             }
         };
-        let send = |metadata: Arc<Metadata>| {
-            let request = request.clone();
-            async move { ask!(metadata, place.route(), Write, MetadataClient::commit, request).await }
-        };
-        let answer = conclude(place, &blobs, &self.traces, send).await?;
-        self.stored(written, answer)
-    }
-
-    async fn request(&self, written: &Written) -> Result<v1::CommitRequest, Error> {
-        let (upload, prepared) = (self.upload, self.prepared);
-        let extent = (written.size > 0).then(|| prepared.extent(written.metachunks.clone()));
-        let extents = extent.into_iter().collect();
-        Ok(v1::CommitRequest {
-            request_id: upload.place.metadata.request_id(),
-            account: upload.place.account.to_string(),
-            container: upload.place.container.to_string(),
-            incarnation: prepared.incarnation,
-            object: upload.object.to_string(),
-            blob: prepared.blob.0.to_vec(),
-            extents: new_extents(&upload.place, prepared.incarnation, extents).await?,
-            size: written.size,
-            hash: Some(written.hash.0.to_vec()),
-            md5: written.md5.map(|md5| md5.to_vec()),
-            mime_type: upload.mime_type.clone().unwrap_or_else(|| DEFAULT_MIME_TYPE.to_owned()),
-            policy: prepared.policy.name.to_string(),
-            properties: properties_to(upload.properties.clone()),
-            precondition: Some(upload.precondition.clone().into()),
-            content: upload.content.map(|content| content.0.to_vec()),
-            mode: upload.mode.into(),
-            delete_at: upload.delete_at,
-        })
-    }
-
-    fn stored(&self, written: Written, answer: v1::CommitResponse) -> Result<Stored, Error> {
-        Counters::add(&self.upload.client.counters.bytes_written, written.size);
-        Ok(Stored {
+        let send = |metadata| request.clone().send(metadata, place);
+        let answer = conclude(place, blobs, leftovers, send).await?;
+        Ok(Committed {
             content: ContentId::try_from(&answer.content[..])?,
-            version: Version(answer.version),
-            size: written.size,
-            total: answer.size,
-            hash: written.hash,
-            md5: written.md5.map(hex::encode),
-            policy: self.prepared.policy.name.clone(),
             tolerance: answer.tolerance,
             dropped: answer.dropped,
-            failures: written.failures,
+            changed: Changed::of(answer)?,
         })
+    }
+
+    fn is_plain(&self) -> bool {
+        // An append that needs more was refused before its upload.
+        self.options.mode == CommitMode::Append
+            || (self.place.rules.is_none()
+                && self.options.are_plain()
+                && is_flat(&self.description))
+    }
+
+    fn plain(self, extents: Vec<v1::NewExtent>) -> v1::CommitRequest {
+        let Self { place, options, .. } = self;
+        v1::CommitRequest {
+            request_id: place.metadata.request_id(),
+            account: place.account.to_string(),
+            container: place.container.to_string(),
+            incarnation: self.incarnation,
+            object: self.object.to_string(),
+            blob: self.blobs.first().map(|blob| blob.0.to_vec()).unwrap_or_default(),
+            extents,
+            size: self.size,
+            hash: self.hash.map(|hash| hash.0.to_vec()),
+            md5: self.md5.map(|md5| md5.to_vec()),
+            policy: self.policy.to_string(),
+            content: options.content.map(|content| content.0.to_vec()),
+            mode: options.mode.into(),
+            delete_at: options.delete_at,
+            mime_type: self.description.flat_media_type(),
+            properties: properties_to(self.description.flat_properties()),
+            precondition: Some(options.precondition.clone().into()),
+        }
+    }
+
+    fn full(self, extents: Vec<v1::NewExtent>) -> v1::StoreObjectRequest {
+        let Self { place, options, .. } = self;
+        let mut conditions = options.conditions.clone();
+        if options.precondition != Precondition::None {
+            conditions.push(Condition::Latest(options.precondition.clone()));
+        }
+        v1::StoreObjectRequest {
+            request_id: place.metadata.request_id(),
+            account: place.account.to_string(),
+            container: place.container.to_string(),
+            incarnation: self.incarnation,
+            object: self.object.to_string(),
+            blob: self.blobs.first().map(|blob| blob.0.to_vec()).unwrap_or_default(),
+            extents,
+            size: self.size,
+            hash: self.hash.map(|hash| hash.0.to_vec()),
+            md5: self.md5.map(|md5| md5.to_vec()),
+            policy: self.policy.to_string(),
+            content: options.content.map(|content| content.0.to_vec()),
+            mode: options.mode.into(),
+            delete_at: options.delete_at,
+            description: Some(self.description.into()),
+            conditions: conditions_to(conditions),
+            rules: rules_to(place.rules),
+            lock: lock_to(options.lock),
+        }
     }
 }

@@ -2,16 +2,17 @@
 
 use crate::{
     Client, Error,
-    changes::{Changes, DEFAULT_LIMIT, awaitable, changes_properties, lists, takes_properties},
+    changes::{Changes, awaitable, changes_properties, takes_properties},
+    level,
     metadata::{Metadata, Route, ask},
 };
 use futures::{StreamExt, TryStreamExt, stream};
 use model::{
-    AccountName, Container, ContainerId, ContainerName, ListQuery, Listing, ObjectEntry,
-    PolicyName, Properties, Versioning,
+    AccountName, Container, ContainerId, ContainerLock, ContainerName, PolicyName, Properties,
+    Rules, Versioning,
 };
 use proto::{
-    convert::properties_to,
+    convert::{properties_to, rules_to, versioning_to},
     v1::{self, metadata_client::MetadataClient},
 };
 use std::sync::Arc;
@@ -22,6 +23,8 @@ pub(crate) struct Place {
     pub(crate) metadata: Arc<Metadata>,
     pub(crate) account: AccountName,
     pub(crate) container: ContainerName,
+    /// The rules of the client that asks.
+    pub(crate) rules: Option<Rules>,
 }
 
 impl Place {
@@ -61,6 +64,7 @@ impl Client {
             metadata: self.inner.metadata.clone(),
             account: account.clone(),
             container: container.clone(),
+            rules: self.rules,
         }
     }
 
@@ -75,6 +79,7 @@ impl Client {
             policy: None,
             versioning: None,
             quota: None,
+            lock: None,
             properties: Properties::new(),
         }
     }
@@ -114,29 +119,26 @@ impl Client {
         }
     }
 
-    /// Deletes a container without objects; [`Error::Conflict`] if it has any.
+    /// Deletes a container without objects; [`Error::Conflict`] if it has any. Delete markers go
+    /// with it, but under [`Client::with_rules`] those that the protocol shows count as objects.
     pub async fn delete_container(
         &self,
         account: &AccountName,
         container: &ContainerName,
     ) -> Result<(), Error> {
         let metadata = &self.inner.metadata;
-        let request = v1::DeleteContainerRequest {
-            request_id: metadata.request_id(),
-            account: account.to_string(),
-            container: container.to_string(),
-        };
-        let route = self.place(account, container).route();
-        ask!(metadata, route, Write, MetadataClient::delete_container, request).await?;
-        Ok(())
-    }
-
-    /// A page of the objects of a container, 1000 unless a limit is set.
-    pub fn list_objects(&self, account: &AccountName, container: &ContainerName) -> ListObjects {
-        ListObjects {
-            place: self.place(account, container),
-            query: ListQuery { limit: DEFAULT_LIMIT, ..ListQuery::default() },
+        let (route, request_id) = (self.place(account, container).route(), metadata.request_id());
+        let (account, container) = (account.to_string(), container.to_string());
+        if self.rules.is_some() {
+            let (rules, level) = (rules_to(self.rules), level::REVISIONS);
+            let request = v1::DeleteEmptyContainerRequest { request_id, account, container, rules };
+            ask!(metadata, route, Write, MetadataClient::delete_empty_container, request, level)
+                .await?;
+        } else {
+            let request = v1::DeleteContainerRequest { request_id, account, container };
+            ask!(metadata, route, Write, MetadataClient::delete_container, request).await?;
         }
+        Ok(())
     }
 }
 
@@ -147,6 +149,7 @@ pub struct CreateContainer {
     policy: Option<PolicyName>,
     versioning: Option<Versioning>,
     quota: Option<u64>,
+    lock: Option<ContainerLock>,
     properties: Properties,
 }
 
@@ -172,21 +175,37 @@ impl CreateContainer {
         self
     }
 
+    /// Creates it with object lock, in one step: see [`Client::lock_container`]. It keeps every
+    /// version unless [`Self::versioning`] says otherwise.
+    pub fn lock(mut self, lock: ContainerLock) -> Self {
+        self.lock = Some(lock);
+        self
+    }
+
     async fn run(self) -> Result<bool, Error> {
         model::check_properties(&self.properties)?;
+        let policy = self.policy.map(|p| p.to_string());
+        let (quota, properties) = (self.quota, properties_to(self.properties));
+        if let Some(lock) = self.lock {
+            let versioning = Some(versioning_to(self.versioning.unwrap_or(Versioning::Unlimited)));
+            let create =
+                v1::lock_container_request::Create { policy, versioning, quota, properties };
+            return self.place.lock(lock, Some(create)).await;
+        }
         let route = self.place.route();
         let metadata = self.place.metadata;
         let request = v1::CreateContainerRequest {
             request_id: metadata.request_id(),
             account: self.place.account.to_string(),
             container: self.place.container.to_string(),
-            policy: self.policy.map(|p| p.to_string()),
-            versioning: self.versioning.map(Versioning::number),
-            quota: self.quota,
-            properties: properties_to(self.properties),
+            policy,
+            versioning: self.versioning.map(versioning_to),
+            quota,
+            properties,
         };
+        let level = level::of_versioning(self.versioning);
         let answer =
-            ask!(metadata, route, Write, MetadataClient::create_container, request).await?;
+            ask!(metadata, route, Write, MetadataClient::create_container, request, level).await?;
         Ok(answer.created)
     }
 }
@@ -221,6 +240,11 @@ impl CreateContainers {
     /// Most bytes each may hold.
     pub fn quota(self, bytes: u64) -> Self {
         self.each(|c| c.quota(bytes))
+    }
+
+    /// Creates each with object lock, as [`CreateContainer::lock`].
+    pub fn lock(self, lock: ContainerLock) -> Self {
+        self.each(|c| c.lock(lock))
     }
 
     /// Adds a property to each.
@@ -284,59 +308,11 @@ impl UpdateContainer {
             container: self.place.container.to_string(),
             properties: Some(self.changes.into_message()),
             policy: self.policy,
-            versioning: self.versioning.map(Versioning::number),
+            versioning: self.versioning.map(versioning_to),
             quota: self.quota,
         };
-        ask!(metadata, route, Write, MetadataClient::update_container, request).await?;
+        let level = level::of_versioning(self.versioning);
+        ask!(metadata, route, Write, MetadataClient::update_container, request, level).await?;
         Ok(())
-    }
-}
-
-/// Gives a page of the objects of a container when awaited.
-#[must_use = "nothing happens until it is awaited"]
-pub struct ListObjects {
-    place: Place,
-    query: ListQuery,
-}
-
-lists!(ListObjects => ObjectEntry);
-
-impl ListObjects {
-    /// Every version and delete marker, newest first (oldest first in reverse), not only the
-    /// newest live ones.
-    pub fn versions(mut self, versions: bool) -> Self {
-        self.query.versions = versions;
-        self
-    }
-
-    /// Gives entries with their user properties.
-    pub fn properties(mut self, properties: bool) -> Self {
-        self.query.properties = properties;
-        self
-    }
-
-    /// Only names whose newest version is a delete marker.
-    pub fn deleted(mut self, deleted: bool) -> Self {
-        self.query.deleted = deleted;
-        self
-    }
-
-    /// Names whose newest version is a delete marker beside the live objects, which is what
-    /// `deleted` means to OpenIO. An entry says which it is ([`ObjectEntry::marker`]).
-    pub fn with_deleted(mut self, with_deleted: bool) -> Self {
-        self.query.with_deleted = with_deleted;
-        self
-    }
-
-    async fn page(&self) -> Result<Listing<ObjectEntry>, Error> {
-        let request = v1::ListObjectsRequest {
-            account: self.place.account.to_string(),
-            container: self.place.container.to_string(),
-            query: Some(self.query.clone().into()),
-        };
-        let route = self.place.route();
-        let answer =
-            ask!(self.place.metadata, route, Read, MetadataClient::list_objects, request).await?;
-        Ok(answer.try_into()?)
     }
 }

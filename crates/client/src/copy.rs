@@ -2,10 +2,10 @@
 
 use crate::{
     Error, VolumeFailure, VolumeRef,
+    capabilities::Capabilities,
     client::Inner,
-    leave::Leave,
+    leftovers::Leftovers,
     servers::{ChunkServers, NotCopied},
-    traces::Traces,
 };
 use futures::{StreamExt, stream};
 use model::{BlobId, ChunkName, Extent, Metachunk, Object, VolumeId, WriteId};
@@ -20,8 +20,8 @@ pub(crate) struct NewNames {
     /// One for each extent, and one where there is none.
     pub(crate) blobs: Vec<BlobId>,
     pub(crate) write: WriteId,
-    /// Leave to make the copies.
-    pub(crate) leave: Leave,
+    /// Capabilities to make the copies.
+    pub(crate) capabilities: Capabilities,
 }
 
 /// A chunk to copy.
@@ -39,7 +39,7 @@ struct Task {
 pub(crate) struct Copy<'a> {
     client: &'a Arc<Inner>,
     names: &'a NewNames,
-    traces: &'a Traces,
+    leftovers: &'a Leftovers,
     extents: Vec<Extent>,
     failures: Vec<VolumeFailure>,
     missing: bool,
@@ -52,7 +52,7 @@ impl<'a> Copy<'a> {
     pub(crate) fn new(
         client: &'a Arc<Inner>,
         names: &'a NewNames,
-        traces: &'a Traces,
+        leftovers: &'a Leftovers,
         object: &Object,
     ) -> Self {
         let row = |row: &Metachunk| Metachunk {
@@ -70,7 +70,7 @@ impl<'a> Copy<'a> {
         Self {
             client,
             names,
-            traces,
+            leftovers,
             extents,
             failures: Vec::new(),
             missing: false,
@@ -90,12 +90,13 @@ impl<'a> Copy<'a> {
         let tasks = self.tasks(object, &volumes);
         self.missing = false;
         let servers: Arc<ChunkServers> = self.client.servers.clone();
-        let leave = self.names.leave.clone();
+        let capabilities = self.names.capabilities.clone();
         let mut copies = stream::iter(tasks)
             .map(move |task| {
-                let (servers, leave) = (servers.clone(), leave.clone());
+                let (servers, capabilities) = (servers.clone(), capabilities.clone());
                 async move {
-                    let result = servers.copy(&task.volume, &task.from, &task.to, &leave).await;
+                    let result =
+                        servers.copy(&task.volume, &task.from, &task.to, &capabilities).await;
                     (task, result)
                 }
             })
@@ -137,8 +138,8 @@ impl<'a> Copy<'a> {
                     let (blob, write) = (copy.blob, self.names.write);
                     let to = ChunkName { blob, write, ..from };
                     let volume = VolumeRef::clone(volume);
-                    let leave = self.names.leave.clone();
-                    self.traces.add(VolumeRef { leave, ..volume.clone() }, to);
+                    let capabilities = self.names.capabilities.clone();
+                    self.leftovers.add(VolumeRef { capabilities, ..volume.clone() }, to);
                     tasks.push(Task { extent: index, number, position, volume, from, to });
                 }
             }
@@ -165,9 +166,10 @@ impl<'a> Copy<'a> {
             let row = &self.extents[task.extent].metachunks[task.number];
             row.volumes[task.position] != Some(task.volume.id)
         };
-        let leave =
-            |task: Task| (VolumeRef { leave: self.names.leave.clone(), ..task.volume }, task.to);
-        self.traces.leave_unnamed(self.failed.into_iter().filter(is_unnamed).map(leave));
+        let made = |task: Task| {
+            (VolumeRef { capabilities: self.names.capabilities.clone(), ..task.volume }, task.to)
+        };
+        self.leftovers.leave_unnamed(self.failed.into_iter().filter(is_unnamed).map(made));
         Ok((self.extents, self.failures))
     }
 }

@@ -1,16 +1,20 @@
 //! Deleting objects.
 
-use crate::{Client, Error, changes::awaitable, container::Place, metadata::ask};
-use model::{AccountName, ContainerName, ObjectName, Precondition, Version};
+use crate::{
+    Client, Error,
+    changes::awaitable,
+    container::Place,
+    metadata::ask,
+    remove::{OBJECTS_PER_CALL, check_count},
+};
+use model::{AccountName, ContainerName, ObjectName, Precondition, Rules, Version};
 use proto::v1::{self, delete_objects_response::outcome::Outcome, metadata_client::MetadataClient};
 use serde::Serialize;
 
-/// Objects deleted by one call.
-const OBJECTS_PER_CALL: usize = 1000;
-
 impl Client {
     /// Deletes an object: its latest version, or leaves a delete marker where the container
-    /// keeps versions; or for good the version asked for.
+    /// keeps versions; or for good the version asked for. [`Client::remove_object`] has more
+    /// options, and needs feature level 2.
     pub fn delete_object(
         &self,
         account: &AccountName,
@@ -42,6 +46,7 @@ impl Client {
     ) -> Result<Vec<(ObjectName, Result<Deleted, Error>)>, Error> {
         let place = self.place(account, container);
         let objects: Vec<ObjectName> = objects.into_iter().collect();
+        check_rules(&place)?;
         let mut all = Vec::with_capacity(objects.len());
         for objects in objects.chunks(OBJECTS_PER_CALL) {
             let outcomes = delete_some(&place, objects).await?;
@@ -49,6 +54,14 @@ impl Client {
         }
         Ok(all)
     }
+}
+
+/// By Swift's rules a delete may neither remove nor add a revision, which [`Deleted`] cannot say.
+fn check_rules(place: &Place) -> Result<(), Error> {
+    if place.rules == Some(Rules::Swift) {
+        return Err(Error::invalid("by Swift's rules, use `remove_object` or `remove_objects`"));
+    }
+    Ok(())
 }
 
 async fn delete_some(
@@ -63,13 +76,7 @@ async fn delete_some(
     };
     let (metadata, route) = (&place.metadata, place.route());
     let answer = ask!(metadata, route, Write, MetadataClient::delete_objects, request).await?;
-    if answer.outcomes.len() != objects.len() {
-        return Err(Error::indeterminate(format!(
-            "{} objects were to be deleted, and {} answers came",
-            objects.len(),
-            answer.outcomes.len()
-        )));
-    }
+    check_count(objects.len(), answer.outcomes.len())?;
     let outcome = |o: v1::delete_objects_response::Outcome| match o.outcome {
         Some(Outcome::Deleted(deleted)) => Ok(deleted.into()),
         Some(Outcome::Failed(failure)) => Err(model::Error::from(failure).into()),
@@ -134,6 +141,7 @@ impl DeleteObject {
     }
 
     async fn run(self) -> Result<Deleted, Error> {
+        check_rules(&self.place)?;
         let metadata = &self.place.metadata;
         let request = v1::DeleteObjectRequest {
             request_id: metadata.request_id(),

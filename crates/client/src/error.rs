@@ -15,7 +15,8 @@ pub enum Error {
     /// The request is wrong in itself; do not repeat it.
     #[error(transparent)]
     Invalid(model::Error),
-    /// The user or the key is wrong, or the user may not do this.
+    /// The user or the key is wrong, the user may not do this, or a lock forbids it
+    /// ([`Error::is_locked`]).
     #[error(transparent)]
     Denied(model::Error),
     /// The account does not exist.
@@ -191,6 +192,11 @@ impl Error {
         Frozen::refused(&error)
     }
 
+    /// Whether a retention or a legal hold of the version refused the change.
+    pub fn is_locked(&self) -> bool {
+        matches!(self, Self::Denied(error) if error.subject == Subject::Object)
+    }
+
     /// Ends what servers had a part in with the request that it was for.
     pub(crate) fn traced(mut self, trace: Option<&TraceId>) -> Self {
         let said = match &mut self {
@@ -225,6 +231,10 @@ impl Error {
             }
         }
         self
+    }
+
+    pub(crate) fn invalid(message: impl Into<String>) -> Self {
+        Self::Invalid(model::Error::invalid(message))
     }
 
     pub(crate) fn corrupt(message: impl Into<String>) -> Self {

@@ -2,6 +2,7 @@
 
 use crate::{
     ByteRange, Damage, Damages, Download, Error, VolumeRef,
+    changes::{awaitable, names_revision},
     client::Inner,
     container::Place,
     locate::locate,
@@ -10,7 +11,7 @@ use crate::{
     timings::{Stopwatch, Timings},
 };
 use futures::future::BoxFuture;
-use model::{Object, ObjectName, Subject, Version};
+use model::{Object, ObjectName, Subject, Version, Which};
 use proto::v1::{self, metadata_client::MetadataClient};
 use std::{ops::Range, sync::Arc};
 
@@ -20,20 +21,15 @@ pub struct GetObject {
     pub(crate) client: Arc<Inner>,
     pub(crate) place: Place,
     pub(crate) object: ObjectName,
-    pub(crate) version: Option<Version>,
+    pub(crate) which: Which,
     pub(crate) ranges: Vec<ByteRange>,
     pub(crate) timings: Option<Timings>,
 }
 
-crate::changes::awaitable!(GetObject => Download);
+awaitable!(GetObject => Download);
+names_revision!(GetObject);
 
 impl GetObject {
-    /// The version to read; the latest otherwise.
-    pub fn version(mut self, version: Version) -> Self {
-        self.version = Some(version);
-        self
-    }
-
     /// Adds a range. Several give their bytes one after the other, in the order they were
     /// added; they may overlap. Without any, the whole content is read.
     pub fn range(mut self, range: impl Into<ByteRange>) -> Self {
@@ -60,7 +56,7 @@ impl GetObject {
     /// As awaiting it.
     pub async fn open(mut self) -> Result<OpenObject, Error> {
         let watch = Stopwatch::start(self.timings.take());
-        let (object, volumes) = locate(&self.place, &self.object, self.version).await?;
+        let (object, volumes) = locate(&self.place, &self.object, self.which).await?;
         if object.entry.marker {
             return Err(Error::from(model::Error::not_found(
                 Subject::Object,
@@ -155,7 +151,7 @@ struct OfMetadata {
 impl Contents for OfMetadata {
     fn locate(&self) -> BoxFuture<'static, Result<(Object, Vec<VolumeRef>), Error>> {
         let (place, object, version) = (self.place.clone(), self.object.clone(), self.version);
-        Box::pin(async move { locate(&place, &object, Some(version)).await })
+        Box::pin(async move { locate(&place, &object, Which::Number(version)).await })
     }
 
     fn report(&self, damages: Vec<Damage>) -> BoxFuture<'static, Result<(), Error>> {

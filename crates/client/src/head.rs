@@ -1,11 +1,14 @@
 //! Whether an object is there, as far as one wants to be sure.
 
 use crate::{
-    ChunkState, Client, Error, VolumeRef, changes::awaitable, client::Inner, container::Place,
-    locate::locate, object::show,
+    ChunkState, Client, Error, VolumeRef,
+    changes::{awaitable, names_revision},
+    client::Inner,
+    container::Place,
+    locate::{locate, show},
 };
 use futures::{StreamExt, stream};
-use model::{AccountName, ChunkName, ContainerName, Extent, ObjectName, Version, VolumeId};
+use model::{AccountName, ChunkName, ContainerName, Extent, ObjectName, VolumeId, Which};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// Metachunks asked for at the same time, each at all its chunk servers.
@@ -38,7 +41,7 @@ impl Client {
             client: self.inner.clone(),
             place: self.place(account, container),
             object: object.clone(),
-            version: None,
+            which: Which::Current,
             trust: TrustLevel::Metadata,
         }
     }
@@ -50,19 +53,14 @@ pub struct HeadObject {
     client: Arc<Inner>,
     place: Place,
     object: ObjectName,
-    version: Option<Version>,
+    which: Which,
     trust: TrustLevel,
 }
 
 awaitable!(HeadObject => bool);
+names_revision!(HeadObject);
 
 impl HeadObject {
-    /// The version to look for; the latest otherwise.
-    pub fn version(mut self, version: Version) -> Self {
-        self.version = Some(version);
-        self
-    }
-
     /// What must be there; the metadata alone otherwise.
     pub fn trust(mut self, trust: TrustLevel) -> Self {
         self.trust = trust;
@@ -82,9 +80,9 @@ impl HeadObject {
 
     async fn is_complete(&self) -> Result<bool, Error> {
         if self.trust == TrustLevel::Metadata {
-            return Ok(!show(&self.place, &self.object, self.version).await?.entry.marker);
+            return Ok(!show(&self.place, &self.object, self.which, false).await?.entry.marker);
         }
-        let (object, volumes) = locate(&self.place, &self.object, self.version).await?;
+        let (object, volumes) = locate(&self.place, &self.object, self.which).await?;
         if object.entry.marker {
             return Ok(false);
         }

@@ -6,9 +6,27 @@ use crate::{
     metadata::{Route, ask},
 };
 use diagnosis::leaders;
-use model::{ErrorKind, NodeId, PartitionId, Subject};
+use model::{ErrorKind, NodeId, PartitionId, Subject, Versioning};
 use proto::v1::{self, directory_client::DirectoryClient};
 use serde::Serialize;
+
+/// The level of null revisions, rules, conditions and descriptions.
+pub(crate) const REVISIONS: u32 = 2;
+
+/// The level of [`Versioning::Newest`].
+const NEWEST: u32 = 3;
+
+/// The level of object lock.
+pub(crate) const LOCKS: u32 = 4;
+
+/// The level of a request that sets this versioning.
+pub(crate) fn of_versioning(versioning: Option<Versioning>) -> u32 {
+    match versioning {
+        Some(Versioning::Paused) => REVISIONS,
+        Some(Versioning::Newest(_)) => NEWEST,
+        _ => 0,
+    }
+}
 
 /// The feature levels of a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -85,6 +103,7 @@ impl Cluster {
             };
             let route = Route::Partition(partition);
             ask!(self.metadata, route, Write, DirectoryClient::raise_level, request).await?;
+            tracing::debug!(%partition, level, "a partition was raised");
         }
         Ok(())
     }

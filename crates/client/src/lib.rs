@@ -32,6 +32,39 @@
 //! # }
 //! ```
 //!
+//! # Versions and locks
+//!
+//! A *revision* is a version or a delete marker. Reads that name none get the *current* version:
+//! usually the newest, but an older one can be current, or none ([`ObjectEntry::latest`]). Each change
+//! is one command, and its [`Condition`]s hold when it is applied.
+//!
+//! ```no_run
+//! use cairn_client::{Condition, ContainerLock};
+//!
+//! # async fn example(deeds: cairn_client::InContainer) -> Result<(), cairn_client::Error> {
+//! deeds.create_container().lock(ContainerLock::default()).await?;
+//! let name = "lease".parse()?;
+//! let first = deeds.put_object(&name, "signed").condition(Condition::Absent).await?.version;
+//! deeds.put_object(&name, "a draft").await?;
+//!
+//! deeds.make_current(&name, first).await?;
+//! deeds.lock_object(&name).hold(true).await?;
+//! assert!(deeds.remove_object(&name).version(first).await.is_err_and(|e| e.is_locked()));
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! Some calls need a feature level ([`Cluster::levels`]). Below it they fail at once with
+//! [`Error::Unavailable`] and change nothing. All others work with servers of the first release too.
+//!
+//! | Level | Calls and options |
+//! |---|---|
+//! | 2 | conditions, descriptions, checksums, [`Versioning::Paused`], `remove_object`, `remove_objects`, `make_current`, `describe_object`, changes by [`Client::with_rules`] |
+//! | 3 | [`Versioning::Newest`] |
+//! | 4 | locks, `bypass_governance` |
+//!
+//! Reads of [`Which::Null`] and with [`ShowObject::markers`] need only servers that know level 2.
+//!
 //! # Programs without async
 //!
 //! There is no second, blocking interface. A program keeps a runtime of tokio beside the client and
@@ -62,15 +95,16 @@
 //!
 //! # Modules
 //!
-//! - `client`, `credentials`, `within`, `account`, `container`, `object`, `put`, `get`, `file`,
-//!   `head`, `locate`, `delete`, `link`, `truncate`, `drain`, `sweep`, `refresh`, `snapshot`,
-//!   `resolve`, `timings`, `cluster`, `level`, `user`: the interface.
+//! - `client`, `credentials`, `within`, `account`, `container`, `list`, `object`, `put`, `get`,
+//!   `file`, `head`, `locate`, `delete`, `remove`, `revision`, `lock`, `link`, `truncate`, `drain`,
+//!   `sweep`, `refresh`, `snapshot`, `resolve`, `timings`, `cluster`, `level`, `user`: the interface.
 //! - `metadata`: which server to ask, and again until the deadline; `session`: as whom.
 //! - `plan`: writing and reading a metachunk as pure state machines.
-//! - `prepare`, `writing`, `writer`, `table`, `commit`, `conclude`, `row`, `lane`, `stripe`, `memory`, `source`, `steady`, `traces`: how a content is written.
+//! - `prepare`, `writing`, `writer`, `metachunk_writer`, `lane`, `stripe`, `memory`, `source`,
+//!   `steady`, `ending`, `table`, `commit`, `commit_outcome`, `leftovers`: how a content is written.
 //! - `reader`, `metachunk`, `blocks`, `decode`, `download`, `damage`, `health`: how it is read.
 //! - `copy`: the chunks of a link, copied where they are.
-//! - `servers`: one chunk, one request; `leave`: that it may be sent.
+//! - `servers`: one chunk, one request; `capabilities`: the proofs that it may be sent.
 //!
 //! Users of OpenIO find every operation of its API, and the differences, in [`openio`].
 #![forbid(unsafe_code)]
@@ -80,11 +114,12 @@ pub mod openio {}
 
 mod account;
 mod blocks;
+mod capabilities;
 mod changes;
 mod client;
 mod cluster;
 mod commit;
-mod conclude;
+mod commit_outcome;
 mod container;
 mod copy;
 mod counters;
@@ -93,18 +128,22 @@ mod damage;
 mod delete;
 mod download;
 mod drain;
+mod ending;
 mod error;
 mod file;
 mod get;
 mod head;
 mod health;
 mod lane;
-mod leave;
+mod leftovers;
 mod level;
 mod link;
+mod list;
 mod locate;
+mod lock;
 mod memory;
 mod metachunk;
+mod metachunk_writer;
 mod metadata;
 mod object;
 mod plan;
@@ -114,9 +153,10 @@ mod random;
 mod range;
 mod reader;
 mod refresh;
+mod remove;
 mod repair;
 mod resolve;
-mod row;
+mod revision;
 mod servers;
 mod session;
 mod snapshot;
@@ -127,7 +167,6 @@ mod stripe;
 mod sweep;
 mod table;
 mod timings;
-mod traces;
 mod truncate;
 mod user;
 mod within;
@@ -137,7 +176,7 @@ mod writing;
 pub use account::{CreateAccount, ListContainers, UpdateAccount};
 pub use client::{Client, ClientBuilder};
 pub use cluster::{Cluster, LostObject, NodeReport, problems};
-pub use container::{CreateContainer, CreateContainers, ListObjects, UpdateContainer};
+pub use container::{CreateContainer, CreateContainers, UpdateContainer};
 pub use counters::Counters;
 pub use credentials::Credentials;
 pub use damage::{Damage, DamageKind, Damages};
@@ -147,19 +186,24 @@ pub use diagnosis::{
 };
 pub use download::Download;
 pub use drain::DrainObject;
+pub use ending::{Ending, Uploaded};
 pub use error::{Error, VolumeFailure};
 pub use file::UnfinishedFile;
 pub use get::{GetObject, OpenObject};
 pub use head::{HeadObject, TrustLevel};
 pub use level::Levels;
 pub use link::{Link, LinkObject, Linked};
+pub use list::ListObjects;
 pub use locate::{LocateObject, Located, LocatedChunk};
+pub use lock::LockObject;
 pub use object::{ShowObject, UpdateObject};
 pub use put::{PutObject, Stored};
 pub use random::FillRandom;
 pub use range::ByteRange;
 pub use refresh::TouchObject;
+pub use remove::{RemoveObject, RemoveObjects};
 pub use repair::{ChunkCheck, RepairObject, Repaired};
+pub use revision::{Changed, DescribeObject, MakeCurrent};
 pub use servers::{ChunkFooter, ChunkState, VolumeRef};
 pub use snapshot::{Snapshot, SnapshotContainer};
 pub use source::Source;
@@ -172,12 +216,14 @@ pub use within::InContainer;
 
 pub use checksum::Hashers;
 pub use model::{
-    Account, AccountName, Administrative, BlobId, Body, ChunkName, ClusterId, ClusterMap,
-    Container, ContainerEntry, ContainerId, ContainerName, ContentId, ErrorKind, Extent, Frozen,
-    Hash, ListedName, Listing, Liveness, Location, Metachunk, Method, Node, NodeId, Object,
-    ObjectEntry, ObjectName, Partition, PartitionId, PartitionTable, Policy, PolicyName,
-    Precondition, Properties, Role, Slot, SmallObjects, Subject, TraceId, User, UserKey, UserName,
-    Version, Versioning, Volume, VolumeId, WriteId,
+    Account, AccountName, Administrative, BlobId, Body, Checksum, ChecksumAlgorithm, ChunkName,
+    ClusterId, ClusterMap, Condition, Container, ContainerEntry, ContainerId, ContainerLock,
+    ContainerName, ContentId, DefaultRetention, Description, DescriptionChanges, ErrorKind, Extent,
+    Frozen, Hash, Header, Headers, ListedName, Listing, Liveness, Location, Lock, LockMode, Lookup,
+    MAX_CONDITIONS, Metachunk, Method, Node, NodeId, Notes, Object, ObjectEntry, ObjectName,
+    Partition, PartitionId, PartitionTable, Period, Policy, PolicyName, Precondition, Properties,
+    Removal, Retention, Revision, Role, Rules, Slot, SmallObjects, Subject, Tags, TraceId, User,
+    UserKey, UserName, Version, VersionId, Versioning, Volume, VolumeId, Which, WriteId,
 };
 pub use transport::{AccessKey, BoxIo, Connect, LocalConnector, SecretError, TcpConnector};
 

@@ -1,26 +1,21 @@
 //! Linking: an object whose chunks are copies, made where they are, of another's.
 
 use crate::{
-    Client, Error, VolumeFailure,
-    changes::awaitable,
+    Changed, Client, Error, VolumeFailure,
+    changes::{awaitable, names_revision, takes_conditions},
     client::Inner,
-    conclude::{abort, conclude},
+    commit::{Commit, Committed, Options},
     container::Place,
     copy::{Copy, NewNames},
+    leftovers::Leftovers,
     locate::locate,
-    metadata::{Metadata, ask},
     prepare::prepare_names,
-    table::new_extents,
-    traces::Traces,
 };
 use model::{
-    AccountName, ContainerName, ContentId, ErrorKind, Extent, Object, ObjectName, Precondition,
-    Properties, Subject, Version,
+    AccountName, ContainerName, ContentId, Description, ErrorKind, Extent, Lock, Notes, Object,
+    ObjectName, Precondition, Properties, Subject, Version, VersionId, Which,
 };
-use proto::{
-    convert::properties_to,
-    v1::{self, CommitMode, metadata_client::MetadataClient},
-};
+use proto::v1::CommitMode;
 use serde::Serialize;
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -38,7 +33,7 @@ impl Client {
             client: self.clone(),
             place: self.place(account, container),
             object: object.clone(),
-            version: None,
+            which: Which::Current,
         }
     }
 }
@@ -49,16 +44,12 @@ pub struct Link {
     client: Client,
     place: Place,
     object: ObjectName,
-    version: Option<Version>,
+    which: Which,
 }
 
-impl Link {
-    /// The version to link; the latest otherwise.
-    pub fn version(mut self, version: Version) -> Self {
-        self.version = Some(version);
-        self
-    }
+names_revision!(Link);
 
+impl Link {
     /// Where the link is to be: in any account and container, also under the source's own name,
     /// where it is a version like any other.
     pub fn to(
@@ -71,16 +62,12 @@ impl Link {
             client: self.client.inner.clone(),
             place: self.client.place(account, container),
             object: object.clone(),
-            content: None,
+            options: Options::default(),
             properties: None,
-            mime_type: None,
-            delete_at: None,
-            precondition: Precondition::None,
             autocreate: self.client.inner.defaults.autocreate,
-            mode: CommitMode::Create,
             source: self.place,
             source_object: self.object,
-            source_version: self.version,
+            source_which: self.which,
         }
     }
 }
@@ -92,6 +79,14 @@ pub struct Linked {
     pub content: ContentId,
     /// The version it became.
     pub version: Version,
+    /// Its id, as [`Changed::id`](crate::Changed::id). A call without rules, description,
+    /// conditions and lock may not be told one.
+    #[serde(skip)]
+    pub id: Option<VersionId>,
+    /// Log time of the commit, in microseconds since 1970. If the server does not tell it, the time
+    /// that the version's number stands for.
+    #[serde(skip)]
+    pub time: u64,
     /// Bytes of content.
     pub size: u64,
     /// The version that was linked.
@@ -110,26 +105,35 @@ pub struct LinkObject {
     client: Arc<Inner>,
     place: Place,
     object: ObjectName,
-    content: Option<ContentId>,
+    options: Options,
     /// In place of the source's.
     properties: Option<Properties>,
-    /// In place of the source's.
-    mime_type: Option<String>,
-    delete_at: Option<u64>,
-    precondition: Precondition,
     autocreate: bool,
-    mode: CommitMode,
     source: Place,
     source_object: ObjectName,
-    source_version: Option<Version>,
+    source_which: Which,
 }
 
 awaitable!(LinkObject => Linked);
+takes_conditions!(LinkObject: options.conditions);
 
 impl LinkObject {
     /// The id of the new content, which must be new in its container.
     pub fn content(mut self, content: ContentId) -> Self {
-        self.content = Some(content);
+        self.options.content = Some(content);
+        self
+    }
+
+    /// Gives the link this description, as [`PutObject::description`](crate::PutObject::description).
+    /// It has the whole description of its source otherwise, with tags and checksum.
+    pub fn description(mut self, description: Description) -> Self {
+        self.options.description = Some(description);
+        self
+    }
+
+    /// As [`PutObject::lock`](crate::PutObject::lock). A link never has the lock of its source.
+    pub fn lock(mut self, lock: Lock) -> Self {
+        self.options.lock = lock;
         self
     }
 
@@ -141,26 +145,26 @@ impl LinkObject {
 
     /// Gives the link this media type; it has that of its source otherwise.
     pub fn mime_type(mut self, mime_type: impl Into<String>) -> Self {
-        self.mime_type = Some(mime_type.into());
+        self.options.mime_type = Some(mime_type.into());
         self
     }
 
     /// When the link goes by itself, in seconds since 1970. It does not unless this says so,
     /// whatever its source does.
     pub fn delete_at(mut self, seconds: Option<u64>) -> Self {
-        self.delete_at = seconds;
+        self.options.delete_at = seconds;
         self
     }
 
     /// What must hold of the object that the link becomes.
     pub fn precondition(mut self, precondition: Precondition) -> Self {
-        self.precondition = precondition;
+        self.options.precondition = precondition;
         self
     }
 
     /// As [`PutObject::keep_latest`](crate::PutObject::keep_latest).
     pub fn keep_latest(mut self) -> Self {
-        self.mode = CommitMode::Keep;
+        self.options.mode = CommitMode::Keep;
         self
     }
 
@@ -177,14 +181,17 @@ impl LinkObject {
     }
 
     async fn run(self) -> Result<Linked, Error> {
+        self.options.check()?;
         if let Some(properties) = &self.properties {
             model::check_properties(properties)?;
         }
         let (object, volumes) =
-            locate(&self.source, &self.source_object, self.source_version).await?;
+            locate(&self.source, &self.source_object, self.source_which).await?;
         if object.entry.marker {
             return Err(no_content(&object));
         }
+        let description = self.describe(&object.description);
+        description.check()?;
         let count = object.extents().len().max(1);
         let prepare =
             || prepare_names(&self.place, count, object.entry.size, Some(&self.object), None);
@@ -195,16 +202,26 @@ impl LinkObject {
             }
             other => other?,
         };
-        let traces = Traces::new(self.client.servers.clone());
+        let leftovers = Leftovers::new(self.client.servers.clone());
         let source = Source { place: &self.source, object: &object, volumes: &volumes };
-        let outcome = self.link(source, &names, &traces).await;
+        let outcome = self.link(source, description, &names, &leftovers).await;
         if outcome.is_err() {
-            traces.tidy().await;
+            leftovers.tidy().await;
         }
-        match outcome {
-            // The latest version was asked for, and is not the one that is gone.
-            Err(Error::NoSuchObject(_)) if self.source_version.is_none() => {
-                locate(&self.source, &self.source_object, None).await?;
+        outcome
+    }
+
+    /// Copies the chunks of the source.
+    async fn copy(
+        &self,
+        source: Source<'_>,
+        names: &NewNames,
+        leftovers: &Leftovers,
+    ) -> Result<(Vec<Extent>, Vec<VolumeFailure>), Error> {
+        match source.copy(&self.client, names, leftovers).await {
+            // The source is gone, and another version may have taken its place.
+            Err(Error::NoSuchObject(_)) if self.source_which.number().is_none() => {
+                locate(&self.source, &self.source_object, self.source_which).await?;
                 Err(changed(&self.source_object))
             }
             outcome => outcome,
@@ -214,71 +231,60 @@ impl LinkObject {
     async fn link(
         &self,
         source: Source<'_>,
+        description: Description,
         names: &NewNames,
-        traces: &Traces,
+        leftovers: &Leftovers,
     ) -> Result<Linked, Error> {
         let object = source.object;
-        let copied = source.copy(&self.client, names, traces);
+        let copied = self.copy(source, names, leftovers);
         let (extents, failures) = match self.place.metadata.end() {
             None => copied.await?,
             Some(end) => tokio::time::timeout_at(end, copied)
                 .await
                 .map_err(|_| Error::DeadlineReached { stage: "copying the chunks" })??,
         };
-        let request = match self.request(object, names, extents).await {
-            Ok(request) => request,
-            Err(error) => {
-                // Nothing that names the chunks was sent; what was staged expires otherwise.
-                abort(&self.place, &names.blobs).await.ok();
-                return Err(error);
-            }
+        let entry = &object.entry;
+        let commit = Commit {
+            place: &self.place,
+            incarnation: names.incarnation,
+            object: &self.object,
+            options: &self.options,
+            description,
+            blobs: &names.blobs,
+            size: entry.size,
+            hash: entry.hash,
+            md5: entry.md5,
+            policy: &entry.policy,
         };
-        let place = &self.place;
-        let send = |metadata: Arc<Metadata>| {
-            let request = request.clone();
-            async move { ask!(metadata, place.route(), Write, MetadataClient::commit, request).await }
-        };
-        let answer = conclude(place, &names.blobs, traces, send).await?;
+        let Committed { changed, content, tolerance, dropped } =
+            commit.run(extents, leftovers).await?;
+        let Changed { version, id, time, size, .. } = changed;
         Ok(Linked {
-            content: ContentId::try_from(&answer.content[..])?,
-            version: Version(answer.version),
-            size: answer.size,
-            source: object.entry.version,
-            tolerance: answer.tolerance,
-            dropped: answer.dropped,
+            content,
+            version,
+            id,
+            time,
+            size,
+            source: entry.version,
+            tolerance,
+            dropped,
             failures,
         })
     }
 
-    async fn request(
-        &self,
-        object: &Object,
-        names: &NewNames,
-        extents: Vec<Extent>,
-    ) -> Result<v1::CommitRequest, Error> {
-        let place = &self.place;
-        let entry = &object.entry;
-        let properties = self.properties.as_ref().unwrap_or(&object.properties);
-        let blob = names.blobs.first().map(|blob| blob.0.to_vec()).unwrap_or_default();
-        Ok(v1::CommitRequest {
-            request_id: place.metadata.request_id(),
-            account: place.account.to_string(),
-            container: place.container.to_string(),
-            incarnation: names.incarnation,
-            object: self.object.to_string(),
-            blob,
-            extents: new_extents(place, names.incarnation, extents).await?,
-            size: entry.size,
-            hash: entry.hash.map(|hash| hash.0.to_vec()),
-            md5: entry.md5.map(|md5| md5.to_vec()),
-            mime_type: self.mime_type.as_ref().unwrap_or(&entry.mime_type).clone(),
-            policy: entry.policy.to_string(),
-            properties: properties_to(properties.clone()),
-            precondition: Some(self.precondition.clone().into()),
-            content: self.content.map(|content| content.0.to_vec()),
-            mode: self.mode.into(),
-            delete_at: self.delete_at,
-        })
+    /// The description of the link, given that of its source.
+    fn describe(&self, source: &Description) -> Description {
+        if self.options.description.is_some() {
+            return self.options.describe(self.properties.clone().unwrap_or_default());
+        }
+        let mut description = source.clone();
+        if let Some((media_type, notes)) = self.options.mime_type.as_deref().map(Notes::split) {
+            (description.media_type, description.notes) = (media_type.to_owned(), notes);
+        }
+        if let Some(properties) = &self.properties {
+            description.set_flat_properties(properties.clone());
+        }
+        description
     }
 }
 
@@ -307,13 +313,14 @@ impl Source<'_> {
         &self,
         client: &Arc<Inner>,
         names: &NewNames,
-        traces: &Traces,
+        leftovers: &Leftovers,
     ) -> Result<(Vec<Extent>, Vec<VolumeFailure>), Error> {
-        let mut copy = Copy::new(client, names, traces, self.object);
+        let mut copy = Copy::new(client, names, leftovers, self.object);
         copy.run(self.object, self.volumes).await;
         if copy.misses_chunks() {
             let entry = &self.object.entry;
-            let (now, volumes) = locate(self.place, &entry.name, Some(entry.version)).await?;
+            let (now, volumes) =
+                locate(self.place, &entry.name, Which::Number(entry.version)).await?;
             let blobs = |object: &Object| -> Vec<_> {
                 object.extents().iter().map(|e| (e.blob, e.metachunks.len())).collect()
             };

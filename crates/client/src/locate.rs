@@ -1,12 +1,20 @@
 //! Where the chunks of objects are, and whether they are there.
 
 use crate::{
-    ChunkState, Client, Error, VolumeRef, changes::awaitable, client::Inner, container::Place,
-    leave::volumes_with_leave, metadata::ask,
+    ChunkState, Client, Error, VolumeRef,
+    capabilities::volumes_with_capabilities,
+    changes::{awaitable, names_revision},
+    client::Inner,
+    container::Place,
+    level::REVISIONS,
+    metadata::ask,
 };
 use futures::{StreamExt, stream};
-use model::{AccountName, ChunkName, ContainerName, Extent, Object, ObjectName, Version, VolumeId};
-use proto::v1::{self, metadata_client::MetadataClient};
+use model::{AccountName, ChunkName, ContainerName, Extent, Object, ObjectName, VolumeId, Which};
+use proto::{
+    convert::rules_to,
+    v1::{self, metadata_client::MetadataClient},
+};
 use serde::Serialize;
 use std::{collections::BTreeMap, sync::Arc};
 use tokio::time::Instant;
@@ -23,31 +31,60 @@ impl Client {
             client: self.inner.clone(),
             place: self.place(account, container),
             object: object.clone(),
-            version: None,
+            which: Which::Current,
             ask_servers: false,
         }
     }
+}
+
+fn request(place: &Place, object: &ObjectName, which: Which) -> v1::LocateRequest {
+    v1::LocateRequest {
+        account: place.account.to_string(),
+        container: place.container.to_string(),
+        object: object.to_string(),
+        version: which.number().map(|v| v.0),
+        null: which == Which::Null,
+        rules: rules_to(place.rules),
+        markers: false,
+    }
+}
+
+/// A revision of an object without its chunk tables. With `markers`, a delete marker is found in
+/// place of the current version.
+pub(crate) async fn show(
+    place: &Place,
+    object: &ObjectName,
+    which: Which,
+    markers: bool,
+) -> Result<Object, Error> {
+    let request = v1::LocateRequest { markers, ..request(place, object, which) };
+    let (metadata, route) = (&place.metadata, place.route());
+    let answer = if request.null || markers {
+        ask!(metadata, route, Read, MetadataClient::show_revision, request, REVISIONS).await?
+    } else {
+        ask!(metadata, route, Read, MetadataClient::show_object, request).await?
+    };
+    Ok(answer.try_into()?)
 }
 
 /// A version of an object and where its volumes are reached.
 pub(crate) async fn locate(
     place: &Place,
     object: &ObjectName,
-    version: Option<Version>,
+    which: Which,
 ) -> Result<(Object, Vec<VolumeRef>), Error> {
-    let request = v1::LocateRequest {
-        account: place.account.to_string(),
-        container: place.container.to_string(),
-        object: object.to_string(),
-        version: version.map(|v| v.0),
+    let request = request(place, object, which);
+    let (metadata, route, asked) = (&place.metadata, place.route(), Instant::now());
+    let answer = if request.null {
+        ask!(metadata, route, Read, MetadataClient::locate_revision, request, REVISIONS).await?
+    } else {
+        ask!(metadata, route, Read, MetadataClient::locate, request).await?
     };
-    let (route, asked) = (place.route(), Instant::now());
-    let answer = ask!(place.metadata, route, Read, MetadataClient::locate, request).await?;
     let object = answer
         .object
         .ok_or_else(|| Error::internal("an object was located without being described"))?;
     let (given, seconds) = (answer.capabilities, answer.capability_seconds);
-    let volumes = volumes_with_leave(answer.volumes, given, seconds, asked);
+    let volumes = volumes_with_capabilities(answer.volumes, given, seconds, asked);
     Ok((object.try_into()?, volumes))
 }
 
@@ -81,22 +118,17 @@ pub struct LocateObject {
     client: Arc<Inner>,
     place: Place,
     object: ObjectName,
-    version: Option<Version>,
+    which: Which,
     ask_servers: bool,
 }
 
 awaitable!(LocateObject => Located);
+names_revision!(LocateObject);
 
 /// Chunk servers asked at the same time.
 const ASKED_AT_ONCE: usize = 32;
 
 impl LocateObject {
-    /// The version to locate; the latest otherwise.
-    pub fn version(mut self, version: Version) -> Self {
-        self.version = Some(version);
-        self
-    }
-
     /// Whether chunk servers are asked what they say of each chunk, and what the chunk says of
     /// itself.
     pub fn ask_servers(mut self, ask: bool) -> Self {
@@ -105,7 +137,7 @@ impl LocateObject {
     }
 
     async fn run(self) -> Result<Located, Error> {
-        let (object, volumes) = locate(&self.place, &self.object, self.version).await?;
+        let (object, volumes) = locate(&self.place, &self.object, self.which).await?;
         let mut chunks = chunks_of(&object, volumes);
         if self.ask_servers {
             let servers = &self.client.servers;

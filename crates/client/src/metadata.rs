@@ -6,11 +6,14 @@
 //! repeated mutation carries the same request id, so servers apply it once.
 
 mod map;
+mod refusal;
 mod turns;
+
+pub(crate) use refusal::{Refusal, explain_older};
 
 use crate::{Error, random::Random, session::Session};
 use map::CachedMap;
-use model::{ClusterMap, ErrorKind, PartitionId, Slot, Subject, TraceId};
+use model::{ClusterMap, ErrorKind, PartitionId, Slot, TraceId};
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,7 +23,9 @@ use std::{
     time::Duration,
 };
 use tokio::time::{Instant, timeout_at};
-use tonic::{Response, Status, service::interceptor::InterceptedService};
+use tonic::{
+    Request, Response, Status, metadata::MetadataValue, service::interceptor::InterceptedService,
+};
 use transport::{Authenticated, ClusterTime, Connect};
 use turns::{LONGEST_PAUSE, SILENCE, Unanswered};
 
@@ -49,23 +54,34 @@ pub(crate) enum Effect {
 }
 
 /// Calls the metadata or directory service: `ask!(metadata, route, effect, client method,
-/// request)`.
+/// request)`. A request that the first release does not know has its feature level as last argument.
 macro_rules! ask {
-    ($metadata:expr, $route:expr, $effect:ident, $client:ident :: $method:ident, $request:expr) => {{
+    ($metadata:expr, $route:expr, $effect:ident, $client:ident :: $method:ident, $request:expr
+     $(, $level:expr)?) => {{
         let request = $request;
         $metadata.call($route, $crate::metadata::Effect::$effect, move |channel| {
-            let request = request.clone();
+            let request = $crate::metadata::with_level(request.clone());
             async move {
                 $client::new(channel)
                     .max_decoding_message_size($crate::metadata::MAX_MESSAGE_BYTES)
                     .max_encoding_message_size($crate::metadata::MAX_MESSAGE_BYTES)
                     .$method(request)
                     .await
+                    $(.map_err(|status| $crate::metadata::explain_older(status, $level)))?
             }
         })
     }};
 }
 pub(crate) use ask;
+
+/// A request that metadata nodes can tell from those of the first release.
+pub(crate) fn with_level<T>(message: T) -> Request<T> {
+    let mut request = Request::new(message);
+    request
+        .metadata_mut()
+        .insert(proto::LEVEL_HEADER, MetadataValue::from_static(proto::KNOWN_LEVEL));
+    request
+}
 
 /// The metadata servers of a cluster, as a client sees them.
 pub(crate) struct Metadata {
@@ -85,79 +101,6 @@ pub(crate) struct Metadata {
     map: Arc<Mutex<CachedMap>>,
     /// The cluster's time, as the maps told it.
     pub(crate) time: ClusterTime,
-}
-
-/// An answer that is no success, and how a call goes on after it.
-pub(crate) struct Refusal {
-    pub(crate) error: model::Error,
-    /// Ask again, here or elsewhere.
-    pub(crate) repeat: bool,
-    /// The call may have been applied.
-    unknown: bool,
-    pub(crate) leader: Option<String>,
-}
-
-impl Refusal {
-    fn of(status: &Status) -> Self {
-        let mut error = proto::from_status(status);
-        if never_left(status) {
-            error.kind = ErrorKind::Unavailable;
-        }
-        let moved = error.subject == Subject::Partition;
-        // A frozen container stays so for longer than a call lasts: its caller decides.
-        let frozen = error.kind == ErrorKind::Unavailable && error.subject == Subject::Container;
-        Self {
-            repeat: moved
-                || (!frozen
-                    && matches!(error.kind, ErrorKind::Unavailable | ErrorKind::Indeterminate)),
-            unknown: error.kind == ErrorKind::Indeterminate,
-            leader: proto::leader_of(status).map(str::to_owned),
-            error,
-        }
-    }
-}
-
-impl Refusal {
-    /// Whether this is the partition's final verdict. Other refusals say nothing about earlier
-    /// attempts.
-    fn is_by_the_partition(&self) -> bool {
-        !self.is_of_the_caller() && !self.is_by_one_server()
-    }
-
-    /// Whether the server does not let the caller do this.
-    fn is_of_the_caller(&self) -> bool {
-        matches!(self.error.kind, ErrorKind::Unauthenticated | ErrorKind::Denied)
-    }
-
-    /// Whether another server may well take the same call.
-    fn is_by_one_server(&self) -> bool {
-        match self.error.kind {
-            ErrorKind::Internal => true,
-            ErrorKind::Exhausted => self.error.subject == Subject::Node,
-            // A server whose map is old does not know the newest policies.
-            _ => self.error.subject == Subject::Policy,
-        }
-    }
-
-    /// A call that was not sent.
-    fn before(error: Error) -> Self {
-        let kind = error.kind();
-        let error = model::Error::new(kind, Subject::Request, error.to_string());
-        let repeat = matches!(kind, ErrorKind::Unavailable | ErrorKind::Indeterminate);
-        Self { error, repeat, unknown: false, leader: None }
-    }
-}
-
-/// Whether no connection came about, so that the server cannot have seen the call.
-fn never_left(status: &Status) -> bool {
-    let mut cause = std::error::Error::source(status);
-    while let Some(error) = cause {
-        if error.is::<tonic::ConnectError>() {
-            return true;
-        }
-        cause = error.source();
-    }
-    false
 }
 
 impl Metadata {

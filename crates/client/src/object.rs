@@ -2,13 +2,14 @@
 
 use crate::{
     ByteRange, Client, Error, Source,
-    changes::{Changes, awaitable, changes_properties},
+    changes::{Changes, awaitable, changes_properties, expiry_to, names_revision},
     container::Place,
     get::GetObject,
+    locate::show,
     metadata::ask,
     put::PutObject,
 };
-use model::{AccountName, ContainerName, Object, ObjectName, Version};
+use model::{AccountName, ContainerName, Object, ObjectName, Rules, Version, Which};
 use proto::v1::{self, metadata_client::MetadataClient};
 
 impl Client {
@@ -30,6 +31,9 @@ impl Client {
     /// content id stay, and properties are added to those there are; the hash of the content is
     /// not known afterwards, unless it was empty. The object's own policy is used, not one that
     /// is asked for. It is one commit: readers see the object before or after it.
+    ///
+    /// It takes a precondition. A description, conditions, a lock and `at_end` are refused as
+    /// [`Error::Invalid`].
     pub fn append_object(
         &self,
         account: &AccountName,
@@ -52,7 +56,7 @@ impl Client {
             client: self.inner.clone(),
             place,
             object: object.clone(),
-            version: None,
+            which: Which::Current,
             ranges: Vec::<ByteRange>::new(),
             timings: None,
         }
@@ -66,7 +70,12 @@ impl Client {
         container: &ContainerName,
         object: &ObjectName,
     ) -> ShowObject {
-        ShowObject { place: self.place(account, container), object: object.clone(), version: None }
+        ShowObject {
+            place: self.place(account, container),
+            object: object.clone(),
+            which: Which::Current,
+            markers: false,
+        }
     }
 
     /// Changes what is said of an object: its properties, its media type, when it goes by itself.
@@ -87,41 +96,28 @@ impl Client {
     }
 }
 
-/// A version of an object without its chunk tables.
-pub(crate) async fn show(
-    place: &Place,
-    object: &ObjectName,
-    version: Option<Version>,
-) -> Result<Object, Error> {
-    let request = v1::LocateRequest {
-        account: place.account.to_string(),
-        container: place.container.to_string(),
-        object: object.to_string(),
-        version: version.map(|v| v.0),
-    };
-    let (metadata, route) = (&place.metadata, place.route());
-    Ok(ask!(metadata, route, Read, MetadataClient::show_object, request).await?.try_into()?)
-}
-
 /// Shows an object when awaited.
 #[must_use = "nothing happens until it is awaited"]
 pub struct ShowObject {
     place: Place,
     object: ObjectName,
-    version: Option<Version>,
+    which: Which,
+    markers: bool,
 }
 
 awaitable!(ShowObject => Object);
+names_revision!(ShowObject);
 
 impl ShowObject {
-    /// The version to show; the latest otherwise.
-    pub fn version(mut self, version: Version) -> Self {
-        self.version = Some(version);
+    /// Shows the delete marker that stands in place of the current version. Without it, a deleted
+    /// object is [`Error::NoSuchObject`].
+    pub fn markers(mut self, markers: bool) -> Self {
+        self.markers = markers;
         self
     }
 
     async fn run(self) -> Result<Object, Error> {
-        show(&self.place, &self.object, self.version).await
+        show(&self.place, &self.object, self.which, self.markers).await
     }
 }
 
@@ -160,6 +156,11 @@ impl UpdateObject {
     }
 
     async fn run(self) -> Result<(), Error> {
+        if self.delete_at.is_some() && self.place.rules == Some(Rules::Swift) {
+            return Err(Error::invalid(
+                "by Swift's rules, only `describe_object` changes an expiry",
+            ));
+        }
         let metadata = &self.place.metadata;
         let request = v1::UpdateObjectRequest {
             request_id: metadata.request_id(),
@@ -169,8 +170,7 @@ impl UpdateObject {
             version: self.version.map(|v| v.0),
             properties: Some(self.changes.clone().into_message()),
             mime_type: self.mime_type,
-            // 0 says that it does not.
-            delete_at: self.delete_at.map(|at| at.map_or(0, |seconds| seconds.max(1))),
+            delete_at: expiry_to(self.delete_at),
         };
         let route = self.place.route();
         ask!(metadata, route, Write, MetadataClient::update_object, request).await?;

@@ -2,11 +2,11 @@
 
 use crate::{
     Error, VolumeRef,
+    capabilities::{Capabilities, volumes_with_capabilities},
     container::Place,
     copy::NewNames,
-    leave::{Leave, volumes_with_leave},
+    metachunk_writer::Placed,
     metadata::ask,
-    row::Placed,
     writer::Placer,
 };
 use futures::future::BoxFuture;
@@ -114,8 +114,13 @@ pub(crate) async fn prepare_names(
             blobs.len()
         )));
     }
-    let leave = Leave::new(answer.capabilities, answer.capability_seconds, asked);
-    Ok(NewNames { incarnation: answer.incarnation, blobs, write: WriteId(answer.write), leave })
+    let capabilities = Capabilities::new(answer.capabilities, answer.capability_seconds, asked);
+    Ok(NewNames {
+        incarnation: answer.incarnation,
+        blobs,
+        write: WriteId(answer.write),
+        capabilities,
+    })
 }
 
 impl Prepared {
@@ -149,7 +154,8 @@ impl Prepared {
             .policy
             .ok_or_else(|| Error::internal("a prepare was answered without a policy"))?
             .try_into()?;
-        let volumes = volumes_with_leave(m.volumes, m.capabilities, m.capability_seconds, asked);
+        let volumes =
+            volumes_with_capabilities(m.volumes, m.capabilities, m.capability_seconds, asked);
         let volumes: BTreeMap<u32, VolumeRef> = volumes.into_iter().map(|v| (v.id.0, v)).collect();
         let known = |id: &u32| {
             let volume = volumes.get(id).cloned();

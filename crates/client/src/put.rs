@@ -2,18 +2,23 @@
 
 use crate::{
     Error, VolumeFailure,
-    changes::{awaitable, takes_properties},
+    changes::{awaitable, takes_conditions, takes_properties},
     client::{Defaults, Inner},
-    commit::Commit,
+    commit::{Commit, Committed, Options},
     container::Place,
+    counters::Counters,
+    ending::{AtEnd, Ending, Expected, Uploaded, complete},
+    leftovers::Leftovers,
     prepare::{MetadataPlacer, Prepared},
     source::Source,
     timings::{Stopwatch, Timings},
-    traces::Traces,
     writer::{MOST_PLACED, Written},
     writing::Writing,
 };
-use model::{ContentId, Hash, ObjectName, Policy, PolicyName, Precondition, Properties, Version};
+use model::{
+    ContentId, Description, Hash, Lock, ObjectName, Policy, PolicyName, Precondition, Properties,
+    Rules, Version, VersionId,
+};
 use proto::v1::CommitMode;
 use serde::Serialize;
 use std::{future::Future, sync::Arc};
@@ -26,6 +31,14 @@ pub struct Stored {
     pub content: ContentId,
     /// The version it became.
     pub version: Version,
+    /// Its id, as [`Changed::id`](crate::Changed::id). A call without rules, description,
+    /// conditions and lock may not be told one.
+    #[serde(skip)]
+    pub id: Option<VersionId>,
+    /// Log time of the commit, in microseconds since 1970. If the server does not tell it, the time
+    /// that the version's number stands for.
+    #[serde(skip)]
+    pub time: u64,
     /// Bytes that were uploaded.
     pub size: u64,
     /// Bytes of the version's content: more than were uploaded, after an append.
@@ -51,66 +64,30 @@ impl Stored {
     }
 }
 
-/// What the content must hash to.
-#[derive(Debug, Clone, PartialEq, Eq)]
-enum Expected {
-    Blake3(String),
-    Md5(String),
-}
-
-impl Expected {
-    fn parse(text: &str) -> Result<Self, Error> {
-        let digits = text.trim_matches('"').to_ascii_lowercase();
-        let is_hex = digits.bytes().all(|b| b.is_ascii_hexdigit());
-        match digits.len() {
-            64 if is_hex => Ok(Self::Blake3(digits)),
-            32 if is_hex => Ok(Self::Md5(digits)),
-            _ => Err(Error::Invalid(model::Error::invalid(
-                "an expected etag must be a BLAKE3 (64) or an MD5 (32 hexadecimal digits)",
-            ))),
-        }
-    }
-
-    fn check(&self, written: &Written) -> Result<(), Error> {
-        let (algorithm, expected, actual) = match self {
-            Self::Blake3(expected) => ("BLAKE3", expected, written.hash.to_string()),
-            Self::Md5(expected) => {
-                ("MD5", expected, written.md5.map(hex::encode).unwrap_or_default())
-            }
-        };
-        if *expected == actual {
-            return Ok(());
-        }
-        Err(Error::EtagMismatch { algorithm, expected: expected.clone(), actual })
-    }
-}
-
 /// Stores an object when awaited. Dropped before that, it leaves nothing behind; dropped while
 /// the commit is under way, the object may or may not be there.
 #[must_use = "nothing happens until it is awaited"]
 pub struct PutObject {
     source: Source,
+    at_end: Option<AtEnd>,
     upload: Upload,
 }
 
 /// Everything about an upload but its bytes.
-pub(crate) struct Upload {
-    pub(crate) client: Arc<Inner>,
-    pub(crate) place: Place,
-    pub(crate) object: ObjectName,
-    pub(crate) mime_type: Option<String>,
+struct Upload {
+    client: Arc<Inner>,
+    place: Place,
+    object: ObjectName,
+    options: Options,
+    properties: Properties,
     policy: Option<PolicyName>,
     etag: Option<String>,
-    pub(crate) precondition: Precondition,
     md5: bool,
     autocreate: bool,
-    pub(crate) content: Option<ContentId>,
-    pub(crate) mode: CommitMode,
     timings: Option<Timings>,
-    pub(crate) properties: Properties,
-    pub(crate) delete_at: Option<u64>,
 }
 
+takes_conditions!(PutObject: upload.options.conditions);
 takes_properties!(PutObject: upload.properties);
 awaitable!(PutObject => Stored);
 
@@ -126,45 +103,66 @@ impl PutObject {
             client,
             place,
             object: object.clone(),
-            mime_type: None,
+            options: Options::default(),
+            properties: Properties::new(),
             policy: None,
             etag: None,
-            precondition: Precondition::None,
             md5,
             autocreate,
-            content: None,
-            mode: CommitMode::Create,
             timings: None,
-            properties: Properties::new(),
-            delete_at: None,
         };
-        Self { source, upload }
+        Self { source, at_end: None, upload }
+    }
+
+    /// All that the object says beside its content. [`Self::mime_type`] replaces its media type, and
+    /// [`Self::property`] adds to its properties. An empty media type stands for the default.
+    pub fn description(mut self, description: Description) -> Self {
+        self.upload.options.description = Some(description);
+        self
+    }
+
+    /// The retention and legal hold of the version, in a container with object lock. Without a
+    /// retention it gets the container's default.
+    pub fn lock(mut self, lock: Lock) -> Self {
+        self.upload.options.lock = lock;
+        self
+    }
+
+    /// Calls `at_end` after the last byte and before the commit, and stores its values with the
+    /// object. If it fails, nothing is stored and the upload ends with its error. So a checksum that
+    /// follows the content can be verified and kept without buffering the content.
+    pub fn at_end(
+        mut self,
+        at_end: impl FnOnce(&Uploaded) -> Result<Ending, Error> + Send + 'static,
+    ) -> Self {
+        self.at_end = Some(Box::new(at_end));
+        self
     }
 
     /// The media type; `application/octet-stream` otherwise.
     pub fn mime_type(mut self, mime_type: impl Into<String>) -> Self {
-        self.upload.mime_type = Some(mime_type.into());
+        self.upload.options.mime_type = Some(mime_type.into());
         self
     }
 
     /// When the version goes by itself, in seconds since 1970: for good, within moments of that
     /// time. An append leaves it as it is unless this says when.
     pub fn delete_at(mut self, seconds: u64) -> Self {
-        self.upload.delete_at = Some(seconds);
+        self.upload.options.delete_at = Some(seconds);
         self
     }
 
     /// Stores it only as a version beside those there are; [`Error::Conflict`] where versions are
     /// not kept.
     pub fn as_version(mut self) -> Self {
-        self.upload.mode = CommitMode::Version;
+        self.upload.options.mode = CommitMode::Version;
         self
     }
 
     /// Lets the version that it takes the place of stay as an older one also where versions are not
     /// kept, for who has a use for it and deletes it then.
     pub fn keep_latest(mut self) -> Self {
-        self.upload.mode = CommitMode::Keep;
+        self.upload.options.mode = CommitMode::Keep;
         self
     }
 
@@ -190,7 +188,7 @@ impl PutObject {
 
     /// What must hold of the object when it is committed.
     pub fn precondition(mut self, precondition: Precondition) -> Self {
-        self.upload.precondition = precondition;
+        self.upload.options.precondition = precondition;
         self
     }
 
@@ -210,13 +208,13 @@ impl PutObject {
     /// The id of the content, which must be new in the container; of an append to an object that
     /// is there, it must be that object's. One is drawn otherwise.
     pub fn content(mut self, content: ContentId) -> Self {
-        self.upload.content = Some(content);
+        self.upload.options.content = Some(content);
         self
     }
 
     /// Adds to the object, if it is there.
     pub(crate) fn append(mut self) -> Self {
-        self.upload.mode = CommitMode::Append;
+        self.upload.options.mode = CommitMode::Append;
         self
     }
 
@@ -234,8 +232,10 @@ impl PutObject {
     }
 
     async fn run(self) -> Result<Stored, Error> {
-        let Self { upload, source } = self;
-        model::check_properties(&upload.properties)?;
+        let Self { mut upload, at_end, source } = self;
+        upload.check(at_end.is_some())?;
+        let mut description = upload.options.describe(std::mem::take(&mut upload.properties));
+        description.check()?;
         let expected = upload.etag.as_deref().map(Expected::parse).transpose()?;
         let mut watch = Stopwatch::start(upload.timings.clone());
         upload.place.metadata.map().await?;
@@ -243,7 +243,7 @@ impl PutObject {
         let source = upload.in_time("reading the source", upload.with_known_size(source)).await?;
         let prepared = upload.in_time("preparing", upload.prepare(source.size)).await?;
         watch.lap(|s| &mut s.prepare);
-        let traces = Arc::new(Traces::new(upload.client.servers.clone()));
+        let leftovers = Arc::new(Leftovers::new(upload.client.servers.clone()));
         let md5 = upload.md5 || matches!(expected, Some(Expected::Md5(_)));
         let outcome = async {
             let writing = Writing {
@@ -251,29 +251,82 @@ impl PutObject {
                 place: &upload.place,
                 object: &upload.object,
                 prepared: &prepared,
-                traces: &traces,
+                leftovers: &leftovers,
                 shrinks: false,
             };
-            let written = upload.in_time("writing", writing.run(source, md5)).await?;
+            let mut written = upload.in_time("writing", writing.run(source, md5)).await?;
             watch.lap(|s| &mut s.upload);
             if let Some(expected) = &expected {
                 expected.check(&written)?;
             }
-            let traces = traces.clone();
-            let committing = Commit { upload: &upload, prepared: &prepared, traces };
-            let stored = committing.run(written).await;
+            if let Some(at_end) = at_end {
+                complete(at_end, &mut written, &mut description)?;
+            }
+            let stored = upload.commit(&prepared, written, description, &leftovers).await;
             watch.lap(|s| &mut s.commit);
             stored
         }
         .await;
         if outcome.is_err() {
-            traces.tidy().await;
+            leftovers.tidy().await;
         }
         outcome
     }
 }
 
 impl Upload {
+    /// Refuses options that the commit could not honour.
+    fn check(&self, at_end: bool) -> Result<(), Error> {
+        let plain = self.options.are_plain() && !at_end && self.place.rules != Some(Rules::Swift);
+        if self.options.mode == CommitMode::Append && !plain {
+            return Err(Error::invalid(
+                "an append takes no description, condition, lock or `at_end`, and not Swift's \
+                 rules: use a precondition, and describe or lock the object afterwards",
+            ));
+        }
+        self.options.check()
+    }
+
+    async fn commit(
+        &self,
+        prepared: &Prepared,
+        written: Written,
+        description: Description,
+        leftovers: &Leftovers,
+    ) -> Result<Stored, Error> {
+        let Written { metachunks, size, hash, md5, failures } = written;
+        let commit = Commit {
+            place: &self.place,
+            incarnation: prepared.incarnation,
+            object: &self.object,
+            options: &self.options,
+            description,
+            blobs: &[prepared.blob],
+            size,
+            hash: Some(hash),
+            md5,
+            policy: &prepared.policy.name,
+        };
+        let extents = Vec::from_iter((size > 0).then(|| prepared.extent(metachunks)));
+        let Committed { changed, content, tolerance, dropped } =
+            commit.run(extents, leftovers).await?;
+        Counters::add(&self.client.counters.bytes_written, size);
+        Ok(Stored {
+            content,
+            version: changed.version,
+            id: changed.id,
+            time: changed.time,
+            size,
+            total: changed.size,
+            hash,
+            md5: md5.map(hex::encode),
+            policy: prepared.policy.name.clone(),
+            tolerance,
+            dropped,
+            failures,
+        })
+    }
+
     /// Does a part of the upload, unless its deadline passes meanwhile.
     async fn in_time<T>(
         &self,
@@ -306,7 +359,7 @@ impl Upload {
     }
 
     async fn prepare(&self, size: Option<u64>) -> Result<Prepared, Error> {
-        let appends = self.mode == CommitMode::Append;
+        let appends = self.options.mode == CommitMode::Append;
         let placer = MetadataPlacer {
             policy: self.policy.clone(),
             size,

@@ -50,9 +50,9 @@ impl Whereabouts {
         Self { object, volumes: volumes.into_iter().map(|v| (v.id, v)).collect() }
     }
 
-    /// Whether it is time to locate again, for leave to read what is left.
+    /// Whether it is time to locate again, for capabilities to read the rest.
     pub(crate) fn is_stale(&self) -> bool {
-        self.volumes.values().any(|volume| volume.leave.is_stale())
+        self.volumes.values().any(|volume| volume.capabilities.is_stale())
     }
 }
 

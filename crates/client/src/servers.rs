@@ -1,6 +1,6 @@
 //! Talking to chunk servers: one chunk, one request.
 
-use crate::{health::VolumeHealth, lane::LaneBody, leave::Leave};
+use crate::{capabilities::Capabilities, health::VolumeHealth, lane::LaneBody};
 use bytes::Bytes;
 use http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt, Limited};
@@ -28,20 +28,26 @@ pub struct VolumeRef {
     pub score: u32,
     /// The capability or key that its chunk server is shown.
     #[serde(skip)]
-    pub(crate) leave: Leave,
+    pub(crate) capabilities: Capabilities,
 }
 
 impl VolumeRef {
     /// A volume that the answer at hand does not tell of.
     pub(crate) fn unknown(id: VolumeId) -> Self {
-        Self { id, address: String::new(), up: false, score: 0, leave: Leave::default() }
+        Self {
+            id,
+            address: String::new(),
+            up: false,
+            score: 0,
+            capabilities: Capabilities::default(),
+        }
     }
 }
 
 impl From<proto::v1::VolumeRef> for VolumeRef {
     fn from(m: proto::v1::VolumeRef) -> Self {
-        let (id, leave) = (VolumeId(m.id), Leave::default());
-        Self { id, address: m.address, up: m.up, score: m.score, leave }
+        let (id, capabilities) = (VolumeId(m.id), Capabilities::default());
+        Self { id, address: m.address, up: m.up, score: m.score, capabilities }
     }
 }
 
@@ -160,7 +166,7 @@ pub(crate) struct ChunkServers {
 fn request(method: Method, volume: &VolumeRef, chunk: &ChunkName) -> http::request::Builder {
     let uri = format!("/v1/volumes/{}/chunks/{chunk}", volume.id);
     let request = Request::builder().method(method).uri(uri);
-    match volume.leave.header(&chunk.blob, volume.id) {
+    match volume.capabilities.header(&chunk.blob, volume.id) {
         Some(shown) => request.header(CAPABILITY, shown),
         None => request,
     }
@@ -333,12 +339,12 @@ impl ChunkServers {
         volume: &VolumeRef,
         from: &ChunkName,
         to: &ChunkName,
-        leave: &Leave,
+        capabilities: &Capabilities,
     ) -> Result<(), NotCopied> {
         let failed = |reason| NotCopied::Failed { reason, full: false };
         let copy = Method::from_bytes(b"COPY").map_err(|error| failed(error.to_string()))?;
         let mut request = request(copy, volume, from).header("destination", to.to_string());
-        if let Some(shown) = leave.header(&to.blob, volume.id) {
+        if let Some(shown) = capabilities.header(&to.blob, volume.id) {
             request = request.header(DESTINATION_CAPABILITY, shown);
         }
         let request = request.body(transport::full_body(Bytes::new()));

@@ -11,22 +11,21 @@ use crate::{
     Client, Error, Removed,
     changes::awaitable,
     client::Inner,
-    conclude::conclude,
+    commit_outcome::conclude,
     container::Place,
+    leftovers::Leftovers,
     link::Source,
-    locate::locate,
+    locate::{locate, show},
     metadata::{Metadata, ask},
-    object::show,
     prepare::prepare_names,
     table::new_extents,
-    traces::Traces,
 };
 use entries::Entries;
 use futures::{StreamExt, TryStreamExt, stream};
 use lease::Lease;
 use model::{
     AccountName, Container, ContainerId, ContainerName, ErrorKind, Frozen, JobId, ObjectEntry,
-    ObjectName, Subject, Version,
+    ObjectName, Subject, Tags, Version, Which,
 };
 use proto::{
     convert::properties_to,
@@ -50,7 +49,8 @@ const WALKS: usize = 3;
 
 impl Client {
     /// Makes a container that holds what another holds now, with its versions, properties and
-    /// settings, and is frozen for good. Its chunks are copies that take no space.
+    /// settings, and is frozen for good. Its chunks are copies that take no space. Locks are not
+    /// copied.
     ///
     /// The source takes no writes meanwhile. A snapshot that was broken off is neither seen nor
     /// in the way: asking for it again goes on with it, once the lease of the one before is over.
@@ -63,7 +63,8 @@ impl Client {
     ) -> SnapshotContainer {
         SnapshotContainer {
             client: self.inner.clone(),
-            source: self.place(account, container),
+            // Revisions that a protocol hides belong to the snapshot too.
+            source: Place { rules: None, ..self.place(account, container) },
             target: self.place(target_account, target_container),
             lease: LEASE,
         }
@@ -243,8 +244,7 @@ impl Job {
                 Ordering::Less => (source.take(), None),
                 Ordering::Greater => (None, target.take()),
                 Ordering::Equal => match (source.take(), target.take()) {
-                    // Whatever changes a version notes when.
-                    (Some(new), Some(old)) if new.modified == old.modified => continue,
+                    (Some(new), Some(old)) if entries::is_copy(&new, &old) => continue,
                     both => both,
                 },
             };
@@ -287,29 +287,30 @@ impl Job {
     /// Brings a version in, with copies of its chunks.
     async fn import(&self, entry: ObjectEntry) -> Result<(), Error> {
         if entry.marker {
-            let request = self.import_request(entry);
+            let request = self.import_request(ObjectEntry { tags: Some(Tags::new()), ..entry });
             let (metadata, route) = (&self.target.metadata, self.target.route());
             ask!(metadata, route, Write, MetadataClient::import_version, request).await?;
             return Ok(());
         }
-        let (name, version) = (&entry.name, Some(entry.version));
+        let (name, version) = (&entry.name, Which::Number(entry.version));
         let (object, volumes) = if entry.drained {
-            (show(&self.source, name, version).await?, Vec::new())
+            (show(&self.source, name, version, false).await?, Vec::new())
         } else {
             locate(&self.source, name, version).await?
         };
         let count = object.extents().len().max(1);
         let names = prepare_names(&self.target, count, entry.size, None, Some(self.job)).await?;
-        let traces = Traces::new(self.client.servers.clone());
+        let leftovers = Leftovers::new(self.client.servers.clone());
         let source = Source { place: &self.source, object: &object, volumes: &volumes };
         let outcome = async {
-            let (extents, _) = source.copy(&self.client, &names, &traces).await?;
+            let (extents, _) = source.copy(&self.client, &names, &leftovers).await?;
             let extents = new_extents(&self.target, names.incarnation, extents).await?;
+            let tags = Some(object.description.tags.clone());
             let request = v1::ImportVersionRequest {
                 properties: properties_to(object.properties.clone()),
                 blob: names.blobs.first().map(|blob| blob.0.to_vec()).unwrap_or_default(),
                 extents,
-                ..self.import_request(object.entry.clone())
+                ..self.import_request(ObjectEntry { tags, ..object.entry.clone() })
             };
             let target = &self.target;
             let send = |metadata: Arc<Metadata>| {
@@ -319,11 +320,11 @@ impl Job {
                         .await
                 }
             };
-            conclude(target, &names.blobs, &traces, send).await
+            conclude(target, &names.blobs, &leftovers, send).await
         }
         .await;
         if outcome.is_err() {
-            traces.tidy().await;
+            leftovers.tidy().await;
         }
         outcome.map(drop)
     }

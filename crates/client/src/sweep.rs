@@ -1,13 +1,13 @@
 //! Purging and flushing containers: many versions go, a bounded number with each call.
 
 use crate::{Client, Error, changes::awaitable, container::Place, metadata::ask};
-use model::{AccountName, ContainerName, ListedName, ObjectName, Versioning};
+use model::{AccountName, ContainerName, ListedName, ObjectName, Versioning, Which};
 use proto::v1::{self, metadata_client::MetadataClient};
 use serde::Serialize;
 use std::time::Duration;
 
 impl Client {
-    /// Removes the versions of objects beyond those that the container keeps.
+    /// Removes the versions of objects beyond those that the container keeps. Locked versions stay.
     pub fn purge_container(
         &self,
         account: &AccountName,
@@ -22,7 +22,7 @@ impl Client {
         }
     }
 
-    /// Deletes what is in a container, and keeps the container.
+    /// Deletes the objects of a container, and keeps the container. Locked versions stay.
     pub fn flush_container(
         &self,
         account: &AccountName,
@@ -82,7 +82,7 @@ impl PurgeContainer {
                 let shown = self.client.show_container(&place.account, &place.container).await?;
                 match shown.versioning {
                     Versioning::Disabled | Versioning::Suspended => 1,
-                    Versioning::Keep(keep) => keep,
+                    Versioning::Keep(keep) | Versioning::Newest(keep) => keep,
                     // Whether there is such an object is the server's to say.
                     Versioning::Unlimited | Versioning::Paused
                         if self.markers_age.is_none() && self.object.is_none() =>
@@ -131,7 +131,8 @@ awaitable!(FlushContainer => Removed);
 impl FlushContainer {
     /// Whether everything goes at once and for good: every version and every delete marker,
     /// whatever the container keeps. Otherwise each object is deleted as
-    /// [`Client::delete_object`] does it, which leaves delete markers where versions are kept.
+    /// [`Client::delete_object`] does it, which leaves delete markers where versions are kept,
+    /// above locked versions too.
     pub fn fast(mut self, fast: bool) -> Self {
         self.fast = fast;
         self
@@ -145,12 +146,14 @@ impl FlushContainer {
         let place = &self.place;
         let shown = self.client.show_container(&place.account, &place.container).await?;
         let mut removed = Removed::default();
+        let mut after = None;
         loop {
             let request = v1::FlushContainerRequest {
                 request_id: place.metadata.request_id(),
                 account: place.account.to_string(),
                 container: place.container.to_string(),
                 incarnation: shown.incarnation,
+                after,
             };
             let (metadata, route) = (&place.metadata, place.route());
             let answer =
@@ -160,38 +163,41 @@ impl FlushContainer {
             if answer.complete {
                 return Ok(removed);
             }
+            after = answer.next;
         }
     }
 
+    /// Goes through the names once: an expired object is listed for a while, and cannot be deleted.
     async fn delete(self) -> Result<Removed, Error> {
         let Place { account, container, .. } = &self.place;
-        let mut removed = Removed::default();
-        loop {
-            let page = self.client.list_objects(account, container).await?;
-            let name = |item: ListedName<model::ObjectEntry>| match item {
-                ListedName::Entry(entry) => Some(entry.name),
-                ListedName::Prefix(_) => None,
-            };
-            let names: Vec<ObjectName> = page.items.into_iter().filter_map(name).collect();
-            if names.is_empty() {
-                return Ok(removed);
-            }
-            let mut progress = false;
-            let mut refused = None;
-            for (_, outcome) in self.client.delete_objects(account, container, names).await? {
+        let (mut removed, mut refused) = (Removed::default(), None);
+        let mut next = Some(Default::default());
+        while let Some(after) = next {
+            let page = self.client.list_objects(account, container).resume(after).await?;
+            next = page.next;
+            let names =
+                page.items.into_iter().filter_map(ListedName::entry).map(|e| e.name).collect();
+            for outcome in self.delete_some(names).await? {
                 match outcome {
-                    Ok(_) => {
-                        removed.versions += 1;
-                        progress = true;
-                    }
-                    // Somebody else deleted it.
-                    Err(Error::NoSuchObject(_)) => progress = true,
+                    Ok(found) => removed.versions += u64::from(found),
+                    // It has expired, or another client deleted it.
+                    Err(Error::NoSuchObject(_)) => {}
                     Err(error) => refused = Some(error),
                 }
             }
-            if let (false, Some(error)) = (progress, refused) {
-                return Err(error);
-            }
         }
+        refused.map_or(Ok(removed), Err)
+    }
+
+    /// Deletes objects by the client's rules; tells of each whether it was found.
+    async fn delete_some(&self, names: Vec<ObjectName>) -> Result<Vec<Result<bool, Error>>, Error> {
+        let Place { account, container, rules, .. } = &self.place;
+        if rules.is_none() {
+            let outcomes = self.client.delete_objects(account, container, names).await?;
+            return Ok(outcomes.into_iter().map(|(_, outcome)| outcome.map(|_| true)).collect());
+        }
+        let named = names.into_iter().map(|name| (name, Which::Current));
+        let outcomes = self.client.remove_objects(account, container, named).await?;
+        Ok(outcomes.into_iter().map(|outcome| outcome.map(|removal| removal.found)).collect())
     }
 }

@@ -4,14 +4,14 @@ use crate::{
     Client, Error, Source, VolumeRef,
     changes::awaitable,
     client::Inner,
-    conclude::conclude,
+    commit_outcome::conclude,
     container::Place,
     get,
+    leftovers::Leftovers,
     locate::locate,
     metadata::{Metadata, ask},
     prepare::{MetadataPlacer, Prepared},
     table::new_extents,
-    traces::Traces,
     writer::Written,
     writing::Writing,
 };
@@ -123,7 +123,7 @@ impl TruncateObject {
     }
 
     async fn attempt(&self) -> Result<Truncated, Error> {
-        let (object, volumes) = locate(&self.place, &self.object, self.version).await?;
+        let (object, volumes) = locate(&self.place, &self.object, self.version.into()).await?;
         let (entry, size) = (&object.entry, self.size);
         if entry.marker {
             let message = format!("version {} of {} is a delete marker", entry.version, entry.name);
@@ -139,10 +139,10 @@ impl TruncateObject {
             return Ok(Truncated { version, before, size, rewritten: 0 });
         }
         let cut = cut(object.extents(), size);
-        let traces = Arc::new(Traces::new(self.client.servers.clone()));
-        let outcome = self.cut(object, volumes, cut, &traces).await;
+        let leftovers = Arc::new(Leftovers::new(self.client.servers.clone()));
+        let outcome = self.cut(object, volumes, cut, &leftovers).await;
         if outcome.is_err() {
-            traces.tidy().await;
+            leftovers.tidy().await;
         }
         match outcome {
             Ok(()) => Ok(Truncated { version, before, size, rewritten: size - cut.start }),
@@ -162,7 +162,7 @@ impl TruncateObject {
         object: Object,
         volumes: Vec<VolumeRef>,
         cut: Cut,
-        traces: &Arc<Traces>,
+        leftovers: &Arc<Leftovers>,
     ) -> Result<(), Error> {
         let place = &self.place;
         let within = cut.within.and_then(|index| object.extents().get(index));
@@ -172,7 +172,7 @@ impl TruncateObject {
             None => (place.show().await?.incarnation, None, Vec::new()),
             Some(extent) => {
                 let (prepared, written) =
-                    self.rewrite(extent.policy.clone(), &object, volumes, cut, traces).await?;
+                    self.rewrite(extent.policy.clone(), &object, volumes, cut, leftovers).await?;
                 let extent = prepared.extent(written.metachunks);
                 let blobs = vec![extent.blob];
                 let tail = new_extents(place, prepared.incarnation, vec![extent]).await?.pop();
@@ -199,7 +199,7 @@ impl TruncateObject {
                 ask!(metadata, place.route(), Write, MetadataClient::truncate_object, request).await
             }
         };
-        conclude(place, &blobs, traces, send).await?;
+        conclude(place, &blobs, leftovers, send).await?;
         Ok(())
     }
 
@@ -210,7 +210,7 @@ impl TruncateObject {
         object: &Object,
         volumes: Vec<VolumeRef>,
         cut: Cut,
-        traces: &Arc<Traces>,
+        leftovers: &Arc<Leftovers>,
     ) -> Result<(Prepared, Written), Error> {
         let placer = MetadataPlacer {
             policy: Some(policy),
@@ -227,7 +227,7 @@ impl TruncateObject {
             place: &self.place,
             object: &self.object,
             prepared: &prepared,
-            traces,
+            leftovers,
             shrinks: true,
         };
         let source = Source::reader(kept.into_reader()).sized(bytes);

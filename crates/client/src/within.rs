@@ -1,11 +1,15 @@
 //! The calls about one container, without its names in each.
 
 use crate::{
-    Client, CreateContainer, DeleteObject, Deleted, DrainObject, Error, GetObject, HeadObject,
-    Link, ListObjects, LocateObject, PutObject, RepairObject, ShowObject, Source, TouchObject,
-    TruncateObject, UpdateContainer, UpdateObject,
+    Client, CreateContainer, DeleteObject, Deleted, DescribeObject, DrainObject, Error, GetObject,
+    HeadObject, Link, ListObjects, LocateObject, LockObject, MakeCurrent, PutObject, RemoveObject,
+    RemoveObjects, RepairObject, ShowObject, Source, TouchObject, TruncateObject, UpdateContainer,
+    UpdateObject,
 };
-use model::{AccountName, Container, ContainerName, ObjectName};
+use model::{
+    AccountName, Container, ContainerLock, ContainerName, DescriptionChanges, ObjectName, Version,
+    Which,
+};
 
 /// A container by its names, which need not exist, and the calls of [`Client`] about it and its
 /// objects. From [`Client::container`].
@@ -42,6 +46,7 @@ calls! {
     show_container() -> impl Future<Output = Result<Container, Error>> + Send;
     update_container() -> UpdateContainer;
     delete_container() -> impl Future<Output = Result<(), Error>> + Send;
+    lock_container(lock: ContainerLock) -> impl Future<Output = Result<(), Error>> + Send;
     list_objects() -> ListObjects;
     put_object(object: &ObjectName, source: impl Into<Source>) -> PutObject;
     append_object(object: &ObjectName, source: impl Into<Source>) -> PutObject;
@@ -56,6 +61,11 @@ calls! {
     repair_object(object: &ObjectName) -> RepairObject;
     link_object(object: &ObjectName) -> Link;
     delete_object(object: &ObjectName) -> DeleteObject;
+    remove_object(object: &ObjectName) -> RemoveObject;
+    remove_objects(objects: impl IntoIterator<Item = (ObjectName, Which)>) -> RemoveObjects;
+    make_current(object: &ObjectName, version: Version) -> MakeCurrent;
+    describe_object(object: &ObjectName, changes: DescriptionChanges) -> DescribeObject;
+    lock_object(object: &ObjectName) -> LockObject;
 }
 
 impl InContainer {

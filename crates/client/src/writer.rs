@@ -3,7 +3,7 @@
 use crate::{
     Error, VolumeFailure,
     memory::{Memory, Window},
-    row::{Placed, Row, RowContext},
+    metachunk_writer::{MetachunkWriter, Placed, WriteContext},
     source::Source,
     steady,
     stripe::{self, Encoder, Filling, MetachunkSums, buffer_bytes},
@@ -73,7 +73,7 @@ pub(crate) struct Written {
 struct Active {
     number: u32,
     placed: Placed,
-    row: Row,
+    writer: MetachunkWriter,
     sums: MetachunkSums,
     stripes: u32,
     bytes: u64,
@@ -82,7 +82,7 @@ struct Active {
 /// Writes one content.
 pub(crate) struct Writer {
     spec: Spec,
-    context: Arc<RowContext>,
+    context: Arc<WriteContext>,
     placer: Arc<dyn Placer>,
     memory: Memory,
     window: Window,
@@ -100,7 +100,7 @@ impl Writer {
     /// A writer with the placements of the first metachunks.
     pub(crate) fn new(
         spec: Spec,
-        context: Arc<RowContext>,
+        context: Arc<WriteContext>,
         placer: Arc<dyn Placer>,
         memory: Memory,
         placements: Vec<Placed>,
@@ -252,9 +252,9 @@ impl Writer {
         };
         let number = self.begun;
         self.begun += 1;
-        let row = Row::open(self.context.clone(), number, &placed);
+        let writer = MetachunkWriter::open(self.context.clone(), number, &placed);
         let sums = MetachunkSums::new(self.context.blob, number, self.spec.policy.method);
-        Ok(Active { number, placed, row, sums, stripes: 0, bytes: 0 })
+        Ok(Active { number, placed, writer, sums, stripes: 0, bytes: 0 })
     }
 
     /// Asks where further metachunks go: twice as many each time, as a long content is likely
@@ -281,7 +281,7 @@ impl Writer {
         let pieces = self.encoder.encode(filling, &mut current.sums, current.stripes)?;
         let data = stripe::data(&pieces, self.spec.policy.method, bytes);
         let data: Vec<Bytes> = data.filter(|_| self.spec.md5.is_some()).collect();
-        current.row.push(pieces);
+        current.writer.push(pieces);
         // It is hashed while it is sent. Until both are done it is in the stream's window, and so
         // what waits here is bounded too.
         for piece in data {
@@ -316,7 +316,7 @@ impl Writer {
         let footers: Vec<Bytes> = (0..self.spec.policy.method.width() as u8)
             .map(|position| Bytes::from(self.footer(&active, position).encode()))
             .collect();
-        active.row.end(footers);
+        active.writer.end(footers);
         self.finishing.push_back(active);
         while self.finishing.len() > ROWS_FINISHING {
             self.settle_one().await?;
@@ -344,7 +344,7 @@ impl Writer {
     async fn settle_one(&mut self) -> Result<(), Error> {
         // It stays in the queue while it is waited for: a cancellation must find it there.
         let Some(oldest) = self.finishing.front_mut() else { return Ok(()) };
-        let outcome = oldest.row.finished().await?;
+        let outcome = oldest.writer.finished().await?;
         let Some(oldest) = self.finishing.pop_front() else { return Ok(()) };
         self.done.failures.extend(outcome.failures);
         self.done.metachunks.push(Metachunk {

@@ -4,10 +4,10 @@ use crate::{
     Error,
     client::Inner,
     container::Place,
+    leftovers::Leftovers,
+    metachunk_writer::WriteContext,
     prepare::{MetadataPlacer, Prepared},
-    row::RowContext,
     source::Source,
-    traces::Traces,
     writer::{SOURCE_STALL, Spec, Writer, Written},
 };
 use model::ObjectName;
@@ -20,7 +20,7 @@ pub(crate) struct Writing<'a> {
     pub(crate) place: &'a Place,
     pub(crate) object: &'a ObjectName,
     pub(crate) prepared: &'a Prepared,
-    pub(crate) traces: &'a Arc<Traces>,
+    pub(crate) leftovers: &'a Arc<Leftovers>,
     /// It takes the place of more than it is.
     pub(crate) shrinks: bool,
 }
@@ -38,10 +38,10 @@ impl Writing<'_> {
             length: source.size,
             stall: SOURCE_STALL,
         };
-        let context = RowContext {
+        let context = WriteContext {
             servers: self.client.servers.clone(),
             counters: self.client.counters.clone(),
-            traces: self.traces.clone(),
+            leftovers: self.leftovers.clone(),
             blob: prepared.blob,
             quorum: prepared.policy.method.quorum(),
             failed: CancellationToken::new(),

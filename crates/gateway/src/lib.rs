@@ -11,7 +11,7 @@
 //! - `http`: the parts that any protocol over HTTP needs. It knows neither store nor protocol.
 //! - `objects`: reading, writing and deleting objects and versions, whatever the protocol.
 //! - `swift`: the API. `route` finds the handler of a request, `call` is one request below `/v1`,
-//!   `refusal` the one table from errors to statuses; `access`, `login`, `large`, `bulk` and `web`
+//!   `statuses` the one table from errors to statuses; `access`, `login`, `large`, `bulk` and `web`
 //!   say themselves what they hold.
 #![forbid(unsafe_code)]
 
@@ -27,7 +27,7 @@ pub use crate::http::{
     tls::{Tls, TlsError},
 };
 pub use config::{Cdn, Config, Rates};
-pub use objects::{gateway::Gateway, kept, whole};
+pub use objects::{gateway::Gateway, kept, level::NotReady, whole};
 pub use seams::{Clock, Random, Seams};
 pub use serve::{Face, serve};
 pub use swift::media_type;

@@ -3,7 +3,9 @@
 use crate::{
     http::{
         front::Front,
+        headers,
         server::{self, Connection, Settings},
+        time,
     },
     objects::gateway::Gateway,
     swift,
@@ -41,10 +43,14 @@ pub async fn serve(
     let answer = move |front: Front, request| {
         let gateway = gateway.traced(&front.transaction);
         async move {
-            match face {
+            let mut response = match face {
                 Face::Swift => swift::route::answer(&gateway, &front, request).await,
                 Face::Cdn => swift::web::cdn::answer(&gateway, &front, request).await,
-            }
+            };
+            // Hyper would take the system's clock.
+            let date = time::http_seconds(gateway.seams.now_seconds());
+            headers::set(response.headers_mut(), "date", &date);
+            response
         }
     };
     server::serve(settings, listener, answer, shutdown, drain).await;

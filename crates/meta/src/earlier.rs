@@ -18,7 +18,7 @@ use std::{
 const PREFIX: &str = "meta-before-";
 
 /// Copies the metadata of a single server, if this release will raise them to a level that they
-/// were not at. Answers where the copy is.
+/// were not at. Answers where the copy is, at later starts too, until somebody removes it.
 ///
 /// # Errors
 /// The copy cannot be made; then the metadata are as they were.
@@ -28,11 +28,11 @@ pub fn keep_earlier(config: &Config) -> Result<Option<PathBuf>, Error> {
 
 pub(crate) fn keep_below(level: u32, dir: &Path, reserve: u64) -> Result<Option<PathBuf>, Error> {
     let Some(mut identity) = Identity::read(&OsDisk, dir)? else { return Ok(None) };
-    if identity.level >= level {
-        return Ok(None);
-    }
     let parent = dir.parent().unwrap_or(Path::new("/"));
     let copy = parent.join(format!("{PREFIX}{level}"));
+    if identity.level >= level {
+        return Ok(copy.exists().then_some(copy));
+    }
     let unfinished = parent.join(format!("{PREFIX}{level}.tmp"));
     let failed = |source| Error::Io { action: "copy the metadata to", path: copy.clone(), source };
 
@@ -59,7 +59,7 @@ pub(crate) fn keep_below(level: u32, dir: &Path, reserve: u64) -> Result<Option<
         Ok(())
     };
     replace().map_err(failed)?;
-    identity.level = level;
+    identity.raise(level);
     identity.save(&OsDisk, dir)?;
     Ok(Some(copy))
 }

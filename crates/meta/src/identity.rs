@@ -11,8 +11,9 @@ const FILE: &str = "node.json";
 /// No identity file is larger.
 const MAX_BYTES: u64 = 64 * 1024;
 
-/// The version of the data directory's layout.
-const FORMAT: u32 = 1;
+/// The version of the data directory's layout. Version 2 differs from 1 only in that the first
+/// release, which ignores the level, refuses it before it changes anything.
+const FORMAT: u32 = 2;
 
 /// The record of a data directory.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,7 +32,7 @@ pub struct Identity {
     pub boot: Option<BootRecord>,
     /// Why the directory must not be used any more, if that was found out.
     pub quarantined: Option<String>,
-    /// The highest level that a single server may have raised its store to. The first release knows
+    /// The highest level that a partition in it may have been raised to. The first release knows
     /// only the first level, and leaves this out.
     #[serde(default = "first_level")]
     pub level: u32,
@@ -111,13 +112,25 @@ impl Identity {
         let bytes = disk::read_file(disk, &path, MAX_BYTES).map_err(io("read"))?;
         let identity: Self = serde_json::from_slice(&bytes)
             .map_err(|e| unusable(format!("{FILE} is not a record of a node ({e})")))?;
-        if identity.format != FORMAT {
+        if !(1..=FORMAT).contains(&identity.format) {
             return Err(unusable(format!(
                 "its format is {}, this version of cairn knows {FORMAT}",
                 identity.format
             )));
         }
+        if identity.level > state::FEATURE_LEVEL {
+            return Err(unusable(format!(
+                "it was raised to level {}, this version of cairn knows {}: start the newer release",
+                identity.level,
+                state::FEATURE_LEVEL
+            )));
+        }
         Ok(Some(identity))
+    }
+
+    /// Keeps programs out that do not know a level.
+    pub fn raise(&mut self, level: u32) {
+        (self.format, self.level) = (FORMAT, self.level.max(level));
     }
 
     /// The boot that this start begins, in place of the last one if that was not admitted. Saved

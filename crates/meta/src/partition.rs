@@ -139,6 +139,11 @@ impl Partition {
         self.0.replica.reached.time.next(clock)
     }
 
+    /// Its feature level, as far as this replica has applied the log.
+    pub fn level(&self) -> u32 {
+        self.0.replica.reached.level()
+    }
+
     /// Changes whenever something was applied.
     pub fn applied(&self) -> watch::Receiver<u64> {
         self.0.replica.applied.clone()
@@ -197,8 +202,9 @@ impl Partition {
         }
         let reached = &self.0.replica.reached;
         let (time, level) = (reached.time.next(clock), reached.level());
-        let depends_on_expiry = command.depends_on_expiry();
-        let entry = state::Entry { index: 0, time, request, command };
+        let depends_on_expiry = level < state::VERSIONS_LEVEL && command.depends_on_expiry();
+        let entry =
+            state::Entry { index: 0, time, ahead: time.saturating_sub(clock), request, command };
         let entry = EncodedEntry(Bytes::from(entry.encode(level)?));
         let (answer, answered) = oneshot::channel();
         let pending = Pending { entry, time, level, depends_on_expiry, answer };

@@ -7,23 +7,30 @@
 #![forbid(unsafe_code)]
 
 mod chunk;
+mod description;
 mod error;
 mod id;
 mod location;
+mod lock;
 mod map;
 mod name;
 mod object;
 mod policy;
+mod revision;
 mod trace;
 mod user;
 
 pub use chunk::{ChunkName, Extent, Metachunk};
+pub use description::{
+    Checksum, ChecksumAlgorithm, Description, DescriptionChanges, Header, Headers, Notes, Tags,
+};
 pub use error::{Error, ErrorKind, Subject};
 pub use id::{
     BlobId, ClusterId, ContainerId, ContentId, Hash, JobId, NodeId, PartitionId, RequestId, Slot,
     Version, VolumeId, WriteId,
 };
 pub use location::Location;
+pub use lock::{ContainerLock, DefaultRetention, Lock, LockMode, Period, Retention};
 pub use map::{
     Administrative, ClusterMap, Liveness, Node, Partition, PartitionTable, Volume, VolumeReport,
 };
@@ -35,5 +42,6 @@ pub use object::{
 pub use policy::{
     BLOCK_BYTES, MAX_CHUNK_BLOCKS, MAX_WIDTH, Method, Policy, PolicyName, SmallObjects,
 };
+pub use revision::{Condition, Lookup, MAX_CONDITIONS, Removal, Revision, Rules, VersionId, Which};
 pub use trace::TraceId;
 pub use user::{KeyHash, Right, Role, User, UserKey, UserName};

@@ -1,8 +1,9 @@
 //! Accounts, containers, objects, and listings of them.
 
 use crate::{
-    AccountName, ContainerId, ContainerName, ContentId, Error, ErrorKind, Extent, Hash, JobId,
-    Method, ObjectName, PolicyName, Subject, Version,
+    AccountName, Checksum, ContainerId, ContainerLock, ContainerName, ContentId, Description,
+    Error, ErrorKind, Extent, Hash, JobId, Lock, Method, Notes, ObjectName, PolicyName, Rules,
+    Subject, Tags, Version, VersionId,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -125,16 +126,20 @@ pub enum Versioning {
     /// Kept versions stay. An overwrite replaces only the null version: the one that was written
     /// while versions were not kept.
     Paused,
+    /// The newest so many versions are kept (1 to 100): an overwrite removes all older revisions
+    /// that are not locked.
+    Newest(u32),
 }
 
 impl Versioning {
-    /// OpenIO's number for it: 0, 1, below 0, or N. It has none for `Paused`, which is 1 as well.
+    /// OpenIO's number for it: 0, 1, below 0, or N. `Newest(n)` is n too. `Paused` is below 0, so
+    /// that a purge by this number spares the versions that were kept.
     pub fn number(self) -> i64 {
         match self {
             Self::Disabled => 0,
-            Self::Suspended | Self::Paused => 1,
-            Self::Unlimited => -1,
-            Self::Keep(n) => n.into(),
+            Self::Suspended => 1,
+            Self::Unlimited | Self::Paused => -1,
+            Self::Keep(n) | Self::Newest(n) => n.into(),
         }
     }
 
@@ -152,7 +157,12 @@ impl Versioning {
 
     /// Whether an overwrite keeps the version before it and a delete leaves a marker.
     pub fn keeps_versions(self) -> bool {
-        matches!(self, Self::Unlimited | Self::Keep(_))
+        matches!(self, Self::Unlimited | Self::Keep(_) | Self::Newest(_))
+    }
+
+    /// Whether clients of gateways are told ids of versions: these are kept, or were.
+    pub fn has_ids(self) -> bool {
+        self.keeps_versions() || self == Self::Paused
     }
 }
 
@@ -175,6 +185,9 @@ pub struct Container {
     pub policy: Option<PolicyName>,
     /// How many versions it keeps.
     pub versioning: Versioning,
+    /// Its object lock, if that is on.
+    #[serde(default)]
+    pub lock: Option<ContainerLock>,
     /// Most bytes it may hold.
     pub quota: Option<u64>,
     /// Versions stored, delete markers not counted.
@@ -209,8 +222,19 @@ pub struct ObjectEntry {
     pub name: ObjectName,
     /// Its version.
     pub version: Version,
-    /// Whether it is the newest version of its name.
+    /// Its id for clients of gateways. The null revision has none in a container that has no ids
+    /// ([`Versioning::has_ids`]).
+    #[serde(skip)]
+    pub id: Option<VersionId>,
+    /// Whether it is the current version of its name, or the delete marker in its place.
     pub latest: bool,
+    /// Log time at which it was made current, in microseconds since 1970, unless it is current just
+    /// because it is the newest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub current_since: Option<u64>,
+    /// When it ceases to be current, in seconds since 1970. It stays as a version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub current_until: Option<u64>,
     /// Whether it is a delete marker.
     pub marker: bool,
     /// Whether its content was drained: the metadata is all that is left.
@@ -224,8 +248,17 @@ pub struct ObjectEntry {
     /// MD5 of the content, where the writer asked for it.
     #[serde(with = "md5_hex")]
     pub md5: Option<[u8; 16]>,
-    /// The media type the writer gave.
+    /// The media type with the notes behind it; [`Self::media_type`] has it alone.
     pub mime_type: String,
+    /// A gateway's notes.
+    #[serde(default, skip_serializing_if = "Notes::is_empty")]
+    pub notes: Notes,
+    /// The checksum that the writer gave.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checksum: Option<Checksum>,
+    /// Its retention and legal hold.
+    #[serde(default, skip_serializing_if = "Lock::is_empty")]
+    pub lock: Lock,
     /// The policy it was written with.
     pub policy: PolicyName,
     /// Log time of the first commit of this version, in microseconds since 1970.
@@ -238,9 +271,23 @@ pub struct ObjectEntry {
     /// User properties, in listings that asked for them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub properties: Option<Properties>,
+    /// Tags, in listings that asked for them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tags: Option<Tags>,
 }
 
 impl ObjectEntry {
+    /// The media type that the writer gave.
+    pub fn media_type(&self) -> &str {
+        self.mime_type.strip_suffix(&self.notes.to_string()).unwrap_or(&self.mime_type)
+    }
+
+    /// When the version expires, in seconds since 1970: at `delete_at`, unless a lock keeps it.
+    /// Reads find it until the store has removed it, some seconds later.
+    pub fn expires(&self) -> Option<u64> {
+        self.lock.expiry(self.delete_at).filter(|_| !self.marker)
+    }
+
     /// The entity tag in hexadecimal: MD5 where there is one, else BLAKE3.
     pub fn etag(&self) -> Option<String> {
         match (&self.md5, &self.hash) {
@@ -278,8 +325,11 @@ pub struct Object {
     /// What listings show of it.
     #[serde(flatten)]
     pub entry: ObjectEntry,
-    /// User properties.
+    /// User properties, with the headers among them ([`Description::flat_properties`]).
     pub properties: Properties,
+    /// Its description.
+    #[serde(skip)]
+    pub description: Description,
     /// How its content is encoded; `None` where there is none: of a delete marker, an empty object
     /// and a drained one.
     pub method: Option<Method>,
@@ -335,6 +385,12 @@ pub struct ListQuery {
     pub with_deleted: bool,
     /// User properties with the entries (of objects).
     pub properties: bool,
+    /// Tags with the entries (of objects).
+    pub tags: bool,
+    /// Only revisions that this protocol shows. Swift shows no delete markers that cover an expired
+    /// version. Neither shows the empty versions by which the gateway of the first release named the
+    /// current version: that version is current in their place.
+    pub rules: Option<Rules>,
     /// The same entries in the reverse order: the last name first, and of each name the oldest
     /// version.
     pub reverse: bool,

@@ -1,16 +1,34 @@
 //! Messages as [`model`] types and back. Whatever comes in is checked here, once.
 
 mod cluster;
+mod description;
+mod listing;
+mod lock;
+mod object;
+mod revision;
+#[cfg(test)]
+mod tests;
 mod user;
 
+pub use lock::{lock_from, lock_to, retention_change_from, retention_change_to};
+pub use object::{hash_from, md5_from};
+pub use revision::{
+    conditions_from, conditions_to, id_from, id_to, lookup_from, rules_from, rules_to, which_from,
+    which_to,
+};
 pub use user::{role_from, role_to};
 
 use crate::v1;
 use model::{
-    Account, BlobId, Body, Container, ContainerEntry, ContainerId, ContentId, Error, Extent,
-    Frozen, Hash, JobId, ListQuery, ListedName, Listing, Metachunk, Object, ObjectEntry,
-    Precondition, Properties, Version, Versioning, VolumeId, WriteId,
+    Account, BlobId, Container, ContainerEntry, ContainerId, Error, Extent, Frozen, JobId,
+    Metachunk, Properties, Versioning, VolumeId, WriteId,
 };
+
+/// The number of [`Versioning::Paused`] in requests. The first release refuses it, and all above.
+const PAUSED: i64 = 1 << 32;
+
+/// The number of [`Versioning::Newest`] in requests, less the versions that it keeps.
+const NEWEST: i64 = 1 << 33;
 
 /// Most rows of a chunk table in one message.
 const MAX_METACHUNKS: usize = 65_536;
@@ -23,13 +41,23 @@ fn missing(what: &str) -> Error {
     Error::invalid(format!("the message lacks its {what}"))
 }
 
+fn unknown(what: &str, value: impl std::fmt::Display) -> Error {
+    Error::invalid(format!("{what} {value} is not known to this release"))
+}
+
+/// Keys and values; a key given twice is refused.
+fn pairs_from(list: Vec<v1::Property>, what: &str) -> Result<Properties, Error> {
+    let count = list.len();
+    let pairs: Properties = list.into_iter().map(|p| (p.key, p.value)).collect();
+    if pairs.len() != count {
+        return Err(Error::invalid(format!("a {what} is given twice")));
+    }
+    Ok(pairs)
+}
+
 /// Properties from a message; a key given twice is refused.
 pub fn properties_from(list: Vec<v1::Property>) -> Result<Properties, Error> {
-    let count = list.len();
-    let properties: Properties = list.into_iter().map(|p| (p.key, p.value)).collect();
-    if properties.len() != count {
-        return Err(Error::invalid("a property is given twice"));
-    }
+    let properties = pairs_from(list, "property")?;
     model::check_properties(&properties)?;
     Ok(properties)
 }
@@ -97,6 +125,25 @@ impl From<ContainerEntry> for v1::ContainerEntry {
     }
 }
 
+/// A versioning from its number in a request.
+pub fn versioning_from(number: i64) -> Result<Versioning, Error> {
+    match u32::try_from(number.saturating_sub(NEWEST)) {
+        Ok(versions) => Ok(Versioning::Newest(versions)),
+        Err(_) if number == PAUSED => Ok(Versioning::Paused),
+        Err(_) => Versioning::from_number(number),
+    }
+}
+
+/// The number of a versioning in a request: OpenIO's, or one that servers of the first release
+/// refuse.
+pub fn versioning_to(versioning: Versioning) -> i64 {
+    match versioning {
+        Versioning::Paused => PAUSED,
+        Versioning::Newest(versions) => NEWEST + i64::from(versions),
+        other => other.number(),
+    }
+}
+
 impl TryFrom<v1::Container> for Container {
     type Error = Error;
     fn try_from(m: v1::Container) -> Result<Self, Error> {
@@ -108,7 +155,8 @@ impl TryFrom<v1::Container> for Container {
             created: m.created,
             modified: m.modified,
             policy: m.policy.map(|p| p.parse()).transpose()?,
-            versioning: Versioning::from_number(m.versioning)?,
+            versioning: versioning_from(m.exact_versioning.unwrap_or(m.versioning))?,
+            lock: m.lock.map(TryInto::try_into).transpose()?,
             quota: m.quota,
             objects: m.objects,
             bytes: m.bytes,
@@ -158,6 +206,8 @@ impl From<Container> for v1::Container {
             modified: c.modified,
             policy: c.policy.map(|p| p.to_string()),
             versioning: c.versioning.number(),
+            exact_versioning: Some(versioning_to(c.versioning)).filter(|exact| *exact >= PAUSED),
+            lock: c.lock.map(Into::into),
             quota: c.quota,
             objects: c.objects,
             bytes: c.bytes,
@@ -241,230 +291,6 @@ impl From<Extent> for v1::Extent {
             chunk_method: e.method.to_string(),
             chunk_blocks: e.chunk_blocks,
             metachunks: e.metachunks.into_iter().map(Into::into).collect(),
-        }
-    }
-}
-
-/// An MD5 from a message.
-pub fn md5_from(bytes: Option<Vec<u8>>) -> Result<Option<[u8; 16]>, Error> {
-    bytes
-        .map(|b| <[u8; 16]>::try_from(b).map_err(|_| Error::invalid("an MD5 has 16 bytes")))
-        .transpose()
-}
-
-/// A BLAKE3 hash from a message.
-pub fn hash_from(bytes: Option<Vec<u8>>) -> Result<Option<Hash>, Error> {
-    bytes.map(|b| Hash::try_from(&b[..])).transpose()
-}
-
-impl TryFrom<v1::ObjectEntry> for ObjectEntry {
-    type Error = Error;
-    fn try_from(m: v1::ObjectEntry) -> Result<Self, Error> {
-        Ok(Self {
-            name: m.name.parse()?,
-            version: Version(m.version),
-            latest: m.latest,
-            marker: m.marker,
-            drained: m.drained,
-            content: ContentId::try_from(&m.content[..])?,
-            size: m.size,
-            hash: hash_from(m.hash)?,
-            md5: md5_from(m.md5)?,
-            mime_type: m.mime_type,
-            policy: m.policy.parse()?,
-            created: m.created,
-            modified: m.modified,
-            delete_at: m.delete_at,
-            properties: m.properties.map(|p| properties_from(p.list)).transpose()?,
-        })
-    }
-}
-
-impl From<ObjectEntry> for v1::ObjectEntry {
-    fn from(e: ObjectEntry) -> Self {
-        Self {
-            name: e.name.to_string(),
-            version: e.version.0,
-            latest: e.latest,
-            marker: e.marker,
-            content: e.content.0.to_vec(),
-            size: e.size,
-            hash: e.hash.map(|h| h.0.to_vec()),
-            md5: e.md5.map(|m| m.to_vec()),
-            mime_type: e.mime_type,
-            policy: e.policy.to_string(),
-            created: e.created,
-            modified: e.modified,
-            drained: e.drained,
-            delete_at: e.delete_at,
-            properties: e.properties.map(|p| v1::Properties { list: properties_to(p) }),
-        }
-    }
-}
-
-impl TryFrom<v1::Object> for Object {
-    type Error = Error;
-    fn try_from(m: v1::Object) -> Result<Self, Error> {
-        let entry: ObjectEntry = m.entry.ok_or_else(|| missing("entry"))?.try_into()?;
-        let body = if entry.marker {
-            Body::Marker
-        } else {
-            let extents = m.extents.into_iter().map(TryInto::try_into);
-            Body::Extents(extents.collect::<Result<_, _>>()?)
-        };
-        let method = match (m.chunk_method, &body) {
-            (Some(method), _) => Some(method.parse()?),
-            // Servers that do not say it may show the extents.
-            (None, Body::Extents(extents)) => extents.first().map(|extent| extent.method),
-            (None, Body::Marker) => None,
-        };
-        Ok(Self { entry, properties: properties_from(m.properties)?, method, body })
-    }
-}
-
-impl From<Object> for v1::Object {
-    fn from(o: Object) -> Self {
-        let extents = match o.body {
-            Body::Extents(extents) => extents.into_iter().map(Into::into).collect(),
-            Body::Marker => Vec::new(),
-        };
-        Self {
-            entry: Some(o.entry.into()),
-            properties: properties_to(o.properties),
-            extents,
-            chunk_method: o.method.map(|method| method.to_string()),
-        }
-    }
-}
-
-impl From<v1::Precondition> for Precondition {
-    fn from(m: v1::Precondition) -> Self {
-        use v1::precondition::Condition;
-        match m.condition {
-            None | Some(Condition::Absent(false)) => Self::None,
-            Some(Condition::Absent(true)) => Self::Absent,
-            Some(Condition::Version(version)) => Self::Version(Version(version)),
-            Some(Condition::Etag(etag)) => Self::Etag(etag),
-        }
-    }
-}
-
-impl From<Precondition> for v1::Precondition {
-    fn from(p: Precondition) -> Self {
-        use v1::precondition::Condition;
-        Self {
-            condition: match p {
-                Precondition::None => None,
-                Precondition::Absent => Some(Condition::Absent(true)),
-                Precondition::Version(version) => Some(Condition::Version(version.0)),
-                Precondition::Etag(etag) => Some(Condition::Etag(etag)),
-            },
-        }
-    }
-}
-
-impl From<v1::ListQuery> for ListQuery {
-    fn from(m: v1::ListQuery) -> Self {
-        Self {
-            prefix: m.prefix,
-            delimiter: m.delimiter,
-            marker: m.marker,
-            marker_version: m.marker_version.map(Version),
-            end_marker: m.end_marker,
-            limit: m.limit,
-            versions: m.versions,
-            deleted: m.deleted,
-            with_deleted: m.with_deleted,
-            properties: m.properties,
-            reverse: m.reverse,
-        }
-    }
-}
-
-impl From<ListQuery> for v1::ListQuery {
-    fn from(q: ListQuery) -> Self {
-        Self {
-            prefix: q.prefix,
-            delimiter: q.delimiter,
-            marker: q.marker,
-            marker_version: q.marker_version.map(|v| v.0),
-            end_marker: q.end_marker,
-            limit: q.limit,
-            versions: q.versions,
-            deleted: q.deleted,
-            with_deleted: q.with_deleted,
-            properties: q.properties,
-            reverse: q.reverse,
-        }
-    }
-}
-
-impl TryFrom<v1::ListObjectsResponse> for Listing<ObjectEntry> {
-    type Error = Error;
-    fn try_from(m: v1::ListObjectsResponse) -> Result<Self, Error> {
-        use v1::listed_object::Item;
-        let item = |listed: v1::ListedObject| match listed.item {
-            Some(Item::Entry(entry)) => Ok(ListedName::Entry(entry.try_into()?)),
-            Some(Item::Prefix(prefix)) => Ok(ListedName::Prefix(prefix)),
-            None => Err(missing("item")),
-        };
-        Ok(Self {
-            items: m.items.into_iter().map(item).collect::<Result<_, Error>>()?,
-            next: m.next_marker.map(|marker| (marker, m.next_version.map(Version))),
-        })
-    }
-}
-
-impl From<Listing<ObjectEntry>> for v1::ListObjectsResponse {
-    fn from(listing: Listing<ObjectEntry>) -> Self {
-        use v1::listed_object::Item;
-        let item = |listed| match listed {
-            ListedName::Entry(entry) => Item::Entry(ObjectEntry::into(entry)),
-            ListedName::Prefix(prefix) => Item::Prefix(prefix),
-        };
-        let (next_marker, next_version) = listing.next.unzip();
-        Self {
-            items: listing
-                .items
-                .into_iter()
-                .map(|listed| v1::ListedObject { item: Some(item(listed)) })
-                .collect(),
-            next_marker,
-            next_version: next_version.flatten().map(|v| v.0),
-        }
-    }
-}
-
-impl TryFrom<v1::ListContainersResponse> for Listing<ContainerEntry> {
-    type Error = Error;
-    fn try_from(m: v1::ListContainersResponse) -> Result<Self, Error> {
-        use v1::listed_container::Item;
-        let item = |listed: v1::ListedContainer| match listed.item {
-            Some(Item::Entry(entry)) => Ok(ListedName::Entry(entry.try_into()?)),
-            Some(Item::Prefix(prefix)) => Ok(ListedName::Prefix(prefix)),
-            None => Err(missing("item")),
-        };
-        Ok(Self {
-            items: m.items.into_iter().map(item).collect::<Result<_, Error>>()?,
-            next: m.next_marker.map(|marker| (marker, None)),
-        })
-    }
-}
-
-impl From<Listing<ContainerEntry>> for v1::ListContainersResponse {
-    fn from(listing: Listing<ContainerEntry>) -> Self {
-        use v1::listed_container::Item;
-        let item = |listed| match listed {
-            ListedName::Entry(entry) => Item::Entry(ContainerEntry::into(entry)),
-            ListedName::Prefix(prefix) => Item::Prefix(prefix),
-        };
-        Self {
-            items: listing
-                .items
-                .into_iter()
-                .map(|listed| v1::ListedContainer { item: Some(item(listed)) })
-                .collect(),
-            next_marker: listing.next.map(|(marker, _)| marker),
         }
     }
 }

@@ -13,7 +13,18 @@ mod status;
 
 pub use codec::Codec;
 pub use rights::right_of;
-pub use status::{LEADER, from_status, leader_of, to_status};
+pub use status::{LEADER, from_status, leader_of, level_of, to_status};
+
+/// Header of metadata calls, and trailer of refusals, with the highest feature level that the
+/// sender knows. The first release sends none.
+pub const LEVEL_HEADER: &str = "x-cairn-level";
+
+/// The value of [`LEVEL_HEADER`]: the highest feature level whose requests these messages express.
+pub const KNOWN_LEVEL: &str = "4";
+
+/// The beginning of a partition's refusal, as *unavailable*, of a request above its feature level.
+/// Callers do not repeat such a request: only an operator raises the level.
+pub const NEEDS_LEVEL: &str = "the request needs feature level";
 
 /// Messages, clients and servers of protocol version 1.
 pub mod v1 {

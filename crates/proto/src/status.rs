@@ -1,6 +1,6 @@
 //! Errors as gRPC statuses: the one table between the two.
 
-use crate::v1;
+use crate::{KNOWN_LEVEL, LEVEL_HEADER, v1};
 use model::{Error, ErrorKind, Subject};
 use tonic::{Code, Status, metadata::MetadataValue};
 
@@ -48,6 +48,7 @@ pub fn to_status(error: &Error) -> Status {
     let (kind, subject) = numbers(error);
     status.metadata_mut().insert(KIND, number(kind));
     status.metadata_mut().insert(SUBJECT, number(subject));
+    status.metadata_mut().insert(LEVEL_HEADER, MetadataValue::from_static(KNOWN_LEVEL));
     status
 }
 
@@ -90,6 +91,14 @@ pub fn from_status(status: &Status) -> Error {
 /// The address of the leader a status names.
 pub fn leader_of(status: &Status) -> Option<&str> {
     status.metadata().get(LEADER)?.to_str().ok()
+}
+
+/// The highest feature level that the sender of a status knows; `None` if it is no Cairn server.
+pub fn level_of(status: &Status) -> Option<u32> {
+    match status.metadata().get(LEVEL_HEADER) {
+        Some(level) => level.to_str().ok()?.parse().ok(),
+        None => status.metadata().contains_key(KIND).then_some(1),
+    }
 }
 
 #[cfg(test)]

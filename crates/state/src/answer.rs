@@ -1,7 +1,7 @@
 //! What a command answers.
 
-use crate::{Id, PurgeCursor};
-use model::{ContentId, Version, VolumeId};
+use crate::PurgeCursor;
+use model::{BlobId, ContentId, Removal, Version, VersionId, VolumeId};
 use serde::{Deserialize, Serialize};
 
 /// The answer of a command, or why it was refused. It is kept with the request id.
@@ -104,12 +104,30 @@ pub enum Answer {
         looked_at: u32,
     },
     /// Of [`RemoveObject`](crate::Command::RemoveObject).
-    Removed {
-        /// Whether there was such a revision, or a current version.
-        found: bool,
-        /// Whether a revision was removed.
-        removed: bool,
-        /// The delete marker that it wrote.
-        marker: Option<Id>,
-    },
+    Removed(Removal),
+    /// Of the commands from level 2 on that store or change a version.
+    Stored(Stored),
+}
+
+/// A version that was stored or changed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stored {
+    /// Its id, as [`model::ObjectEntry::id`].
+    pub id: Option<VersionId>,
+    /// Its number.
+    pub version: Version,
+    /// Log time of its last modification, in microseconds since 1970.
+    pub time: u64,
+    /// The MD5 of its content, else the BLAKE3, in hexadecimal.
+    pub etag: Option<String>,
+    /// The blob that it was made with.
+    pub blob: BlobId,
+    /// The id of its content.
+    pub content: ContentId,
+    /// Bytes of its content.
+    pub size: u64,
+    /// As in [`Answer::Committed`].
+    pub tolerance: u32,
+    /// As in [`Answer::Committed`].
+    pub dropped: u32,
 }

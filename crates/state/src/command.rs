@@ -3,6 +3,7 @@
 mod container;
 mod directory;
 mod level;
+mod lock;
 mod object;
 mod queue;
 mod revision;
@@ -10,12 +11,13 @@ mod snapshot;
 
 use model::{
     AccountName, Administrative, BlobId, ChunkName, ContainerId, ContainerName, Liveness, NodeId,
-    PartitionId, Policy, PolicyName, Properties, UserName, Versioning, VolumeId,
+    PartitionId, Policy, PolicyName, Properties, Rules, UserName, Versioning, VolumeId,
 };
 use serde::{Deserialize, Serialize};
 
 pub use container::{CorrectCounters, Flush, MAX_REMOVED, Purge, PurgeCursor, SetFrozen};
 pub use directory::{InitCluster, PutUser, RegisterVolume};
+pub use lock::{FlushUnlocked, LockContainer, LockObject};
 pub use object::{
     Commit, CommitExtent, CommitMode, DeleteObject, Drain, Expire, MAX_EXPIRED, MAX_EXTENTS,
     MAX_INLINE_ROWS, MAX_ROWS, PAGE_ROWS, Rows, StagePage, Truncate, UpdateObject,
@@ -24,7 +26,9 @@ pub use queue::{
     Damage, DeletionKey, MAX_LOST, Postponed, Rebuilding, RecordScan, RepairKey, ScanCursor,
     ScanStep, Swap, Whole,
 };
-pub use revision::{Id, MakeCurrent, RemoveObject, Rules, StoreObject};
+pub use revision::{
+    Content, DescribeObject, ImportObject, MakeCurrent, RemoveObject, Reserved, StoreObject,
+};
 pub use snapshot::{
     CreateSnapshot, DiscardSnapshot, DropImported, ImportBody, ImportVersion, PublishSnapshot,
 };
@@ -227,12 +231,30 @@ pub enum Command {
     Expire(Expire),
     /// Puts the counters of a container right. Answers `Done`.
     CorrectCounters(CorrectCounters),
-    /// Makes a version of an uploaded content by the rules of S3 or Swift. Answers `Committed`.
+    /// Makes a version of an uploaded content by the rules of S3 or Swift. Answers `Stored`.
     StoreObject(Box<StoreObject>),
     /// Removes a revision, or leaves an object without a current version. Answers `Removed`.
     RemoveObject(RemoveObject),
-    /// Makes a version current. Answers `Done`.
+    /// Makes a version current. Answers `Stored`.
     MakeCurrent(MakeCurrent),
+    /// Changes the description of a version. Answers `Stored`.
+    DescribeObject(Box<DescribeObject>),
+    /// Removes a container; refused while it has a revision that the protocol shows. Answers
+    /// `ContainerDeleted`.
+    DeleteEmptyContainer {
+        /// Its id.
+        container: ContainerId,
+        /// The protocol.
+        rules: Rules,
+    },
+    /// Writes a revision into the hidden target of a snapshot. Answers `Done`.
+    ImportObject(Box<ImportObject>),
+    /// Sets the object lock of a container. Answers `Created`.
+    LockContainer(LockContainer),
+    /// Changes the lock of a version. Answers `Stored`.
+    LockObject(LockObject),
+    /// Removes all revisions of a container that are not locked. Answers `Purged`.
+    FlushUnlocked(FlushUnlocked),
 }
 
 /// Changes of properties: first cleared if asked, then removed, then set.

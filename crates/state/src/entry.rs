@@ -1,14 +1,11 @@
 //! Log entries and their encoding.
 
-use crate::{Command, FEATURE_LEVEL, Fatal};
+use crate::{Command, FEATURE_LEVEL, Fatal, VERSIONS_LEVEL};
 use model::{Error, ErrorKind, RequestId, Subject};
 use serde::{Deserialize, Serialize};
 
 /// The largest encoded entry.
 pub const MAX_ENTRY_BYTES: usize = 256 * 1024;
-
-/// The format that [`Entry::encode`] writes: its first byte.
-const FORMAT: u8 = 1;
 
 /// A command with what was decided when it was proposed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,6 +15,9 @@ pub struct Entry {
     /// The proposer's clock, in microseconds since 1970, or more where log time is ahead of it.
     /// Log time follows it, but never back.
     pub time: u64,
+    /// By how many microseconds `time` is ahead of the proposer's clock. Entries below level 2 do
+    /// not carry it.
+    pub ahead: u64,
     /// The client's name for the mutation, under which its answer is kept.
     pub request: Option<RequestId>,
     /// The command.
@@ -41,7 +41,7 @@ impl Entry {
         if needed > level {
             let message = format!(
                 "the request needs feature level {needed}, and the partition is at level {level}: \
-                 raise the cluster's level, then repeat the request"
+                 run `cairn cluster upgrade`, then repeat the request"
             );
             return Err(Error::unavailable(message));
         }
@@ -52,8 +52,12 @@ impl Entry {
             return Err(Error::invalid(message));
         }
         let encoded = Encoded { time: self.time, request: self.request, command: &self.command };
-        let bytes = postcard::to_extend(&encoded, vec![FORMAT])
-            .map_err(|e| Error::internal(format!("a command cannot be encoded: {e}")))?;
+        let bytes = match level >= VERSIONS_LEVEL {
+            true => postcard::to_extend(&(self.ahead, encoded), vec![2]),
+            false => postcard::to_extend(&encoded, vec![1]),
+        };
+        let bytes =
+            bytes.map_err(|e| Error::internal(format!("a command cannot be encoded: {e}")))?;
         if bytes.len() > MAX_ENTRY_BYTES {
             return Err(Error::new(
                 ErrorKind::Exhausted,
@@ -73,14 +77,16 @@ impl Entry {
     pub fn decode(index: u64, bytes: &[u8]) -> Result<Self, Fatal> {
         let fail = |reason: String| Fatal::Entry { reason };
         let (format, body) = bytes.split_first().ok_or_else(|| fail("it is empty".into()))?;
-        if *format != FORMAT {
-            return Err(fail(format!("its format {format} is unknown")));
-        }
+        let (ahead, body) = match format {
+            1 => (0, body),
+            2 => postcard::take_from_bytes(body).map_err(|e| fail(e.to_string()))?,
+            _ => return Err(fail(format!("its format {format} is unknown"))),
+        };
         let (Encoded { time, request, command }, rest) =
             postcard::take_from_bytes::<Encoded<Command>>(body).map_err(|e| fail(e.to_string()))?;
         if !rest.is_empty() {
             return Err(fail(format!("{} bytes follow it", rest.len())));
         }
-        Ok(Self { index, time, request, command })
+        Ok(Self { index, time, ahead, request, command })
     }
 }

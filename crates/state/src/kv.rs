@@ -10,7 +10,9 @@ pub(crate) mod cluster;
 pub(crate) mod container;
 pub(crate) mod content;
 pub(crate) mod deletion;
+pub(crate) mod description;
 pub(crate) mod expiry;
+pub(crate) mod first_release;
 pub(crate) mod head;
 pub(crate) mod inbound;
 pub(crate) mod key;
@@ -33,7 +35,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use std::ops::Bound;
 use store::Read;
 
-pub use partition::FEATURE_LEVEL;
+pub use partition::{FEATURE_LEVEL, VERSIONS_LEVEL};
 
 /// Keys that begin with this byte belong to whoever drives the state machine (the applied
 /// index, the membership): they are no part of the state and not in its hash.
@@ -120,14 +122,9 @@ pub(crate) trait Record: Serialize + DeserializeOwned {
     /// The highest version of its format. All of them begin with the fields that serde knows.
     const FORMAT: u8 = 1;
 
-    /// The version in which it is written.
-    fn format(&self) -> u8 {
-        1
-    }
-
-    /// Writes what follows those fields.
-    fn write_rest(&self, bytes: Vec<u8>) -> postcard::Result<Vec<u8>> {
-        Ok(bytes)
+    /// Its value: the version of its format, then its fields.
+    fn encode(&self) -> postcard::Result<Vec<u8>> {
+        postcard::to_extend(self, vec![1])
     }
 
     /// Reads what follows those fields in some format, and gives the bytes behind it.
@@ -150,15 +147,10 @@ pub(crate) fn get<R: Record>(view: &dyn Read, key: &[u8]) -> Result<Option<R>, F
 /// Writes a record.
 pub(crate) fn put<R: Record>(txn: &mut Txn, key: Key, record: &R) -> Result<(), Fatal> {
     let key = key.into_bytes();
-    let value = encode(record);
+    let value = record.encode();
     let value = value.map_err(|e| unreadable(&key, format!("it cannot be encoded: {e}")))?;
     txn.put(key, value);
     Ok(())
-}
-
-/// The value of a record.
-pub(crate) fn encode<R: Record>(record: &R) -> postcard::Result<Vec<u8>> {
-    record.write_rest(postcard::to_extend(record, vec![record.format()])?)
 }
 
 /// Reads a value of a key.

@@ -30,19 +30,23 @@ pub mod read;
 mod tests;
 mod txn;
 
-pub use answer::{Answer, Reply};
+pub use answer::{Answer, Reply, Stored};
 pub use batch::Batch;
 pub use command::{
-    Command, Commit, CommitExtent, CommitMode, ContainerCounters, ContainerState, CorrectCounters,
-    CreateContainer, CreateSnapshot, Damage, DeleteObject, DeletionKey, DiscardSnapshot, Drain,
-    DropImported, Expire, Flush, Id, ImportBody, ImportVersion, InitCluster, MAX_EXPIRED,
-    MAX_EXTENTS, MAX_INLINE_ROWS, MAX_LOST, MAX_REMOVED, MAX_ROWS, MakeCurrent, PAGE_ROWS,
-    Postponed, PropertyChanges, PublishSnapshot, Purge, PurgeCursor, PutUser, Rebuilding,
-    RecordScan, RegisterVolume, RemoveObject, RepairKey, Rows, Rules, ScanCursor, ScanStep,
-    SetFrozen, StagePage, StoreObject, Swap, Truncate, UpdateContainer, UpdateObject, Whole,
+    Command, Commit, CommitExtent, CommitMode, ContainerCounters, ContainerState, Content,
+    CorrectCounters, CreateContainer, CreateSnapshot, Damage, DeleteObject, DeletionKey,
+    DescribeObject, DiscardSnapshot, Drain, DropImported, Expire, Flush, FlushUnlocked, ImportBody,
+    ImportObject, ImportVersion, InitCluster, LockContainer, LockObject, MAX_EXPIRED, MAX_EXTENTS,
+    MAX_INLINE_ROWS, MAX_LOST, MAX_REMOVED, MAX_ROWS, MakeCurrent, PAGE_ROWS, Postponed,
+    PropertyChanges, PublishSnapshot, Purge, PurgeCursor, PutUser, Rebuilding, RecordScan,
+    RegisterVolume, RemoveObject, RepairKey, Reserved, Rows, ScanCursor, ScanStep, SetFrozen,
+    StagePage, StoreObject, Swap, Truncate, UpdateContainer, UpdateObject, Whole,
 };
 pub use digest::StateHash;
 pub use entry::{Entry, MAX_ENTRY_BYTES};
 pub use error::{Failure, Fatal};
-pub use kv::{DRIVER_PREFIX, FEATURE_LEVEL};
+pub use kv::{
+    DRIVER_PREFIX, FEATURE_LEVEL, VERSIONS_LEVEL,
+    first_release::{VERSIONS_ENABLED, pointed_version},
+};
 pub use machine::{Applied, apply};

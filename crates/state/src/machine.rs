@@ -6,13 +6,16 @@ mod chunk;
 mod clock;
 mod cluster;
 mod commit;
+mod condition;
 mod container;
 mod deletion;
+mod describe;
 mod expiry;
 mod extents;
+mod flush;
+mod lock;
 mod object;
 mod outbox;
-mod precondition;
 mod purge;
 mod rebuild;
 mod refresh;
@@ -28,7 +31,7 @@ mod user;
 mod volume;
 
 use crate::{
-    Answer, Command, Entry, FEATURE_LEVEL, Failure, Fatal, Reply, Rules,
+    Answer, Command, Entry, FEATURE_LEVEL, Failure, Fatal, Reply, VERSIONS_LEVEL,
     kv::{
         self,
         partition::{self, Partition},
@@ -48,11 +51,13 @@ pub struct Applied {
 }
 
 /// The state that commands work on.
-struct Context<'a> {
+pub(crate) struct Context<'a> {
     txn: Txn<'a>,
     partition: Partition,
     /// The entry's log index.
     index: u64,
+    /// The clock of the leader that proposed the entry.
+    clock: u64,
 }
 
 impl Context<'_> {
@@ -61,9 +66,15 @@ impl Context<'_> {
         self.partition.log_time
     }
 
+    /// The time up to which versions have expired and locks have ended. Log time stays ahead after a
+    /// clock was, so from level 2 on the leader's clock counts, which is never later.
+    fn passed(&self) -> u64 {
+        if self.has_links() { self.clock } else { self.now() }
+    }
+
     /// Whether heads say which version is current and which revision is the null revision.
     fn has_links(&self) -> bool {
-        self.partition.feature_level >= 2
+        self.partition.feature_level >= VERSIONS_LEVEL
     }
 
     /// Whether a key exists.
@@ -84,7 +95,8 @@ pub fn apply(view: &dyn Read, entry: &Entry) -> Result<Applied, Fatal> {
         return Err(Fatal::Entry { reason });
     }
     partition.log_time = partition.log_time.max(entry.time);
-    let mut cx = Context { txn: Txn::new(view), partition, index: entry.index };
+    let clock = entry.time.saturating_sub(entry.ahead);
+    let mut cx = Context { txn: Txn::new(view), partition, index: entry.index, clock };
     let reply = match request::recall(&cx, entry)? {
         Some(reply) => reply,
         None => {
@@ -123,9 +135,9 @@ fn execute(cx: &mut Context, command: &Command) -> Result<Answer, Failure> {
         Command::CreateContainer(command) => container::create(cx, command),
         Command::UpdateContainer(command) => container::update(cx, command),
         Command::DeleteContainer { container } => container::delete(cx, container),
-        Command::Commit(command) => commit::store(cx, command, Rules::S3),
+        Command::Commit(command) => commit::commit(cx, command),
         Command::DeleteObject(command) => object::delete(cx, command),
-        Command::UpdateObject(command) => object::update(cx, command),
+        Command::UpdateObject(command) => describe::update(cx, command),
         Command::Abort { blob } => blob::abort(cx, blob),
         Command::RaiseFence { millis } => blob::raise_fence(cx, *millis),
         Command::OutboxDelivered { indexes } => outbox::delivered(cx, indexes),
@@ -150,7 +162,7 @@ fn execute(cx: &mut Context, command: &Command) -> Result<Answer, Failure> {
         Command::Truncate(command) => truncate::truncate(cx, command),
         Command::Drain(command) => object::drain(cx, command),
         Command::Purge(command) => purge::purge(cx, command),
-        Command::Flush(command) => purge::flush(cx, command),
+        Command::Flush(command) => flush::flush(cx, command),
         Command::SetFrozen(command) => container::set_frozen(cx, command),
         Command::RefreshContainer { account, container } => {
             container::refresh(cx, account, container)
@@ -159,7 +171,7 @@ fn execute(cx: &mut Context, command: &Command) -> Result<Answer, Failure> {
         Command::FlushAccount { account } => refresh::flush(cx, account),
         Command::RecordScan(command) => scan::record(cx, command),
         Command::CreateSnapshot(command) => snapshot::create(cx, command),
-        Command::ImportVersion(command) => snapshot::import(cx, command),
+        Command::ImportVersion(command) => snapshot::import_version(cx, command),
         Command::DropImported(command) => snapshot::drop_imported(cx, command),
         Command::PublishSnapshot(command) => snapshot::publish(cx, command),
         Command::DiscardSnapshot(command) => snapshot::discard(cx, command),
@@ -170,9 +182,17 @@ fn execute(cx: &mut Context, command: &Command) -> Result<Answer, Failure> {
         Command::SetLost { volumes } => rebuild::set_lost(cx, volumes),
         Command::Expire(command) => expiry::expire(cx, command),
         Command::CorrectCounters(command) => container::correct(cx, command),
-        Command::StoreObject(command) => commit::store(cx, &command.commit, command.rules),
+        Command::StoreObject(command) => commit::store(cx, command),
         Command::RemoveObject(command) => object::remove(cx, command),
         Command::MakeCurrent(command) => object::make_current(cx, command),
+        Command::DescribeObject(command) => describe::describe(cx, command),
+        Command::DeleteEmptyContainer { container, rules } => {
+            flush::delete_empty(cx, container, *rules)
+        }
+        Command::ImportObject(command) => snapshot::import_object(cx, command),
+        Command::LockContainer(command) => lock::lock_container(cx, command),
+        Command::LockObject(command) => lock::lock_object(cx, command),
+        Command::FlushUnlocked(command) => flush::flush_unlocked(cx, command),
     }
 }
 

@@ -12,6 +12,7 @@ mod named;
 mod object;
 mod queue;
 mod recount;
+mod revisions;
 mod scan;
 mod status;
 mod user;
@@ -24,7 +25,7 @@ pub use container::{
     find_container, find_containers, list_objects, list_snapshot_target, named_policies,
     show_container, show_snapshot_target,
 };
-pub use expiry::{ExpiryCursor, ExpiryPage, expired};
+pub use expiry::{ExpiryCursor, ExpiryPage, expired, expiry_entries};
 pub use lost::{
     RepairRow, lost_volumes, queued_chunks, queued_repair, queued_repairs, rebuilds, repair_row,
 };
@@ -39,6 +40,7 @@ pub use queue::{
     undelivered,
 };
 pub use recount::Recount;
+pub use revisions::replaced_bytes;
 pub use scan::{ScanPage, scan_volume, volume_scan, volume_scans};
 pub use status::{Status, compute_state_hash, recorded_reply, state_hash, status};
 pub use user::{find_user, list_users};

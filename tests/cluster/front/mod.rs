@@ -3,11 +3,14 @@
 
 mod access;
 mod archives;
+mod calls;
 mod crowds;
 mod doors;
 mod early;
 mod endings;
 mod large;
+mod level;
+mod locks;
 mod native;
 mod nonsense;
 mod outcomes;

@@ -5,14 +5,14 @@ use crate::harness::{Answer, Scene};
 
 impl Front {
     /// A command in the account of Swift's clients.
-    fn command(&self, line: &str) -> Answer {
+    pub(super) fn command(&self, line: &str) -> Answer {
         let words: Vec<_> = line.split(' ').chain(["--account", "front"]).collect();
         self.store.cli(&words)
     }
 
     /// The content of an object, as both kinds of clients read it.
     #[track_caller]
-    fn holds(&self, path: &str, content: &str) {
+    pub(super) fn holds(&self, path: &str, content: &str) {
         let got = self.ask("GET", path, "", b"");
         assert_eq!((got.status, &*got.body), (200, content.as_bytes()), "{path}");
         let got = self.command(&format!("object get {} -", path.replacen('/', " ", 1))).ok();
@@ -21,7 +21,7 @@ impl Front {
 
     /// How many versions a listing of Swift shows.
     #[track_caller]
-    fn versions(&self, container: &str) -> usize {
+    pub(super) fn versions(&self, container: &str) -> usize {
         let listed = self.ask("GET", &format!("{container}?versions"), "", b"");
         serde_json::from_slice::<Vec<serde_json::Value>>(&listed.body).unwrap().len()
     }

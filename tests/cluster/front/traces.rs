@@ -13,7 +13,7 @@ fn servers_log_the_transaction_that_a_client_is_told() {
     assert!(transaction.ends_with("-web-1"), "{transaction}");
     let log = front.server.log();
     let trace = format!("trace={transaction}}}");
-    for part in ["Metadata/Commit", "/chunks/"] {
+    for part in ["Metadata/StoreObject", "/chunks/"] {
         assert!(log.lines().any(|line| line.contains(&trace) && line.contains(part)), "{part}");
     }
 }

@@ -12,6 +12,7 @@ mod mixed;
 mod mount;
 mod replicas;
 mod scene;
+mod shell;
 mod volume;
 
 pub use cli::{Answer, limited, program};
@@ -28,4 +29,5 @@ pub use mixed::Mixed;
 pub use mount::Mount;
 pub use replicas::{caught_up, leader_of, leaders};
 pub use scene::{Scene, eventually, within};
+pub use shell::Shell;
 pub use volume::{chunk_files, chunk_path, empty_volume, numbered, volumes_of};

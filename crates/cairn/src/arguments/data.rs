@@ -1,7 +1,7 @@
 //! Accounts and containers. Names are taken as the shell gives them and checked by the
 //! command, which can say what is wrong with one without showing two kilobytes of it.
 
-use super::Access;
+use super::{Access, lock::ContainerLockArgs};
 use crate::config::{Bytes, Span};
 use clap::{Args, Subcommand};
 use std::ffi::OsString;
@@ -139,7 +139,8 @@ pub enum ContainerAction {
     #[command(after_help = "\
 Examples:
   cairn container create photos
-  cairn container create archive --policy THREECOPIES --versioning unlimited --quota 2TiB")]
+  cairn container create archive --policy THREECOPIES --versioning unlimited --quota 2TiB
+  cairn container create books --lock --retention-mode compliance --retention-years 10")]
     Create {
         /// The containers
         #[arg(value_name = "CONTAINER", required = true)]
@@ -169,7 +170,7 @@ Examples:
     /// Delete everything in a container, and keep the container
     #[command(after_help = "\
 Without --fast each object is deleted by itself, which leaves delete markers where versions are
-kept; with it every version and every marker goes for good.
+kept; with it every version and every marker goes for good. Locked versions stay.
 
 Example: cairn container flush photos --fast")]
     Flush {
@@ -209,25 +210,16 @@ Example: cairn container flush photos --fast")]
     /// Make a container that holds what another holds now, frozen until it is thawed
     Snapshot(SnapshotArgs),
     /// Change settings and properties of a container
-    #[command(after_help = "Example: cairn container set photos --versioning 5 --quota 10GiB")]
+    #[command(after_help = "\
+Examples:
+  cairn container set photos --keep-newest 3 --quota 10GiB
+  cairn container set photos --versioning paused
+  cairn container set books --versioning unlimited --lock
+  cairn container set books --lock --retention-mode governance --retention-days 30")]
     Set(ContainerChange),
     /// Remove properties and settings of a container
     #[command(after_help = "Example: cairn container unset photos --quota --property owner")]
-    Unset {
-        /// The container
-        container: OsString,
-        #[command(flatten)]
-        unset: Removal,
-        /// Go back to the cluster's default policy
-        #[arg(long)]
-        policy: bool,
-        /// Remove the quota
-        #[arg(long)]
-        quota: bool,
-        /// Go back to one version of each object
-        #[arg(long)]
-        versioning: bool,
-    },
+    Unset(ContainerRemoval),
 }
 
 impl ContainerAction {
@@ -241,7 +233,7 @@ impl ContainerAction {
             Self::Show { container }
             | Self::Flush { container, .. }
             | Self::Purge { container, .. }
-            | Self::Unset { container, .. } => std::slice::from_mut(container),
+            | Self::Unset(ContainerRemoval { container, .. }) => std::slice::from_mut(container),
             Self::Snapshot(args) => std::slice::from_mut(&mut args.container),
             Self::Set(change) => std::slice::from_mut(&mut change.container),
             Self::List(_) => &mut [],
@@ -256,12 +248,19 @@ pub struct ContainerSettings {
     #[arg(long, value_name = "POLICY")]
     pub policy: Option<String>,
     /// Versions kept of each object: disabled (an object cannot be overwritten), suspended
-    /// (one), a number, or unlimited
+    /// (one), unlimited, a number (all, until a purge leaves so many), or paused (kept versions
+    /// stay, and no more are added)
     #[arg(long, value_name = "VERSIONS")]
     pub versioning: Option<String>,
+    /// Keep so many versions of each object, 1 to 100: each write removes the older ones
+    #[arg(long, value_name = "NUMBER", conflicts_with = "versioning",
+          value_parser = clap::value_parser!(u32).range(1..=100))]
+    pub keep_newest: Option<u32>,
     /// Most bytes it may hold
     #[arg(long, value_name = "SIZE")]
     pub quota: Option<Bytes>,
+    #[command(flatten)]
+    pub lock: ContainerLockArgs,
 }
 
 /// `cairn container set`.
@@ -279,6 +278,27 @@ pub struct ContainerChange {
     /// Take writes again
     #[arg(long)]
     pub thaw: bool,
+}
+
+/// `cairn container unset`.
+#[derive(Debug, Args)]
+pub struct ContainerRemoval {
+    /// The container
+    pub container: OsString,
+    #[command(flatten)]
+    pub unset: Removal,
+    /// Go back to the cluster's default policy
+    #[arg(long)]
+    pub policy: bool,
+    /// Remove the quota
+    #[arg(long)]
+    pub quota: bool,
+    /// Go back to one version of each object
+    #[arg(long)]
+    pub versioning: bool,
+    /// Remove the default retention; object lock stays on, and versions keep their locks
+    #[arg(long)]
+    pub retention: bool,
 }
 
 /// `cairn container snapshot`.

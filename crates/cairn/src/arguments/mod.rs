@@ -3,6 +3,7 @@
 mod admin;
 mod daemon;
 mod data;
+mod lock;
 mod object;
 mod transfer;
 mod user;
@@ -14,9 +15,13 @@ pub use admin::{
 pub use daemon::{ChunkArgs, Common, Founding, GatewayArgs, GatewaySettings, MetaArgs, ServerArgs};
 pub use data::{
     AccountAction, AccountCommand, Change, ContainerAction, ContainerChange, ContainerCommand,
-    InAccount, ListArgs, Removal, SnapshotArgs,
+    ContainerRemoval, ContainerSettings, InAccount, ListArgs, Removal, SnapshotArgs,
 };
-pub use object::{LinkArgs, ObjectAction, ObjectArgs, ObjectCommand, SeveralArgs, TrustLevel};
+pub use lock::{ContainerLockArgs, LockArgs, RetentionMode, UnlockArgs, VersionLockArgs};
+pub use object::{
+    DeleteArgs, LinkArgs, ObjectAction, ObjectArgs, ObjectCommand, ObjectListArgs, SeveralArgs,
+    TrustLevel,
+};
 pub use transfer::{GetArgs, PutArgs, Range};
 pub use user::{GivenKey, UserAction, UserCommand, Who};
 

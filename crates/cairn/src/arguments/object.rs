@@ -1,6 +1,7 @@
 //! Objects. As in `data`, names are taken as the shell gives them.
 
 use super::data::{Change, InAccount, ListArgs, Removal};
+use super::lock::{LockArgs, UnlockArgs, VersionLockArgs};
 use super::transfer::{GetArgs, PutArgs};
 use crate::config::{Bytes, Span};
 use clap::{Args, Subcommand, ValueEnum};
@@ -53,27 +54,7 @@ Examples:
   cairn object list photos --versions --limit 100 --marker cat.jpg --version-marker 1767225600000000
 
 The last goes on where a page ended: behind that version of that name, its older ones first.")]
-    List {
-        /// The container
-        container: OsString,
-        #[command(flatten)]
-        list: ListArgs,
-        /// Every version and delete marker, newest first
-        #[arg(long)]
-        versions: bool,
-        /// With --versions and --marker: also the versions of that name that are older than this
-        #[arg(long, value_name = "VERSION", requires_all = ["versions", "marker"])]
-        version_marker: Option<u64>,
-        /// Only the delete markers of objects that are deleted, but whose versions are kept
-        #[arg(long)]
-        deleted: bool,
-        /// Those delete markers too, beside the objects that are there
-        #[arg(long, conflicts_with_all = ["deleted", "versions"])]
-        with_deleted: bool,
-        /// With the properties of each
-        #[arg(long)]
-        properties: bool,
-    },
+    List(ObjectListArgs),
     /// Show where the chunks of an object are
     #[command(after_help = "Example: cairn object locate photos 2026/cat.jpg --check")]
     Locate {
@@ -104,21 +85,28 @@ Example: cairn object repair photos 2026/cat.jpg")]
     /// Delete objects
     #[command(after_help = "\
 Where versions are kept a delete marker takes the object's place: --versions lists what it hides.
-With --version, or by the id of its content, a version is gone for good.
+With --version, or by the id of its content, a version is gone for good, unless it is locked.
 
 Examples:
   cairn object delete photos 2026/cat.jpg 2026/dog.jpg
   cairn object delete photos 2026/cat.jpg --version 1767225600000000")]
-    Delete {
-        /// The container
-        container: OsString,
-        /// The objects
-        #[arg(value_name = "OBJECT", required = true)]
-        objects: Vec<OsString>,
-        /// Delete this version for good
-        #[arg(long = "version", id = "object_version", value_name = "VERSION")]
-        version: Option<u64>,
+    Delete(DeleteArgs),
+    /// Make a kept version the current one, also of an object that was deleted
+    #[command(after_help = "\
+No version is added or changed. The version is current until the object is written or deleted.
+
+Example: cairn object make-current photos 2026/cat.jpg --version 1767225600000000")]
+    MakeCurrent {
+        #[command(flatten)]
+        object: ObjectArgs,
+        /// From then on no version is current: 2027-01-31T12:00:00Z, +30d, or seconds since 1970
+        #[arg(long, value_name = "TIME")]
+        until: Option<String>,
     },
+    /// Keep a version from being removed or changed, by a retention or a legal hold
+    Lock(LockArgs),
+    /// Remove the retention or the legal hold of a version
+    Unlock(UnlockArgs),
     /// Cut an object to its first bytes
     #[command(after_help = "Example: cairn object truncate logs today 10MiB")]
     Truncate {
@@ -151,6 +139,9 @@ Example: cairn object drain archive 2019.tar 2020.tar")]
     },
     /// Set properties of an object, its media type, and when it is deleted
     #[command(after_help = "\
+Of an object whose version was made current, or is current until a time, --delete-at sets that time:
+the version stays. With --version it is always about the version itself.
+
 Examples:
   cairn object set photos 2026/cat.jpg --property place=Paris
   cairn object set photos 2026/cat.jpg --mime-type image/jpeg --delete-at +30d")]
@@ -195,7 +186,7 @@ impl ObjectAction {
         match self {
             Self::Get(args) if !args.tree.recursive => Some((&mut args.object, &mut args.version)),
             Self::Link(args) => Some((&mut args.object, &mut args.version)),
-            Self::Delete { objects, version, .. }
+            Self::Delete(DeleteArgs { objects, version, .. })
             | Self::Drain(SeveralArgs { objects, version, .. })
             | Self::Touch(SeveralArgs { objects, version, .. }) => match &mut objects[..] {
                 [object] => Some((object, version)),
@@ -206,6 +197,9 @@ impl ObjectAction {
             | Self::Head { object, .. }
             | Self::Locate { object, .. }
             | Self::Repair { object, .. }
+            | Self::MakeCurrent { object, .. }
+            | Self::Lock(LockArgs { object, .. })
+            | Self::Unlock(UnlockArgs { object, .. })
             | Self::Set { object, .. }
             | Self::Unset { object, .. } => Some((&mut object.object, &mut object.version)),
             _ => None,
@@ -217,8 +211,8 @@ impl ObjectAction {
         match self {
             Self::Put(args) => &mut args.container,
             Self::Get(args) => &mut args.container,
-            Self::List { container, .. }
-            | Self::Delete { container, .. }
+            Self::List(ObjectListArgs { container, .. })
+            | Self::Delete(DeleteArgs { container, .. })
             | Self::Purge { container, .. } => container,
             Self::Link(args) => &mut args.container,
             Self::Drain(args) | Self::Touch(args) => &mut args.container,
@@ -227,6 +221,9 @@ impl ObjectAction {
             | Self::Head { object, .. }
             | Self::Locate { object, .. }
             | Self::Repair { object, .. }
+            | Self::MakeCurrent { object, .. }
+            | Self::Lock(LockArgs { object, .. })
+            | Self::Unlock(UnlockArgs { object, .. })
             | Self::Set { object, .. }
             | Self::Unset { object, .. } => &mut object.container,
         }
@@ -245,6 +242,49 @@ pub enum TrustLevel {
     Complete,
 }
 
+/// `cairn object list`.
+#[derive(Debug, Args)]
+pub struct ObjectListArgs {
+    /// The container
+    pub container: OsString,
+    #[command(flatten)]
+    pub list: ListArgs,
+    /// Every version and delete marker, newest first
+    #[arg(long)]
+    pub versions: bool,
+    /// With --versions and --marker: also the versions of that name that are older than this
+    #[arg(long, value_name = "VERSION", requires_all = ["versions", "marker"])]
+    pub version_marker: Option<u64>,
+    /// Only the delete markers of objects that are deleted, but whose versions are kept
+    #[arg(long)]
+    pub deleted: bool,
+    /// Those delete markers too, beside the objects that are there
+    #[arg(long, conflicts_with_all = ["deleted", "versions"])]
+    pub with_deleted: bool,
+    /// With the properties of each
+    #[arg(long)]
+    pub properties: bool,
+    /// With the tags of each
+    #[arg(long)]
+    pub tags: bool,
+}
+
+/// `cairn object delete`.
+#[derive(Debug, Args)]
+pub struct DeleteArgs {
+    /// The container
+    pub container: OsString,
+    /// The objects
+    #[arg(value_name = "OBJECT", required = true)]
+    pub objects: Vec<OsString>,
+    /// Delete this version for good
+    #[arg(long = "version", id = "object_version", value_name = "VERSION")]
+    pub version: Option<u64>,
+    /// Delete the version although it is retained in governance mode; for admins
+    #[arg(long)]
+    pub bypass_governance: bool,
+}
+
 /// Several objects of a container.
 #[derive(Debug, Args)]
 pub struct SeveralArgs {
@@ -253,7 +293,7 @@ pub struct SeveralArgs {
     /// The objects
     #[arg(value_name = "OBJECT", required = true)]
     pub objects: Vec<OsString>,
-    /// This version instead of the latest, of one object
+    /// This version instead of the current one, of one object
     #[arg(long = "version", id = "object_version", value_name = "VERSION")]
     pub version: Option<u64>,
 }
@@ -279,7 +319,7 @@ pub struct LinkArgs {
     /// The account of the new one [default: the same]
     #[arg(long, value_name = "ACCOUNT")]
     pub to_account: Option<OsString>,
-    /// This version instead of the latest
+    /// This version instead of the current one
     #[arg(long = "version", id = "object_version", value_name = "VERSION")]
     pub version: Option<u64>,
     /// Give it the properties named here instead of the other's
@@ -300,6 +340,8 @@ pub struct LinkArgs {
     /// Give up, and leave no object, if it is not done within this time
     #[arg(long, value_name = "TIME")]
     pub deadline: Option<Span>,
+    #[command(flatten)]
+    pub lock: VersionLockArgs,
 }
 
 /// One object, or a version of it.
@@ -309,7 +351,7 @@ pub struct ObjectArgs {
     pub container: OsString,
     /// The object
     pub object: OsString,
-    /// This version instead of the latest
+    /// This version instead of the current one
     #[arg(long = "version", id = "object_version", value_name = "VERSION")]
     pub version: Option<u64>,
 }

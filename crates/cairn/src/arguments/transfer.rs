@@ -1,5 +1,6 @@
 //! What goes into the store and comes out of it: `cairn object put` and `cairn object get`.
 
+use super::lock::VersionLockArgs;
 use crate::config::Span;
 use clap::Args;
 use std::{ffi::OsString, path::PathBuf};
@@ -39,7 +40,7 @@ pub struct PutArgs {
     #[command(flatten)]
     pub tree: TreeArgs,
     /// Add to the end of the object, if there is one; its version and properties stay
-    #[arg(long, conflicts_with_all = ["recursive", "if_absent", "etag"])]
+    #[arg(long, conflicts_with_all = ["recursive", "if_absent", "etag", "version_lock"])]
     pub append: bool,
     /// The id of the content, 32 hexadecimal digits; it must be new in the container
     #[arg(long, value_name = "ID", conflicts_with = "recursive")]
@@ -81,6 +82,8 @@ pub struct PutArgs {
     /// Say how long each stage took
     #[arg(long, conflicts_with = "recursive")]
     pub perfdata: bool,
+    #[command(flatten)]
+    pub lock: VersionLockArgs,
 }
 
 /// `cairn object get`.
@@ -117,7 +120,7 @@ pub struct GetArgs {
     pub file: Option<PathBuf>,
     #[command(flatten)]
     pub tree: TreeArgs,
-    /// This version instead of the latest
+    /// This version instead of the current one
     #[arg(
         long = "version",
         id = "object_version",

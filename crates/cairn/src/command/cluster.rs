@@ -8,7 +8,7 @@ use crate::{
 };
 use client::{Client, Cluster, Levels, LostObject, NodeId, NodeReport, ReplicaStatus};
 use diagnosis::{Kind, Leaders, leaders};
-use model::{Administrative, ClusterMap, Liveness, PartitionId};
+use model::{Administrative, ClusterMap, ErrorKind, Liveness, PartitionId, Subject};
 use serde::Serialize;
 use std::time::{Duration, Instant};
 
@@ -134,6 +134,12 @@ pub async fn run(command: ClusterCommand, output: Output) -> anyhow::Result<Exit
 
 async fn upgrade(cluster: &Cluster, without: &[NodeId], output: Output) -> anyhow::Result<()> {
     let Levels { current, known } = cluster.levels(without).await?;
+    // The first release tells no level.
+    if known == 0 {
+        let why =
+            "all metadata nodes run an older release: install this one there and restart them";
+        return Err(model::Error::new(ErrorKind::Conflict, Subject::Node, why).into());
+    }
     if current < known {
         output.note(&format!(
             "raising the cluster from level {current} to {known}: metadata nodes of older releases \

@@ -97,24 +97,24 @@ pub fn versioning(given: &str) -> anyhow::Result<Versioning> {
         "disabled" => Ok(Versioning::Disabled),
         "suspended" => Ok(Versioning::Suspended),
         "unlimited" => Ok(Versioning::Unlimited),
+        "paused" => Ok(Versioning::Paused),
         number => match number.parse::<i64>() {
             Ok(number) => Ok(Versioning::from_number(number)?),
             Err(_) => Err(usage!(
-                "{number:?} is not a versioning: write disabled, suspended, unlimited, or how \
-                 many versions to keep"
+                "{number:?} is not a versioning: write disabled, suspended, unlimited, paused, or \
+                 how many versions to keep"
             )),
         },
     }
 }
 
-/// The same as text.
+/// The same in the words of the first release, which scripts rely on.
 pub fn versioning_text(versioning: Versioning) -> String {
     match versioning {
         Versioning::Disabled => "disabled".to_owned(),
         Versioning::Suspended => "suspended".to_owned(),
-        Versioning::Unlimited => "unlimited".to_owned(),
-        Versioning::Keep(n) => n.to_string(),
-        Versioning::Paused => "paused".to_owned(),
+        Versioning::Unlimited | Versioning::Paused => "unlimited".to_owned(),
+        Versioning::Keep(n) | Versioning::Newest(n) => n.to_string(),
     }
 }
 

@@ -8,6 +8,7 @@ mod each;
 mod given;
 mod kept;
 mod listing;
+mod locks;
 mod manual;
 mod object;
 mod policy;

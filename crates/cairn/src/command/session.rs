@@ -11,7 +11,7 @@ use model::{AccountName, ContainerId, Subject};
 use std::{
     ffi::{OsStr, OsString},
     io,
-    time::Duration,
+    time::{Duration, UNIX_EPOCH},
 };
 use tokio::{net::TcpStream, time::Instant};
 use transport::Secret;
@@ -61,6 +61,16 @@ pub async fn open_in(place: &InAccount, output: Output) -> anyhow::Result<(Clien
     let client = connect(&place.access, &credentials)?;
     reach(&client, &place.access, credentials.addresses(), output).await?;
     Ok((client, account))
+}
+
+/// The cluster's time, in seconds since 1970: objects expire and locks end by it, and this
+/// machine's clock may be off.
+pub async fn now(client: &Client) -> Result<u64, client::Error> {
+    let cluster = client.cluster();
+    // The map tells the time.
+    cluster.cached_map().await?;
+    let clock = UNIX_EPOCH.elapsed().unwrap_or_default().as_micros() as u64;
+    Ok(cluster.time(clock) / 1_000_000)
 }
 
 /// The names of containers that were given by their ids, and the account they all are in.

@@ -57,18 +57,21 @@ impl Front {
         Ok(Self { listener, cdn: Some((cdn, port)), url, cdn_url })
     }
 
-    /// Serves until told to stop, with the clock of `seams`. Ready when the last request is done.
-    pub fn start(
-        self,
+    /// The gateway for these listeners, with the clock of `seams`.
+    pub fn gateway(
+        &self,
         mut settings: gateway::Config,
         client: Client,
         keys: &Keys,
         seams: Seams,
-        stop: &Stop,
-    ) -> JoinHandle<()> {
+    ) -> gateway::Gateway {
         let port = self.cdn.as_ref().map(|(_, port)| *port);
         settings.cdn = settings.cdn.zip(port).map(|(cdn, port)| gateway::Cdn { port, ..cdn });
-        let gateway = gateway::Gateway::new(settings, client, keys.gateway.clone(), seams);
+        gateway::Gateway::new(settings, client, keys.gateway.clone(), seams)
+    }
+
+    /// Serves until told to stop. Ready when the last request is done.
+    pub fn start(self, gateway: &gateway::Gateway, stop: &Stop) -> JoinHandle<()> {
         let serve = |face, listener| {
             tokio::spawn(gateway::serve(gateway.clone(), face, listener, stop.wait(), DRAIN))
         };
@@ -101,11 +104,13 @@ pub async fn run(config: Gateway, output: Output) -> anyhow::Result<()> {
         .connector(connector)
         .build()?;
 
+    let seams = Seams::of_the_cluster(&client);
+    let gateway = front.gateway(config.gateway, client.clone(), &keys, seams);
     let seen = Arc::new(Seen::default());
     let health: Health = {
-        let seen = seen.clone();
+        let (seen, gateway) = (seen.clone(), gateway.clone());
         Arc::new(move || match &*seen.lock() {
-            Some(_) => Ok(()),
+            Some(_) => gateway.ready().map_err(|why| why.to_string()),
             None => Err("the metadata nodes do not answer".to_owned()),
         })
     };
@@ -123,8 +128,7 @@ pub async fn run(config: Gateway, output: Output) -> anyhow::Result<()> {
     let stop = Stop::new();
     let mut process = Process::start(admin, app, stop.clone())?;
     let (url, cdn_url) = (front.url.clone(), front.cdn_url.clone());
-    let seams = Seams::of_the_cluster(&client);
-    let serving = front.start(config.gateway, client.clone(), &keys, seams, &stop);
+    let serving = front.start(&gateway, &stop);
     let start = async {
         let map = loop {
             match tokio::time::timeout(ASK_EVERY, client.cluster().map()).await {
@@ -141,6 +145,7 @@ pub async fn run(config: Gateway, output: Output) -> anyhow::Result<()> {
             tokio::time::sleep(LOOK_EVERY).await;
         };
         *seen.lock() = Some(map);
+        gateway.wait_for_level().await;
         let mut ready = Ready::new("gateway", admin_address, PathBuf::new());
         ready.swift = Some(url);
         ready.cdn = cdn_url;

@@ -4,7 +4,7 @@
 use anyhow::Context;
 use client::{Client, Error, Levels};
 use meta::Config;
-use std::time::Duration;
+use std::{path::Path, time::Duration};
 use tokio::time::Instant;
 
 /// How long a start waits for all metadata nodes and leaders to answer.
@@ -33,15 +33,25 @@ pub async fn raise(client: &Client) -> Result<(), Error> {
 /// Keeps a copy of a single server's metadata, if this release will raise them, and says how to go
 /// back to it.
 pub async fn keep_earlier(config: &Config) -> anyhow::Result<()> {
-    let (settings, meta) = (config.clone(), config.data_dir.display().to_string());
+    let (settings, meta) = (config.clone(), quoted(&config.data_dir));
     let kept = tokio::task::spawn_blocking(move || meta::keep_earlier(&settings)).await;
     if let Some(copy) = kept.context("the copy of the metadata was interrupted")?? {
-        let copy = copy.display();
+        let copy = quoted(&copy);
         tracing::warn!(
-            "the store is raised to the level of this release. To go back to the older release, \
-             stop the server and run `mv {meta} {meta}-newer && mv {copy} {meta}`. Everything \
-             written since is lost then, and objects deleted, replaced or moved since may be damaged"
+            "{copy} has the metadata from before the store's raise to the level of this release. To \
+             go back to the older release, stop the server and run \
+             `mv {meta} {meta}-newer && mv {copy} {meta}`. Everything written since is lost then, \
+             and objects deleted, replaced or moved since may be damaged. Otherwise remove the copy"
         );
     }
     Ok(())
+}
+
+/// A path as one word of a shell's command.
+fn quoted(path: &Path) -> String {
+    let path = path.display().to_string();
+    match path.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c)) {
+        true => path,
+        false => format!("'{}'", path.replace('\'', r"'\''")),
+    }
 }

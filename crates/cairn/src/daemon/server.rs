@@ -89,8 +89,11 @@ pub async fn run(config: Server, output: Output) -> anyhow::Result<()> {
         let has_file = operator::settle(&client, &addresses, &file).await?;
         // The clock of the only metadata node is this machine's.
         let seams = gateway::Seams::of_the_system();
-        let serving = swift.map(|f| f.start(config.gateway, client.clone(), &keys, seams, &stop));
-        *fronts.lock() = serving;
+        if let Some(front) = swift {
+            let gateway = front.gateway(config.gateway, client.clone(), &keys, seams);
+            gateway.wait_for_level().await;
+            *fronts.lock() = Some(front.start(&gateway, &stop));
+        }
         let mut ready = Ready::new("server", address.clone(), data.path().to_path_buf());
         ready.credentials = has_file.then_some(file);
         ready.volumes = paths(&server);

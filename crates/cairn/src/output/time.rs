@@ -9,6 +9,11 @@ pub fn rfc3339(micros: u64) -> String {
     format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}Z")
 }
 
+/// The same of seconds since 1970.
+pub fn second(seconds: u64) -> String {
+    rfc3339(seconds.saturating_mul(1_000_000))
+}
+
 /// So many seconds, to two units.
 pub fn span(seconds: u64) -> String {
     match (seconds / 86_400, seconds % 86_400 / 3600, seconds % 3600 / 60, seconds % 60) {

@@ -59,7 +59,7 @@ impl MetachunkReader<'_> {
     /// Positions whose chunk is another than before.
     async fn relocate(&mut self) -> Result<Mask, Error> {
         let before: Vec<_> = (0..self.method.width()).map(|p| self.source(p)).collect();
-        // Servers may have refused for want of leave alone: then all may be asked again.
+        // Servers may have refused for want of a capability: then all may be asked again.
         let stale = self.whereabouts.is_stale();
         let (object, volumes) = self.context.contents.locate().await?;
         *self.whereabouts = Whereabouts::new(object, volumes);

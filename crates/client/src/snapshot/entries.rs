@@ -1,7 +1,7 @@
 //! The versions of a container, page after page.
 
 use crate::{Error, container::Place, metadata::ask};
-use model::{JobId, ListQuery, ListedName, Listing, ObjectEntry, Version};
+use model::{JobId, ListQuery, ListedName, Listing, ObjectEntry, Version, VersionId};
 use proto::v1::{self, metadata_client::MetadataClient};
 use std::{
     cmp::{Ordering, Reverse},
@@ -42,6 +42,7 @@ impl Entries {
                 marker,
                 marker_version,
                 versions: true,
+                tags: true,
                 limit: PAGE,
                 ..ListQuery::default()
             };
@@ -84,4 +85,14 @@ impl Entries {
 pub(super) fn compare(a: &ObjectEntry, b: &ObjectEntry) -> Ordering {
     let key = |e: &ObjectEntry| (e.name.clone(), Reverse(e.version));
     key(a).cmp(&key(b))
+}
+
+/// Whether a revision of the target is still a copy of the source's with the same number. Changes of
+/// content and description show in `modified`; the other fields here change without it.
+pub(super) fn is_copy(source: &ObjectEntry, target: &ObjectEntry) -> bool {
+    let state = |e: &ObjectEntry| {
+        let numbered = matches!(e.id, Some(VersionId::Number(_)));
+        (e.modified, e.delete_at, numbered, e.latest, e.current_since, e.current_until)
+    };
+    state(source) == state(target) && source.tags.iter().flatten().eq(target.tags.iter().flatten())
 }

@@ -4,11 +4,11 @@
 use crate::{
     Damage, Damages, Download, Error, Source, VolumeRef,
     counters::Counters,
+    leftovers::Leftovers,
     memory::Memory,
+    metachunk_writer::{Placed, WriteContext},
     reader::{self, Contents, ReadContext, Whereabouts},
-    row::{Placed, RowContext},
     servers::ChunkServers,
-    traces::Traces,
     writer::{Placer, Spec, Writer, Written},
 };
 use bytes::Bytes;
@@ -247,23 +247,23 @@ impl Cluster {
             length: source.size,
             stall: Duration::from_millis(300),
         };
-        let context = RowContext {
+        let context = WriteContext {
             servers: self.servers.clone(),
             counters: self.counters.clone(),
-            traces: Arc::new(Traces::new(self.servers.clone())),
+            leftovers: Arc::new(Leftovers::new(self.servers.clone())),
             blob: BLOB,
             quorum: policy.method.quorum(),
             failed: Default::default(),
             error: Default::default(),
         };
-        let traces = context.traces.clone();
+        let leftovers = context.leftovers.clone();
         let volumes = self.volumes();
         let placer = ByHand { volumes, width: policy.method.width() };
         let first = placer.rows(1);
         let memory = Memory::new(64 << 20);
         let writer = Writer::new(spec, Arc::new(context), Arc::new(placer), memory, first)?;
         let written = writer.write(source).await?;
-        traces.disarm();
+        leftovers.disarm();
         Ok(written)
     }
 
@@ -278,6 +278,13 @@ impl Cluster {
             metachunks: written.metachunks.clone(),
         };
         let entry = ObjectEntry {
+            id: None,
+            current_since: None,
+            current_until: None,
+            notes: Default::default(),
+            checksum: None,
+            lock: Default::default(),
+            tags: None,
             name: "cairn".parse().unwrap(),
             version: Version(10),
             latest: true,
@@ -295,7 +302,13 @@ impl Cluster {
             properties: None,
         };
         let body = Body::Extents(if written.size > 0 { vec![extent] } else { Vec::new() });
-        Object { entry, properties: Properties::new(), method: None, body }
+        Object {
+            entry,
+            properties: Properties::new(),
+            description: Default::default(),
+            method: None,
+            body,
+        }
     }
 
     pub(super) fn open(&self, object: &Object, ranges: &[Range<u64>]) -> Download {

@@ -1,7 +1,7 @@
 //! Metadata calls against servers that follow a script: leaders that change, answers that are lost,
 //! and their effect on uploads.
 
-use crate::{Client, Error, Precondition};
+use crate::{Client, Condition, Error, Precondition, Versioning};
 use model::{ClusterMap, ErrorKind, Policy, Subject};
 use parking_lot::Mutex;
 use proto::v1::{
@@ -28,6 +28,8 @@ const NOON: u64 = 1_700_000_000_000_000;
 enum Act {
     Answer,
     Refuse(ErrorKind, Subject),
+    /// Refuses as the first release does, without telling a level.
+    RefuseAsOld(ErrorKind),
     PointTo(&'static str),
     /// As if the connection broke: nothing says what became of the call.
     BreakOff,
@@ -58,6 +60,11 @@ impl Script {
             Act::Hang => std::future::pending().await,
             Act::Refuse(kind, subject) => {
                 Err(proto::to_status(&model::Error::new(kind, subject, "as the script says")))
+            }
+            Act::RefuseAsOld(kind) => {
+                let mut status = proto::to_status(&model::Error::new(kind, Subject::Request, "no"));
+                status.metadata_mut().remove(proto::LEVEL_HEADER);
+                Err(status)
             }
             Act::PointTo(leader) => {
                 let mut status = proto::to_status(&model::Error::unavailable("not the leader"));
@@ -141,9 +148,18 @@ impl Metadata for Server {
     }
 
     async fn commit(&self, request: Request<v1::CommitRequest>) -> Answer<v1::CommitResponse> {
+        assert!(request.metadata().contains_key(proto::LEVEL_HEADER));
         self.script.act(self.name, "commit", request.into_inner().request_id).await?;
         let content = vec![3; 16];
         Ok(Response::new(v1::CommitResponse { version: 70, content, ..Default::default() }))
+    }
+
+    async fn store_object(
+        &self,
+        request: Request<v1::StoreObjectRequest>,
+    ) -> Answer<v1::CommitResponse> {
+        self.script.act(self.name, "store_object", request.into_inner().request_id).await?;
+        Ok(Response::new(v1::CommitResponse { content: vec![3; 16], ..Default::default() }))
     }
 
     async fn abort(&self, request: Request<v1::AbortRequest>) -> Answer<v1::Empty> {
@@ -182,6 +198,15 @@ impl Metadata for Server {
         delete_object: DeleteObjectRequest => DeleteObjectResponse;
         delete_objects: DeleteObjectsRequest => DeleteObjectsResponse;
         update_object: UpdateObjectRequest => Empty;
+        delete_empty_container: DeleteEmptyContainerRequest => Empty;
+        lock_container: LockContainerRequest => CreatedResponse;
+        show_revision: LocateRequest => Object;
+        locate_revision: LocateRequest => LocateResponse;
+        remove_object: RemoveObjectRequest => Removal;
+        remove_objects: RemoveObjectsRequest => RemoveObjectsResponse;
+        make_current: MakeCurrentRequest => CommitResponse;
+        describe_object: DescribeObjectRequest => CommitResponse;
+        lock_object: LockObjectRequest => CommitResponse;
         report_damage: ReportDamageRequest => Empty;
         check_chunks: CheckChunksRequest => CheckChunksResponse;
     }
@@ -413,6 +438,7 @@ async fn silence_leaves_a_write_open_unless_the_partition_says_what_became_of_it
     let table = [
         (refuse(ErrorKind::Conflict, Subject::Account), ErrorKind::Conflict),
         (refuse(ErrorKind::Denied, Subject::Request), ErrorKind::Indeterminate),
+        (refuse(ErrorKind::Denied, Subject::Object), ErrorKind::Denied),
         (hang.clone(), ErrorKind::Indeterminate),
     ];
     for (second, kind) in table {
@@ -509,4 +535,27 @@ async fn what_became_of_a_commit_is_found_out() {
     let (client_5, _) = client([("commit", refused)].into_iter().chain(aborts));
     let error = put(&client_5, true).await.unwrap_err();
     assert!(matches!(error, Error::Precondition(_)), "{error:?}");
+}
+
+#[tokio::test]
+async fn a_server_of_the_first_release_is_named_as_the_reason() {
+    let (client, script) = ready_client([
+        ("store_object", Act::RefuseAsOld(ErrorKind::Denied)),
+        ("store_object", Act::Refuse(ErrorKind::Denied, Subject::Request)),
+        ("create_container", Act::RefuseAsOld(ErrorKind::Invalid)),
+        ("create_container", Act::RefuseAsOld(ErrorKind::Invalid)),
+    ])
+    .await;
+    let stones = client.container(&account(), &"stones".parse().unwrap());
+    let put = || stones.put_object(&"o".parse().unwrap(), "").condition(Condition::Absent);
+    let error = put().await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Unavailable);
+    assert!(error.to_string().contains("level 2, and a metadata node runs an older"), "{error}");
+    assert_eq!(script.methods(), ["prepare", "store_object", "abort"]);
+    assert_eq!(put().await.unwrap_err().kind(), ErrorKind::Denied, "a new server means it");
+
+    let create = |versioning| stones.create_container().versioning(versioning);
+    let error = create(Versioning::Newest(3)).await.unwrap_err();
+    assert!(error.to_string().contains("level 3, and a metadata node runs an older"), "{error}");
+    assert_eq!(create(Versioning::Keep(3)).await.unwrap_err().kind(), ErrorKind::Invalid);
 }

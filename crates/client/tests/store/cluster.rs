@@ -2,7 +2,8 @@
 
 use async_trait::async_trait;
 use cairn_client::{
-    AccountName, Client, Connect, ContainerName, LocalConnector, ObjectName, TcpConnector, VolumeId,
+    AccountName, Client, Connect, ContainerName, InContainer, LocalConnector, ObjectEntry,
+    ObjectName, TcpConnector, VolumeId,
 };
 use chunk::{
     Beat, ChunkServer, DirectoryApi, Heard, Registered, Registration, VolumeConfig,
@@ -45,12 +46,23 @@ impl Cluster {
     /// (3) of 256 KiB, `TINY` (1) of 64 KiB, and `BY_SIZE`, which keeps up to 100 KiB as `COPIES`
     /// and more as `EC`. Deleted chunks stay.
     pub async fn start() -> Self {
-        Self::start_with(Duration::from_secs(3600)).await
+        Self::start_with(Duration::from_secs(3600)).await.raised().await
     }
 
     /// The same, but deleted chunks go at once.
     pub async fn start_forgetful() -> Self {
-        Self::start_with(Duration::ZERO).await
+        Self::start_with(Duration::ZERO).await.raised().await
+    }
+
+    /// A store at the feature level of the first release.
+    pub async fn start_unraised() -> Self {
+        Self::start_with(Duration::from_secs(3600)).await
+    }
+
+    async fn raised(self) -> Self {
+        let cluster = self.client.cluster();
+        cluster.raise(cluster.levels(&[]).await.unwrap().known).await.unwrap();
+        self
     }
 
     async fn start_with(delete_grace: Duration) -> Self {
@@ -298,6 +310,22 @@ pub async fn read(
     object: &ObjectName,
 ) -> Result<bytes::Bytes, cairn_client::Error> {
     client.get_object(account, container, object).await?.bytes().await
+}
+
+/// A time that no test lives to see, in seconds since 1970.
+pub fn tomorrow() -> u64 {
+    std::time::UNIX_EPOCH.elapsed().unwrap().as_secs() + 24 * 3600
+}
+
+/// The container `stones` of the account `acme`.
+pub fn stones(client: &Client) -> InContainer {
+    client.container(&account("acme"), &container("stones"))
+}
+
+/// All revisions of a container, with their properties and tags.
+pub async fn revisions(container: &InContainer) -> Vec<ObjectEntry> {
+    let list = container.list_objects().versions(true).properties(true).tags(true);
+    futures::TryStreamExt::try_collect(list.entries()).await.unwrap()
 }
 
 /// Bytes without a pattern that a misplaced block could hide in.

@@ -1,26 +1,26 @@
 //! Snapshots of containers.
 
-use crate::cluster::{Cluster, account, container, content, object, read, wait_for};
+use crate::cluster::{
+    Cluster, account, container, content, object, read, revisions, tomorrow, wait_for,
+};
 use cairn_client::{
-    AccountName, Client, ContainerName, Error, ListedName, Object, ObjectEntry, Versioning,
+    AccountName, Client, ContainerName, DescriptionChanges, Error, Object, ObjectEntry, Rules,
+    Versioning,
 };
 use std::time::Duration;
 
 const LEASE: Duration = Duration::from_secs(4);
 
 async fn versions(client: &Client, a: &AccountName, c: &ContainerName) -> Vec<ObjectEntry> {
-    let page = client.list_objects(a, c).versions(true).properties(true).await.unwrap();
-    let entry = |item| match item {
-        ListedName::Entry(entry) => entry,
-        ListedName::Prefix(prefix) => panic!("{prefix}"),
-    };
-    page.items.into_iter().map(entry).collect()
+    revisions(&client.container(a, c)).await
 }
 
 /// A container with versions, a marker, appended, empty, linked and drained objects.
 async fn fill(client: &Client, acme: &AccountName, stones: &ContainerName) {
     let create = client.create_container(acme, stones).property("of", "stones");
-    create.versioning(Versioning::Unlimited).await.unwrap();
+    create.await.unwrap();
+    client.put_object(acme, stones, &object("o02"), "the null revision").await.unwrap();
+    client.update_container(acme, stones).versioning(Versioning::Unlimited).await.unwrap();
     for n in 0..100 {
         let put = client.put_object(acme, stones, &object(&format!("o{n:02}")), content(100 + n));
         let policy = if n % 2 == 0 { "EC" } else { "COPIES" };
@@ -88,6 +88,16 @@ async fn a_snapshot_that_was_broken_off_is_taken_up_again() {
     let cluster = Cluster::start().await;
     let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
     fill(client, &acme, &stones).await;
+    // These come first, so the job copies them before it is broken off.
+    let swift = client.with_rules(Rules::Swift).container(&acme, &stones);
+    let names = ["a0", "a1", "a2", "a3", "a4", "a5", "a6"].map(object);
+    let mut numbers = Vec::new();
+    for name in &names {
+        let put = async || swift.put_object(name, "").await.unwrap().version;
+        let three = [put().await, put().await, put().await];
+        swift.make_current(name, three[1]).await.unwrap();
+        numbers.push(three);
+    }
     let snap = container("snap");
     let take = || client.snapshot_container(&acme, &stones, &acme, &snap).lease(LEASE);
     let files = cluster.files();
@@ -112,6 +122,17 @@ async fn a_snapshot_that_was_broken_off_is_taken_up_again() {
     client.delete_object(&acme, &stones, &object("o01")).await.unwrap();
     let marker = client.list_objects(&acme, &stones).versions(true).prefix("o01").await.unwrap();
     assert_eq!(marker.items.len(), 2);
+    // Changes that modify no version. The last name stays as it is.
+    let tagged = || DescriptionChanges {
+        tags: Some([("k".into(), "v".into())].into()),
+        ..Default::default()
+    };
+    swift.make_current(&names[0], numbers[0][0]).until(tomorrow()).await.unwrap();
+    swift.make_current(&names[1], numbers[1][2]).await.unwrap();
+    swift.remove_object(&names[2]).version(numbers[2][1]).await.unwrap();
+    swift.remove_object(&names[3]).version(numbers[3][2]).await.unwrap();
+    swift.describe_object(&names[4], tagged()).await.unwrap();
+    swift.describe_object(&names[5], tagged()).version(numbers[5][2]).await.unwrap();
 
     let snapshot = take().await.unwrap();
     let expected = versions(client, &acme, &stones).await;

@@ -3,21 +3,18 @@
 //! The content of an object goes into an archive container before it is overwritten, as a link,
 //! under `<length of its name in 3 hexadecimal digits><name>/<time>`. A DELETE brings the newest
 //! back (a stack), or archives the deleted content, with a mark behind it (a history).
+//!
+//! These are sequences of commands, because the two containers can be on two partitions.
+
+pub mod deletion;
 
 use crate::{
     http::time,
-    objects::{
-        authority::Authority,
-        current,
-        error::Error,
-        place::Place,
-        properties,
-        versions::{self, DELETED, State, check_expiry},
-    },
+    objects::{authority::Authority, entry, error::Error, place::Place, properties},
 };
 use client::{
-    Container, ContainerName, Error as StoreError, ErrorKind, ListedName, Object, ObjectEntry,
-    ObjectName, Precondition, Version,
+    Container, ContainerName, Error as StoreError, ErrorKind, ListedName, ObjectEntry, ObjectName,
+    Version, VersionId, Which,
 };
 
 /// The effect of a DELETE.
@@ -69,11 +66,16 @@ fn archived_name(object: &ObjectName, micros: u64) -> Result<ObjectName, Error> 
 const TRIES: u32 = 16;
 
 impl Archive {
+    /// Where a content of the object at `of` is archived under a name.
+    fn place<'a>(&'a self, of: Place<'a>, object: &'a ObjectName) -> Place<'a> {
+        Place { account: of.account, container: &self.container, object, which: Which::Current }
+    }
+
     /// Archives the present content, if there is one, and returns its entry.
     ///
     /// # Errors
     /// The archive is not there.
-    pub async fn save_latest(
+    async fn save_latest(
         &self,
         authority: &Authority,
         place: Place<'_>,
@@ -92,7 +94,7 @@ impl Archive {
     ///
     /// # Errors
     /// It is gone, or the archive is not there.
-    pub async fn save(
+    async fn save(
         &self,
         authority: &Authority,
         place: Place<'_>,
@@ -106,7 +108,7 @@ impl Archive {
             .version(entry.version)
             .to(account, &self.container, &name)
             .autocreate(false)
-            .delete_at(entry.delete_at);
+            .delete_at(entry::readable_until(entry));
         match link.await {
             Ok(_) => Ok(()),
             Err(StoreError::NoSuchContainer(_)) => Err(Error::NoArchive),
@@ -115,20 +117,68 @@ impl Archive {
     }
 }
 
+/// An upload into a container with an archive. Two uploads may overlap, so each leaves the contents
+/// below it in place, and moves them to the archive after its commit.
+pub struct Overwrite {
+    archive: Archive,
+    /// The content that was archived before the upload.
+    archived: Option<ObjectEntry>,
+}
+
+impl Overwrite {
+    /// Archives the present content. None if nothing is to be moved after the commit: the container has
+    /// no archive, or has versions of its own.
+    ///
+    /// # Errors
+    /// The archive is not there.
+    pub async fn begin(
+        authority: &Authority,
+        container: &Container,
+        place: Place<'_>,
+    ) -> Result<Option<Self>, Error> {
+        let Some(archive) = Archive::of(container) else { return Ok(None) };
+        let archived = Box::pin(archive.save_latest(authority, place)).await?;
+        Ok((!container.versioning.has_ids()).then_some(Self { archive, archived }))
+    }
+
+    /// Moves the contents below the version that was `written`, unless that got an `id`: versions were
+    /// enabled meanwhile then. A failure does not undo the upload.
+    pub async fn finish(
+        self,
+        authority: &Authority,
+        place: Place<'_>,
+        written: Version,
+        id: Option<VersionId>,
+    ) {
+        let below = (written, self.archived.as_ref());
+        if id.is_none()
+            && let Err(error) =
+                Box::pin(archive_below(authority, &self.archive, place, below)).await
+        {
+            let object = place.names();
+            tracing::warn!(%error, %object, "an overwritten content is left as an older version");
+        }
+    }
+}
+
 /// Archives and removes all versions below a given one where no versions are kept: contents that
 /// were overwritten, and whose last state is not in the archive yet.
-pub async fn archive_below(
+async fn archive_below(
     authority: &Authority,
     archive: &Archive,
     place: Place<'_>,
     (below, archived): (Version, Option<&ObjectEntry>),
 ) -> Result<(), Error> {
     let mut next = Some((place.object.to_string(), Some(below)));
-    while next.is_some() {
-        let (entries, more) = versions::page(versions::all(authority, place), next, place).await?;
-        for entry in entries {
-            let over =
-                entry.delete_at.is_some_and(|at| at <= authority.gateway.seams.now_seconds());
+    while let Some(from) = next {
+        let list = authority.client().list_objects(place.account, place.container);
+        let page =
+            list.prefix(place.object.as_str()).versions(true).resume(from).limit(PAGE).await?;
+        for entry in page.items.into_iter().filter_map(ListedName::entry) {
+            if entry.name != *place.object {
+                return Ok(());
+            }
+            let over = entry::is_over(&entry, authority.gateway.seams.now_seconds());
             // A POST may have changed it since.
             let known = |e: &ObjectEntry| (e.version, e.modified, e.delete_at);
             let is_archived = archived.is_some_and(|archived| known(archived) == known(&entry));
@@ -141,173 +191,16 @@ pub async fn archive_below(
                     saved => saved?,
                 }
             }
-            versions::remove(authority, place, entry.version).await?;
+            remove(authority, Place { which: Which::Number(entry.version), ..place }).await?;
         }
-        next = more;
+        next = page.next;
     }
     Ok(())
 }
 
-/// Deletes an object of a container with an archive, or brings back what it was before; only what
-/// ends when it is `asked` to, where that is said.
-pub async fn delete(
-    authority: &Authority,
-    container: &Container,
-    archive: &Archive,
-    place: Place<'_>,
-    asked: Option<u64>,
-) -> Result<(), Error> {
-    for _ in 0..TRIES {
-        let found = authority.reader.there(place).await?;
-        let top = match &found {
-            Some(found) => {
-                check_expiry(asked, found.entry.delete_at)?;
-                Some(found.entry.version)
-            }
-            None => current::latest(authority, place).await?.map(|latest| latest.entry.version),
-        };
-        if let Some(top) = top.filter(|_| !container.versioning.keeps_versions()) {
-            // Contents that others have overwritten just now must not show after the deletion.
-            archive_below(authority, archive, place, (top, None)).await?;
-        }
-        let done = match archive.mode {
-            Mode::History => move_away(authority, archive, place, found).await?,
-            Mode::Stack => bring_back(authority, archive, place, found).await?,
-        };
-        if done {
-            return Ok(());
-        }
-    }
-    Err(Error::Busy)
-}
-
-/// Archives what is deleted, and leaves a mark behind it; whether that was still there.
-async fn move_away(
-    authority: &Authority,
-    archive: &Archive,
-    place: Place<'_>,
-    found: Option<Object>,
-) -> Result<bool, Error> {
-    let client = authority.client();
-    let account = place.account;
-    if let Some(found) = &found {
-        match archive.save(authority, place, &found.entry).await {
-            Err(error) if error.is_absent() => return Ok(false),
-            saved => saved?,
-        }
-    }
-    let name = archived_name(place.object, authority.gateway.seams.now_micros())?;
-    let mark = client
-        .put_object(account, &archive.container, &name, "")
-        .autocreate(false)
-        .md5(true)
-        .mime_type(DELETED)
-        .precondition(Precondition::Absent);
-    match mark.await {
-        Err(StoreError::NoSuchContainer(_)) => return Err(Error::NoArchive),
-        // A version of this moment was archived: the next moment is as good.
-        Err(StoreError::Precondition(_)) => return Ok(false),
-        marked => marked?,
-    };
-    // A content that is stored meanwhile counts as stored after the deletion.
-    let found = found.ok_or(Error::Absent)?;
-    versions::remove(authority, place, found.entry.version).await?;
-    Ok(true)
-}
-
-/// Puts what was before in the place of what is deleted, if there was anything; whether that was
-/// still there.
-async fn bring_back(
-    authority: &Authority,
-    archive: &Archive,
-    place: Place<'_>,
-    found: Option<Object>,
-) -> Result<bool, Error> {
-    let client = authority.client();
-    let account = place.account;
-    let still = match &found {
-        Some(found) => Precondition::Version(found.entry.version),
-        None => Precondition::Absent,
-    };
-    let list = client
-        .list_objects(account, &archive.container)
-        .prefix(prefix(place.object))
-        .reverse(true)
-        .limit(PAGE);
-    let page = match list.await {
-        Err(StoreError::NoSuchContainer(_)) => Vec::new(),
-        page => page?.items,
-    };
-    let entries = page.into_iter().filter_map(|item| match item {
-        ListedName::Entry(entry) => Some(entry),
-        ListedName::Prefix(_) => None,
-    });
-    // A PUT that is about to overwrite the object has archived this content already.
-    let itself = found.as_ref().map(|found| archived_name(place.object, found.entry.version.0));
-    let itself = itself.and_then(Result::ok);
-    let (mut archived, mut unmarked, mut restored) = (None, false, false);
-    for entry in entries {
-        if itself.as_ref() == Some(&entry.name) {
-            archived = Some(entry.name);
-            continue;
-        }
-        if entry.mime_type == DELETED {
-            // Before what is there now there was nothing; and one deletion is undone, not two.
-            if found.is_some() || unmarked {
-                break;
-            }
-            remove(authority, archive, place, &entry.name).await?;
-            unmarked = true;
-            continue;
-        }
-        let kept =
-            Place { container: &archive.container, object: &entry.name, version: None, ..place };
-        let Some(before) = authority.reader.there(kept).await? else { continue };
-        let mut properties = before.properties;
-        versions::mark(State::Never, &mut properties);
-        let link = client
-            .link_object(account, &archive.container, &entry.name)
-            .version(before.entry.version)
-            .to(account, place.container, place.object)
-            .precondition(still.clone())
-            .replace_properties(properties)
-            .delete_at(before.entry.delete_at);
-        match link.await {
-            // Somebody else brought it back.
-            Err(StoreError::NoSuchObject(_)) => continue,
-            Err(StoreError::Precondition(_)) => return Ok(false),
-            linked => linked?,
-        };
-        remove(authority, archive, place, &entry.name).await?;
-        restored = true;
-        break;
-    }
-    if !restored && !unmarked {
-        if found.is_none() {
-            return Err(Error::Absent);
-        }
-        let delete = client.delete_object(account, place.container, place.object);
-        match delete.precondition(still).await {
-            Err(StoreError::Precondition(_)) => return Ok(false),
-            deleted => deleted?,
-        };
-    }
-    if let Some(archived) = archived {
-        remove(authority, archive, place, &archived).await?;
-    }
-    Ok(true)
-}
-
-async fn remove(
-    authority: &Authority,
-    archive: &Archive,
-    place: Place<'_>,
-    name: &ObjectName,
-) -> Result<(), Error> {
-    let client = authority.client();
-    let delete = client.delete_object(place.account, &archive.container, name);
-    match delete.await {
-        Ok(_) | Err(StoreError::NoSuchObject(_)) => Ok(()),
-        Err(error) => Err(error.into()),
-    }
+/// Removes an object or a version, if it is there.
+async fn remove(authority: &Authority, place: Place<'_>) -> Result<(), Error> {
+    let Place { account, container, object, which } = place;
+    authority.client().remove_object(account, container, object).which(which).await?;
+    Ok(())
 }

@@ -8,7 +8,6 @@ use crate::objects::{
     error::Error,
     gateway::Gateway,
     remembered::{FRESH, Seen},
-    versions::State,
 };
 use client::{
     Account, AccountName, ClusterMap, Container, ContainerName, Error as StoreError, User, UserKey,
@@ -76,23 +75,13 @@ impl Gateway {
         }
     }
 
-    /// A container as it was seconds ago, for writing into it. Where versions are disabled, things go
-    /// for good: whether they still are is not taken from memory.
-    ///
-    /// # Errors
-    /// There is none.
-    pub async fn container_for_write(
+    /// The same, of a container that must exist.
+    pub async fn existing_container(
         &self,
         account: &AccountName,
         container: &ContainerName,
     ) -> Result<Arc<Container>, Error> {
-        let found = match self.container(account, container).await? {
-            Some(found) if State::of(&found) == State::Disabled => {
-                self.container_now(account, container).await?
-            }
-            found => found,
-        };
-        found.ok_or(Error::Absent)
+        self.container(account, container).await?.ok_or(Error::Absent)
     }
 
     /// The cluster's map as it was seconds ago: which policies there are.

@@ -1,67 +1,56 @@
-//! Deleting objects, as their container has it.
+//! Deleting objects and versions.
 
 use crate::objects::{
-    archive::{self, Archive},
+    archive::{Archive, deletion},
     authority::Authority,
-    current,
     error::Error,
     place::Place,
-    versions::{Deleted, Named, State, check_expiry},
 };
-use client::{Container, Precondition};
+use client::{Condition, Container, ObjectName, Removal, Which};
 
-/// Times a deletion looks again when the object was overwritten meanwhile.
-const TRIES: u32 = 8;
-
-/// Whether a container has its objects deleted as the store does.
-pub fn deletes_plainly(container: &Container) -> bool {
-    State::of(container) == State::Never && Archive::of(container).is_none()
-}
-
-/// Deletes an object of a container that was looked up, as its archive and its versions have it;
-/// only what expires when it is `asked` to, where that is said.
+/// Deletes an object or one of its revisions; with `ends_at`, only if it is to end then. An object
+/// that is not there is not [found](Removal::found), and gets a delete marker where versions are kept.
 ///
 /// # Errors
-/// There is none, or it expires at another time.
+/// The version is locked, or ends at another time.
 pub async fn delete(
     authority: &Authority,
     container: &Container,
-    (place, named): (Place<'_>, Named),
-    asked: Option<u64>,
-) -> Result<Deleted, Error> {
-    // A version that is named is that, and nothing else.
-    let archive = Archive::of(container).filter(|_| named.exactly().is_none());
-    if let Some(archive) = archive {
-        archive::delete(authority, container, &archive, place, asked).await?;
-        return Ok(Deleted::default());
+    place: Place<'_>,
+    ends_at: Option<u64>,
+) -> Result<Removal, Error> {
+    if let Some(archive) = Archive::of(container).filter(|_| place.which.number().is_none()) {
+        Box::pin(deletion::delete(authority, container, &archive, place, ends_at)).await?;
+        return Ok(Removal { found: true, ..Removal::default() });
     }
-    match State::of(container) {
-        State::Never => delete_plainly(authority, place, asked).await,
-        state => current::delete(authority, state, (place, named), asked).await,
+    let remove = authority.client().remove_object(place.account, place.container, place.object);
+    let mut remove = remove.which(place.which).mark_missing();
+    if let Some(at) = ends_at {
+        remove = remove.condition(Condition::EndsAt(at));
+    }
+    match remove.await {
+        Err(client::Error::Precondition(_)) => Err(Error::ExpiresOtherwise),
+        removal => Ok(removal?),
     }
 }
 
-async fn delete_plainly(
+/// Deletes objects as [`delete`] does, a thousand in one call unless the container has an archive.
+/// The outcomes are in the order of the objects.
+pub async fn delete_many(
     authority: &Authority,
-    place: Place<'_>,
-    asked: Option<u64>,
-) -> Result<Deleted, Error> {
-    for _ in 0..TRIES {
-        let found = authority.reader.head(place).await?;
-        check_expiry(asked, found.entry.delete_at)?;
-        let still = match asked {
-            Some(_) => Precondition::Version(found.entry.version),
-            None => Precondition::None,
-        };
-        let delete = authority.client().delete_object(place.account, place.container, place.object);
-        match delete.precondition(still).await {
-            // It was overwritten meanwhile.
-            Err(client::Error::Precondition(_)) => {}
-            done => {
-                done?;
-                return Ok(Deleted::default());
-            }
-        }
+    container: &Container,
+    objects: Vec<(ObjectName, Which)>,
+) -> Result<Vec<Result<Removal, Error>>, Error> {
+    let Container { account, name, .. } = container;
+    if Archive::of(container).is_none() {
+        let outcomes =
+            authority.client().remove_objects(account, name, objects).mark_missing().await?;
+        return Ok(outcomes.into_iter().map(|outcome| Ok(outcome?)).collect());
     }
-    Err(Error::Busy)
+    let mut outcomes = Vec::with_capacity(objects.len());
+    for (object, which) in objects {
+        let place = Place { account, container: name, object: &object, which };
+        outcomes.push(delete(authority, container, place, None).await);
+    }
+    Ok(outcomes)
 }

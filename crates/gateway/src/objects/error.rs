@@ -1,7 +1,7 @@
 //! Why something cannot be done with an object. Each protocol says it in its own words.
 
 use crate::objects::place::Names;
-use client::{AccountName, ContainerName, ErrorKind, Version};
+use client::{AccountName, ContainerName, ErrorKind, VersionId};
 use std::sync::Arc;
 
 /// Why something cannot be done with an object.
@@ -13,12 +13,9 @@ pub enum Error {
     /// The object or its container does not exist, or has expired.
     #[error("it does not exist")]
     Absent,
-    /// There was nothing to delete, which a delete marker says now.
-    #[error("it does not exist, as delete marker {} says now", .0.0)]
-    Marked(Version),
-    /// The version is a delete marker.
-    #[error("version {} is a delete marker", .0.0)]
-    Deleted(Version),
+    /// The revision is a delete marker.
+    #[error("the version is a delete marker")]
+    Deleted(VersionId),
     /// Nobody may do this in the account without saying who it is.
     #[error("account {0} does not let everybody do this")]
     Unauthenticated(AccountName),
@@ -76,7 +73,7 @@ impl Error {
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Store(error) => error.kind(),
-            Self::Absent | Self::Marked(_) | Self::Deleted(_) => ErrorKind::NotFound,
+            Self::Absent | Self::Deleted(_) => ErrorKind::NotFound,
             Self::Unauthenticated(_) => ErrorKind::Unauthenticated,
             Self::Denied => ErrorKind::Denied,
             Self::Busy => ErrorKind::Conflict,
@@ -100,11 +97,6 @@ impl Error {
     /// Whether there is nothing.
     pub fn is_absent(&self) -> bool {
         self.kind() == ErrorKind::NotFound
-    }
-
-    /// Whether the store refused a change because something else is there by now.
-    pub fn is_overtaken(&self) -> bool {
-        matches!(self, Self::Store(error) if error.kind() == ErrorKind::Precondition)
     }
 }
 

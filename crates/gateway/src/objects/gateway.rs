@@ -3,6 +3,7 @@
 use crate::{
     config::Config,
     objects::{
+        level::{Level, NotReady},
         pace::Pace,
         remembered::{Md5s, Memory},
     },
@@ -34,6 +35,7 @@ pub struct Inner {
     pub(crate) md5s: Md5s,
     /// Whose turn it is to write.
     pub(crate) pace: Pace,
+    level: Level,
 }
 
 impl Gateway {
@@ -46,8 +48,29 @@ impl Gateway {
             memory: Memory::default(),
             md5s: Md5s::default(),
             pace: Pace::default(),
+            level: Level::default(),
         };
         Self { shared: Arc::new(shared), client }
+    }
+
+    /// Whether the cluster is known to be at the level that the gateway needs. Until then every
+    /// request is answered with 503.
+    ///
+    /// # Errors
+    /// The reason, for the operator.
+    pub fn ready(&self) -> Result<(), NotReady> {
+        self.level.known()
+    }
+
+    /// Waits until the gateway is [ready](Self::ready). Without this call, the first request finds
+    /// that out.
+    pub async fn wait_for_level(&self) {
+        self.level.wait(&self.client).await;
+    }
+
+    /// Whether a request can be served now.
+    pub(crate) async fn check_level(&self) -> Result<(), NotReady> {
+        self.level.check(&self.client).await
     }
 
     /// The same gateway for one transaction, whose id the servers of the store log too.

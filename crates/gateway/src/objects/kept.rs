@@ -4,9 +4,8 @@
 //! They stand beside the properties of users and in the media type. Without them a large object, a
 //! symbolic link or a pointer to the current version is an object that has the wrong content.
 
-use super::{
-    annotations::Listed,
-    entry,
+use crate::objects::{
+    flat::{Pointer, bare},
     large::link,
     properties::{self, OWN},
     whole::Kind,
@@ -20,12 +19,12 @@ pub fn is_own(key: &str) -> bool {
 
 /// The media type `kept` of an object with another type in place of the one that users see.
 pub fn retyped(kept: &str, mime_type: &str) -> String {
-    Listed { mime_type: Listed::of(mime_type).mime_type, ..Listed::of(kept) }.kept()
+    format!("{}{}", bare(mime_type), &kept[bare(kept).len()..])
 }
 
-/// The older version that is current instead of this one, which is a pointer then.
+/// The older version that is current instead of this one, if this is a pointer of the first release.
 pub fn current(entry: &ObjectEntry) -> Option<Version> {
-    entry::pointed(entry)
+    Pointer::of(entry).map(|pointer| pointer.version)
 }
 
 /// The kind of an object with these properties, if it has its content in other objects of its own
@@ -45,7 +44,7 @@ mod tests {
         let kept = "a/b;charset=x;swift_bytes=3;swift_version=5.ab";
         assert_eq!(retyped("a/b", "text/plain;charset=y"), "text/plain;charset=y");
         let version = retyped(kept, "text/plain;swift_version=7.");
-        assert_eq!(version, "text/plain;swift_bytes=3;swift_version=5.");
+        assert_eq!(version, "text/plain;swift_bytes=3;swift_version=5.ab");
     }
 
     #[test]

@@ -5,13 +5,12 @@
 //! stored: that would change when the object was last modified.
 
 use crate::objects::{
+    authority::Authority,
     error::Error,
-    gateway::Gateway,
     place::{Names, Place},
-    reader::Reader,
     remembered::Key,
 };
-use client::{ByteRange, Hashers, ObjectEntry};
+use client::{ByteRange, ObjectEntry, Which};
 use futures::TryStreamExt;
 use std::time::Duration;
 
@@ -23,7 +22,7 @@ const PATIENCE: Duration = Duration::from_secs(20);
 /// as take a moment.
 const MOMENT_BYTES: u64 = 4 << 20;
 
-impl Gateway {
+impl Authority {
     /// The MD5 of an object that was stored without one, in hexadecimal. None if that would take
     /// longer than an answer can wait: it is there for later requests then, if this one reads the
     /// whole content.
@@ -34,16 +33,16 @@ impl Gateway {
         reads_all: bool,
     ) -> Option<String> {
         let key = (entry.content, entry.version, entry.modified, entry.size);
-        if let Some(md5) = self.md5s.known.get(&key) {
+        if let Some(md5) = self.gateway.md5s.known.get(&key) {
             return Some(hex::encode(md5));
         }
         if !reads_all && entry.size > MOMENT_BYTES {
             return None;
         }
-        let (gateway, names) = (self.clone(), names.clone());
+        let (authority, names) = (self.clone(), names.clone());
         let computing = tokio::spawn(async move {
-            let computing = compute(&gateway, &names, key);
-            gateway.md5s.known.get_or_insert_async(&key, computing).await
+            let computing = compute(&authority, &names, key);
+            authority.gateway.md5s.known.get_or_insert_async(&key, computing).await
         });
         match tokio::time::timeout(PATIENCE, computing).await {
             Ok(Ok(Ok(md5))) => Some(hex::encode(md5)),
@@ -56,17 +55,16 @@ impl Gateway {
     }
 }
 
-async fn compute(gateway: &Gateway, names: &Names, key: Key) -> Result<[u8; 16], Error> {
-    let _turn = gateway.md5s.turns.acquire().await;
+async fn compute(authority: &Authority, names: &Names, key: Key) -> Result<[u8; 16], Error> {
+    let _turn = authority.gateway.md5s.turns.acquire().await;
     let (_, version, modified, _) = key;
-    let place = Place { version: Some(version), ..names.place() };
-    let reader = Reader::new(gateway.client.clone(), None, gateway.seams.clone());
-    let (object, opened) = reader.open(place).await?;
+    let place = Place { which: Which::Number(version), ..names.place() };
+    let (object, opened) = authority.reader.open(place).await?;
     if object.entry.modified != modified {
         return Err(Error::Changed);
     }
     let mut parts = opened.read(None::<ByteRange>)?;
-    let mut md5 = Hashers::of_the_process().md5();
+    let mut md5 = authority.client().hashers().md5();
     while let Some(part) = parts.try_next().await? {
         md5.update(part).await;
     }

@@ -1,6 +1,6 @@
 //! Where objects are.
 
-use client::{AccountName, ContainerName, ObjectName, Version};
+use client::{AccountName, ContainerName, ObjectName, Which};
 use std::fmt;
 
 /// An object by its names.
@@ -22,10 +22,10 @@ impl fmt::Display for Names {
 }
 
 impl Names {
-    /// Where its latest version is.
+    /// Where its current version is.
     pub fn place(&self) -> Place<'_> {
         let Self { account, container, object } = self;
-        Place { account, container, object, version: None }
+        Place { account, container, object, which: Which::Current }
     }
 }
 
@@ -38,8 +38,8 @@ pub struct Place<'a> {
     pub container: &'a ContainerName,
     /// The object.
     pub object: &'a ObjectName,
-    /// The version; the latest otherwise.
-    pub version: Option<Version>,
+    /// The revision.
+    pub which: Which,
 }
 
 impl Place<'_> {

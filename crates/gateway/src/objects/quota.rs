@@ -36,7 +36,7 @@ pub async fn check(
     let found = gateway.account(account).await?;
     let [most_bytes, most_objects] = [BYTES, ACCOUNT_COUNT]
         .map(|key| found.as_ref().and_then(|found| limit(&found.properties, key)));
-    if !authority.exceeds_quotas && most_bytes.or(most_objects).is_some() {
+    if !authority.privileges.exceeds_quotas && most_bytes.or(most_objects).is_some() {
         let now = gateway.account_now(account).await?;
         let exceeds = now.is_some_and(|now| {
             most_bytes.is_some_and(|most| now.bytes.saturating_add(bytes) > most)

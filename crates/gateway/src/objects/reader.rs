@@ -5,21 +5,22 @@ use crate::{
         content::{Content, Origin},
         entry,
         error::Error,
+        flat::Pointer,
         large::{
             dlo::{self, Manifest},
             link::{self, Link},
             slo::{self, Large},
         },
         place::{Names, Place},
-        rights::{Access, Rights},
+        rights::{Action, Rights},
     },
     seams::Seams,
 };
-use client::{AccountName, Client, ContainerName, Object, OpenObject};
+use client::{
+    AccountName, Client, ContainerName, Object, ObjectEntry, OpenObject, VersionId, Which,
+};
+use http::Method;
 use std::sync::Arc;
-
-/// Times an object is looked at again when another version was made current meanwhile.
-const TRIES: u32 = 8;
 
 /// Reads objects for a caller, with that caller's rights.
 #[derive(Clone)]
@@ -87,7 +88,7 @@ impl Found {
 
 impl Reader {
     /// A reader of a store, on behalf of somebody whose `rights` are not the client's.
-    pub fn new(client: Client, rights: Option<Arc<dyn Rights>>, seams: Seams) -> Self {
+    pub(super) fn new(client: Client, rights: Option<Arc<dyn Rights>>, seams: Seams) -> Self {
         Self { client, rights, seams }
     }
 
@@ -100,7 +101,7 @@ impl Reader {
         account: &AccountName,
         container: &ContainerName,
     ) -> Result<(), Error> {
-        self.may(account, container, Access::Object).await
+        self.may(account, container, true).await
     }
 
     /// Whether a container may be listed.
@@ -112,19 +113,19 @@ impl Reader {
         account: &AccountName,
         container: &ContainerName,
     ) -> Result<(), Error> {
-        self.may(account, container, Access::Listing).await
+        self.may(account, container, false).await
     }
 
     async fn may(
         &self,
         account: &AccountName,
         container: &ContainerName,
-        what: Access,
+        in_object: bool,
     ) -> Result<(), Error> {
-        match &self.rights {
-            Some(rights) => rights.may_read(account, container, what).await,
-            None => Ok(()),
-        }
+        let Some(rights) = &self.rights else { return Ok(()) };
+        let action =
+            Action { method: &Method::GET, account, container: Some(container), in_object };
+        rights.permit(action).await.map(drop)
     }
 
     /// The object at a place, which the caller may read. The objects that it names are only read if
@@ -135,7 +136,7 @@ impl Reader {
     /// may not read what a link leads to.
     pub async fn find(&self, place: Place<'_>, how: How) -> Result<Found, Error> {
         let mut names = place.names();
-        let mut version = place.version;
+        let mut which = place.which;
         // The entity tags that static links expect of their target.
         let (mut expected, mut followed) = (Vec::new(), 0);
         let (object, opened) = loop {
@@ -143,7 +144,7 @@ impl Reader {
                 0 => error,
                 _ => Error::Target(names.clone(), Box::new(error)),
             };
-            let place = Place { version: version.take(), ..names.place() };
+            let place = Place { which: std::mem::take(&mut which), ..names.place() };
             let (object, opened) = self.look(place, how.body).await.map_err(told)?;
             let link = Link::of(&object.properties)
                 .filter(|link| how.links && (how.dynamic_links || link.etag.is_some()));
@@ -213,24 +214,11 @@ impl Reader {
     /// There is none, or it has expired.
     pub async fn head(&self, place: Place<'_>) -> Result<Object, Error> {
         let show = || self.client.show_object(place.account, place.container, place.object);
-        for _ in 0..TRIES {
-            let object = match place.version {
-                Some(version) => show().version(version).await?,
-                None => show().await?,
-            };
-            self.check_alive(&object, place)?;
-            let Some(version) = entry::pointed(&object.entry) else { return Ok(object) };
-            match show().version(version).await {
-                // Something else is current by now.
-                Err(client::Error::NoSuchObject(_)) => {}
-                current => {
-                    let mut current = current?;
-                    current.entry.delete_at = object.entry.delete_at;
-                    return Ok(current);
-                }
-            }
+        let object = self.readable(show().which(place.which).await?, place.which)?;
+        match self.pointed(&object.entry) {
+            Some(current) => Ok(show().which(current).await?),
+            None => Ok(object),
         }
-        Err(Error::Absent)
     }
 
     /// An object to be read.
@@ -239,50 +227,44 @@ impl Reader {
     /// There is none, or it has expired.
     pub async fn open(&self, place: Place<'_>) -> Result<(Object, OpenObject), Error> {
         let get = || self.client.get_object(place.account, place.container, place.object);
-        for _ in 0..TRIES {
-            let opened = match place.version {
-                Some(version) => match get().version(version).open().await {
-                    // The error for a delete marker names its version.
-                    Err(error @ client::Error::NoSuchObject(_)) => {
-                        self.head(place).await?;
-                        return Err(error.into());
-                    }
-                    opened => opened?,
-                },
-                None => get().open().await?,
-            };
-            let object = opened.object().clone();
-            self.check_alive(&object, place)?;
-            let Some(version) = entry::pointed(&object.entry) else {
-                return Ok((object, opened));
-            };
-            match get().version(version).open().await {
-                // Something else is current by now.
-                Err(client::Error::NoSuchObject(_)) => {}
-                opened => {
-                    let opened = opened?;
-                    let mut current = opened.object().clone();
-                    current.entry.delete_at = object.entry.delete_at;
-                    return Ok((current, opened));
-                }
+        let opened = match get().which(place.which).open().await {
+            // A delete marker cannot be opened, and has an error of its own.
+            Err(error @ client::Error::NoSuchObject(_)) if place.which != Which::Current => {
+                self.head(place).await?;
+                return Err(error.into());
             }
-        }
-        Err(Error::Absent)
+            opened => opened?,
+        };
+        let object = self.readable(opened.object().clone(), place.which)?;
+        let Some(current) = self.pointed(&object.entry) else { return Ok((object, opened)) };
+        let opened = get().which(current).open().await?;
+        Ok((opened.object().clone(), opened))
     }
 
-    /// Refuses versions that readers do not see: delete markers, and those that have expired.
-    fn check_alive(&self, object: &Object, place: Place<'_>) -> Result<(), Error> {
-        let entry = &object.entry;
-        if place.version.is_some() && !entry::is_seen(entry) {
-            return Err(Error::Absent);
+    /// The version that a pointer of the first release names. Gateways are shown no pointers.
+    pub(super) fn pointed(&self, entry: &ObjectEntry) -> Option<Which> {
+        match self.rights {
+            Some(_) => None,
+            None => Pointer::of(entry).map(|pointer| Which::Number(pointer.version)),
         }
-        if entry.marker && place.version.is_some() {
-            return Err(Error::Deleted(entry.version));
+    }
+
+    /// Refuses revisions that readers do not get: delete markers, and versions that have expired.
+    fn readable(&self, mut object: Object, which: Which) -> Result<Object, Error> {
+        let entry = &mut object.entry;
+        if which != Which::Current {
+            if entry.marker {
+                return Err(Error::Deleted(entry.id.unwrap_or(VersionId::Null)));
+            }
+            if self.pointed(entry).is_some() {
+                return Err(Error::Absent);
+            }
+            // By its id a version is read whether it is current or not.
+            entry.current_until = None;
         }
-        let now = self.seams.now_seconds();
-        match entry.marker || entry.delete_at.is_some_and(|at| at <= now) {
+        match entry::is_over(entry, self.seams.now_seconds()) {
             true => Err(Error::Absent),
-            false => Ok(()),
+            false => Ok(object),
         }
     }
 }

@@ -5,10 +5,9 @@
 
 use crate::{
     objects::{
-        annotations::Listed,
         content::{Content, Origin},
-        entry,
         error::Error,
+        flat::Pointer,
         large::{dlo, link, slo},
         place::Place,
         properties,
@@ -18,8 +17,8 @@ use crate::{
 };
 use bytes::Bytes;
 use client::{
-    AccountName, Client, ContainerName, ErrorKind, Object, ObjectEntry, ObjectName, Properties,
-    Version,
+    AccountName, Client, ContainerName, ErrorKind, Notes, Object, ObjectEntry, ObjectName,
+    Properties, Version,
 };
 use futures::{
     StreamExt, TryStreamExt,
@@ -38,14 +37,14 @@ pub enum Kind {
     DynamicLargeObject,
     /// It names another object.
     SymbolicLink,
-    /// It says which older version is current.
+    /// It says which older version is current. Only the first release wrote such pointers.
     CurrentVersion,
 }
 
 impl Kind {
     /// Of an object with these properties; none for most, which have their content themselves.
     pub fn of(entry: &ObjectEntry, kept: &Properties) -> Option<Self> {
-        if entry::pointed(entry).is_some() {
+        if Pointer::of(entry).is_some() {
             return Some(Self::CurrentVersion);
         }
         Self::of_version(kept)
@@ -77,14 +76,18 @@ impl fmt::Display for Kind {
 /// An entry of a listing with the size of its content, and the entity tag of that. As in Swift's
 /// listings, dynamic large objects and links have no bytes.
 pub fn listed(entry: &ObjectEntry) -> (ObjectEntry, Option<String>) {
-    let Listed { mime_type, bytes, slo_etag, current, .. } = Listed::of(&entry.mime_type);
+    let pointer = Pointer::of(entry);
+    let (mime_type, notes) = match &pointer {
+        Some(pointer) => Notes::split(pointer.media_type),
+        None => (entry.media_type(), entry.notes.clone()),
+    };
     let mut listed = ObjectEntry { mime_type: mime_type.to_owned(), ..entry.clone() };
-    if let Some(bytes) = bytes {
+    if let Some(bytes) = notes.bytes {
         listed.size = bytes;
         // These are the manifest's own.
-        (listed.hash, listed.md5) = (None, current.and_then(|(_, md5)| md5));
+        (listed.hash, listed.md5) = (None, pointer.and_then(|pointer| pointer.md5));
     }
-    let etag = slo_etag.map(str::to_owned).or_else(|| listed.etag());
+    let etag = notes.etag.or_else(|| listed.etag());
     (listed, etag)
 }
 
@@ -142,7 +145,7 @@ impl Whole {
         version: Option<Version>,
         to_read: bool,
     ) -> Result<Self, Unreadable> {
-        let place = Place { account, container, object, version };
+        let place = Place { account, container, object, which: version.into() };
         let how = How { body: to_read, ..How::default() };
         let reader = Reader::new(client.clone(), None, Seams::of_the_cluster(client));
         let found = reader.find(place, how).await?;
@@ -199,6 +202,13 @@ mod tests {
             modified: 7,
             delete_at: None,
             properties: None,
+            id: None,
+            current_since: None,
+            current_until: None,
+            notes: Notes::default(),
+            checksum: None,
+            lock: client::Lock::default(),
+            tags: None,
         };
         let kind = |entry: &ObjectEntry, name: &str| {
             Kind::of(entry, &Properties::from([(name.to_owned(), "c/o".to_owned())]))
@@ -211,6 +221,7 @@ mod tests {
         assert_eq!((same.size, etag), (100, entry.etag()));
 
         entry.mime_type = "text/plain;swift_bytes=5000;swift_etag=abc".into();
+        entry.notes = Notes::split(&entry.mime_type).1;
         let (large, etag) = listed(&entry);
         assert_eq!((large.size, &*large.mime_type, large.md5), (5000, "text/plain", None));
         assert_eq!(etag.as_deref(), Some("abc"));

@@ -1,28 +1,15 @@
-//! Storing objects, as their container has it: quotas and versions are seen to.
+//! Storing objects, with the quotas and the archive of their container.
 
 use crate::objects::{
+    archive::Overwrite,
     authority::Authority,
-    current,
     error::Error,
     place::{Names, Place},
     quota,
-    replaced::Replaced,
-    versions::{self, State},
 };
 use client::{
-    Container, Error as StoreError, ObjectEntry, Precondition, Properties, Source, Stored, Version,
+    Condition, Container, Description, Error as StoreError, Linked, ObjectEntry, Source, Stored,
 };
-
-/// The description of an object that is stored.
-#[derive(Debug, Clone)]
-pub struct Description {
-    /// Its media type.
-    pub mime_type: String,
-    /// Its properties.
-    pub properties: Properties,
-    /// When it expires.
-    pub delete_at: Option<u64>,
-}
 
 /// Something to be stored.
 pub struct Upload {
@@ -34,33 +21,35 @@ pub struct Upload {
     pub etag: Option<String>,
     /// Its description.
     pub description: Description,
+    /// When it expires, in seconds since 1970.
+    pub delete_at: Option<u64>,
     /// The condition under which it is stored.
-    pub precondition: Precondition,
+    pub condition: Option<Condition>,
 }
 
 /// Stores an object in a container that was looked up.
 ///
 /// # Errors
-/// What is announced of it does not hold, or there is no room for it.
+/// The content is not as announced, the condition does not hold, or there is no room.
 pub async fn store(
     authority: &Authority,
     container: &Container,
     place: Place<'_>,
     upload: Upload,
 ) -> Result<Stored, Error> {
-    let Upload { source, bytes, etag, description, precondition } = upload;
+    let Upload { source, bytes, etag, description, delete_at, condition } = upload;
     quota::check(authority, place.account, container, bytes).await?;
-    let replaced = Replaced::before(authority, container, place).await?;
-    let (Description { mime_type, properties, delete_at }, ends) = kept(container, description);
+    let overwrite = Overwrite::begin(authority, container, place).await?;
     let mut put = authority
         .client()
         .put_object(place.account, &container.name, place.object, source)
         .autocreate(false)
         .md5(true)
-        .mime_type(mime_type)
-        .properties(properties)
-        .precondition(precondition);
-    if replaced.stays() {
+        .description(description);
+    if let Some(condition) = condition {
+        put = put.condition(condition);
+    }
+    if overwrite.is_some() {
         put = put.keep_latest();
     }
     if let Some(at) = delete_at {
@@ -73,23 +62,10 @@ pub async fn store(
         put = put.expect_etag(etag);
     }
     let stored = put.await?;
-    replaced.remove(authority, place, stored.version).await;
-    if ends.is_some() {
-        current::expire(authority, place, stored.version, ends).await?;
+    if let Some(overwrite) = overwrite {
+        overwrite.finish(authority, place, stored.version, stored.id).await;
     }
     Ok(stored)
-}
-
-/// The description that is stored with an object of a container, and when the object ceases to be
-/// current: with versions enabled, the version itself does not expire.
-fn kept(container: &Container, mut description: Description) -> (Description, Option<u64>) {
-    let state = State::of(container);
-    versions::mark(state, &mut description.properties);
-    let ends = match state {
-        State::Enabled => description.delete_at.take(),
-        State::Never | State::Disabled => None,
-    };
-    (description, ends)
 }
 
 /// Stores the content of another object by a link, which moves no bytes: the new version. None where it
@@ -103,24 +79,23 @@ pub async fn link(
     place: Place<'_>,
     (from, entry): (&Names, &ObjectEntry),
     description: Description,
-) -> Result<Option<Version>, Error> {
+    delete_at: Option<u64>,
+) -> Result<Option<Linked>, Error> {
     quota::check(authority, place.account, container, Some(entry.size)).await?;
-    let replaced = Replaced::before(authority, container, place).await?;
-    let (Description { mime_type, properties, delete_at }, ends) = kept(container, description);
+    let overwrite = Overwrite::begin(authority, container, place).await?;
     let mut link = authority
         .client()
         .link_object(&from.account, &from.container, &from.object)
         .version(entry.version)
         .to(place.account, place.container, place.object)
         .autocreate(false)
-        .mime_type(mime_type)
-        .delete_at(delete_at)
-        .replace_properties(properties);
-    if replaced.stays() {
+        .description(Description { checksum: entry.checksum.clone(), ..description })
+        .delete_at(delete_at);
+    if overwrite.is_some() {
         link = link.keep_latest();
     }
     let linked = match link.await {
-        Ok(linked) => linked.version,
+        Ok(linked) => linked,
         // It was overwritten meanwhile, but can be read yet.
         Err(
             StoreError::NoSuchObject(_)
@@ -130,9 +105,8 @@ pub async fn link(
         ) => return Ok(None),
         Err(error) => return Err(error.into()),
     };
-    replaced.remove(authority, place, linked).await;
-    if ends.is_some() {
-        current::expire(authority, place, linked, ends).await?;
+    if let Some(overwrite) = overwrite {
+        overwrite.finish(authority, place, linked.version, linked.id).await;
     }
     Ok(Some(linked))
 }

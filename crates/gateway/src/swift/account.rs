@@ -49,7 +49,7 @@ fn show(call: &Call, headers: &mut HeaderMap, account: Option<&Account>, authori
     let Some(account) = account else { return };
     metadata::show(headers, &account.properties, Subject::Account);
     quota::show_account(headers, &account.properties);
-    if authority.owner {
+    if authority.is_owner() {
         if let Some(acl) = properties::own(&account.properties, ACCOUNT_ACL) {
             headers::set(headers, ACCOUNT_ACL, acl);
         }
@@ -111,7 +111,7 @@ async fn post(call: &Call, authority: &Authority) -> Outcome {
     quota::change_account(call, &mut changes)?;
     let acl = match headers::text(&call.headers, ACCOUNT_ACL)? {
         None => None,
-        Some(_) if !authority.owner => return Err(call.denied(&call.target.account)),
+        Some(_) if !authority.is_owner() => return Err(call.denied(&call.target.account)),
         Some("") => Some(None),
         Some(text) => {
             let acl = AccountAcl::parse(text).map_err(|error| {

@@ -79,7 +79,7 @@ impl Call {
     /// # Errors
     /// 404 if there is none.
     pub async fn container_for_write(&self) -> Result<Arc<Container>, Refusal> {
-        Ok(self.gateway.container_for_write(self.account(), self.container()?).await?)
+        Ok(self.gateway.existing_container(self.account(), self.container()?).await?)
     }
 
     /// Seconds since 1970, now.

@@ -2,12 +2,7 @@
 
 use crate::{
     http::{headers, time},
-    objects::{
-        archive::MODES,
-        authority::Authority,
-        current, properties,
-        versions::{ENABLED, State},
-    },
+    objects::{archive::MODES, authority::Authority, properties},
     swift::{
         access::{
             acl,
@@ -15,17 +10,16 @@ use crate::{
         },
         answer::empty,
         call::Call,
-        listing::{Form, Row, Wanted, needs_properties, object_row, render, version_row},
+        listing::{Form, Wanted, render},
         metadata::{self, Changes, Subject},
         quota,
         refusal::{Outcome, Refusal},
-        versions::{NULL, change},
+        rows::rows,
+        versions::{self, ENABLED, change},
         versions_location,
     },
 };
-use client::{
-    Container, ContainerName, ListedName, Listing, ObjectEntry, PolicyName, Version, Versioning,
-};
+use client::{Container, ContainerName, PolicyName, Versioning};
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
 use std::sync::Arc;
 use transport::full_body;
@@ -87,10 +81,8 @@ async fn show(
     let changed = properties::own(&container.properties, CHANGED).and_then(|at| at.parse().ok());
     headers::set(headers, "last-modified", &time::http(changed.unwrap_or(container.created)));
     versions_location::show(headers, container);
-    match State::of(container) {
-        State::Never => {}
-        State::Enabled => headers::set(headers, ENABLED, "True"),
-        State::Disabled => headers::set(headers, ENABLED, "False"),
+    if let Some(enabled) = versions::enabled(container) {
+        headers::set(headers, ENABLED, if enabled { "True" } else { "False" });
     }
     headers::set(headers, "accept-ranges", "bytes");
     let policy = match &container.policy {
@@ -99,7 +91,7 @@ async fn show(
     };
     headers::set(headers, "x-storage-policy", policy.as_str());
     metadata::show(headers, &container.properties, Subject::Container);
-    if authority.owner {
+    if authority.is_owner() {
         for name in OWNERS {
             if let Some(text) = properties::own(&container.properties, name) {
                 headers::set(headers, name, text);
@@ -121,7 +113,7 @@ async fn list(call: &Call, authority: &Authority) -> Outcome {
     };
     let wanted = Wanted::of(&call.query)?;
     let found = existing(call).await?;
-    if versions && !authority.owner {
+    if versions && !authority.is_owner() {
         return Err(call.denied(&call.target.account));
     }
     let rows = rows(call, authority, &wanted, versions).await?;
@@ -136,115 +128,6 @@ async fn list(call: &Call, authority: &Authority) -> Outcome {
     Ok(response)
 }
 
-/// The entries of a container that are wanted.
-pub async fn rows(
-    call: &Call,
-    authority: &Authority,
-    wanted: &Wanted,
-    versions: bool,
-) -> Result<Vec<Row>, Refusal> {
-    let (account, container) = (&call.target.account, call.container()?);
-    let row = |entry: &ObjectEntry| match versions {
-        true => version_row(entry, account),
-        false => object_row(entry, account, container),
-    };
-    // Which of them are versions stands in what most listings do without.
-    let found = call.gateway.container(&account.name, container).await?;
-    let kept = found.is_some_and(|found| State::of(&found) != State::Never);
-    let after = call.query.filled("version_marker").filter(|_| versions);
-    if after.is_some() && wanted.marker.is_empty() {
-        return Err(Refusal::bad("version_marker param requires marker"));
-    }
-    let after = match after {
-        Some(NULL) => {
-            let place = (&account.name, container);
-            Some(current::null(authority, place, &wanted.marker).await?)
-        }
-        Some(text) => {
-            let micros = time::parse_swift(text);
-            Some(Version(micros.ok_or_else(|| Refusal::bad("Invalid version_marker param"))?))
-        }
-        None => None,
-    };
-    let mut rows = Vec::new();
-    let mut next = after.map(|version| (wanted.marker.clone(), Some(version)));
-    while rows.len() < wanted.limit as usize {
-        let limit = wanted.limit - rows.len() as u32;
-        let query = |properties| page(call, authority, wanted, limit, &next, versions, properties);
-        let mut page = query(versions || kept).await?;
-        // Where links lead stands in what most listings do without.
-        let lacks = |item: &ListedName<ObjectEntry>| match item {
-            ListedName::Entry(entry) => needs_properties(entry),
-            ListedName::Prefix(_) => false,
-        };
-        if page.items.iter().any(lacks) {
-            page = query(true).await?;
-        }
-        let items = match versions {
-            true => current::seen(authority, (&account.name, container), page.items).await?,
-            false => page.items,
-        };
-        for item in items {
-            match item {
-                ListedName::Entry(entry) if wanted.path && entry.name.as_str() == wanted.prefix => {
-                }
-                ListedName::Entry(entry) => rows.push(row(&entry)),
-                ListedName::Prefix(name) if wanted.path && !wanted.is_between(&name) => {}
-                ListedName::Prefix(name) if wanted.path => {
-                    rows.extend(named(call, authority, &name).await?)
-                }
-                ListedName::Prefix(prefix) => rows.push(Row::Folded(prefix)),
-            }
-        }
-        next = page.next;
-        if next.is_none() {
-            break;
-        }
-    }
-    Ok(rows)
-}
-
-/// The entry of just this name, if there is one: below a path, the objects that stand for
-/// directories are listed.
-async fn named(call: &Call, authority: &Authority, name: &str) -> Result<Option<Row>, Refusal> {
-    let (client, container) = (authority.client(), call.container()?);
-    let list =
-        client.list_objects(call.account(), container).prefix(name).limit(1).properties(true);
-    Ok(list.await?.items.into_iter().find_map(|item| match item {
-        ListedName::Entry(entry) if entry.name.as_str() == name => {
-            Some(object_row(&entry, &call.target.account, container))
-        }
-        _ => None,
-    }))
-}
-
-/// Some entries of a container.
-async fn page(
-    call: &Call,
-    authority: &Authority,
-    wanted: &Wanted,
-    limit: u32,
-    next: &Option<(String, Option<Version>)>,
-    versions: bool,
-    properties: bool,
-) -> Result<Listing<ObjectEntry>, Refusal> {
-    let mut query = authority
-        .client()
-        .list_objects(call.account(), call.container()?)
-        .prefix(&wanted.prefix)
-        .delimiter(&wanted.delimiter)
-        .marker(&wanted.marker)
-        .end_marker(&wanted.end_marker)
-        .reverse(wanted.reverse)
-        .versions(versions)
-        .properties(properties)
-        .limit(limit);
-    if let Some(next) = next {
-        query = query.resume(next.clone());
-    }
-    Ok(query.await?)
-}
-
 /// The changes that a PUT or POST makes.
 fn changes(call: &Call, authority: &Authority) -> Result<Changes, Refusal> {
     if SYNC.into_iter().any(|name| call.header(name).is_some()) {
@@ -254,7 +137,7 @@ fn changes(call: &Call, authority: &Authority) -> Result<Changes, Refusal> {
     }
     let mut changes = metadata::changes(&call.headers, Subject::Container)?;
     quota::check_container_change(&changes)?;
-    if !authority.owner {
+    if !authority.is_owner() {
         // A key for signatures lets its owner give anybody access, for good.
         changes.retain(|key, _| !SECRETS.contains(&key.as_str()));
     }
@@ -264,7 +147,7 @@ fn changes(call: &Call, authority: &Authority) -> Result<Changes, Refusal> {
     }
     versions_location::change(&call.headers, &mut changes)?;
     // A caller who may only write does not decide about the rights of others.
-    for name in OWNERS.into_iter().filter(|_| authority.owner) {
+    for name in OWNERS.into_iter().filter(|_| authority.is_owner()) {
         let removed = call.headers.contains_key(name.replacen("x-", "x-remove-", 1));
         let value = match headers::text(&call.headers, name)? {
             Some(text) => Some(acl::clean(name, text).map_err(Refusal::bad)?),
@@ -301,15 +184,12 @@ async fn put(call: &Call, authority: &Authority) -> Outcome {
     let policy = policy(call).await?;
     let container = call.container()?;
     let client = authority.client();
-    let enabled = change(&call.headers)?;
+    let versioning = versions::versioning(&call.headers, Versioning::Suspended)?
+        .unwrap_or(Versioning::Suspended);
     for _ in 0..TRIES {
-        let mut create =
-            client.create_container(call.account(), container).versioning(Versioning::Suspended);
+        let mut create = client.create_container(call.account(), container).versioning(versioning);
         if let Some(policy) = &policy {
             create = create.policy(policy.clone());
-        }
-        if enabled == Some(true) {
-            create = create.versioning(Versioning::Unlimited);
         }
         for (key, value) in &changes {
             if let Some(value) = value {
@@ -396,8 +276,8 @@ async fn update(
     let mut changes = changes;
     changes.insert(properties::own_key(CHANGED), Some(call.gateway.seams.now_micros().to_string()));
     let mut update = authority.client().update_container(call.account(), &found.name);
-    if change(&call.headers)? == Some(true) {
-        update = update.versioning(Versioning::Unlimited);
+    if let Some(versioning) = versions::versioning(&call.headers, found.versioning)? {
+        update = update.versioning(versioning);
     }
     for (key, value) in changes {
         update = match value {
@@ -424,16 +304,16 @@ pub async fn remove(
     authority: &Authority,
     container: &ContainerName,
 ) -> Result<(), Refusal> {
-    let found = call.gateway.container_now(call.account(), container).await?;
-    let found = found.ok_or_else(Refusal::not_found)?;
-    if State::of(&found) != State::Never
-        && current::is_any_seen(authority, call.account(), container).await?
+    let done = authority.client().delete_container(call.account(), container).await;
+    call.gateway.forget_container(call.account(), container);
+    call.gateway.forget_account(call.account());
+    if let Err(error @ client::Error::Conflict(_)) = &done
+        && !error.is_frozen()
+        && let Ok(Some(found)) = call.gateway.container(call.account(), container).await
+        && versions::enabled(&found).is_some()
     {
         let text = "Delete all versions before deleting container.";
         return Err(Refusal::says(StatusCode::CONFLICT, text));
     }
-    let done = authority.client().delete_container(call.account(), container).await;
-    call.gateway.forget_container(call.account(), container);
-    call.gateway.forget_account(call.account());
     Ok(done?)
 }

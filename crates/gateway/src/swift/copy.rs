@@ -9,14 +9,12 @@ use crate::{
         time,
     },
     objects::{
-        annotations::Listed,
         authority::Authority,
+        entry,
         large::{dlo::Manifest, link::Link, slo::Large},
         place::{Names, Place},
-        properties,
         reader::{Found, How},
-        versions::{State, check},
-        write::{self, Description, Upload},
+        write::{self, Upload},
     },
     swift::{
         bulk::report::{self, Report},
@@ -27,12 +25,11 @@ use crate::{
         object_headers::of_object,
         path::{Account, Target, container_and_object},
         refusal::{Outcome, Refusal},
-        store,
-        versions::{self, Linked, Read},
+        store, versions,
     },
 };
 use bytes::Bytes;
-use client::{Container, Precondition, Properties, Source};
+use client::{Container, Description, Notes, Source};
 use http::{Method, StatusCode};
 use http_body_util::BodyExt;
 
@@ -107,16 +104,13 @@ async fn copied(call: &Call, from: Names) -> Outcome {
     let account = Account::named(&from.account);
     let reading = call.authorize_for(&Method::GET, &account, Some(&from.container), true).await?;
     let named = versions::named(call, &from, &reading).await?;
-    let source = Place { version: named.exactly(), ..from.place() };
+    let source = Place { which: named, ..from.place() };
     let how =
         How { manifests: !call.wants_manifest(), links: !call.wants_link(), ..How::default() };
     let found = reading.reader.find(source, how).await?;
-    check(named, &found.object)?;
     let object = &found.object;
     let authority = call.authorize().await?;
-    let container = call.gateway.container(&from.account, &from.container).await?;
-    let state = container.map_or(State::Never, |container| State::of(&container));
-    let read = Read { state, named, linked: Linked::of(&from, &found.names) };
+    let version = versions::told(call, source, &found).await?;
     // Conditions of a copy are about what is copied.
     let (etag, modified) = (found.content.etag.as_deref(), found.content.modified);
     let seconds = modified.div_ceil(1_000_000);
@@ -129,32 +123,23 @@ async fn copied(call: &Call, from: Names) -> Outcome {
         return Err(Refusal::says(StatusCode::PAYLOAD_TOO_LARGE, text));
     }
     let into = call.container_for_write().await?;
-    let properties = properties(call, &found)?;
-    let mime_type = match metadata::content_type(&call.headers)? {
-        Some(said) => {
-            let link = Link::of(&object.properties).is_some();
-            Listed { mime_type: Listed::of(said).mime_type, link, ..Listed::default() }.kept()
-        }
-        None if found.is_plain() => object.entry.mime_type.clone(),
-        None => Listed::of(&object.entry.mime_type).mime_type.to_owned(),
-    };
+    let description = description(call, &found)?;
     let delete_at = match expiry::of(&call.headers, call.now())? {
         Some(at) => Some(at),
         None if call.header("x-fresh-metadata").is_some_and(is_true) => None,
-        None => object.entry.delete_at,
+        None => entry::readable_until(&object.entry),
     };
-    let description = Description { mime_type, properties, delete_at };
     let mut response = match found.is_plain() && Large::of(object).is_some() {
-        true => slo::copy(call, &authority, &found.content, description).await?,
-        false => store(call, &authority, &into, &found, description).await?,
+        true => slo::copy(call, &authority, &found.content, description, delete_at).await?,
+        false => store(call, &authority, &into, &found, description, delete_at).await?,
     };
     let headers = response.headers_mut();
     let path = format!("{}/{}", escape(from.container.as_str()), escape(from.object.as_str()));
     headers::set(headers, "x-copied-from", &path);
     headers::set(headers, "x-copied-from-account", &escape(&account.to_string()));
     headers::set(headers, "x-copied-from-last-modified", &time::http(object.entry.modified));
-    if let Some(version) = read.version(object) {
-        headers::set(headers, "x-copied-from-version-id", &version);
+    if let Some(version) = version {
+        headers::set(headers, "x-copied-from-version-id", &versions::id(version));
     }
     let fresh = call.header("x-fresh-metadata").is_some_and(is_true);
     let before = of_object(object).into_iter().filter(|_| !fresh);
@@ -171,29 +156,27 @@ async fn copied(call: &Call, from: Names) -> Outcome {
     Ok(response)
 }
 
-/// The copy's properties: the source's, with those that the request sets; or only the latter. The
-/// properties that make the source a manifest stay with it, unless the manifest itself is copied.
-fn properties(call: &Call, source: &Found) -> Result<Properties, Refusal> {
-    let own = metadata::of_new_object(&call.headers)?;
-    let mut properties = source.object.properties.clone();
+/// The copy's description: the source's, with the metadata of the request beside or in place of its
+/// own. The copy is a manifest only if the manifest itself is copied.
+fn description(call: &Call, source: &Found) -> Result<Description, Refusal> {
+    // The checksum is of all bytes of the source: only a link takes it over.
+    let mut copy = Description { checksum: None, ..source.object.description.clone() };
     if call.header("x-fresh-metadata").is_some_and(is_true) {
-        properties.retain(|key, _| key.starts_with(properties::OWN));
-        for name in metadata::KEPT {
-            properties.remove(&properties::own_key(name));
-        }
+        metadata::clear(&mut copy);
     }
     if !source.is_plain() {
-        Large::remove_from(&mut properties);
-        Manifest::remove_from(&mut properties);
+        Large::remove_from(&mut copy.properties);
+        Manifest::remove_from(&mut copy.properties);
+        copy.notes = Notes::default();
     }
-    if Link::of(&properties).is_some()
+    if Link::of(&copy.properties).is_some()
         && let Some(account) = symlink::account(&call.headers)?
     {
-        symlink::set_account(&mut properties, &account);
+        symlink::set_account(&mut copy.properties, &account);
     }
-    properties.extend(own);
-    metadata::check(metadata::of_user(&properties))?;
-    Ok(properties)
+    let copy = metadata::describe(&call.headers, copy)?;
+    metadata::check(metadata::of_user(&copy.properties))?;
+    Ok(copy)
 }
 
 /// Stores the copy, as a link where that can be.
@@ -203,6 +186,7 @@ async fn store(
     into: &Container,
     found: &Found,
     description: Description,
+    delete_at: Option<u64>,
 ) -> Outcome {
     let (entry, size) = (&found.object.entry, found.content.size);
     let part = match range::asked(call.header("range"), size) {
@@ -214,9 +198,11 @@ async fn store(
     let same_policy = into.policy.is_none() || into.policy.as_ref() == Some(&entry.policy);
     if let Some(md5) = entry.md5.filter(|_| found.is_plain() && part.is_none() && same_policy) {
         let from = (&found.names, entry);
-        let linked = write::link(authority, into, call.place()?, from, description.clone()).await?;
-        if let Some(version) = linked {
-            return Ok(store::stored_as(into, version, &hex::encode(md5)));
+        let linked =
+            write::link(authority, into, call.place()?, from, description.clone(), delete_at)
+                .await?;
+        if let Some(linked) = linked {
+            return Ok(store::stored_as(linked.id, linked.time, &hex::encode(md5)));
         }
     }
     let part = part.unwrap_or(0..size);
@@ -225,7 +211,7 @@ async fn store(
         Some(origin) if bytes > 0 => Source::stream(origin.read(part)?),
         _ => Source::from(Bytes::new()),
     };
-    let precondition = Precondition::None;
-    let upload = Upload { source, bytes: Some(bytes), etag: None, description, precondition };
+    let upload =
+        Upload { source, bytes: Some(bytes), etag: None, description, delete_at, condition: None };
     store::store(call, authority, into, upload).await
 }

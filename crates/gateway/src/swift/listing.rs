@@ -3,14 +3,17 @@
 use crate::{
     http::{path::escape, query::Query, time},
     objects::{
-        annotations::Listed,
-        entry,
+        entry::{self, DELETED},
         large::link::Link,
-        versions::{self, DELETED, Id},
     },
-    swift::{limits, path::Account, refusal::Refusal, versions::id},
+    swift::{
+        limits,
+        path::Account,
+        refusal::Refusal,
+        versions::{id, were_set},
+    },
 };
-use client::{ContainerEntry, ContainerName, ObjectEntry};
+use client::{Container, ContainerEntry, ObjectEntry, VersionId};
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use serde_json::{Map, Value, json};
 use std::fmt::Write;
@@ -220,17 +223,21 @@ pub fn container_row(entry: &ContainerEntry) -> Row {
 
 /// Whether an object's properties matter to a listing.
 pub fn needs_properties(entry: &ObjectEntry) -> bool {
-    entry.properties.is_none() && Listed::of(&entry.mime_type).link
+    entry.properties.is_none() && entry.notes.link
 }
 
 /// An object in the listing of its container.
-pub fn object_row(entry: &ObjectEntry, account: &Account, container: &ContainerName) -> Row {
+pub fn object_row(entry: &ObjectEntry, account: &Account, container: &Container) -> Row {
     let mut shown = object_members(entry, account);
-    let current = Listed::of(&entry.mime_type).current.map(|(version, _)| version);
-    let is_marked = entry.properties.as_ref().is_some_and(versions::is_marked);
-    if let Some(version) = current.or(is_marked.then_some(entry.version)) {
+    if let Some(since) = entry.current_since.filter(|since| *since > entry.modified) {
+        shown.insert("last_modified".into(), time::iso(since).into());
+    }
+    // Swift lists a current version as a link to it. Only clients that asked for versions expect that.
+    if let Some(VersionId::Number(version)) = entry.id
+        && were_set(container)
+    {
         let (account, id) = (escape(&account.to_string()), time::swift(version.0));
-        let (container, object) = (escape(container.as_str()), escape(entry.name.as_str()));
+        let (container, object) = (escape(container.name.as_str()), escape(entry.name.as_str()));
         let path = format!("/v1/{account}/{container}/{object}?version-id={id}");
         shown.insert("symlink_path".into(), path.into());
         shown.insert("version_symlink".into(), true.into());
@@ -239,18 +246,13 @@ pub fn object_row(entry: &ObjectEntry, account: &Account, container: &ContainerN
 }
 
 fn object_members(entry: &ObjectEntry, account: &Account) -> Map<String, Value> {
-    let listed = Listed::of(&entry.mime_type);
     let mut shown = Map::new();
     shown.insert("name".into(), entry.name.as_str().into());
-    let md5 = match listed.current {
-        Some((_, md5)) => md5.map(hex::encode),
-        None => entry::md5(entry),
-    };
-    shown.insert("hash".into(), md5.unwrap_or_default().into());
-    shown.insert("bytes".into(), listed.bytes.unwrap_or(entry.size).into());
-    shown.insert("content_type".into(), listed.mime_type.into());
+    shown.insert("hash".into(), entry::md5(entry).unwrap_or_default().into());
+    shown.insert("bytes".into(), entry.notes.bytes.unwrap_or(entry.size).into());
+    shown.insert("content_type".into(), entry.media_type().into());
     shown.insert("last_modified".into(), time::iso(entry.modified).into());
-    if let Some(etag) = listed.slo_etag {
+    if let Some(etag) = &entry.notes.etag {
         shown.insert("slo_etag".into(), format!("\"{etag}\"").into());
     }
     if let Some(link) = entry.properties.as_ref().and_then(Link::of) {
@@ -271,8 +273,7 @@ fn object_members(entry: &ObjectEntry, account: &Account) -> Map<String, Value> 
 /// A version of an object in its container's listing of versions.
 pub fn version_row(entry: &ObjectEntry, account: &Account) -> Row {
     let mut shown = object_members(entry, account);
-    let versioned = entry.properties.as_ref().is_some_and(versions::is_marked);
-    shown.insert("version_id".into(), id(Id::of(entry, versioned)).into());
+    shown.insert("version_id".into(), id(entry.id.unwrap_or(VersionId::Null)).into());
     shown.insert("is_latest".into(), entry.latest.into());
     if entry.marker {
         shown.insert("content_type".into(), DELETED.into());

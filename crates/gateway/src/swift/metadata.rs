@@ -5,22 +5,21 @@
 
 use crate::{
     http::headers,
-    objects::properties,
+    objects::{flat, large::dlo, properties},
     swift::{limits, refusal::Refusal},
 };
-use client::Properties;
+use client::{Description, DescriptionChanges, Header, Properties};
 use http::HeaderMap;
 use std::collections::BTreeMap;
 
 /// Headers of objects that are kept as they come and shown again, and that a POST replaces.
-pub const KEPT: [&str; 7] = [
-    "content-disposition",
-    "content-encoding",
-    "cache-control",
-    "content-language",
-    "expires",
-    "x-robots-tag",
-    "x-object-manifest",
+const KEPT: [Header; 6] = [
+    Header::Disposition,
+    Header::Encoding,
+    Header::CacheControl,
+    Header::Language,
+    Header::Expires,
+    Header::Robots,
 ];
 
 /// The kind of thing that metadata belongs to.
@@ -53,14 +52,14 @@ impl Subject {
     }
 }
 
-/// The media type that a request says, if it says one.
+/// The media type that a request says, if it says one. Clients cannot set notes by it.
 ///
 /// # Errors
 /// 400 if it is too long.
 pub fn content_type(headers: &HeaderMap) -> Result<Option<&str>, Refusal> {
     let said = headers::text(headers, "content-type")?.filter(|text| !text.is_empty());
     match said.map_or(0, str::len) {
-        0..=limits::CONTENT_TYPE_BYTES => Ok(said),
+        0..=limits::CONTENT_TYPE_BYTES => Ok(said.map(flat::bare)),
         _ => {
             Err(Refusal::bad(format!("Content-Type is longer than {}", limits::CONTENT_TYPE_BYTES)))
         }
@@ -160,45 +159,58 @@ pub fn show(headers: &mut HeaderMap, properties: &Properties, subject: Subject) 
     }
 }
 
-/// The properties of a new object, from the headers of its PUT.
+/// Adds the metadata of a request to the description of an object, and its media type if it has one.
 ///
 /// # Errors
-/// As [`changes`].
-pub fn of_new_object(headers: &HeaderMap) -> Result<Properties, Refusal> {
-    let set = changes(headers, Subject::Object)?;
-    let mut properties: Properties =
-        set.into_iter().filter_map(|(key, value)| Some((key, value?))).collect();
-    for name in KEPT {
-        if let Some(value) = headers::text(headers, name)?.filter(|value| !value.is_empty()) {
-            properties.insert(properties::own_key(name), value.to_owned());
-        }
+/// As [`changes`] and [`content_type`].
+pub fn describe(headers: &HeaderMap, mut description: Description) -> Result<Description, Refusal> {
+    let text = |name| -> Result<_, Refusal> {
+        Ok(headers::text(headers, name)?.filter(|value| !value.is_empty()).map(str::to_owned))
+    };
+    if let Some(said) = content_type(headers)? {
+        said.clone_into(&mut description.media_type);
     }
-    Ok(properties)
+    let set = changes(headers, Subject::Object)?;
+    description.properties.extend(set.into_iter().filter_map(|(key, value)| Some((key, value?))));
+    if let Some(segments) = text(dlo::HEADER)? {
+        description.properties.insert(properties::own_key(dlo::HEADER), segments);
+    }
+    for header in KEPT {
+        description.headers.extend(text(header.name())?.map(|value| (header, value)));
+    }
+    Ok(description)
 }
 
-/// The properties of an object after a POST: those that it sets, and those of the gateway that it
-/// does not concern.
+/// Removes the metadata that clients set from the description of an object.
+pub fn clear(description: &mut Description) {
+    description.properties.retain(|key, _| key.starts_with(properties::OWN));
+    dlo::Manifest::remove_from(&mut description.properties);
+    description.headers.retain(|header, _| !KEPT.contains(header));
+}
+
+/// The changes of a POST: it replaces the metadata that clients set.
 ///
 /// # Errors
-/// As [`changes`].
-pub fn of_posted_object(headers: &HeaderMap, before: &Properties) -> Result<Properties, Refusal> {
-    let mut properties = of_new_object(headers)?;
-    for (key, value) in before {
-        let stays = key.strip_prefix(properties::OWN).is_some_and(|name| !KEPT.contains(&name));
-        if stays {
-            properties.insert(key.clone(), value.clone());
-        }
-    }
-    Ok(properties)
+/// As [`describe`].
+pub fn posted(headers: &HeaderMap, mut before: Description) -> Result<DescriptionChanges, Refusal> {
+    clear(&mut before);
+    let after = describe(headers, before)?;
+    Ok(DescriptionChanges {
+        media_type: content_type(headers)?.map(str::to_owned),
+        headers: Some(after.headers),
+        properties: Some(after.properties),
+        ..DescriptionChanges::default()
+    })
 }
 
 /// Shows the metadata of an object in headers.
-pub fn show_object(headers: &mut HeaderMap, properties: &Properties) {
-    show(headers, properties, Subject::Object);
-    for name in KEPT {
-        if let Some(text) = properties::own(properties, name) {
-            headers::set(headers, name, text);
-        }
+pub fn show_object(headers: &mut HeaderMap, description: &Description) {
+    show(headers, &description.properties, Subject::Object);
+    for (header, text) in description.headers.iter().filter(|(header, _)| KEPT.contains(header)) {
+        headers::set(headers, header.name(), text);
+    }
+    if let Some(segments) = properties::own(&description.properties, dlo::HEADER) {
+        headers::set(headers, dlo::HEADER, segments);
     }
 }
 
@@ -245,14 +257,20 @@ mod tests {
 
     #[test]
     fn a_post_replaces_what_is_the_users_and_keeps_what_is_not() {
-        let before =
-            of_new_object(&headers::of(&[("x-object-meta-a", "1"), ("content-encoding", "gzip")]))
-                .unwrap();
-        assert_eq!(properties::own(&before, "content-encoding"), Some("gzip"));
-        let mut before = before;
-        before.insert(properties::own_key("slo"), "x".into());
-        let after = of_posted_object(&headers::of(&[("x-object-meta-b", "2")]), &before).unwrap();
-        let keys: Vec<_> = after.keys().map(String::as_str).collect();
+        let put = headers::of(&[
+            ("x-object-meta-a", "1"),
+            ("content-encoding", "gzip"),
+            ("content-type", "a/b;swift_bytes=7"),
+        ]);
+        let mut before = describe(&put, Description::default()).unwrap();
+        assert_eq!(before.headers[&Header::Encoding], "gzip");
+        before.properties.insert(properties::own_key("slo"), "x".into());
+        before.headers.insert(Header::Redirect, "/there".into());
+        let post = headers::of(&[("x-object-meta-b", "2")]);
+        let after = posted(&post, before.clone()).unwrap().apply_to(before.clone());
+        assert_eq!(after.flat_media_type(), "a/b");
+        assert!(after.headers.keys().eq([&Header::Redirect]));
+        let keys: Vec<_> = after.properties.keys().map(String::as_str).collect();
         assert_eq!(keys, ["b", "swift:slo"]);
         let mut shown = HeaderMap::new();
         show_object(&mut shown, &before);

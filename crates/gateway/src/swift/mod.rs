@@ -22,6 +22,7 @@ pub(crate) mod path;
 pub(crate) mod quota;
 pub(crate) mod refusal;
 pub(crate) mod route;
+pub(crate) mod rows;
 pub(crate) mod statuses;
 pub(crate) mod store;
 pub(crate) mod versions;

@@ -1,32 +1,25 @@
 //! Objects: PUT, GET, HEAD, POST, DELETE.
 
 use crate::{
-    http::{condition, headers, time},
+    http::{condition, headers},
     objects::{
-        annotations::Listed,
-        authority::Authority,
-        current, delete, entry,
-        large::link::Link,
-        place::Place,
-        quota,
-        reader::How,
-        versions::{self, Named, State},
-        write::{Description, Upload},
+        authority::Authority, delete, entry, large::link::Link, place::Place, quota, reader::How,
+        write::Upload,
     },
     swift::{
         answer::{self, empty},
         call::Call,
         copy, expiry,
-        large::{dlo, slo, symlink},
+        large::{dlo, slo, slo_deletion, symlink},
         metadata,
-        object_headers::{announced, content_type, expected_etag, precondition, shown},
+        object_headers::{announced, description, expected_etag, precondition, shown},
         refusal::{Outcome, Refusal},
         store::store,
-        versions::{Linked, Read, id, named, show},
+        versions::{ID, enabled, id, named, show},
     },
 };
-use client::Error;
-use http::{HeaderValue, Method, StatusCode, header};
+use client::{Condition, Error, Revision, VersionId, Which};
+use http::{HeaderName, HeaderValue, Method, StatusCode, header};
 
 /// Times a POST looks again when the object was overwritten meanwhile.
 const TRIES: u32 = 8;
@@ -57,7 +50,7 @@ pub async fn answer(mut call: Call) -> Outcome {
                 _ => refusal,
             }
         }),
-        "PUT" if named != Named::Latest => put_version(&mut call, &authority, named).await,
+        "PUT" if named != Which::Current => put_version(&mut call, &authority, named).await,
         "PUT" if call.query.get("multipart-manifest") == Some("put") => {
             slo::put(call, authority).await
         }
@@ -65,7 +58,7 @@ pub async fn answer(mut call: Call) -> Outcome {
         "PUT" => put(&mut call, &authority).await,
         "POST" => post(&call, &authority).await,
         "DELETE" if call.query.get("multipart-manifest") == Some("delete") => {
-            slo::delete(call, authority, named).await
+            Box::pin(slo_deletion::delete(call, authority, named)).await
         }
         "DELETE" => delete(&call, &authority, named).await,
         _ => {
@@ -83,7 +76,7 @@ impl Call {
             account: self.account(),
             container: self.container()?,
             object: self.object()?,
-            version: None,
+            which: Which::Current,
         })
     }
 
@@ -98,8 +91,8 @@ impl Call {
     }
 }
 
-async fn get(call: &Call, authority: &Authority, named: Named) -> Outcome {
-    let place = Place { version: named.exactly(), ..call.place()? };
+async fn get(call: &Call, authority: &Authority, named: Which) -> Outcome {
+    let place = Place { which: named, ..call.place()? };
     let how = How {
         // Where a part is stands in the manifest.
         body: call.method == Method::GET || call.query.has("part-number"),
@@ -108,17 +101,13 @@ async fn get(call: &Call, authority: &Authority, named: Named) -> Outcome {
         ..How::default()
     };
     let mut found = authority.reader.find(place, how).await?;
-    versions::check(named, &found.object)?;
     if found.is_plain() && found.content.etag.is_none() {
         let reads_all = how.body && !call.headers.contains_key(header::RANGE);
-        let md5 = call.gateway.missing_md5(&found.names, &found.object.entry, reads_all).await;
+        let md5 = authority.missing_md5(&found.names, &found.object.entry, reads_all).await;
         found.content.etag = md5;
     }
-    let container = call.gateway.container(place.account, place.container).await?;
-    let state = container.map_or(State::Never, |container| State::of(&container));
-    let linked = Linked::of(&place.names(), &found.names);
     let mut headers = shown(&found);
-    show(call, &mut headers, Read { state, named, linked }, &found.object);
+    show(call, &mut headers, place, &found).await?;
     let content = match how.manifests {
         true => found.content,
         false => slo::manifest(call, authority, found, &mut headers).await?,
@@ -127,8 +116,8 @@ async fn get(call: &Call, authority: &Authority, named: Named) -> Outcome {
 }
 
 /// `PUT ?version-id`: nothing is stored, the version is current again.
-async fn put_version(call: &mut Call, authority: &Authority, named: Named) -> Outcome {
-    let Some(version) = named.exactly() else {
+async fn put_version(call: &mut Call, authority: &Authority, named: Which) -> Outcome {
+    let Some(version) = named.number() else {
         return Err(Refusal::bad("Invalid version parameter"));
     };
     if call.query.has("multipart-manifest") || symlink::is_put(call) {
@@ -140,16 +129,22 @@ async fn put_version(call: &mut Call, authority: &Authority, named: Named) -> Ou
     if announced || !call.body.is_empty().await? {
         return Err(Refusal::bad("PUT version-id requests require a zero byte body"));
     }
-    let precondition = precondition(call, authority).await?;
-    let delete_at = expiry::of(&call.headers, call.now())?;
-    let how = (precondition, delete_at);
-    let restored = current::restore(authority, call.place()?, version, how).await?;
+    let Place { account, container, object, .. } = call.place()?;
+    let mut restore = authority.client().make_current(account, container, object, version);
+    if let Some(condition) = precondition(call, authority).await? {
+        restore = restore.condition(condition);
+    }
+    if let Some(at) = expiry::of(&call.headers, call.now())? {
+        restore = restore.until(at);
+    }
+    let restored = restore.await?;
     let mut response = empty(StatusCode::CREATED);
     let headers = response.headers_mut();
-    if let Some(etag) = entry::md5(&restored.entry) {
+    // Clients of Swift know no other entity tag than an MD5.
+    if let Some(etag) = restored.etag.filter(|etag| etag.len() == entry::MD5_OF_NOTHING.len()) {
         headers::set(headers, "etag", &etag);
     }
-    headers::set(headers, "x-object-version-id", &time::swift(version.0));
+    headers::set(headers, ID, &id(VersionId::Number(version)));
     Ok(response)
 }
 
@@ -158,12 +153,9 @@ async fn put(call: &mut Call, authority: &Authority) -> Outcome {
     let container = call.container_for_write().await?;
     let bytes = announced(call)?;
     let upload = Upload {
-        description: Description {
-            mime_type: content_type(&call.headers, call.object()?)?,
-            properties: metadata::of_new_object(&call.headers)?,
-            delete_at: expiry::of(&call.headers, call.now())?,
-        },
-        precondition: precondition(call, authority).await?,
+        description: description(&call.headers, call.object()?)?,
+        delete_at: expiry::of(&call.headers, call.now())?,
+        condition: precondition(call, authority).await?,
         etag: expected_etag(call)?,
         bytes,
         source: call.body.source(),
@@ -177,31 +169,17 @@ async fn post(call: &Call, authority: &Authority) -> Outcome {
     let delete_at = expiry::of(&call.headers, call.now())?;
     for _ in 0..TRIES {
         let before = authority.reader.head(place).await?;
-        let is_version = versions::is_versioned(&before);
-        let after = metadata::of_posted_object(&call.headers, &before.properties)?;
-        let said = metadata::content_type(&call.headers)?;
-        let mut update = authority
+        let changes = metadata::posted(&call.headers, before.description)?;
+        let describe = authority
             .client()
-            .update_object(place.account, place.container, place.object)
-            // The properties that were read belong to this version.
-            .version(before.entry.version)
-            .clear()
-            .set_all(after)
-            .delete_at(delete_at.filter(|_| !is_version));
-        if let Some(said) = said {
-            let listed = Listed {
-                mime_type: Listed::of(said).mime_type,
-                ..Listed::of(&before.entry.mime_type)
-            };
-            update = update.mime_type(listed.kept());
-        }
-        match update.await {
-            Err(Error::NoSuchObject(_)) => {}
+            .describe_object(place.account, place.container, place.object, changes)
+            // The properties that stay were read of this version.
+            .condition(Condition::Version(before.entry.version))
+            .delete_at(delete_at);
+        match describe.await {
+            Err(Error::Precondition(_)) => {}
             done => {
                 done?;
-                if is_version {
-                    current::expire(authority, place, before.entry.version, delete_at).await?;
-                }
                 // A link takes what is meant for it, and says where it leads.
                 return match Link::of(&before.properties) {
                     Some(link) => Err(link.redirect(&call.target.account)),
@@ -213,14 +191,27 @@ async fn post(call: &Call, authority: &Authority) -> Outcome {
     Err(Refusal::new(StatusCode::CONFLICT))
 }
 
-async fn delete(call: &Call, authority: &Authority, named: Named) -> Outcome {
+async fn delete(call: &Call, authority: &Authority, named: Which) -> Outcome {
     let asked = expiry::asked(&call.headers)?;
     let container = call.container_for_write().await?;
-    let deleted = delete::delete(authority, &container, (call.place()?, named), asked).await?;
+    let place = Place { which: named, ..call.place()? };
+    let removal = delete::delete(authority, &container, place, asked).await?;
+    let id_of = |revision: Option<Revision>| revision.and_then(|revision| revision.id);
+    if !removal.found {
+        return Err(match id_of(removal.marker) {
+            Some(marker) => Refusal::not_found().with(HeaderName::from_static(ID), &id(marker)),
+            None => Refusal::not_found(),
+        });
+    }
+    let (told, current) = match named {
+        Which::Current => (id_of(removal.marker), None),
+        Which::Null => (enabled(&container).map(|_| VersionId::Null), None),
+        Which::Number(version) => {
+            (Some(VersionId::Number(version)), id_of(removal.current).or(Some(VersionId::Null)))
+        }
+    };
     let mut response = empty(StatusCode::NO_CONTENT);
-    for (name, told) in
-        [("x-object-current-version-id", deleted.current), ("x-object-version-id", deleted.id)]
-    {
+    for (name, told) in [("x-object-current-version-id", current), (ID, told)] {
         if let Some(told) = told {
             headers::set(response.headers_mut(), name, &id(told));
         }

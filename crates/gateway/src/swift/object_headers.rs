@@ -3,14 +3,14 @@
 use crate::{
     http::{headers, query::is_true, time},
     objects::{
-        annotations::Listed,
         authority::Authority,
+        entry,
         large::{link::Link, slo::Large},
         reader::{Found, Kind},
     },
     swift::{call::Call, limits, media_type, metadata, path::Target, refusal::Refusal},
 };
-use client::{Object, ObjectName, Precondition};
+use client::{Condition, Description, Object, ObjectName};
 use http::{HeaderMap, StatusCode, header};
 
 /// The header that tells readers of a manifest of segments that it is one.
@@ -20,12 +20,12 @@ pub const IS_MANIFEST: &str = "x-static-large-object";
 pub fn of_object(object: &Object) -> HeaderMap {
     let entry = &object.entry;
     let mut headers = HeaderMap::new();
-    headers::set(&mut headers, "content-type", Listed::of(&entry.mime_type).mime_type);
+    headers::set(&mut headers, "content-type", &object.description.media_type);
     headers::set(&mut headers, "x-timestamp", &time::swift(entry.modified));
-    if let Some(at) = entry.delete_at {
+    if let Some(at) = entry::ends_at(entry) {
         headers::set(&mut headers, "x-delete-at", &at.to_string());
     }
-    metadata::show_object(&mut headers, &object.properties);
+    metadata::show_object(&mut headers, &object.description);
     if Large::of(object).is_some() {
         headers::set(&mut headers, IS_MANIFEST, "True");
     }
@@ -52,16 +52,15 @@ pub fn shown(found: &Found) -> HeaderMap {
     headers
 }
 
-/// The media type of an object that is stored: the one that the client names, or a guess by the
-/// object's name.
-pub fn content_type(headers: &HeaderMap, object: &ObjectName) -> Result<String, Refusal> {
+/// The description of an object that is stored. Its media type is the one that the client names, or a
+/// guess by the object's name.
+pub fn description(headers: &HeaderMap, object: &ObjectName) -> Result<Description, Refusal> {
+    let mut description = metadata::describe(headers, Description::default())?;
     let detect = headers::text(headers, "x-detect-content-type")?.is_some_and(is_true);
-    let said = metadata::content_type(headers)?;
-    Ok(match said.filter(|_| !detect) {
-        // Clients cannot set the parameters that listings read.
-        Some(said) => Listed::of(said).mime_type.to_owned(),
-        None => media_type::guess(object.as_str()).to_owned(),
-    })
+    if detect || description.media_type.is_empty() {
+        media_type::guess(object.as_str()).clone_into(&mut description.media_type);
+    }
+    Ok(description)
 }
 
 /// The bytes a client says it sends; none where it sends until it ends.
@@ -92,14 +91,17 @@ pub fn announced(call: &Call) -> Result<Option<u64>, Refusal> {
 }
 
 /// The condition under which an object is stored.
-pub async fn precondition(call: &Call, authority: &Authority) -> Result<Precondition, Refusal> {
+pub async fn precondition(
+    call: &Call,
+    authority: &Authority,
+) -> Result<Option<Condition>, Refusal> {
     match call.headers.get(header::IF_NONE_MATCH).map(|value| value.as_bytes().trim_ascii()) {
-        None | Some(b"") => Ok(Precondition::None),
+        None | Some(b"") => Ok(None),
         Some(b"*") => {
             // So that nobody sends a large body for nothing; the commit checks it again.
             match authority.reader.there(call.place()?).await? {
                 Some(_) => Err(Refusal::new(StatusCode::PRECONDITION_FAILED)),
-                None => Ok(Precondition::Absent),
+                None => Ok(Some(Condition::Absent)),
             }
         }
         Some(_) => Err(Refusal::bad("If-None-Match only supports *")),

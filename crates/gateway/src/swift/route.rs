@@ -38,6 +38,7 @@ async fn dispatch(
     parts: &http::request::Parts,
     payload: &mut Option<Payload>,
 ) -> Outcome {
+    gateway.check_level().await?;
     // Clients put names of containers there that are not ASCII.
     let host = parts.headers.get(header::HOST);
     let host = host.and_then(|host| std::str::from_utf8(host.as_bytes()).ok());

@@ -1,11 +1,12 @@
 //! The one table from what went wrong to statuses.
 
 use crate::{
-    http::{body::BodyError, headers, path::NoName, query, time},
-    objects::{error, place::Names, versions::DELETED},
+    http::{body::BodyError, headers, path::NoName, query},
+    objects::{entry::DELETED, error, level::NotReady, place::Names},
     swift::{
         path::{Account, Target, invalid_utf8},
         refusal::{Refusal, challenge},
+        versions,
     },
 };
 use client::{Error, ErrorKind};
@@ -48,6 +49,12 @@ impl From<headers::NotUtf8> for Refusal {
     }
 }
 
+impl From<NotReady> for Refusal {
+    fn from(why: NotReady) -> Self {
+        Self::says(StatusCode::SERVICE_UNAVAILABLE, why.to_string())
+    }
+}
+
 impl From<NoName> for Refusal {
     fn from(_: NoName) -> Self {
         invalid_utf8()
@@ -58,14 +65,13 @@ impl From<error::Error> for Refusal {
     fn from(error: error::Error) -> Self {
         use error::Error::*;
         let conflict = |text: String| Self::says(StatusCode::CONFLICT, text);
-        let version = HeaderName::from_static("x-object-version-id");
+        let version = HeaderName::from_static(versions::ID);
         match error {
             Store(error) => Self::from(&*error),
             Absent => Self::not_found(),
-            Marked(marker) => Self::not_found().with(version, &time::swift(marker.0)),
             Deleted(marker) => Self::not_found()
                 .header(header::CONTENT_TYPE, HeaderValue::from_static(DELETED))
-                .with(version, &time::swift(marker.0)),
+                .with(version, &versions::id(marker)),
             Unauthenticated(account) => Self::new(StatusCode::UNAUTHORIZED)
                 .with(header::WWW_AUTHENTICATE, &challenge(&Account::named(&account).to_string())),
             Denied => Self::new(StatusCode::FORBIDDEN),

@@ -4,12 +4,11 @@ use crate::{
     http::{headers, time},
     objects::{
         authority::Authority,
-        versions::State,
         write::{self, Upload},
     },
-    swift::{answer::empty, call::Call, refusal::Outcome},
+    swift::{answer::empty, call::Call, refusal::Outcome, versions},
 };
-use client::{Container, Version};
+use client::{Container, VersionId};
 use http::{Response, StatusCode};
 use transport::Body;
 
@@ -21,17 +20,17 @@ pub async fn store(
     upload: Upload,
 ) -> Outcome {
     let stored = write::store(authority, container, call.place()?, upload).await?;
-    Ok(stored_as(container, stored.version, &stored.etag()))
+    Ok(stored_as(stored.id, stored.time, &stored.etag()))
 }
 
 /// The answer when an object was stored.
-pub fn stored_as(container: &Container, version: Version, etag: &str) -> Response<Body> {
+pub fn stored_as(id: Option<VersionId>, micros: u64, etag: &str) -> Response<Body> {
     let mut response = empty(StatusCode::CREATED);
     let headers = response.headers_mut();
     headers::set(headers, "etag", etag);
-    headers::set(headers, "last-modified", &time::http(version.0));
-    if State::of(container) == State::Enabled {
-        headers::set(headers, "x-object-version-id", &time::swift(version.0));
+    headers::set(headers, "last-modified", &time::http(micros));
+    if let Some(id @ VersionId::Number(_)) = id {
+        headers::set(headers, versions::ID, &versions::id(id));
     }
     response
 }

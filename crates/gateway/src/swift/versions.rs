@@ -4,15 +4,23 @@ use crate::{
     http::{headers, query::is_true, time},
     objects::{
         authority::Authority,
-        place::Names,
-        versions::{ENABLED, Id, Named, State, is_versioned},
+        place::{Names, Place},
+        properties,
+        reader::Found,
     },
     swift::{call::Call, path::Account, refusal::Refusal},
 };
-use client::{Object, Version};
+use client::{Container, Version, VersionId, Versioning, Which};
 use http::HeaderMap;
 
-/// The id of what has no version of its own.
+/// The header that enables versions. The gateway's property of this name records that a client of
+/// Swift sent it; the container's versioning alone says whether versions are kept.
+pub const ENABLED: &str = "x-versions-enabled";
+
+/// The header with the id of a revision.
+pub const ID: &str = "x-object-version-id";
+
+/// The id of the null revision.
 pub const NULL: &str = "null";
 
 /// The setting that a PUT or POST of a container changes.
@@ -32,11 +40,31 @@ pub fn change(headers: &HeaderMap) -> Result<Option<bool>, Refusal> {
     }
 }
 
+/// The versioning that a request gives a container which has `before`, if it changes that. A number of
+/// versions to keep, and a ban on overwrites, stay where they agree with the request.
+pub fn versioning(headers: &HeaderMap, before: Versioning) -> Result<Option<Versioning>, Refusal> {
+    Ok(change(headers)?.and_then(|enabled| match enabled {
+        true => (!before.keeps_versions()).then_some(Versioning::Unlimited),
+        false => (before != Versioning::Disabled).then_some(Versioning::Paused),
+    }))
+}
+
+/// Whether a client of Swift has ever enabled or disabled the versions of a container.
+pub fn were_set(container: &Container) -> bool {
+    properties::own(&container.properties, ENABLED).is_some()
+}
+
+/// Whether a container keeps versions; none if it never did, as far as is known.
+pub fn enabled(container: &Container) -> Option<bool> {
+    let versioning = container.versioning;
+    (versioning.has_ids() || were_set(container)).then_some(versioning.keeps_versions())
+}
+
 /// The id of a version, as clients see it.
-pub fn id(id: Id) -> String {
+pub fn id(id: VersionId) -> String {
     match id {
-        Id::Number(version) => time::swift(version.0),
-        Id::Null => NULL.to_owned(),
+        VersionId::Number(version) => time::swift(version.0),
+        VersionId::Null => NULL.to_owned(),
     }
 }
 
@@ -44,83 +72,68 @@ pub fn id(id: Id) -> String {
 ///
 /// # Errors
 /// 400 for what is no version, or in a container without any; 403 for who is no owner.
-pub async fn named(call: &Call, of: &Names, authority: &Authority) -> Result<Named, Refusal> {
+pub async fn named(call: &Call, of: &Names, authority: &Authority) -> Result<Which, Refusal> {
     let Some(text) = call.query.get("version-id").filter(|text| !text.is_empty()) else {
-        return Ok(Named::Latest);
+        return Ok(Which::Current);
     };
     if call.method == http::Method::POST {
         return Err(Refusal::bad("POST to a specific version is not allowed"));
     }
-    let container = call.gateway.container_for_write(&of.account, &of.container).await?;
-    if !authority.owner {
+    let mut container = call.gateway.existing_container(&of.account, &of.container).await?;
+    if !authority.is_owner() {
         return Err(call.denied(&Account::named(&of.account)));
     }
-    match text {
-        NULL => Ok(Named::Null),
-        _ if State::of(&container) == State::Never => {
-            Err(Refusal::bad("version-aware operations require that the container is versioned"))
+    if text == NULL {
+        return Ok(Which::Null);
+    }
+    if enabled(&container).is_none() {
+        // Versions may have been enabled just now, and the store has told this id.
+        let now = call.gateway.container_now(&of.account, &of.container).await?;
+        container = now.ok_or_else(Refusal::not_found)?;
+    }
+    if enabled(&container).is_none() {
+        return Err(Refusal::bad(
+            "version-aware operations require that the container is versioned",
+        ));
+    }
+    let micros =
+        time::parse_swift(text).ok_or_else(|| Refusal::bad("Invalid version parameter"))?;
+    Ok(Which::Number(Version(micros)))
+}
+
+/// The id that the reader of a place is told; none where versions were never enabled.
+pub async fn told(
+    call: &Call,
+    asked: Place<'_>,
+    found: &Found,
+) -> Result<Option<VersionId>, Refusal> {
+    let is_here =
+        found.names.account == *asked.account && found.names.container == *asked.container;
+    Ok(match asked.which {
+        Which::Number(version) => Some(VersionId::Number(version)),
+        Which::Null => Some(VersionId::Null),
+        Which::Current if is_here && found.object.entry.id.is_some() => found.object.entry.id,
+        // The target of a link into another container is no version here, as in Swift. Nor has the
+        // store ids where disabling versions left the versioning as it was.
+        Which::Current => {
+            let container = call.gateway.container(asked.account, asked.container).await?;
+            container.and_then(|container| enabled(&container)).map(|_| VersionId::Null)
         }
-        text => time::parse_swift(text)
-            .map(|micros| Named::Exactly(Version(micros)))
-            .ok_or_else(|| Refusal::bad("Invalid version parameter")),
-    }
+    })
 }
 
-/// How an object is read.
-#[derive(Debug, Clone, Copy)]
-pub struct Read {
-    /// Whether its container keeps versions.
-    pub state: State,
-    /// The version that is named.
-    pub named: Named,
-    /// Where a link led to, if there is one.
-    pub linked: Option<Linked>,
-}
-
-/// Where a link led to.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Linked {
-    /// Into its own container.
-    Here,
-    /// Into another.
-    Elsewhere,
-}
-
-impl Linked {
-    /// From one object to another, if that is another.
-    pub fn of(from: &Names, to: &Names) -> Option<Self> {
-        let here = from.account == to.account && from.container == to.container;
-        (from != to).then_some(if here { Self::Here } else { Self::Elsewhere })
+/// Shows the version of an object that is read, and the URL of just that version.
+pub async fn show(
+    call: &Call,
+    headers: &mut HeaderMap,
+    asked: Place<'_>,
+    found: &Found,
+) -> Result<(), Refusal> {
+    let Some(told) = told(call, asked, found).await? else { return Ok(()) };
+    headers::set(headers, ID, &id(told));
+    if told != VersionId::Null && asked.which == Which::Current && !found.linked {
+        let url = format!("{}?version-id={}", call.target.url_path(), id(told));
+        headers::set(headers, "content-location", &url);
     }
-}
-
-impl Read {
-    /// Whether an object that is read so has a version of its own. An object of another container
-    /// has none here, as in Swift.
-    fn is_versioned(self, object: &Object) -> bool {
-        is_versioned(object) && self.linked != Some(Linked::Elsewhere)
-    }
-
-    /// The version of an object that is read so, as readers are told it; none where versions were
-    /// never enabled.
-    pub fn version(self, object: &Object) -> Option<String> {
-        let Self { state, named, linked } = self;
-        let versioned = self.is_versioned(object);
-        let told = versioned || named != Named::Latest || state != State::Never;
-        told.then(|| match (linked, named.exactly()) {
-            (Some(_), Some(version)) => time::swift(version.0),
-            (Some(Linked::Elsewhere), None) => NULL.to_owned(),
-            (None, _) | (Some(Linked::Here), None) => id(Id::of(&object.entry, versioned)),
-        })
-    }
-}
-
-/// Shows the version of an object that is read, and where just that version is.
-pub fn show(call: &Call, headers: &mut HeaderMap, read: Read, object: &Object) {
-    let Some(id) = read.version(object) else { return };
-    headers::set(headers, "x-object-version-id", &id);
-    if read.is_versioned(object) && read.named == Named::Latest && read.linked.is_none() {
-        let place = format!("{}?version-id={id}", call.target.url_path());
-        headers::set(headers, "content-location", &place);
-    }
+    Ok(())
 }

@@ -73,7 +73,7 @@ impl Services {
         message: v1::ListContainersRequest,
     ) -> Result<v1::ListContainersResponse, Refusal> {
         let account = message.account.parse()?;
-        let query = ListQuery::from(message.query.unwrap_or_default());
+        let query = ListQuery::try_from(message.query.unwrap_or_default())?;
         let view = self.0.of_account(&account)?.read().await?;
         let listing: Listing<_> =
             state::read::list_containers(&*view, &account, &query).map_err(read_failed)?;

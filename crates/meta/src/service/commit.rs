@@ -4,10 +4,14 @@ use super::{Services, container_of, mismatched, unknown_volume};
 use crate::partition::Refusal;
 use model::{BlobId, ContentId, Error, Extent, Metachunk};
 use proto::{
-    convert::{hash_from, md5_from, properties_from},
+    convert::{
+        conditions_from, hash_from, id_to, lock_from, md5_from, properties_from, rules_from,
+    },
     v1,
 };
-use state::{Answer, Command, Commit, CommitExtent, CommitMode, Rows, StagePage};
+use state::{
+    Answer, Command, Commit, CommitExtent, CommitMode, Content, Rows, StagePage, StoreObject,
+};
 
 impl Services {
     pub(super) async fn stage_page(
@@ -39,19 +43,12 @@ impl Services {
         let (_, _, container) = container_of(&message.account, &message.container)?;
         let partition = self.0.of_container(&container)?;
         let content = message.content.map(|id| ContentId::try_from(&id[..])).transpose()?;
-        let extents = extents_from(message.extents)?;
-        extents.iter().try_for_each(|extent| self.check_rows(&extent.rows))?;
+        let extents = self.extents_from(message.extents)?;
         let command = Command::Commit(Box::new(Commit {
             container,
             incarnation: message.incarnation,
             object: message.object.parse()?,
-            mode: match v1::CommitMode::try_from(message.mode) {
-                Ok(v1::CommitMode::Create) => CommitMode::Create,
-                Ok(v1::CommitMode::Append) => CommitMode::Append,
-                Ok(v1::CommitMode::Version) => CommitMode::Version,
-                Ok(v1::CommitMode::Keep) => CommitMode::Keep,
-                Err(_) => return Err(Error::invalid("the mode of the commit is not known").into()),
-            },
+            mode: mode_from(message.mode)?,
             content,
             blob: BlobId::try_from(&message.blob[..])?,
             extents,
@@ -68,6 +65,37 @@ impl Services {
         committed(self.propose(partition, &message.request_id, command).await?)
     }
 
+    pub(super) async fn store_object(
+        &self,
+        message: v1::StoreObjectRequest,
+    ) -> Result<v1::CommitResponse, Refusal> {
+        let (_, _, container) = container_of(&message.account, &message.container)?;
+        let partition = self.0.of_container(&container)?;
+        let command = Command::StoreObject(Box::new(StoreObject {
+            container,
+            object: message.object.parse()?,
+            conditions: conditions_from(message.conditions)?,
+            rules: rules_from(message.rules)?.unwrap_or_default(),
+            mode: mode_from(message.mode)?,
+            content: Content::Chunks {
+                incarnation: message.incarnation,
+                blob: BlobId::try_from(&message.blob[..])?,
+                extents: self.extents_from(message.extents)?,
+            },
+            content_id: message.content.map(|id| ContentId::try_from(&id[..])).transpose()?,
+            size: message.size,
+            hash: hash_from(message.hash)?,
+            md5: md5_from(message.md5)?,
+            policy: message.policy.parse()?,
+            description: message.description.unwrap_or_default().try_into()?,
+            delete_at: message.delete_at,
+            lock: lock_from(message.lock)?,
+            delete_grace: self.grace(),
+            reserved: None,
+        }));
+        committed(self.propose(partition, &message.request_id, command).await?)
+    }
+
     pub(super) async fn abort(&self, message: v1::AbortRequest) -> Result<v1::Empty, Refusal> {
         let (_, _, container) = container_of(&message.account, &message.container)?;
         let partition = self.0.of_container(&container)?;
@@ -77,6 +105,16 @@ impl Services {
         }
         self.propose(partition, &message.request_id, Command::Abort { blob }).await?;
         Ok(v1::Empty {})
+    }
+
+    /// The extents that a command brings.
+    pub(super) fn extents_from(
+        &self,
+        extents: Vec<v1::NewExtent>,
+    ) -> Result<Vec<CommitExtent>, Error> {
+        let extents: Vec<_> = extents.into_iter().map(extent_from).collect::<Result<_, _>>()?;
+        extents.iter().try_for_each(|extent| self.check_rows(&extent.rows))?;
+        Ok(extents)
     }
 
     /// Refuses rows that name volumes which do not exist: nothing could be asked of those, and
@@ -99,20 +137,43 @@ impl Services {
     }
 }
 
-/// What a commit or a truncation answered.
+/// The version that a command stored or changed.
 pub(super) fn committed(answer: Answer) -> Result<v1::CommitResponse, Refusal> {
     match answer {
         Answer::Committed { version, content, size, tolerance, dropped } => {
             let (version, content) = (version.0, content.0.to_vec());
-            Ok(v1::CommitResponse { version, tolerance, dropped, content, size })
+            Ok(v1::CommitResponse {
+                version,
+                tolerance,
+                dropped,
+                content,
+                size,
+                ..Default::default()
+            })
         }
+        Answer::Stored(stored) => Ok(v1::CommitResponse {
+            version: stored.version.0,
+            tolerance: stored.tolerance,
+            dropped: stored.dropped,
+            content: stored.content.0.to_vec(),
+            size: stored.size,
+            id: id_to(stored.id),
+            time: stored.time,
+            etag: stored.etag,
+            blob: stored.blob.0.to_vec(),
+        }),
         other => Err(mismatched(other)),
     }
 }
 
-/// The extents that a command brings.
-pub(super) fn extents_from(extents: Vec<v1::NewExtent>) -> Result<Vec<CommitExtent>, Error> {
-    extents.into_iter().map(extent_from).collect()
+fn mode_from(mode: i32) -> Result<CommitMode, Error> {
+    match v1::CommitMode::try_from(mode) {
+        Ok(v1::CommitMode::Create) => Ok(CommitMode::Create),
+        Ok(v1::CommitMode::Append) => Ok(CommitMode::Append),
+        Ok(v1::CommitMode::Version) => Ok(CommitMode::Version),
+        Ok(v1::CommitMode::Keep) => Ok(CommitMode::Keep),
+        Err(_) => Err(Error::invalid("the mode of the commit is not known")),
+    }
 }
 
 pub(super) fn extent_from(message: v1::NewExtent) -> Result<CommitExtent, Error> {

@@ -3,8 +3,11 @@
 use super::{Services, changes_from, container_of, mismatched, read_failed};
 use crate::partition::Refusal;
 use model::{ContainerId, ListQuery, PolicyName, RequestId, Versioning};
-use proto::{convert::properties_from, v1};
-use state::{Answer, Command, CreateContainer, UpdateContainer};
+use proto::{
+    convert::{properties_from, rules_from, versioning_from},
+    v1,
+};
+use state::{Answer, Command, CreateContainer, LockContainer, UpdateContainer};
 
 impl Services {
     /// The name of a policy, if the cluster has it.
@@ -18,17 +21,61 @@ impl Services {
         &self,
         message: v1::CreateContainerRequest,
     ) -> Result<v1::CreatedResponse, Refusal> {
+        let request_id = message.request_id.clone();
+        let (id, new) = self.new_container(message)?;
+        self.create(&id, &request_id, Command::CreateContainer(new)).await
+    }
+
+    pub(super) async fn lock_container(
+        &self,
+        message: v1::LockContainerRequest,
+    ) -> Result<v1::CreatedResponse, Refusal> {
+        let v1::LockContainerRequest { request_id, account, container, lock, create } = message;
+        let lock = lock.unwrap_or_default().try_into()?;
+        let (_, _, id) = container_of(&account, &container)?;
+        let command = match create {
+            Some(v1::lock_container_request::Create { policy, versioning, quota, properties }) => {
+                let versioning = versioning.or(Some(Versioning::Unlimited.number()));
+                let message = v1::CreateContainerRequest {
+                    request_id: Vec::new(),
+                    account,
+                    container,
+                    policy,
+                    versioning,
+                    quota,
+                    properties,
+                };
+                LockContainer::New(self.new_container(message)?.1, lock)
+            }
+            None => LockContainer::Existing(id, lock),
+        };
+        self.create(&id, &request_id, Command::LockContainer(command)).await
+    }
+
+    fn new_container(
+        &self,
+        message: v1::CreateContainerRequest,
+    ) -> Result<(ContainerId, CreateContainer), Refusal> {
         let (account, container, id) = container_of(&message.account, &message.container)?;
-        let partition = self.0.of_container(&id)?;
-        let command = Command::CreateContainer(CreateContainer {
+        let new = CreateContainer {
             account,
             container,
             policy: message.policy.map(|p| self.policy_from(&p)).transpose()?,
-            versioning: Versioning::from_number(message.versioning.unwrap_or(1))?,
+            versioning: versioning_from(message.versioning.unwrap_or(1))?,
             quota: message.quota,
             properties: properties_from(message.properties)?,
-        });
-        let answer = self.propose(partition, &message.request_id, command).await?;
+        };
+        Ok((id, new))
+    }
+
+    async fn create(
+        &self,
+        id: &ContainerId,
+        request_id: &[u8],
+        command: Command,
+    ) -> Result<v1::CreatedResponse, Refusal> {
+        let partition = self.0.of_container(id)?;
+        let answer = self.propose(partition, request_id, command).await?;
         let Answer::Created { created } = answer else { return Err(mismatched(answer)) };
         // Clients see what they made: its account lists it before the answer goes out.
         self.0.deliver_outbox(partition.id()).await;
@@ -70,7 +117,7 @@ impl Services {
             container: id,
             properties: changes_from(message.properties)?,
             policy,
-            versioning: message.versioning.map(Versioning::from_number).transpose()?,
+            versioning: message.versioning.map(versioning_from).transpose()?,
             quota: message.quota.map(|bytes| (bytes != 0).then_some(bytes)),
         });
         self.propose(partition, &message.request_id, command).await?;
@@ -82,12 +129,31 @@ impl Services {
         message: v1::DeleteContainerRequest,
     ) -> Result<v1::Empty, Refusal> {
         let (_, _, id) = container_of(&message.account, &message.container)?;
-        let partition = self.0.of_container(&id)?;
-        let command = Command::DeleteContainer { container: id };
-        let mut answer = self.propose(partition, &message.request_id, command.clone()).await?;
+        self.delete_in_steps(&id, message.request_id, Command::DeleteContainer { container: id })
+            .await
+    }
+
+    pub(super) async fn delete_empty_container(
+        &self,
+        message: v1::DeleteEmptyContainerRequest,
+    ) -> Result<v1::Empty, Refusal> {
+        let (_, _, id) = container_of(&message.account, &message.container)?;
+        let rules = rules_from(message.rules)?.unwrap_or_default();
+        let command = Command::DeleteEmptyContainer { container: id, rules };
+        self.delete_in_steps(&id, message.request_id, command).await
+    }
+
+    async fn delete_in_steps(
+        &self,
+        id: &ContainerId,
+        request_id: Vec<u8>,
+        command: Command,
+    ) -> Result<v1::Empty, Refusal> {
+        let partition = self.0.of_container(id)?;
+        let mut answer = self.propose(partition, &request_id, command.clone()).await?;
         // Delete markers go a bounded number at a time. Each step has an id that follows from the
         // request's: a repetition is answered, and spares a container that was made meanwhile.
-        let mut step = message.request_id;
+        let mut step = request_id;
         while let Answer::ContainerDeleted { complete: false } = answer {
             step = blake3::hash(&step).as_bytes()[..RequestId::LEN].to_vec();
             answer = self.propose(partition, &step, command.clone()).await?;
@@ -101,7 +167,7 @@ impl Services {
         message: v1::ListObjectsRequest,
     ) -> Result<v1::ListObjectsResponse, Refusal> {
         let (_, _, id) = container_of(&message.account, &message.container)?;
-        let query = ListQuery::from(message.query.unwrap_or_default());
+        let query = ListQuery::try_from(message.query.unwrap_or_default())?;
         let view = self.0.of_container(&id)?.read().await?;
         Ok(state::read::list_objects(&*view, &id, &query).map_err(read_failed)?.into())
     }

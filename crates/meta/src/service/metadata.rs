@@ -1,7 +1,7 @@
 //! The `Metadata` service: each call of a caller with the right to it goes to its handler, each
 //! refusal becomes a status.
 
-use super::{Services, refuse, rights::admit};
+use super::{Services, first_release::Doubt, refuse, rights::admit};
 use proto::v1::{self, metadata_server::Metadata};
 use tonic::{Request, Response, Status};
 
@@ -15,7 +15,11 @@ macro_rules! calls {
                     request: Request<v1::$request>,
                 ) -> Result<Response<v1::$response>, Status> {
                     let started = tokio::time::Instant::now();
+                    let doubt = Doubt::of(&request);
                     let message = admit(request).map_err(refuse)?;
+                    if let Some(doubt) = doubt {
+                        self.check_doubt(doubt).await.map_err(refuse)?;
+                    }
                     let result = Services::$name(self, message).await;
                     let outcome = if result.is_ok() { "ok" } else { "refused" };
                     let call = stringify!($name);
@@ -46,6 +50,8 @@ calls! {
     show_container: ContainerRequest => Container;
     update_container: UpdateContainerRequest => Empty;
     delete_container: DeleteContainerRequest => Empty;
+    delete_empty_container: DeleteEmptyContainerRequest => Empty;
+    lock_container: LockContainerRequest => CreatedResponse;
     list_objects: ListObjectsRequest => ListObjectsResponse;
     purge_container: PurgeContainerRequest => PurgeContainerResponse;
     flush_container: FlushContainerRequest => FlushResponse;
@@ -63,6 +69,14 @@ calls! {
     delete_object: DeleteObjectRequest => DeleteObjectResponse;
     delete_objects: DeleteObjectsRequest => DeleteObjectsResponse;
     update_object: UpdateObjectRequest => Empty;
+    store_object: StoreObjectRequest => CommitResponse;
+    remove_object: RemoveObjectRequest => Removal;
+    remove_objects: RemoveObjectsRequest => RemoveObjectsResponse;
+    make_current: MakeCurrentRequest => CommitResponse;
+    describe_object: DescribeObjectRequest => CommitResponse;
+    lock_object: LockObjectRequest => CommitResponse;
+    show_revision: LocateRequest => Object;
+    locate_revision: LocateRequest => LocateResponse;
     create_snapshot: CreateSnapshotRequest => CreateSnapshotResponse;
     list_snapshot: ListSnapshotRequest => ListObjectsResponse;
     import_version: ImportVersionRequest => Empty;

@@ -7,6 +7,7 @@ mod containers;
 mod contents;
 mod delete;
 mod directory;
+mod first_release;
 mod leave;
 mod lost;
 mod metadata;
@@ -15,6 +16,7 @@ mod peer;
 mod prepare;
 mod purge;
 mod repair;
+mod revisions;
 mod rights;
 mod snapshot;
 mod status;
@@ -65,6 +67,10 @@ impl Services {
         // The leader may have the room that this node lacks.
         partition.check_leads()?;
         self.0.0.standing.check_log()?;
+        if command.level() > partition.level() {
+            // The refusal is final, and a new leader may not have applied the raise yet.
+            drop(partition.read().await?);
+        }
         if grows(&command) {
             self.0.0.room.check_growth().await?;
         }
@@ -73,7 +79,8 @@ impl Services {
 }
 
 /// Whether a command adds to what users store. Operators go on working while the disk is nearly
-/// full: volumes register at new addresses, disks are added and emptied, leaked keys are replaced.
+/// full: volumes register at new addresses, disks are added and emptied, leaked keys are replaced,
+/// holds are released.
 fn grows(command: &Command) -> bool {
     !matches!(
         command,
@@ -81,6 +88,9 @@ fn grows(command: &Command) -> bool {
             | Command::DeleteContainer { .. }
             | Command::DeleteObject(_)
             | Command::RemoveObject(_)
+            | Command::DeleteEmptyContainer { .. }
+            | Command::FlushUnlocked(_)
+            | Command::LockObject(_)
             | Command::Abort { .. }
             | Command::Drain(_)
             | Command::Purge(_)

@@ -3,7 +3,7 @@
 use super::{Services, changes_from, container_of, prepare::references, read_failed};
 use crate::{partition::Refusal, volumes::Found};
 use model::{ChunkName, Error, ObjectName, Precondition, Version, VolumeId};
-use proto::v1;
+use proto::{convert::lookup_from, v1};
 use state::{Command, Damage, UpdateObject};
 
 /// Most chunks in one report of damage.
@@ -25,9 +25,9 @@ impl Services {
         let (_, _, container) = container_of(&message.account, &message.container)?;
         let name: ObjectName = message.object.parse()?;
         let view = self.0.of_container(&container)?.read().await?;
-        let version = message.version.map(Version);
+        let lookup = lookup_from(&message)?;
         let object =
-            state::read::show_object(&*view, &container, &name, version).map_err(read_failed)?;
+            state::read::show_object(&*view, &container, &name, lookup).map_err(read_failed)?;
         Ok(object.into())
     }
 
@@ -38,9 +38,8 @@ impl Services {
         let (_, _, container) = container_of(&message.account, &message.container)?;
         let name: ObjectName = message.object.parse()?;
         let view = self.0.of_container(&container)?.read().await?;
-        let version = message.version.map(Version);
-        let object =
-            state::read::locate(&*view, &container, &name, version).map_err(read_failed)?;
+        let lookup = lookup_from(&message)?;
+        let object = state::read::locate(&*view, &container, &name, lookup).map_err(read_failed)?;
         let map = self.0.0.registry.map()?;
         let volumes = object.extents().iter().flat_map(|e| e.chunks()).map(|(volume, _)| volume);
         let volumes = references(&map, volumes)?;
@@ -51,6 +50,22 @@ impl Services {
             capabilities,
             capability_seconds: self.leave_seconds(),
         })
+    }
+
+    /// A method of its own, so that older servers refuse the lookups that they would misread.
+    pub(super) async fn show_revision(
+        &self,
+        message: v1::LocateRequest,
+    ) -> Result<v1::Object, Refusal> {
+        self.show_object(message).await
+    }
+
+    /// As [`Self::show_revision`].
+    pub(super) async fn locate_revision(
+        &self,
+        message: v1::LocateRequest,
+    ) -> Result<v1::LocateResponse, Refusal> {
+        self.locate(message).await
     }
 
     pub(super) async fn update_object(

@@ -4,7 +4,7 @@ use super::{Services, container_of, read_failed};
 use crate::partition::Refusal;
 use model::{
     BlobId, ClusterMap, ContainerId, Error, ErrorKind, JobId, Method, ObjectName, Policy,
-    PolicyName, Subject, Versioning, VolumeId, WriteId,
+    PolicyName, Subject, VolumeId, WriteId,
 };
 use placement::Placement;
 use proto::v1;
@@ -50,8 +50,9 @@ impl Services {
         check_frozen(&container, log_time)?;
         if !message.shrinks {
             let freed = match &message.object {
-                Some(name) if container.versioning == Versioning::Suspended => {
-                    size_of(&*view, &id, &name.parse()?)?
+                Some(name) if container.quota.is_some() => {
+                    state::read::replaced_bytes(&*view, &id, &name.parse()?, self.0.now())
+                        .map_err(read_failed)?
                 }
                 _ => 0,
             };
@@ -182,19 +183,6 @@ fn policy_of<'a>(
         .into()),
         Ok(shown) => Ok(map.policy(&shown.entry.policy).ok()),
         Err(state::Failure::Refused(error)) if error.kind == ErrorKind::NotFound => Ok(None),
-        Err(failure) => Err(read_failed(failure)),
-    }
-}
-
-/// The bytes of an object's latest version.
-fn size_of(
-    view: &dyn store::Read,
-    container: &ContainerId,
-    object: &ObjectName,
-) -> Result<u64, Refusal> {
-    match state::read::show_object(view, container, object, None) {
-        Ok(shown) => Ok(shown.entry.size),
-        Err(state::Failure::Refused(error)) if error.kind == ErrorKind::NotFound => Ok(0),
         Err(failure) => Err(read_failed(failure)),
     }
 }

@@ -1,7 +1,7 @@
 //! Purging containers: of each object the versions beyond so many are removed.
 //!
 //! Where Swift's clients keep versions, the latest version of an object may be a *pointer*: it has no
-//! content, and names the older version that is current (`current` in the gateway). [`Purge`] counts a
+//! content, and names the older version that is current. Below feature level 2, [`Purge`] counts a
 //! pointer as any other version, and would remove the one that it names. So there the leader picks the
 //! versions itself, and each is removed on the condition that the object's latest version is still the
 //! one that was seen: no version becomes current in between.
@@ -11,13 +11,10 @@ use crate::partition::{Partition, Refusal};
 use futures::future::join_all;
 use model::{ErrorKind, ListQuery, ListedName, ObjectEntry, ObjectName, Precondition, Version};
 use proto::v1;
-use state::{Answer, Command, DeleteObject, MAX_REMOVED, Purge, PurgeCursor, read};
-
-/// The property of containers in which there can be pointers.
-const VERSIONS_ENABLED: &str = "swift:x-versions-enabled";
-
-/// The text before the version that a pointer names, in its media type.
-const NAMED: &str = ";swift_version=";
+use state::{
+    Answer, Command, DeleteObject, MAX_REMOVED, Purge, PurgeCursor, VERSIONS_ENABLED,
+    VERSIONS_LEVEL, read,
+};
 
 /// Versions that a step looks at before it ends behind an object.
 const LOOKED_AT: usize = 10_000;
@@ -29,17 +26,12 @@ impl Services {
     ) -> Result<v1::PurgeContainerResponse, Refusal> {
         let (_, _, container) = container_of(&message.account, &message.container)?;
         let partition = self.0.of_container(&container)?;
-        let after = |cursor: v1::PurgeCursor| {
-            let object = cursor.object.parse()?;
-            let version = cursor.version.map(Version);
-            Ok::<_, model::Error>(PurgeCursor { object, version, kept: cursor.kept })
-        };
         let mut purge = Purge {
             container,
             object: message.object.map(|object| object.parse()).transpose()?,
             keep: message.keep,
             markers_before: message.markers_age.map(|age| self.0.now().saturating_sub(age)),
-            after: message.after.map(after).transpose()?,
+            after: message.after.map(cursor_from).transpose()?,
             limit: MAX_REMOVED,
             delete_grace: self.grace(),
         };
@@ -108,12 +100,16 @@ impl Services {
 }
 
 fn response(versions: u32, markers: u32, next: Option<PurgeCursor>) -> v1::PurgeContainerResponse {
-    let next = next.map(|cursor| v1::PurgeCursor {
-        object: cursor.object.to_string(),
-        version: cursor.version.map(|version| version.0),
-        kept: cursor.kept,
-    });
-    v1::PurgeContainerResponse { versions, markers, next }
+    v1::PurgeContainerResponse { versions, markers, next: next.map(cursor_to) }
+}
+
+pub(super) fn cursor_to(PurgeCursor { object, version, kept }: PurgeCursor) -> v1::PurgeCursor {
+    v1::PurgeCursor { object: object.to_string(), version: version.map(|version| version.0), kept }
+}
+
+pub(super) fn cursor_from(cursor: v1::PurgeCursor) -> Result<PurgeCursor, model::Error> {
+    let (object, version) = (cursor.object.parse()?, cursor.version.map(Version));
+    Ok(PurgeCursor { object, version, kept: cursor.kept })
 }
 
 /// The answer to a command, or none if the version is gone or the object's latest is another.
@@ -130,6 +126,9 @@ fn unless_changed(answer: Result<Answer, Refusal>) -> Result<Option<Answer>, Ref
 
 /// The versions that one call removes, where there can be pointers.
 fn picked(view: &dyn store::Read, purge: &Purge) -> Result<Option<Step>, state::Failure> {
+    if read::status(view)?.feature_level >= VERSIONS_LEVEL {
+        return Ok(None);
+    }
     match read::show_container(view, &purge.container)?.properties.contains_key(VERSIONS_ENABLED) {
         true => Step::pick(view, purge).map(Some),
         false => Ok(None),
@@ -214,7 +213,7 @@ impl Step {
     /// Looks at the next version of an object: of each the latest comes first.
     fn look(&mut self, entry: ObjectEntry, run: &mut Option<Run>, purge: &Purge) {
         self.looked_at += 1;
-        let names = named(&entry);
+        let names = state::pointed_version(entry.size, &entry.mime_type);
         let first = Run { latest: entry.version, current: names, kept: 0, deleted: false };
         let run = match entry.latest {
             true => run.insert(first),
@@ -238,13 +237,6 @@ impl Step {
             self.doomed.push(Doomed { object: entry.name, version, latest });
         }
     }
-}
-
-/// The version that a pointer names; none of any other version.
-fn named(entry: &ObjectEntry) -> Option<Version> {
-    let (_, named) = entry.mime_type.split_once(NAMED)?;
-    let (version, _) = named.split_once('.')?;
-    version.parse().ok().map(Version)
 }
 
 #[cfg(test)]
@@ -283,6 +275,13 @@ mod tests {
                 modified: *version,
                 delete_at: None,
                 properties: None,
+                tags: None,
+                id: None,
+                current_since: None,
+                current_until: None,
+                notes: model::Notes::default(),
+                checksum: None,
+                lock: model::Lock::default(),
             };
             step.look(entry, &mut run, &purge);
         }

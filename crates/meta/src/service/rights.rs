@@ -23,12 +23,16 @@ pub(super) trait OfAccount {
 }
 
 macro_rules! of_account {
-    ($($request:ident,)*) => {
+    ($($request:ident $(needs Manage if $manages:expr)?,)*) => {
         $(
             impl OfAccount for v1::$request {
                 fn account(&self) -> Option<&str> {
                     Some(&self.account)
                 }
+
+                $(fn more(&self) -> Option<Right> {
+                    Some(self).is_some_and($manages).then_some(Right::Manage)
+                })?
             }
         )*
     };
@@ -68,6 +72,14 @@ of_account! {
     DropImportedRequest,
     PublishSnapshotRequest,
     DiscardSnapshotRequest,
+    DeleteEmptyContainerRequest,
+    LockContainerRequest,
+    StoreObjectRequest,
+    MakeCurrentRequest,
+    DescribeObjectRequest,
+    RemoveObjectRequest needs Manage if |request| request.bypass,
+    RemoveObjectsRequest needs Manage if |request| request.bypass,
+    LockObjectRequest needs Manage if |request| request.bypass || request.hold == Some(false),
 }
 
 impl OfAccount for v1::SetFrozenRequest {

@@ -1,14 +1,15 @@
 //! Snapshots of containers: what the job that makes one asks for.
 
-use super::{
-    Services, commit::extents_from, container_of, mismatched, read_failed, sweep::flushed,
-};
+use super::{Services, container_of, mismatched, read_failed, sweep::flushed};
 use crate::partition::Refusal;
-use model::{BlobId, Container, Error, JobId, ListQuery, ObjectEntry, Version};
+use model::{
+    BlobId, Container, ContainerId, Description, Error, JobId, ListQuery, ObjectEntry, Properties,
+    Version, VersionId,
+};
 use proto::{convert::properties_from, v1};
 use state::{
-    Answer, Command, CreateSnapshot, DiscardSnapshot, DropImported, ImportBody, ImportVersion,
-    PublishSnapshot,
+    Answer, Command, CreateSnapshot, DiscardSnapshot, DropImported, ImportBody, ImportObject,
+    ImportVersion, PublishSnapshot, VERSIONS_LEVEL,
 };
 
 impl Services {
@@ -45,7 +46,7 @@ impl Services {
     ) -> Result<v1::ListObjectsResponse, Refusal> {
         let (_, _, id) = container_of(&message.account, &message.container)?;
         let job = JobId::try_from(&message.job[..])?;
-        let query = ListQuery::from(message.query.unwrap_or_default());
+        let query = ListQuery::try_from(message.query.unwrap_or_default())?;
         let view = self.0.of_container(&id)?.read().await?;
         let listing = state::read::list_snapshot_target(&*view, &id, &job, &query);
         Ok(listing.map_err(read_failed)?.into())
@@ -62,8 +63,7 @@ impl Services {
         let body = if entry.marker {
             ImportBody::Marker
         } else {
-            let extents = extents_from(message.extents)?;
-            extents.iter().try_for_each(|extent| self.check_rows(&extent.rows))?;
+            let extents = self.extents_from(message.extents)?;
             ImportBody::Content {
                 content: entry.content,
                 blob: BlobId::try_from(&message.blob[..])?,
@@ -73,19 +73,10 @@ impl Services {
                 extents: (!entry.drained).then_some(extents),
             }
         };
-        let command = Command::ImportVersion(Box::new(ImportVersion {
-            container,
-            job: JobId::try_from(&message.job[..])?,
-            object: entry.name,
-            version: entry.version,
-            body,
-            created: entry.created,
-            modified: entry.modified,
-            policy: entry.policy,
-            mime_type: entry.mime_type,
-            delete_at: entry.delete_at,
-            properties: properties_from(message.properties)?,
-        }));
+        let target = (container, JobId::try_from(&message.job[..])?);
+        let level =
+            state::read::status(&*partition.read().await?).map_err(read_failed)?.feature_level;
+        let command = import(level, target, entry, body, properties_from(message.properties)?);
         self.propose(partition, &message.request_id, command).await?;
         Ok(v1::Empty {})
     }
@@ -138,4 +129,59 @@ impl Services {
         });
         flushed(self.propose(partition, &message.request_id, command).await?)
     }
+}
+
+/// The command that writes a revision into the target of a snapshot, in a partition at a level.
+fn import(
+    level: u32,
+    (container, job): (ContainerId, JobId),
+    entry: ObjectEntry,
+    body: ImportBody,
+    properties: Properties,
+) -> Command {
+    let ObjectEntry { version, created, modified, delete_at, .. } = entry;
+    if level < VERSIONS_LEVEL {
+        let ObjectEntry { name: object, policy, mime_type, .. } = entry;
+        return Command::ImportVersion(Box::new(ImportVersion {
+            container,
+            job,
+            object,
+            version,
+            body,
+            created,
+            modified,
+            policy,
+            mime_type,
+            delete_at,
+            properties,
+        }));
+    }
+    // Only callers that know ids send tags. They have no id for the null revision in a container
+    // without ids.
+    let id = entry.id.or(entry.tags.is_some().then_some(VersionId::Null));
+    let mut description = Description {
+        media_type: entry.media_type().to_owned(),
+        notes: entry.notes,
+        checksum: entry.checksum,
+        tags: entry.tags.unwrap_or_default(),
+        ..Description::default()
+    };
+    description.set_flat_properties(properties);
+    Command::ImportObject(Box::new(ImportObject {
+        container,
+        job,
+        object: entry.name,
+        version,
+        id,
+        latest: entry.latest,
+        current_since: entry.current_since,
+        current_until: entry.current_until,
+        body,
+        created,
+        modified,
+        policy: entry.policy,
+        description,
+        delete_at,
+        reserved: None,
+    }))
 }

@@ -1,10 +1,14 @@
 //! Calls that go through all of a container or an account, a bounded step with each call.
 
-use super::{Services, container_of, mismatched, read_failed};
+use super::{
+    Services, container_of, mismatched,
+    purge::{cursor_from, cursor_to},
+    read_failed,
+};
 use crate::partition::{Partition, Refusal};
 use model::{ContainerId, Frozen, JobId, RequestId};
 use proto::v1::{self, set_frozen_request as frozen};
-use state::{Answer, Command, Flush, MAX_REMOVED, SetFrozen, read::Recount};
+use state::{Answer, Command, Flush, FlushUnlocked, MAX_REMOVED, SetFrozen, read::Recount};
 
 impl Services {
     pub(super) async fn flush_container(
@@ -13,12 +17,19 @@ impl Services {
     ) -> Result<v1::FlushResponse, Refusal> {
         let (_, _, container) = container_of(&message.account, &message.container)?;
         let partition = self.0.of_container(&container)?;
-        let command = Command::Flush(Flush {
+        let flush = Flush {
             container,
             incarnation: message.incarnation,
             limit: MAX_REMOVED,
             delete_grace: self.grace(),
-        });
+        };
+        let after = message.after.map(cursor_from).transpose()?;
+        let after = after.and_then(|cursor| Some((cursor.object, cursor.version?)));
+        let found = state::read::find_container(&*partition.read().await?, &container);
+        let command = match found.map_err(read_failed)?.is_some_and(|found| found.lock.is_some()) {
+            true => Command::FlushUnlocked(FlushUnlocked { flush, after }),
+            false => Command::Flush(flush),
+        };
         flushed(self.propose(partition, &message.request_id, command).await?)
     }
 
@@ -115,7 +126,11 @@ impl Services {
 pub(super) fn flushed(answer: Answer) -> Result<v1::FlushResponse, Refusal> {
     match answer {
         Answer::Flushed { versions, markers, complete } => {
-            Ok(v1::FlushResponse { versions, markers, complete })
+            Ok(v1::FlushResponse { versions, markers, complete, next: None })
+        }
+        Answer::Purged { versions, markers, next } => {
+            let complete = next.is_none();
+            Ok(v1::FlushResponse { versions, markers, complete, next: next.map(cursor_to) })
         }
         other => Err(mismatched(other)),
     }

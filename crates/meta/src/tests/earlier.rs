@@ -2,9 +2,10 @@
 
 use super::harness::{Cluster, close_all, count, create, cut, leader, snapshot};
 use crate::{Error, earlier::keep_below};
+use serde_json::{Map, Value};
 use std::{fs, path::Path};
 
-/// A node that has been closed, with 50 accounts.
+/// A node that has been closed, with 50 accounts and the record that the first release wrote.
 async fn closed() -> Cluster {
     let cluster = Cluster::new(1);
     let nodes = cluster.start().await;
@@ -15,7 +16,18 @@ async fn closed() -> Cluster {
     drop(node);
     close_all(nodes).await;
     cluster.left_alone(0).await;
+    change_record(&cluster, |record| {
+        record.insert("format".into(), 1.into());
+        record.remove("level");
+    });
     cluster
+}
+
+fn change_record(cluster: &Cluster, change: impl FnOnce(&mut Map<String, Value>)) {
+    let path = cluster.path(0).join("node.json");
+    let mut record = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+    change(&mut record);
+    fs::write(path, serde_json::to_vec(&record).unwrap()).unwrap();
 }
 
 fn names(dir: &Path) -> Vec<String> {
@@ -34,7 +46,7 @@ async fn the_copy_opens_as_the_store_was_whatever_was_written_since() {
     fs::create_dir_all(all.join("meta-before-2.tmp/log")).unwrap();
     let copy = keep_below(2, &dir, 0).unwrap().expect("the store is raised");
     assert_eq!(copy, all.join("meta-before-2"));
-    assert_eq!(keep_below(2, &dir, 0).unwrap(), None, "once");
+    change_record(&cluster, |record| assert_eq!(record["format"], 2, "the first release refuses"));
 
     let node = cluster.open(0).await;
     let leading = leader([&node]).await;
@@ -47,6 +59,7 @@ async fn the_copy_opens_as_the_store_was_whatever_was_written_since() {
     close_all([node]).await;
     cluster.left_alone(0).await;
 
+    assert_eq!(keep_below(2, &dir, 0).unwrap().as_ref(), Some(&copy), "it is not made again");
     fs::rename(&dir, all.join("newer")).unwrap();
     fs::rename(copy, &dir).unwrap();
     let node = cluster.open(0).await;
@@ -70,6 +83,20 @@ async fn without_room_for_the_copy_nothing_changes() {
     assert!(matches!(refused, Error::NoRoomForCopy { .. }), "{refused}");
     assert_eq!(names(cluster.dir.path()), ["0"]);
     assert!(keep_below(2, &cluster.path(0), 0).unwrap().is_some(), "with room it is made");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_store_of_a_higher_level_is_refused() {
+    let cluster = closed().await;
+    let level = state::FEATURE_LEVEL + 1;
+    change_record(&cluster, |record| drop(record.insert("level".into(), level.into())));
+    let refused = keep_below(state::FEATURE_LEVEL, &cluster.path(0), 0).unwrap_err().to_string();
+    assert!(refused.contains(&format!("raised to level {level}")), "{refused}");
+}
+
+#[test]
+fn callers_are_told_the_level_of_this_build() {
+    assert_eq!(proto::KNOWN_LEVEL, state::FEATURE_LEVEL.to_string());
 }
 
 #[test]

@@ -18,6 +18,7 @@ pub async fn run(node: Node) {
             tracing::warn!(%error, "the free space of the disk is not known");
         }
         node.look_at_clock();
+        record_level(&node);
         if let Err(error) = node.0.standing.write_down().await {
             tracing::warn!(%error, "what peers said is not written down");
         }
@@ -29,6 +30,18 @@ pub async fn run(node: Node) {
                 keep_log_short(&node, partition).await;
             }
         }
+    }
+}
+
+/// Notes a raise in the record of the data directory, which older programs read before they change
+/// anything. Until then they stop only when they meet the raise in the log.
+fn record_level(node: &Node) {
+    let level = node.0.partitions.values().map(Partition::level).max().unwrap_or(0);
+    let recorded = node.0.identity.lock().level;
+    if level > recorded
+        && let Err(error) = node.record(|identity| identity.raise(level))
+    {
+        tracing::warn!(%error, level, "the level is not recorded in the data directory");
     }
 }
 

@@ -178,7 +178,8 @@ mod tests {
             source: PartitionId(u32::MAX),
             states: vec![state; BATCH],
         };
-        let entry = state::Entry { index: 0, time: u64::MAX, request: None, command };
+        let entry =
+            state::Entry { index: 0, time: u64::MAX, ahead: u64::MAX, request: None, command };
         entry.encode(0).unwrap();
     }
 }

@@ -17,7 +17,7 @@ pub struct Purge {
     /// How many versions of each object are kept, the newest; delete markers do not count. 0 is
     /// taken for 1.
     pub keep: u32,
-    /// Removes whole objects whose latest version is a delete marker of before this log time.
+    /// Removes whole objects that have had no current version since before this log time.
     pub markers_before: Option<u64>,
     /// Where the command before it ended.
     pub after: Option<PurgeCursor>,

@@ -5,8 +5,16 @@
 //! stands for all the rest, so that the compiler asks for the level of every new command, variant
 //! or field.
 
-use super::{Command, Commit, CommitExtent, CommitMode, ImportBody, Rows, ScanStep};
-use model::{Administrative, Frozen, Liveness, Method, Precondition, Role, Versioning};
+use super::{
+    Command, Commit, CommitExtent, CommitMode, Content, ImportBody, LockContainer, Reserved, Rows,
+    ScanStep, StoreObject,
+};
+use crate::kv::partition::{LOCKS_LEVEL, NEWEST_LEVEL, VERSIONS_LEVEL};
+use model::{
+    Administrative, ChecksumAlgorithm, Condition, ContainerLock, Description, Frozen, Header,
+    Headers, Liveness, LockMode, Method, Period, Precondition, Retention, Role, Rules, Versioning,
+    Which,
+};
 
 impl Command {
     /// The lowest feature level of a partition whose log may hold the command.
@@ -46,12 +54,7 @@ impl Command {
             Self::CreateSnapshot(command) => versioning(command.versioning),
             Self::Commit(command) => commit(command),
             Self::Truncate(command) => extents(command.tail.as_slice()),
-            Self::ImportVersion(command) => match &command.body {
-                ImportBody::Marker => 0,
-                ImportBody::Content { extents: found, .. } => {
-                    extents(found.as_deref().unwrap_or_default())
-                }
-            },
+            Self::ImportVersion(command) => body(&command.body),
             Self::DeleteObject(command) => condition(&command.precondition),
             Self::UpdateObject(command) => condition(&command.precondition),
             Self::Drain(command) => condition(&command.precondition),
@@ -76,18 +79,126 @@ impl Command {
                 ScanStep::Start | ScanStep::Advance { .. } | ScanStep::Forget => 0,
             },
             Self::PutUser(command) => command.role.map_or(0, role),
-            Self::StoreObject(command) => commit(&command.commit).max(2),
-            Self::RemoveObject(command) => condition(&command.precondition).max(2),
-            Self::MakeCurrent(command) => condition(&command.precondition).max(2),
+            Self::StoreObject(command) => store(command),
+            Self::RemoveObject(command) => {
+                let bypass = if command.bypass { LOCKS_LEVEL } else { 0 };
+                named(command.which, &command.conditions)
+                    .max(rules(command.rules))
+                    .max(bypass)
+                    .max(reserved(command.reserved))
+            }
+            Self::MakeCurrent(command) => named(Which::Current, &command.conditions),
+            Self::DescribeObject(command) => {
+                let changes = command.changes.headers.as_ref().map_or(0, headers);
+                named(command.which, &command.conditions)
+                    .max(rules(command.rules))
+                    .max(changes)
+                    .max(reserved(command.reserved))
+            }
+            Self::DeleteEmptyContainer { rules: of, .. } => rules(*of),
+            Self::ImportObject(command) => body(&command.body)
+                .max(description(&command.description))
+                .max(reserved(command.reserved)),
+            Self::LockContainer(LockContainer::Existing(_, lock)) => container_lock(*lock),
+            Self::LockContainer(LockContainer::New(new, lock)) => {
+                container_lock(*lock).max(versioning(new.versioning))
+            }
+            Self::LockObject(command) => named(command.which, &command.conditions)
+                .max(retention(command.retention.flatten())),
+            Self::FlushUnlocked(_) => LOCKS_LEVEL,
         }
     }
 }
 
 fn commit(command: &Commit) -> u32 {
-    let mode = match command.mode {
+    mode(command.mode).max(condition(&command.precondition)).max(extents(&command.extents))
+}
+
+fn store(command: &StoreObject) -> u32 {
+    let Content::Chunks { extents: chunks, .. } = &command.content;
+    let lock = if command.lock.is_empty() { 0 } else { retention(command.lock.retention) };
+    named(Which::Current, &command.conditions)
+        .max(rules(command.rules))
+        .max(mode(command.mode))
+        .max(extents(chunks))
+        .max(description(&command.description))
+        .max(lock)
+        .max(reserved(command.reserved))
+}
+
+fn reserved(fields: Option<Reserved>) -> u32 {
+    fields.map_or(0, |fields| match fields {})
+}
+
+fn mode(mode: CommitMode) -> u32 {
+    match mode {
         CommitMode::Create | CommitMode::Append | CommitMode::Version | CommitMode::Keep => 0,
+    }
+}
+
+fn body(body: &ImportBody) -> u32 {
+    match body {
+        ImportBody::Marker => 0,
+        ImportBody::Content { extents: found, .. } => extents(found.as_deref().unwrap_or_default()),
+    }
+}
+
+fn rules(rules: Rules) -> u32 {
+    match rules {
+        Rules::S3 | Rules::Swift => VERSIONS_LEVEL,
+    }
+}
+
+fn named(which: Which, conditions: &[Condition]) -> u32 {
+    let (Which::Current | Which::Null | Which::Number(_)) = which;
+    let level = |one: &Condition| match one {
+        Condition::Absent
+        | Condition::Present
+        | Condition::Version(_)
+        | Condition::Etag(_)
+        | Condition::NotEtag(_)
+        | Condition::Modified(_)
+        | Condition::Size(_)
+        | Condition::EndsAt(_)
+        | Condition::Covered => VERSIONS_LEVEL,
+        Condition::Latest(latest) => condition(latest),
     };
-    mode.max(condition(&command.precondition)).max(extents(&command.extents))
+    conditions.iter().map(level).fold(VERSIONS_LEVEL, u32::max)
+}
+
+fn description(description: &Description) -> u32 {
+    use ChecksumAlgorithm::*;
+    let checksum = description.checksum.as_ref().map_or(0, |checksum| match checksum.algorithm {
+        Crc32 | Crc32c | Crc64Nvme | Sha1 | Sha256 | Sha512 | Md5 | XxHash64 | XxHash3
+        | XxHash128 => VERSIONS_LEVEL,
+    });
+    checksum.max(headers(&description.headers))
+}
+
+fn headers(headers: &Headers) -> u32 {
+    use Header::*;
+    let level = |header: &Header| match header {
+        Encoding | Disposition | Language | CacheControl | Expires | Robots | Redirect => {
+            VERSIONS_LEVEL
+        }
+    };
+    headers.keys().map(level).fold(VERSIONS_LEVEL, u32::max)
+}
+
+fn retention(retention: Option<Retention>) -> u32 {
+    retention.map_or(LOCKS_LEVEL, |retention| lock_mode(retention.mode))
+}
+
+fn container_lock(lock: ContainerLock) -> u32 {
+    lock.default.map_or(LOCKS_LEVEL, |default| match default.period {
+        Period::Days(_) | Period::Years(_) => lock_mode(default.mode),
+    })
+}
+
+fn lock_mode(mode: LockMode) -> u32 {
+    match mode {
+        LockMode::Governance | LockMode::Compliance => LOCKS_LEVEL,
+    }
 }
 
 fn versioning(versioning: Versioning) -> u32 {
@@ -96,7 +207,8 @@ fn versioning(versioning: Versioning) -> u32 {
         | Versioning::Suspended
         | Versioning::Unlimited
         | Versioning::Keep(_) => 0,
-        Versioning::Paused => 2,
+        Versioning::Paused => VERSIONS_LEVEL,
+        Versioning::Newest(_) => NEWEST_LEVEL,
     }
 }
 

@@ -1,10 +1,10 @@
 //! Containers: settings and counters.
 
 use super::{Key, Kind, Record, get};
-use crate::{Failure, Fatal};
+use crate::{Failure, Fatal, Reserved};
 use model::{
-    AccountName, ContainerId, ContainerName, Error, ErrorKind, Frozen, JobId, PolicyName,
-    Properties, Subject, Versioning,
+    AccountName, ContainerId, ContainerLock, ContainerName, Error, ErrorKind, Frozen, JobId,
+    PolicyName, Properties, Subject, Version, VersionId, Versioning,
 };
 use serde::{Deserialize, Serialize};
 use store::Read;
@@ -23,7 +23,7 @@ pub(crate) struct Container {
     /// Versions, delete markers not counted.
     pub(crate) objects: u64,
     pub(crate) bytes: u64,
-    /// Names whose newest version is no delete marker.
+    /// Objects that have a current version.
     pub(crate) live_objects: u64,
     /// Bytes of those versions.
     pub(crate) live_bytes: u64,
@@ -35,6 +35,8 @@ pub(crate) struct Container {
     /// Absent in format 1.
     #[serde(skip)]
     pub(crate) old_heads: Option<OldHeads>,
+    #[serde(skip)]
+    pub(crate) lock: Option<ContainerLock>,
 }
 
 /// How to read the newest version of an object if its head is of format 1.
@@ -60,14 +62,10 @@ pub(crate) struct Snapshot {
 impl Record for Container {
     const FORMAT: u8 = 2;
 
-    fn format(&self) -> u8 {
-        if self.old_heads.is_some() { 2 } else { 1 }
-    }
-
-    fn write_rest(&self, bytes: Vec<u8>) -> postcard::Result<Vec<u8>> {
-        match &self.old_heads {
-            Some(old_heads) => postcard::to_extend(old_heads, bytes),
-            None => Ok(bytes),
+    fn encode(&self) -> postcard::Result<Vec<u8>> {
+        match self.old_heads {
+            Some(old) => postcard::to_extend(&(self, old, self.lock, None::<Reserved>), vec![2]),
+            None => postcard::to_extend(self, vec![1]),
         }
     }
 
@@ -75,8 +73,9 @@ impl Record for Container {
         if format == 1 {
             return Ok(bytes);
         }
-        let (old_heads, rest) = postcard::take_from_bytes(bytes)?;
-        self.old_heads = Some(old_heads);
+        let ((old_heads, lock, _), rest) =
+            postcard::take_from_bytes::<(_, _, Option<Reserved>)>(bytes)?;
+        (self.old_heads, self.lock) = (Some(old_heads), lock);
         Ok(rest)
     }
 }
@@ -119,6 +118,14 @@ impl Container {
         self.snapshot.as_ref().is_some_and(|snapshot| snapshot.hidden)
     }
 
+    /// The id of one of its revisions.
+    pub(crate) fn id_of(&self, version: Version, is_null: bool) -> Option<VersionId> {
+        match is_null {
+            true => self.versioning.has_ids().then_some(VersionId::Null),
+            false => Some(VersionId::Number(version)),
+        }
+    }
+
     /// Refuses what was begun in a container of the same name that is gone.
     pub(crate) fn check_incarnation(&self, incarnation: u64) -> Result<(), Error> {
         if self.incarnation == incarnation {
@@ -138,6 +145,7 @@ impl Container {
             modified: self.modified,
             policy: self.policy.clone(),
             versioning: self.versioning,
+            lock: self.lock,
             quota: self.quota,
             objects: self.objects,
             bytes: self.bytes,

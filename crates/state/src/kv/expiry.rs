@@ -14,14 +14,14 @@ pub(crate) fn key(seconds: u64, container: &ContainerId, name: &str, version: Ve
     all().u64(seconds).bytes(&container.0).name(name).u64(!version.0)
 }
 
-/// The version.
-pub(crate) fn parse(key: &[u8]) -> Result<(ContainerId, ObjectName, Version), Fatal> {
+/// The time in seconds since 1970, and the version.
+pub(crate) fn parse(key: &[u8]) -> Result<(u64, ContainerId, ObjectName, Version), Fatal> {
     let mut parts = Parts::of(key);
-    let entry = parts.u64().and_then(|_| {
+    let entry = parts.u64().and_then(|seconds| {
         let container = parts.fixed().map(ContainerId)?;
         let object = parts.name()?.parse().ok()?;
         let version = Version(!parts.u64()?);
-        parts.end((container, object, version))
+        parts.end((seconds, container, object, version))
     });
     entry.ok_or_else(|| misshapen(key))
 }

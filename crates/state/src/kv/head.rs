@@ -1,10 +1,10 @@
 //! Heads of versions: what listings show, and where the bytes are.
 
 use super::{Key, Kind, Record, decode, key::Parts, misshapen};
-use crate::Fatal;
+use crate::{Fatal, Reserved};
 use model::{
-    BlobId, ContainerId, ContentId, Hash, Metachunk, Method, ObjectEntry, ObjectName, PolicyName,
-    Version,
+    BlobId, Checksum, ContainerId, ContentId, Hash, Lock, Metachunk, Method, Notes, ObjectName,
+    PolicyName, Retention, Rules, Version,
 };
 use serde::{Deserialize, Serialize};
 use store::Read;
@@ -18,7 +18,8 @@ pub(crate) struct Head {
     pub(crate) size: u64,
     pub(crate) hash: Option<Hash>,
     pub(crate) md5: Option<[u8; 16]>,
-    pub(crate) mime_type: String,
+    /// Format 1 stores the notes behind it.
+    pub(crate) media_type: String,
     pub(crate) policy: PolicyName,
     pub(crate) created: u64,
     pub(crate) modified: u64,
@@ -27,16 +28,18 @@ pub(crate) struct Head {
     /// deleted.
     pub(crate) delete_at: Option<u64>,
     pub(crate) body: Body,
-    /// Log time before which the version cannot be removed. In format 1 only, and no command sets it.
     #[serde(skip)]
-    pub(crate) retained_until: Option<u64>,
-    /// Whether it cannot be removed until this is taken back. In format 1 only, and no command sets
-    /// it.
+    pub(crate) lock: Lock,
     #[serde(skip)]
-    pub(crate) held: bool,
+    pub(crate) notes: Notes,
+    #[serde(skip)]
+    pub(crate) checksum: Option<Checksum>,
     /// Links to other revisions of the object; absent in format 1.
     #[serde(skip)]
     pub(crate) links: Option<Links>,
+    /// Whether it is a snapshot's copy of a pointer of the first release, which stays one.
+    #[serde(skip)]
+    pub(crate) copied_pointer: bool,
 }
 
 /// The links from a head to revisions of its object.
@@ -92,28 +95,32 @@ pub(crate) struct Extent {
 impl Record for Head {
     const FORMAT: u8 = 2;
 
-    fn format(&self) -> u8 {
-        if self.links.is_some() { 2 } else { 1 }
-    }
-
-    fn write_rest(&self, bytes: Vec<u8>) -> postcard::Result<Vec<u8>> {
-        match &self.links {
-            Some(links) => postcard::to_extend(links, bytes),
-            None => postcard::to_extend(&(self.retained_until, self.held), bytes),
-        }
+    fn encode(&self) -> postcard::Result<Vec<u8>> {
+        let Some(links) = self.links else {
+            let flat = Self { media_type: self.flat_media_type(), ..self.clone() };
+            return postcard::to_extend(&(flat, UNUSED), vec![1]);
+        };
+        let rest = (links, self.lock, &self.notes, &self.checksum, self.copied_pointer);
+        postcard::to_extend(&(self, rest, None::<Reserved>), vec![2])
     }
 
     fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
         if format == 1 {
-            let ((retained_until, held), rest) = postcard::take_from_bytes(bytes)?;
-            (self.retained_until, self.held) = (retained_until, held);
-            return Ok(rest);
+            let (media_type, notes) = Notes::split(&self.media_type);
+            self.media_type.truncate(media_type.len());
+            self.notes = notes;
+            return bytes.strip_prefix(&UNUSED).ok_or(postcard::Error::DeserializeBadEncoding);
         }
-        let (links, rest) = postcard::take_from_bytes(bytes)?;
-        self.links = Some(links);
+        let ((links, lock, notes, checksum, copied_pointer, _), rest) =
+            postcard::take_from_bytes::<(_, _, _, _, _, Option<Reserved>)>(bytes)?;
+        (self.links, self.lock, self.notes, self.checksum) = (Some(links), lock, notes, checksum);
+        self.copied_pointer = copied_pointer;
         Ok(rest)
     }
 }
+
+/// The end of format 1: two fields that no command ever set.
+const UNUSED: [u8; 2] = [0, 0];
 
 /// Whether a time in seconds since 1970 has come at `now`, in microseconds.
 fn has_come(seconds: u64, now: u64) -> bool {
@@ -131,7 +138,30 @@ impl Head {
 
     /// Whether the time at which it expires has come at `now`, in microseconds since 1970.
     pub(crate) fn is_over(&self, now: u64) -> bool {
-        self.delete_at.is_some_and(|seconds| has_come(seconds, now))
+        self.expires().is_some_and(|seconds| has_come(seconds, now))
+    }
+
+    /// When the version expires, in seconds since 1970.
+    fn expires(&self) -> Option<u64> {
+        self.lock.expiry(self.delete_at).filter(|_| !self.is_marker())
+    }
+
+    /// Its retention, unless that has ended at `now`.
+    pub(crate) fn retention(&self, now: u64) -> Option<Retention> {
+        self.lock.retention.filter(|retention| !has_come(retention.until, now))
+    }
+
+    pub(crate) fn is_locked(&self, now: u64) -> bool {
+        self.lock.hold || self.retention(now).is_some()
+    }
+
+    /// Whether a protocol shows the revision; without one, all are shown.
+    pub(crate) fn is_shown(&self, rules: Option<Rules>) -> bool {
+        match rules {
+            Some(Rules::Swift) if self.is_marker() => self.delete_at.is_none(),
+            Some(Rules::Swift | Rules::S3) => self.pointer().is_none(),
+            None => true,
+        }
     }
 
     /// The current version, as the newest revision names it ([`Links::current`]).
@@ -144,6 +174,12 @@ impl Head {
         self.links.is_some_and(|links| links.null_revision == Some(version))
     }
 
+    /// Whether a container without ids replaces the revision, which is the newest and has this number.
+    /// A version from a time when versions were kept stays unless it is current for good.
+    pub(crate) fn is_replaceable(&self, version: Version) -> bool {
+        self.is_null(version) || self.current().is_none()
+    }
+
     /// Whether the version that it names has ceased to be current.
     pub(crate) fn has_let_go(&self, now: u64) -> bool {
         let until = self.current().and_then(|current| current.until);
@@ -153,9 +189,8 @@ impl Head {
     /// The time of its entry in the expiry index, in seconds since 1970: the version expires, or the
     /// one that it names ceases to be current.
     pub(crate) fn due(&self) -> Option<u64> {
-        let expires = self.delete_at.filter(|_| !self.is_marker());
         let until = self.current().and_then(|current| current.until);
-        expires.into_iter().chain(until).min()
+        self.expires().into_iter().chain(until).min()
     }
 
     /// Whether its entry in that index is due at `now`, in microseconds since 1970.
@@ -171,15 +206,17 @@ impl Head {
             size: 0,
             hash: None,
             md5: None,
-            mime_type: String::new(),
+            media_type: String::new(),
             policy,
             created,
             modified,
             delete_at: None,
             body: Body::Marker,
-            retained_until: None,
-            held: false,
+            lock: Lock::default(),
+            notes: Notes::default(),
+            checksum: None,
             links: None,
+            copied_pointer: false,
         }
     }
 
@@ -198,24 +235,18 @@ impl Head {
         }
     }
 
-    pub(crate) fn entry(&self, name: ObjectName, version: Version, latest: bool) -> ObjectEntry {
-        ObjectEntry {
-            name,
-            version,
-            latest,
-            marker: self.is_marker(),
-            drained: self.is_drained(),
-            content: self.content,
-            size: self.size,
-            hash: self.hash,
-            md5: self.md5,
-            mime_type: self.mime_type.clone(),
-            policy: self.policy.clone(),
-            created: self.created,
-            modified: self.modified,
-            delete_at: self.delete_at,
-            properties: None,
+    /// The media type with the notes behind it.
+    pub(crate) fn flat_media_type(&self) -> String {
+        match self.notes.is_empty() {
+            true => self.media_type.clone(),
+            false => format!("{}{}", self.media_type, self.notes),
         }
+    }
+
+    /// The MD5 of the content, else its BLAKE3, in hexadecimal.
+    pub(crate) fn content_etag(&self) -> Option<String> {
+        let md5 = self.md5.map(|md5| format!("{:032x}", u128::from_be_bytes(md5)));
+        md5.or_else(|| self.hash.map(|hash| hash.to_string()))
     }
 }
 
@@ -289,19 +320,26 @@ pub(crate) fn named(
     }
 }
 
-/// The revision that is current at `now`, in microseconds since 1970; it may be a delete marker, or
-/// have expired.
-pub(crate) fn current(
+/// Revisions that [`surplus`] looks at.
+const SURPLUS_STEPS: usize = 1000;
+
+/// The revisions of an object that are older than its newest `kept` versions and not locked at `now`.
+/// Expired versions do not count among those that are kept.
+pub(crate) fn surplus(
     view: &dyn Read,
     container: &ContainerId,
     name: &ObjectName,
+    mut kept: u32,
     now: u64,
-) -> Result<Option<Versioned>, Fatal> {
-    match latest(view, container, name)? {
-        Some((_, newest)) if newest.has_let_go(now) => Ok(None),
-        Some(newest) => named(view, container, name, newest),
-        None => Ok(None),
-    }
+) -> Result<Vec<Versioned>, Fatal> {
+    let mut revisions = newest(view, container, name, SURPLUS_STEPS)?;
+    revisions.retain(|(_, head)| {
+        let is_surplus = kept == 0 && !head.is_locked(now);
+        let counts = !head.is_marker() && head.pointer().is_none() && !head.is_over(now);
+        kept = kept.saturating_sub(counts.into());
+        is_surplus
+    });
+    Ok(revisions)
 }
 
 /// One version of an object.

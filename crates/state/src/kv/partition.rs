@@ -8,11 +8,16 @@ use serde::{Deserialize, Serialize};
 use store::Read;
 
 /// The highest feature level that this build knows.
-///
-/// Only tests reach level 2, which is not whole yet. It lacks entries with the leader's clock, without
-/// which a clock that was ahead ends versions early; the versions without a content by which the
-/// gateway says what is current; ids in listings; conditions, tags and locks.
-pub const FEATURE_LEVEL: u32 = if cfg!(test) { 2 } else { 1 };
+pub const FEATURE_LEVEL: u32 = 4;
+
+/// The level from which the store decides about versions, and writes records of format 2.
+pub const VERSIONS_LEVEL: u32 = 2;
+
+/// The level from which containers can keep only their newest versions.
+pub(crate) const NEWEST_LEVEL: u32 = 3;
+
+/// The level of object lock.
+pub(crate) const LOCKS_LEVEL: u32 = 4;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Partition {

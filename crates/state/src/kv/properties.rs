@@ -1,4 +1,4 @@
-//! User properties of accounts, containers and versions, under keys of their own: they may be
+//! User properties of accounts and containers, under keys of their own: they may be
 //! large, and neither listings nor counters need them. No properties, no record.
 
 use super::{Key, Kind, Record, get, put};
@@ -20,6 +20,7 @@ pub(crate) fn of_container(container: &ContainerId) -> Key {
     Key::new(Kind::ContainerProperties).bytes(&container.0)
 }
 
+/// The key of a record that `kv::description` reads and writes.
 pub(crate) fn of_object(container: &ContainerId, name: &ObjectName, version: Version) -> Key {
     Key::new(Kind::ObjectProperties).bytes(&container.0).name(name.as_str()).u64(!version.0)
 }

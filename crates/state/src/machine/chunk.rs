@@ -52,7 +52,7 @@ pub(super) fn swap(cx: &mut Context, command: &Swap) -> Result<Answer, Failure> 
         return Err(conflict("the new chunk is older than the fence").into());
     }
     let (id, name, version) = (&command.container, &command.object, command.version);
-    let missing = || missing_object(name, Some(version));
+    let missing = || missing_object(name, model::Which::Number(version));
     let mut head = head::exact(&cx.txn, id, name, version)?.ok_or_else(missing)?;
     let gone = || conflict("the version has no such metachunk");
     let extent = extent_of(&mut head, command).ok_or_else(gone)?;

@@ -1,11 +1,12 @@
-//! Commands that depend on whether an object has expired.
+//! Commands that depend on whether an object has expired, below level 2. Later entries carry the
+//! leader's clock instead.
 //!
 //! An object expires at a time of day, and the state machine compares that with log time. Log time
 //! stays ahead of the clock for hours after the clock was ahead, and would end objects early. So a
 //! leader checks these commands against its clock before it proposes them: an object expires when
 //! both times have come.
 
-use super::precondition;
+use super::condition::is_absent;
 use crate::{Command, Fatal, kv::head};
 use model::{ContainerId, ObjectName, Precondition, Version};
 use store::Read;
@@ -22,9 +23,6 @@ impl Command {
             Self::DeleteObject(command) => command.precondition == Precondition::Absent,
             Self::UpdateObject(command) => command.precondition == Precondition::Absent,
             Self::Drain(command) => command.precondition == Precondition::Absent,
-            Self::StoreObject(command) => command.commit.precondition == Precondition::Absent,
-            Self::RemoveObject(command) => command.precondition == Precondition::Absent,
-            Self::MakeCurrent(command) => command.precondition == Precondition::Absent,
             _ => false,
         }
     }
@@ -43,10 +41,7 @@ impl Command {
             command.versions = expired;
         } else if let Some((container, object, condition)) = self.condition()
             && *condition == Precondition::Absent
-            && !precondition::is_absent(
-                head::current(view, container, object, clock)?.as_ref(),
-                clock,
-            )
+            && !is_absent(head::latest(view, container, object)?.as_ref(), clock)
         {
             // Refused by the state machine, so that a repetition of the request is refused too.
             *condition = Precondition::Version(NONE);
@@ -61,12 +56,6 @@ impl Command {
             Self::DeleteObject(c) => Some((&c.container, &c.object, &mut c.precondition)),
             Self::UpdateObject(c) => Some((&c.container, &c.object, &mut c.precondition)),
             Self::Drain(c) => Some((&c.container, &c.object, &mut c.precondition)),
-            Self::StoreObject(c) => {
-                let c = &mut c.commit;
-                Some((&c.container, &c.object, &mut c.precondition))
-            }
-            Self::RemoveObject(c) => Some((&c.container, &c.object, &mut c.precondition)),
-            Self::MakeCurrent(c) => Some((&c.container, &c.object, &mut c.precondition)),
             _ => None,
         }
     }

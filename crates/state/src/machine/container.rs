@@ -1,12 +1,12 @@
 //! Containers.
 
-use super::{Context, outbox, revisions};
+use super::{Context, lock, outbox, revisions};
 use crate::{
-    Answer, CorrectCounters, CreateContainer, Failure, Fatal, SetFrozen, UpdateContainer,
+    Answer, CorrectCounters, CreateContainer, Failure, SetFrozen, UpdateContainer,
     kv::{
         self, container,
         container::{Container, OldHeads},
-        properties,
+        first_release, properties,
     },
 };
 use model::{
@@ -21,8 +21,8 @@ pub(crate) const MARKERS_AT_ONCE: usize = 1000;
 /// not keep a container frozen for good.
 pub(crate) const LONGEST_LEASE: u64 = 3600 * 1_000_000;
 
-/// The gateway's property that says whether versions are enabled.
-const ENABLED: &str = "swift:x-versions-enabled";
+/// Most versions that a container can keep by removing the older ones with each write.
+const MAX_NEWEST: u32 = 100;
 
 pub(super) fn create(cx: &mut Context, command: &CreateContainer) -> Result<Answer, Failure> {
     check_properties(&command.properties)?;
@@ -49,7 +49,8 @@ pub(super) fn create(cx: &mut Context, command: &CreateContainer) -> Result<Answ
         corrections: 0,
         frozen: Frozen::No,
         snapshot: None,
-        old_heads: None,
+        old_heads: cx.has_links().then_some(OldHeads::Numbered),
+        lock: None,
     };
     let properties = command.properties.clone();
     properties::write(&mut cx.txn, properties::of_container(&id), properties)?;
@@ -60,26 +61,10 @@ pub(super) fn create(cx: &mut Context, command: &CreateContainer) -> Result<Answ
 /// The container that a command changes, or *not found*, or the refusal if it is frozen.
 pub(super) fn writable(cx: &Context, id: &ContainerId) -> Result<Container, Failure> {
     let mut container = container::writable(&cx.txn, id, cx.now())?;
-    settle(cx, id, &mut container)?;
+    if cx.has_links() {
+        first_release::settle(&cx.txn, id, &mut container)?;
+    }
     Ok(container)
-}
-
-/// Reads a record of format 1 as one of format 2. Format 1 left it to a property of the gateway
-/// whether versions are enabled.
-fn settle(cx: &Context, id: &ContainerId, container: &mut Container) -> Result<(), Fatal> {
-    if !cx.has_links() || container.old_heads.is_some() {
-        return Ok(());
-    }
-    let properties = properties::read(&cx.txn, &properties::of_container(id))?;
-    let enabled = properties.get(ENABLED);
-    container.old_heads = match enabled {
-        None if container.versioning.keeps_versions() => Some(OldHeads::Numbered),
-        _ => Some(OldHeads::Null),
-    };
-    if enabled.is_some_and(|enabled| enabled != "true") {
-        container.versioning = Versioning::Paused;
-    }
-    Ok(())
 }
 
 pub(super) fn update(cx: &mut Context, command: &UpdateContainer) -> Result<Answer, Failure> {
@@ -108,6 +93,7 @@ pub(super) fn update(cx: &mut Context, command: &UpdateContainer) -> Result<Answ
     if let Some(versioning) = command.versioning {
         check_versioning(versioning)?;
         container.versioning = versioning;
+        lock::check_versioning(&container)?;
     }
     if let Some(quota) = command.quota {
         container.quota = quota;
@@ -238,6 +224,9 @@ pub(super) fn save(
 pub(super) fn check_versioning(versioning: Versioning) -> Result<(), Error> {
     match versioning {
         Versioning::Keep(0 | 1) => Err(Error::invalid("a container keeps 2 versions or more")),
+        Versioning::Newest(kept) if !(1..=MAX_NEWEST).contains(&kept) => Err(Error::invalid(
+            format!("a container can keep its newest 1 to {MAX_NEWEST} versions, not {kept}"),
+        )),
         _ => Ok(()),
     }
 }

@@ -4,10 +4,7 @@ use super::{
     Context, container, remove,
     revisions::{Next, Object, Revisions},
 };
-use crate::{
-    Answer, Expire, Failure, MAX_EXPIRED,
-    kv::head::{Head, Versioned},
-};
+use crate::{Answer, Expire, Failure, MAX_EXPIRED, kv::head::Versioned};
 use model::Error;
 
 /// Removes the versions whose time has come, as far as the bounds of one command let it.
@@ -27,28 +24,23 @@ pub(super) fn expire(cx: &mut Context, command: &Expire) -> Result<Answer, Failu
         looked_at += 1;
         let object = Object { container: id, name };
         let mut revisions = Revisions::open(cx, &mut container, object)?;
-        let found = revisions.find(cx, *version)?;
-        match found {
-            Some((_, head)) if head.has_let_go(cx.now()) => {
-                revisions.make_current(cx, None, None)?;
-            }
-            Some(found) if is_due(cx, &found.1) => {
-                rows += remove::rows_of(&found.1);
-                remove_one(cx, &mut revisions, found, command.delete_grace)?;
-            }
-            _ => continue,
+        // A pointer of the first release has just left its time to the revision below it.
+        let has_let_go = revisions.newest().is_some_and(|(_, head)| head.has_let_go(cx.passed()));
+        if has_let_go {
+            revisions.make_current(cx, None, None)?;
         }
-        versions += 1;
+        let expired = revisions.find(cx, *version)?.filter(|(_, head)| head.is_over(cx.passed()));
+        versions += u32::from(has_let_go || expired.is_some() || revisions.pointer.is_some());
+        if let Some(expired) = expired {
+            rows += remove::rows_of(&expired.1);
+            remove_one(cx, &mut revisions, expired, command.delete_grace)?;
+        }
     }
     if versions > 0 {
         container.modified = cx.now();
         container::save(cx, id, &container)?;
     }
     Ok(Answer::Expired { versions, looked_at })
-}
-
-fn is_due(cx: &Context, head: &Head) -> bool {
-    head.is_over(cx.now()) && !head.is_marker() && !remove::is_held(cx, head)
 }
 
 /// Removes a version for good. Where an older one would show through, a delete marker takes its

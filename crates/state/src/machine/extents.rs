@@ -11,7 +11,9 @@ use crate::{
         staged::{self, Summary},
     },
 };
-use model::{ContainerId, Error, ErrorKind, MAX_WIDTH, Metachunk, ObjectName, Subject, Version};
+use model::{
+    BlobId, ContainerId, Error, ErrorKind, MAX_WIDTH, Metachunk, ObjectName, Subject, Version,
+};
 use std::collections::BTreeSet;
 
 pub(super) use check::{fence, prepared_for, table};
@@ -45,6 +47,31 @@ impl Checked<'_> {
     pub(super) fn dropped(&self) -> u32 {
         self.0.iter().fold(0, |sum, (_, summary)| sum.saturating_add(summary.dropped))
     }
+}
+
+/// Checks the extents of a content of `size` bytes that was prepared under a blob.
+pub(super) fn check_content<'a>(
+    cx: &Context,
+    container: &ContainerId,
+    blob: &BlobId,
+    extents: &'a [CommitExtent],
+    size: u64,
+) -> Result<Checked<'a>, Failure> {
+    prepared_for(container, blob)?;
+    let added = check(cx, container, extents)?;
+    match extents.first() {
+        Some(first) if first.blob != *blob => {
+            return Err(Error::invalid("the first extent must be that of the blob").into());
+        }
+        Some(_) => {}
+        None => blob::check_open(cx, blob)?,
+    }
+    if added.bytes() != size {
+        let sum = added.bytes();
+        let message = format!("the metachunks hold {sum} bytes, the content has {size}");
+        return Err(Error::invalid(message).into());
+    }
+    Ok(added)
 }
 
 /// Checks extents, with the rows that were staged for them.

@@ -8,7 +8,7 @@ use super::{
     revisions::{Next, Object, Revisions},
 };
 use crate::{
-    Answer, Failure, Fatal, Flush, MAX_REMOVED, Purge, PurgeCursor,
+    Answer, Failure, Fatal, MAX_REMOVED, Purge, PurgeCursor,
     kv::{
         self,
         container::Container,
@@ -17,35 +17,48 @@ use crate::{
     },
     read::missing_object,
 };
-use model::{ContainerId, ObjectName, Version};
+use model::{ContainerId, ObjectName, Version, Which};
 use std::ops::Bound;
 use store::Read;
 
-/// Versions that one purge looks at, at most.
-const STEPS_AT_ONCE: usize = 10_000;
+/// Versions that one purge or flush looks at, at most.
+pub(super) const STEPS_AT_ONCE: usize = 10_000;
 
-/// A version of some object.
-struct Doomed {
-    object: ObjectName,
-    version: Version,
-    head: Head,
-}
-
-/// The versions that one command removes.
+/// The revisions that one command removes.
 #[derive(Default)]
-struct Batch {
-    doomed: Vec<Doomed>,
+pub(super) struct Batch {
+    doomed: Vec<(ObjectName, Version)>,
+    markers: u32,
     rows: u64,
 }
 
 impl Batch {
-    fn push(&mut self, object: &ObjectName, (version, head): Versioned) {
+    pub(super) fn push(&mut self, object: &ObjectName, (version, head): Versioned) {
         self.rows += remove::rows_of(&head);
-        self.doomed.push(Doomed { object: object.clone(), version, head });
+        self.markers += u32::from(head.is_marker());
+        self.doomed.push((object.clone(), version));
     }
 
-    fn is_full(&self, limit: usize) -> bool {
+    pub(super) fn is_full(&self, limit: usize) -> bool {
         self.doomed.len() >= limit || self.rows > remove::ROWS_AT_ONCE
+    }
+
+    /// Removes them, and tells how many versions and how many markers they were. The container is
+    /// changed, not written.
+    pub(super) fn remove(
+        self,
+        cx: &mut Context,
+        (id, container): (&ContainerId, &mut Container),
+        grace: u64,
+    ) -> Result<(u32, u32), Failure> {
+        for (name, version) in &self.doomed {
+            let mut revisions = Revisions::open(cx, container, Object { container: id, name })?;
+            // A pointer of the first release is gone as soon as it is on top.
+            if let Some(found) = revisions.find(cx, *version)? {
+                revisions.take(cx, found, Next::None, grace)?;
+            }
+        }
+        Ok((self.doomed.len() as u32 - self.markers, self.markers))
     }
 }
 
@@ -56,10 +69,10 @@ pub(super) fn purge(cx: &mut Context, command: &Purge) -> Result<Answer, Failure
     if let (Some(object), None) = (&command.object, &command.after)
         && head::latest(&cx.txn, id, object)?.is_none()
     {
-        return Err(missing_object(object, None).into());
+        return Err(missing_object(object, Which::Current).into());
     }
     let (batch, next) = pick(cx, command)?;
-    let (versions, markers) = remove_batch(cx, &mut container, id, batch, command.delete_grace)?;
+    let (versions, markers) = batch.remove(cx, (id, &mut container), command.delete_grace)?;
     if versions + markers > 0 {
         container.modified = cx.now();
         container::save(cx, id, &container)?;
@@ -92,10 +105,12 @@ fn pick(cx: &Context, command: &Purge) -> Result<(Batch, Option<PurgeCursor>), F
         }
         let (version, head) = (head::split(&key)?.1, kv::decode::<Head>(&key, &value)?);
         let before = at.take().filter(|at| at.object == object && at.version.is_some());
-        let expired = command.markers_before.is_some_and(|time| head.created < time);
-        // An older version can be current in spite of the delete marker.
-        let covers = head.is_marker() && head.current().is_none_or(|it| it.version.is_none());
-        if before.is_none() && covers && expired {
+        let deleted = match head.current() {
+            Some(current) => current.version.is_none().then_some(current.since),
+            None => head.is_marker().then_some(head.created),
+        };
+        if before.is_none() && deleted.zip(command.markers_before).is_some_and(|(at, end)| at < end)
+        {
             if !pick_all(cx, id, &object, limit, &mut batch)? {
                 return Ok((batch, Some(PurgeCursor { object, version: None, kept: 0 })));
             }
@@ -105,9 +120,12 @@ fn pick(cx: &Context, command: &Purge) -> Result<(Batch, Option<PurgeCursor>), F
             continue;
         }
         let mut kept = before.map_or(0, |at| at.kept);
-        if !head.is_marker() {
+        if cx.has_links() && head.pointer().is_some() {
+            // It is no version; the one that it names stays current without it.
+            batch.push(&object, (version, head));
+        } else if !head.is_marker() {
             if kept < command.keep.max(1)
-                || remove::is_held(cx, &head)
+                || head.is_locked(cx.passed())
                 || is_current(cx, id, &object, version)?
             {
                 kept = kept.saturating_add(1);
@@ -131,7 +149,7 @@ fn is_current(
         return Ok(false);
     }
     let newest = head::latest(&cx.txn, id, object)?;
-    let current = newest.and_then(|(_, newest)| newest.current());
+    let current = newest.and_then(|(_, newest)| newest.current().or(newest.pointer()));
     Ok(current.is_some_and(|current| current.version == Some(version)))
 }
 
@@ -149,7 +167,7 @@ fn first_behind(id: &ContainerId, after: Option<&PurgeCursor>) -> Vec<u8> {
 }
 
 /// Picks all versions of an object, the oldest first. False if some are left. A version that is
-/// held stays, and so do the newer ones.
+/// locked stays, and so do the newer ones.
 fn pick_all(
     cx: &Context,
     id: &ContainerId,
@@ -157,9 +175,9 @@ fn pick_all(
     limit: usize,
     batch: &mut Batch,
 ) -> Result<bool, Fatal> {
-    for versioned in oldest_first(cx, &head::versions(id, object.as_str())) {
+    for versioned in oldest_first(cx, &head::versions(id, object.as_str()), None) {
         let (object, versioned) = versioned?;
-        if remove::is_held(cx, &versioned.1) {
+        if versioned.1.is_locked(cx.passed()) {
             return Ok(true);
         }
         if batch.is_full(limit) {
@@ -170,75 +188,20 @@ fn pick_all(
     Ok(true)
 }
 
-/// Removes all that is in a container.
-pub(super) fn flush(cx: &mut Context, command: &Flush) -> Result<Answer, Failure> {
-    let id = &command.container;
-    let mut container = container::writable(cx, id)?;
-    container.check_incarnation(command.incarnation)?;
-    let limit = limit_of(command.limit);
-    let answer = empty(cx, &mut container, id, limit, command.delete_grace)?;
-    if !matches!(answer, Answer::Flushed { versions: 0, markers: 0, .. }) {
-        container.modified = cx.now();
-        container::save(cx, id, &container)?;
-    }
-    Ok(answer)
-}
-
-/// Removes versions of a container, the last names and the oldest versions first. The container
-/// is changed, not written.
-pub(super) fn empty(
-    cx: &mut Context,
-    container: &mut Container,
-    id: &ContainerId,
-    limit: usize,
-    grace: u64,
-) -> Result<Answer, Failure> {
-    let (mut batch, mut complete) = (Batch::default(), true);
-    for versioned in oldest_first(cx, &head::all(id)) {
-        let (object, versioned) = versioned?;
-        if batch.is_full(limit) {
-            complete = false;
-            break;
-        }
-        batch.push(&object, versioned);
-    }
-    let (versions, markers) = remove_batch(cx, container, id, batch, grace)?;
-    Ok(Answer::Flushed { versions, markers, complete })
-}
-
 /// Versions under some prefix of keys, from the last one to the first: of each object the oldest
-/// first.
-fn oldest_first<'a>(
+/// first. With `after`, only those that follow this key in that order.
+pub(super) fn oldest_first<'a>(
     cx: &'a Context,
     base: &Key,
-) -> impl Iterator<Item = Result<(ObjectName, Versioned), Fatal>> + 'a {
-    let end = base.clone().successor();
+    after: Option<Key>,
+) -> impl Iterator<Item = Result<(ObjectName, Versioned), Fatal>> + use<'a> {
+    let end = after.map_or_else(|| base.clone().successor(), Key::into_bytes);
     let range = (Bound::Included(base.as_bytes()), Bound::Excluded(&end[..]));
     cx.txn.range(range.0, range.1, true).map(|pair| {
         let (key, value) = pair?;
         let object = head::name(&key)?.parse().map_err(|_| kv::misshapen(&key))?;
         Ok((object, (head::split(&key)?.1, kv::decode(&key, &value)?)))
     })
-}
-
-/// Removes what was picked. How many versions and how many markers that were.
-fn remove_batch(
-    cx: &mut Context,
-    container: &mut Container,
-    id: &ContainerId,
-    batch: Batch,
-    grace: u64,
-) -> Result<(u32, u32), Failure> {
-    let (mut versions, mut markers) = (0, 0);
-    for Doomed { object, version, head } in batch.doomed {
-        *if head.is_marker() { &mut markers } else { &mut versions } += 1;
-        let object = Object { container: id, name: &object };
-        let mut revisions = Revisions::open(cx, container, object)?;
-        // The removal of an older version may have changed the newest head since it was picked.
-        let newest = revisions.newest().filter(|(newest, _)| *newest == version).cloned();
-        revisions.take(cx, newest.unwrap_or((version, head)), Next::None, grace)?;
-    }
-    Ok((versions, markers))
 }
 
 /// How many versions a command may remove.

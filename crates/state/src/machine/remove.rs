@@ -10,7 +10,7 @@ use crate::{
         owner,
     },
 };
-use model::{BlobId, Error, ErrorKind, ObjectName, Subject, Version};
+use model::BlobId;
 
 /// Rows of chunk tables that one command queues for deletion, roughly at most.
 pub(super) const ROWS_AT_ONCE: u64 = 16_384;
@@ -57,23 +57,4 @@ pub(super) fn disown(cx: &mut Context, blob: &BlobId) -> Result<(), Failure> {
 /// Rows of the chunk tables of a version.
 pub(super) fn rows_of(head: &Head) -> u64 {
     head.extents().iter().map(|extent| u64::from(extent.rows)).sum()
-}
-
-/// Whether a version may not be removed.
-pub(super) fn is_held(cx: &Context, head: &Head) -> bool {
-    head.held || head.retained_until.is_some_and(|until| until > cx.now())
-}
-
-/// Refuses to remove what must be kept.
-pub(super) fn check_retention(
-    cx: &Context,
-    name: &ObjectName,
-    version: Version,
-    head: &Head,
-) -> Result<(), Error> {
-    if !is_held(cx, head) {
-        return Ok(());
-    }
-    let message = format!("version {version} of object {name} is held and cannot be removed");
-    Err(Error::new(ErrorKind::Denied, Subject::Object, message))
 }

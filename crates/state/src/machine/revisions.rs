@@ -4,28 +4,28 @@
 //! From feature level 2 on the newest revision says which version is current, and which revision is
 //! the null revision ([`Links`]). Below, the newest one is current, and none is the null revision.
 
+mod find;
+mod links;
+
 use super::{
-    Context,
+    Context, container,
     extents::Place,
+    lock,
     remove::{self, disown},
 };
 use crate::{
-    Failure, Fatal, Rules,
+    Failure, Fatal,
     kv::{
         self, Present, chunks,
-        container::{Container, OldHeads},
+        container::Container,
         content::{self, Content},
-        expiry,
+        description, expiry,
         head::{self, Body, Current, Head, Links, Versioned},
         owner::{self, Owner},
         properties,
     },
-    read::missing_object,
 };
-use model::{ContainerId, ObjectName, PolicyName, Properties, Version};
-
-/// The gateway's property on versions with a number, where heads are of format 1.
-const VERSIONED: &str = "swift:versioned";
+use model::{ContainerId, Description, ObjectName, PolicyName, Revision, Rules, Version};
 
 /// An object of a container.
 #[derive(Clone, Copy)]
@@ -71,13 +71,40 @@ pub(super) fn remove_markers(
     Ok(complete)
 }
 
+/// Runs a command on the revisions of one object, and saves the container if that changed.
+pub(super) fn edit<T>(
+    cx: &mut Context,
+    object: Object,
+    rules: Rules,
+    command: impl FnOnce(&mut Context, &mut Revisions) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    let mut container = container::writable(cx, object.container)?;
+    let counters = |it: &Container| [it.objects, it.bytes, it.live_objects, it.live_bytes];
+    let before = counters(&container);
+    let mut revisions = Revisions::open(cx, &mut container, object)?;
+    revisions.rules = rules;
+    let answer = command(cx, &mut revisions)?;
+    if revisions.modifies || counters(&container) != before {
+        container.modified = cx.now();
+        container::save(cx, object.container, &container)?;
+    }
+    Ok(answer)
+}
+
 /// The revisions of an object. Changes of the container's counters are made in its record, which
-/// the caller writes.
+/// the caller writes. Opening them may change the counters too.
 pub(super) struct Revisions<'a> {
     pub(super) container: &'a mut Container,
     pub(super) object: Object<'a>,
     /// The protocol whose rules apply.
     pub(super) rules: Rules,
+    /// Whether versions under governance retention may be removed.
+    pub(super) bypass: bool,
+    /// Whether the command modifies the container even if the counters stay.
+    pub(super) modifies: bool,
+    /// The pointer of the first release that was on top, and was removed by opening the revisions.
+    /// Callers may have seen it as the latest version.
+    pub(super) pointer: Option<Version>,
     newest: Option<Versioned>,
     /// The newest version that there has been.
     last: Option<Version>,
@@ -90,62 +117,23 @@ impl<'a> Revisions<'a> {
         cx: &mut Context,
         container: &'a mut Container,
         object: Object<'a>,
-    ) -> Result<Self, Fatal> {
+    ) -> Result<Self, Failure> {
         let newest = head::latest(&cx.txn, object.container, object.name)?;
         let last = newest.as_ref().map(|(version, _)| *version);
-        let mut revisions =
-            Self { container, object, rules: Rules::S3, newest, last, counted: None };
+        let mut revisions = Self {
+            container,
+            object,
+            rules: Rules::S3,
+            bypass: false,
+            modifies: false,
+            pointer: None,
+            newest,
+            last,
+            counted: None,
+        };
         revisions.counted = revisions.seen(cx)?;
         revisions.adopt(cx, false)?;
         Ok(revisions)
-    }
-
-    /// The newest revision.
-    pub(super) fn newest(&self) -> Option<&Versioned> {
-        self.newest.as_ref()
-    }
-
-    /// The revision that the newest one names as current. It may be a delete marker, or have expired.
-    pub(super) fn named(&self, cx: &Context) -> Result<Option<Versioned>, Fatal> {
-        let Some(newest) = self.newest.clone() else { return Ok(None) };
-        head::named(&cx.txn, self.object.container, self.object.name, newest)
-    }
-
-    /// The same, unless its time is over.
-    pub(super) fn current(&self, cx: &Context) -> Result<Option<Versioned>, Fatal> {
-        match &self.newest {
-            Some((_, newest)) if newest.has_let_go(cx.now()) => Ok(None),
-            _ => self.named(cx),
-        }
-    }
-
-    /// The revision with a number.
-    pub(super) fn find(&self, cx: &Context, version: Version) -> Result<Option<Versioned>, Fatal> {
-        if let Some(newest) = self.newest.as_ref().filter(|(newest, _)| *newest == version) {
-            return Ok(Some(newest.clone()));
-        }
-        let head = head::exact(&cx.txn, self.object.container, self.object.name, version)?;
-        Ok(head.map(|head| (version, head)))
-    }
-
-    /// The null revision.
-    pub(super) fn null(&self, cx: &Context) -> Result<Option<Versioned>, Fatal> {
-        let Some(version) = self.links().null_revision else { return Ok(None) };
-        Ok(self.find(cx, version)?.filter(|(version, head)| head.is_null(*version)))
-    }
-
-    /// A version that is no delete marker, or *not found*: the one asked for, or the current one.
-    pub(super) fn version(
-        &self,
-        cx: &Context,
-        version: Option<Version>,
-    ) -> Result<Versioned, Failure> {
-        let found = match version {
-            Some(version) => self.find(cx, version)?,
-            None => self.current(cx)?,
-        };
-        let found = found.filter(|(_, head)| !head.is_marker());
-        Ok(found.ok_or_else(|| missing_object(self.object.name, version))?)
     }
 
     /// The number of a revision that is written now: log time in steps of 10 microseconds, after
@@ -164,22 +152,19 @@ impl<'a> Revisions<'a> {
         numbered: bool,
         version: Version,
         mut head: Head,
-        properties: Properties,
+        description: Description,
     ) -> Result<(), Fatal> {
         if cx.has_links() {
             let mut covered = Links { current: None, ..self.links() };
-            if self.rules == Rules::Swift && covered.null_revision == self.newest_version() {
+            if !numbered || self.rules == Rules::Swift {
+                self.number_null(cx)?;
                 covered.null_revision = None;
             }
             self.link(cx, covered)?;
-            if !numbered && let Some((null, mut head)) = self.null(cx)? {
-                head.links = Some(Links::default());
-                self.change(cx, (null, head))?;
-            }
             let null_revision = if numbered { covered.null_revision } else { Some(version) };
             head.links = Some(Links { null_revision, current: None });
         }
-        self.insert(cx, version, head, properties)
+        self.insert(cx, version, head, description)
     }
 
     /// Writes a delete marker above the others. It says when the object was over if nobody deleted
@@ -190,30 +175,27 @@ impl<'a> Revisions<'a> {
         numbered: bool,
         policy: PolicyName,
         over: Option<u64>,
-    ) -> Result<Version, Fatal> {
+    ) -> Result<Revision, Fatal> {
         let version = self.next_version(cx);
         let marker = Head { delete_at: over, ..Head::marker(policy, cx.now(), cx.now()) };
-        self.add(cx, numbered, version, marker, Properties::new())?;
-        Ok(version)
+        self.add(cx, numbered, version, marker, Description::default())?;
+        Ok(Revision { version, id: self.container.id_of(version, !numbered), marker: true })
     }
 
     /// Writes a new revision among the others, with all that leads to it.
-    pub(super) fn insert(
+    fn insert(
         &mut self,
         cx: &mut Context,
         version: Version,
         mut head: Head,
-        properties: Properties,
+        description: Description,
     ) -> Result<(), Fatal> {
         let Place { container, object, .. } = self.object.at(version);
-        if cx.has_links() {
-            head.links.get_or_insert_default();
-        }
         if !head.is_marker() {
             self.container.objects += 1;
             self.container.bytes = self.container.bytes.saturating_add(head.size);
             let key = properties::of_object(container, object, version);
-            properties::write(&mut cx.txn, key, properties)?;
+            description::write(&mut cx.txn, key, &mut head, description)?;
             let of_content = Content { object: object.clone(), version };
             kv::put(&mut cx.txn, content::key(container, &head.content), &of_content)?;
             let owner = Owner { container: *container, object: object.clone(), version };
@@ -223,12 +205,20 @@ impl<'a> Revisions<'a> {
         self.write(cx, version, head)
     }
 
-    /// Writes a revision that has changed.
+    /// Writes a revision that has changed, with its description if that has.
     pub(super) fn change(
         &mut self,
         cx: &mut Context,
-        (version, head): Versioned,
+        (version, mut head): Versioned,
+        description: Option<Description>,
     ) -> Result<(), Fatal> {
+        if cx.has_links() {
+            head.links.get_or_insert_default();
+        }
+        if let Some(description) = description {
+            let key = properties::of_object(self.object.container, self.object.name, version);
+            description::write(&mut cx.txn, key, &mut head, description)?;
+        }
         let before = self.find(cx, version)?.map(|(_, head)| (head.size, head.due()));
         let (size, due) = before.unwrap_or_default();
         self.container.bytes = self.container.bytes.saturating_add(head.size).saturating_sub(size);
@@ -236,55 +226,43 @@ impl<'a> Revisions<'a> {
         self.write(cx, version, head)
     }
 
-    /// Makes a version current, for good or until a time in seconds since 1970; or none. A null
-    /// revision that it covers gets its number as id, or the next one would take its place.
-    pub(super) fn make_current(
-        &mut self,
-        cx: &mut Context,
-        version: Option<Version>,
-        until: Option<u64>,
-    ) -> Result<(), Fatal> {
-        let (newest, mut links) = (self.newest_version(), self.links());
-        let is_newest = version.is_some() && version == newest;
-        if version.is_some() && !is_newest && links.null_revision == newest {
-            links.null_revision = None;
-        }
-        let current = Current { version, until, since: cx.now() };
-        links.current = (!is_newest || until.is_some()).then_some(current);
-        self.link(cx, links)
-    }
-
     /// Removes a revision with all that belongs to it; its chunks are kept for `grace`.
     pub(super) fn take(
         &mut self,
         cx: &mut Context,
-        (version, head): Versioned,
+        revision: Versioned,
         next: Next,
         grace: u64,
     ) -> Result<(), Failure> {
+        let (version, current) = (revision.0, self.links().current);
+        let named = current.map_or(self.newest_version(), |current| current.version);
+        let current = match next {
+            _ if named != Some(version) => current,
+            Next::None => Some(Current { version: None, until: None, since: cx.now() }),
+            Next::Newest => None,
+        };
+        let null_revision = self.null(cx)?.map(|(null, _)| null).filter(|null| *null != version);
+        self.erase(cx, revision, grace)?;
+        self.adopt(cx, true)?;
+        self.link(cx, Links { null_revision, current })?;
+        Ok(self.count(cx)?)
+    }
+
+    /// Removes the records of a revision, if its lock permits. The caller sees to the links.
+    fn erase(
+        &mut self,
+        cx: &mut Context,
+        (version, head): Versioned,
+        grace: u64,
+    ) -> Result<(), Failure> {
         let Object { container, name } = self.object;
-        remove::check_retention(cx, name, version, &head)?;
-        let (newest, current) = (self.newest_version(), self.links().current);
-        let was_current = current.map_or(newest, |current| current.version) == Some(version);
+        lock::permit(cx, (name, version), &head, self.bypass)?;
         cx.txn.delete(head::key(container, name.as_str(), version).into_bytes());
         cx.txn.delete(properties::of_object(container, name, version).into_bytes());
         self.schedule(cx, version, head.due(), None)?;
-        if newest == Some(version) {
+        if self.newest_version() == Some(version) {
             self.newest = head::latest(&cx.txn, container, name)?;
-            self.adopt(cx, true)?;
         }
-        if cx.has_links() {
-            match (was_current, next) {
-                (true, Next::None) => self.make_current(cx, None, None)?,
-                (true, Next::Newest) => self.link(cx, Links { current: None, ..self.links() })?,
-                (false, _) => {
-                    let is_newest = |c: &Current| c.version == self.newest_version();
-                    let current = current.filter(|c| c.until.is_some() || !is_newest(c));
-                    self.link(cx, Links { current, ..self.links() })?;
-                }
-            }
-        }
-        self.count(cx)?;
         if head.is_marker() {
             return Ok(());
         }
@@ -309,7 +287,7 @@ impl<'a> Revisions<'a> {
         (extents, rows): (usize, u32),
         grace: u64,
     ) -> Result<(), Failure> {
-        remove::check_retention(cx, self.object.name, *version, head)?;
+        lock::permit(cx, (self.object.name, *version), head, false)?;
         let Body::Extents(all) = &mut head.body else { return Ok(()) };
         for dropped in all.split_off(extents) {
             remove::extent(cx, &dropped, grace)?;
@@ -325,45 +303,6 @@ impl<'a> Revisions<'a> {
             remove::rows(cx, last, rows, grace)?;
         }
         Ok(())
-    }
-
-    fn newest_version(&self) -> Option<Version> {
-        self.newest.as_ref().map(|(version, _)| *version)
-    }
-
-    /// The links of the newest revision.
-    fn links(&self) -> Links {
-        self.newest.as_ref().and_then(|(_, head)| head.links).unwrap_or_default()
-    }
-
-    /// Changes the links of the newest revision.
-    fn link(&mut self, cx: &mut Context, links: Links) -> Result<(), Fatal> {
-        match self.newest.clone() {
-            Some((version, mut head)) if head.links != Some(links) => {
-                head.links = Some(links);
-                self.change(cx, (version, head))
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// Writes the newest head in format 2 before another one covers it. One that was covered before
-    /// has its number as id.
-    fn adopt(&mut self, cx: &mut Context, was_covered: bool) -> Result<(), Fatal> {
-        let Some((version, head)) = self.newest.as_ref().filter(|(_, head)| head.links.is_none())
-        else {
-            return Ok(());
-        };
-        if !cx.has_links() {
-            return Ok(());
-        }
-        let mut null_revision = None;
-        if !was_covered && !head.is_marker() && self.container.old_heads == Some(OldHeads::Null) {
-            let key = properties::of_object(self.object.container, self.object.name, *version);
-            let is_marked = properties::read(&cx.txn, &key)?.contains_key(VERSIONED);
-            null_revision = (!is_marked).then_some(*version);
-        }
-        self.link(cx, Links { null_revision, current: None })
     }
 
     fn write(&mut self, cx: &mut Context, version: Version, head: Head) -> Result<(), Fatal> {

@@ -1,22 +1,26 @@
 //! Hidden targets of snapshots.
 
 use super::{
-    Context, blob,
-    commit::{check_content, check_described},
-    container, extents, outbox, purge,
+    Context,
+    commit::check_content_id,
+    container, extents, flush, outbox,
     revisions::{Next, Object, Revisions},
 };
 use crate::{
-    Answer, CreateSnapshot, DiscardSnapshot, DropImported, Failure, ImportBody, ImportVersion,
-    MAX_REMOVED, PublishSnapshot,
+    Answer, CreateSnapshot, DiscardSnapshot, DropImported, Failure, ImportBody, ImportObject,
+    ImportVersion, MAX_REMOVED, PublishSnapshot,
     kv::{
         self,
-        container::{self as containers, Container, Snapshot},
-        head::{self, Body, Head},
+        container::{self as containers, Container, OldHeads, Snapshot},
+        first_release::pointed_version,
+        head::{self, Body, Current, Head},
         properties,
     },
 };
-use model::{ContainerId, Error, ErrorKind, Frozen, JobId, Properties, Subject, check_properties};
+use model::{
+    ContainerId, Description, Error, ErrorKind, Frozen, JobId, Subject, Version, VersionId,
+    check_properties,
+};
 
 /// How far the versions of other partitions may be ahead of log time, in microseconds.
 const AHEAD: u64 = 24 * 3600 * 1_000_000;
@@ -62,7 +66,8 @@ pub(super) fn create(cx: &mut Context, command: &CreateSnapshot) -> Result<Answe
         corrections: 0,
         frozen: Frozen::No,
         snapshot: None,
-        old_heads: None,
+        old_heads: cx.has_links().then_some(OldHeads::Numbered),
+        lock: None,
     };
     let container = Container {
         policy: command.policy.clone(),
@@ -78,13 +83,55 @@ pub(super) fn create(cx: &mut Context, command: &CreateSnapshot) -> Result<Answe
     Ok(Answer::SnapshotTarget { incarnation, published: false })
 }
 
-/// Writes a version as it is in the source.
-pub(super) fn import(cx: &mut Context, command: &ImportVersion) -> Result<Answer, Failure> {
-    let id = &command.container;
-    let mut container = target(cx, id, Some(command.job))?;
-    check_described(&command.properties, &command.mime_type)?;
-    let (name, version) = (&command.object, command.version);
-    let object = Object { container: id, name };
+/// Writes a revision as it is in the source.
+pub(super) fn import_object(cx: &mut Context, command: &ImportObject) -> Result<Answer, Failure> {
+    let object = Object { container: &command.container, name: &command.object };
+    let mut container = target(cx, object.container, Some(command.job))?;
+    command.description.check()?;
+    let version = command.version;
+    let marker = Head::marker(command.policy.clone(), command.created, command.modified);
+    let head = Head { delete_at: command.delete_at, ..marker };
+    let mut head = with_body(cx, object, (version, head), &command.body)?;
+    head.copied_pointer = pointed_version(head.size, &command.description.media_type).is_some();
+    let is_null = match command.id {
+        Some(id) => id == VersionId::Null,
+        None => command.latest && !container.versioning.has_ids(),
+    };
+    let current = command.latest.then_some(Current {
+        version: Some(version),
+        until: command.current_until,
+        since: command.current_since.unwrap_or(command.created),
+    });
+    let mut revisions = Revisions::open(cx, &mut container, object)?;
+    revisions.import(cx, (version, head), command.description.clone(), (is_null, current))?;
+    kv::put(&mut cx.txn, containers::key(object.container), &container)?;
+    Ok(Answer::Done)
+}
+
+/// Writes a head of format 1 at every level, so that a pointer of the first release stays one. The
+/// newest revision is current.
+pub(super) fn import_version(cx: &mut Context, command: &ImportVersion) -> Result<Answer, Failure> {
+    let object = Object { container: &command.container, name: &command.object };
+    let mut container = target(cx, object.container, Some(command.job))?;
+    let description = Description::from_flat(&command.mime_type, command.properties.clone());
+    description.check()?;
+    let marker = Head::marker(command.policy.clone(), command.created, command.modified);
+    let head = Head { delete_at: command.delete_at, ..marker };
+    let head = with_body(cx, object, (command.version, head), &command.body)?;
+    let mut revisions = Revisions::open(cx, &mut container, object)?;
+    revisions.import_flat(cx, (command.version, head), description)?;
+    kv::put(&mut cx.txn, containers::key(object.container), &container)?;
+    Ok(Answer::Done)
+}
+
+/// Checks an imported revision, writes its extents, and puts its content into its head.
+fn with_body(
+    cx: &mut Context,
+    object: Object,
+    (version, head): (Version, Head),
+    body: &ImportBody,
+) -> Result<Head, Failure> {
+    let Object { container: id, name } = object;
     if head::exact(&cx.txn, id, name, version)?.is_some() {
         let message = format!("version {version} of object {name} is imported already");
         return Err(Error::new(ErrorKind::AlreadyExists, Subject::Object, message).into());
@@ -94,39 +141,16 @@ pub(super) fn import(cx: &mut Context, command: &ImportVersion) -> Result<Answer
         let message = format!("version {version} is of a time to come");
         return Err(Error::new(ErrorKind::Invalid, Subject::Object, message).into());
     }
-    let mut head = Head::marker(command.policy.clone(), command.created, command.modified);
     cx.partition.last_version = cx.partition.last_version.max(version.0);
-    head.delete_at = command.delete_at;
-    let ImportBody::Content { content, blob, size, hash, md5, extents } = &command.body else {
-        let mut revisions = Revisions::open(cx, &mut container, object)?;
-        revisions.insert(cx, version, head, Properties::new())?;
-        kv::put(&mut cx.txn, containers::key(id), &container)?;
-        return Ok(Answer::Done);
+    let &ImportBody::Content { content, blob, size, hash, md5, ref extents } = body else {
+        return Ok(head);
     };
-    extents::prepared_for(id, blob)?;
-    let added = extents::check(cx, id, extents.as_deref().unwrap_or_default())?;
-    match extents.as_deref() {
-        Some([first, ..]) if first.blob != *blob => {
-            return Err(Error::invalid("the first extent must be that of the blob").into());
-        }
-        Some([_, ..]) => {}
-        Some([]) | None => blob::check_open(cx, blob)?,
-    }
-    if extents.is_some() && added.bytes() != *size {
-        let sum = added.bytes();
-        let message = format!("the metachunks hold {sum} bytes, the content has {size}");
-        return Err(Error::invalid(message).into());
-    }
-    check_content(cx, id, content)?;
+    let (chunks, bytes) = extents.as_deref().map_or((&[][..], 0), |extents| (extents, size));
+    let added = extents::check_content(cx, id, &blob, chunks, bytes)?;
+    check_content_id(cx, id, &content)?;
     let written = extents::write(cx, object.at(version), &[], &added)?;
-    (head.blob, head.content, head.size) = (*blob, *content, *size);
-    (head.hash, head.md5) = (*hash, *md5);
-    head.mime_type.clone_from(&command.mime_type);
-    head.body = if extents.is_some() { Body::Extents(written) } else { Body::Drained };
-    let mut revisions = Revisions::open(cx, &mut container, object)?;
-    revisions.insert(cx, version, head, command.properties.clone())?;
-    kv::put(&mut cx.txn, containers::key(id), &container)?;
-    Ok(Answer::Done)
+    let body = if extents.is_some() { Body::Extents(written) } else { Body::Drained };
+    Ok(Head { blob, content, size, hash, md5, body, ..head })
 }
 
 /// Removes versions again.
@@ -142,7 +166,7 @@ pub(super) fn drop_imported(cx: &mut Context, command: &DropImported) -> Result<
         let object = Object { container: id, name };
         let mut revisions = Revisions::open(cx, &mut container, object)?;
         if let Some(found) = revisions.find(cx, *version)? {
-            revisions.take(cx, found, Next::Newest, command.delete_grace)?;
+            revisions.take(cx, found, Next::None, command.delete_grace)?;
         }
     }
     kv::put(&mut cx.txn, containers::key(id), &container)?;
@@ -180,8 +204,8 @@ pub(super) fn publish(cx: &mut Context, command: &PublishSnapshot) -> Result<Ans
 pub(super) fn discard(cx: &mut Context, command: &DiscardSnapshot) -> Result<Answer, Failure> {
     let id = &command.container;
     let mut container = target(cx, id, command.job)?;
-    let limit = purge::limit_of(MAX_REMOVED);
-    let answer = purge::empty(cx, &mut container, id, limit, command.delete_grace)?;
+    let answer =
+        flush::empty(cx, (id, &mut container), None, MAX_REMOVED, command.delete_grace)?.into();
     match answer {
         Answer::Flushed { complete: true, .. } => container::remove(cx, id),
         _ => kv::put(&mut cx.txn, containers::key(id), &container)?,

@@ -1,27 +1,30 @@
 //! Cutting versions short.
 
 use super::{
-    Context, commit, container, extents,
-    revisions::{Object, Revisions},
+    Context,
+    extents::{self, Checked},
+    revisions::{self, Object, Revisions},
 };
 use crate::{
     Answer, Failure, Truncate,
     kv::{
         chunks,
-        head::{self, Body},
+        head::{self, Body, Head},
     },
     read::drained_object,
 };
-use model::{Error, ErrorKind, Subject};
+use model::{Error, ErrorKind, Rules, Subject, Version};
 
 /// Drops the content behind the cut. The rest of the metachunk that is cut comes rewritten.
 pub(super) fn truncate(cx: &mut Context, command: &Truncate) -> Result<Answer, Failure> {
+    let object = Object { container: &command.container, name: &command.object };
+    revisions::edit(cx, object, Rules::S3, |cx, revisions| cut(cx, revisions, command))
+}
+
+fn cut(cx: &mut Context, revisions: &mut Revisions, command: &Truncate) -> Result<Answer, Failure> {
     let (id, name) = (&command.container, &command.object);
-    let mut container = container::writable(cx, id)?;
-    container.check_incarnation(command.incarnation)?;
-    let object = Object { container: id, name };
-    let mut revisions = Revisions::open(cx, &mut container, object)?;
-    let mut found = revisions.version(cx, command.version)?;
+    revisions.container.check_incarnation(command.incarnation)?;
+    let mut found = revisions.version(cx, command.version.into())?;
     let (version, head) = &found;
     let Body::Extents(before) = &head.body else { return Err(drained_object(name).into()) };
     if command.size > head.size {
@@ -43,22 +46,26 @@ pub(super) fn truncate(cx: &mut Context, command: &Truncate) -> Result<Answer, F
         return Err(Error::invalid(message).into());
     }
     if command.size == head.size && command.tail.is_none() {
-        return Ok(commit::committed(*version, head, &tail));
+        return Ok(committed(*version, head, &tail));
     }
     let kept = (command.keep_extents as usize, command.keep_rows);
     revisions.cut(cx, &mut found, kept, command.delete_grace)?;
     let (version, head) = &mut found;
     if let Body::Extents(extents) = &mut head.body {
-        extents.extend(extents::write(cx, object.at(*version), extents, &tail)?);
+        extents.extend(extents::write(cx, revisions.object.at(*version), extents, &tail)?);
     }
     head.size = command.size;
-    (head.hash, head.md5) = (None, None);
+    (head.hash, head.md5, head.checksum) = (None, None, None);
     head.modified = cx.now();
-    let answer = commit::committed(*version, head, &tail);
-    revisions.change(cx, found)?;
-    container.modified = cx.now();
-    container::save(cx, id, &container)?;
+    let answer = committed(*version, head, &tail);
+    revisions.change(cx, found, None)?;
+    revisions.modifies = true;
     Ok(answer)
+}
+
+fn committed(version: Version, head: &Head, tail: &Checked) -> Answer {
+    let (tolerance, dropped) = (tail.tolerance(), tail.dropped());
+    Answer::Committed { version, content: head.content, size: head.size, tolerance, dropped }
 }
 
 /// Bytes of content in what is kept.

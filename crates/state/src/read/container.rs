@@ -3,10 +3,14 @@
 use super::{
     MAX_PAGE_ENTRIES,
     list::{self, Look, Rest, Rows},
+    revisions::{Reader, Top},
 };
 use crate::{
-    Failure, Fatal,
-    kv::{self, container, head, key::Key, properties},
+    Failure, Fatal, VERSIONS_LEVEL,
+    kv::{
+        self, container, description, first_release, head, key::Key, partition::Partition,
+        properties,
+    },
 };
 use model::{
     AccountName, Container, ContainerId, ContainerName, Frozen, JobId, ListQuery, Listing,
@@ -18,12 +22,25 @@ use store::{Pair, Read};
 /// A container with its properties, or *not found*.
 pub fn show_container(view: &dyn Read, id: &ContainerId) -> Result<Container, Failure> {
     let properties = properties::read(view, &properties::of_container(id))?;
-    Ok(container::existing(view, id)?.to_model(*id, properties))
+    Ok(settled(view, id, container::existing(view, id)?)?.to_model(*id, properties))
 }
 
 /// A container without its properties, if there is one: a single small read.
 pub fn find_container(view: &dyn Read, id: &ContainerId) -> Result<Option<Container>, Failure> {
-    Ok(container::read(view, id)?.map(|c| c.to_model(*id, Properties::new())))
+    let found = container::read(view, id)?.map(|found| settled(view, id, found)).transpose()?;
+    Ok(found.map(|found| found.to_model(*id, Properties::new())))
+}
+
+/// A container's record as the next command will read it.
+fn settled(
+    view: &dyn Read,
+    id: &ContainerId,
+    mut container: container::Container,
+) -> Result<container::Container, Fatal> {
+    if container.old_heads.is_none() && Partition::read(view)?.feature_level >= VERSIONS_LEVEL {
+        first_release::settle(view, id, &mut container)?;
+    }
+    Ok(container)
 }
 
 /// Containers, each with its account.
@@ -89,8 +106,8 @@ pub fn list_objects(
     container: &ContainerId,
     query: &ListQuery,
 ) -> Result<Listing<ObjectEntry>, Failure> {
-    container::existing(view, container)?;
-    list_any(view, container, query)
+    let record = container::existing(view, container)?;
+    list_with(Reader::new(view, container, record, query.rules)?, query)
 }
 
 /// The hidden target of a snapshot, for the job that makes it. *Not found* for any other, and
@@ -100,12 +117,16 @@ pub fn show_snapshot_target(
     id: &ContainerId,
     job: &JobId,
 ) -> Result<Container, Failure> {
+    let properties = properties::read(view, &properties::of_container(id))?;
+    Ok(target(view, id, job)?.to_model(*id, properties))
+}
+
+fn target(view: &dyn Read, id: &ContainerId, job: &JobId) -> Result<container::Container, Failure> {
     let of_job = |container: &container::Container| {
         container.snapshot.as_ref().is_some_and(|s| s.hidden && s.job == *job)
     };
     let found = container::any(view, id)?.filter(of_job);
-    let properties = properties::read(view, &properties::of_container(id))?;
-    Ok(found.ok_or_else(|| container::missing(id))?.to_model(*id, properties))
+    Ok(found.ok_or_else(|| container::missing(id))?)
 }
 
 /// A page of what is in the hidden target of a snapshot, for the job that makes it.
@@ -115,25 +136,12 @@ pub fn list_snapshot_target(
     job: &JobId,
     query: &ListQuery,
 ) -> Result<Listing<ObjectEntry>, Failure> {
-    show_snapshot_target(view, container, job)?;
-    list_any(view, container, query)
+    list_with(Reader::new(view, container, target(view, container, job)?, query.rules)?, query)
 }
 
-fn list_any(
-    view: &dyn Read,
-    container: &ContainerId,
-    query: &ListQuery,
-) -> Result<Listing<ObjectEntry>, Failure> {
-    let mut objects = Objects {
-        view,
-        container,
-        properties: query.properties,
-        base: head::all(container),
-        versions: query.versions,
-        deleted: query.deleted,
-        with_deleted: query.with_deleted,
-        run: None,
-    };
+fn list_with(reader: Reader, query: &ListQuery) -> Result<Listing<ObjectEntry>, Failure> {
+    let (view, container) = (reader.view, reader.id);
+    let mut objects = Objects { reader, query, base: head::all(container), run: None };
     if let (true, Some(_), Ok(name)) = (query.versions, query.marker_version, query.marker.parse())
     {
         let rows = head::versions(container, &query.marker).into_bytes();
@@ -144,14 +152,9 @@ fn list_any(
 }
 
 struct Objects<'a> {
-    view: &'a dyn Read,
-    container: &'a ContainerId,
-    /// Whether entries come with their properties.
-    properties: bool,
+    reader: Reader<'a>,
+    query: &'a ListQuery,
     base: Key,
-    versions: bool,
-    deleted: bool,
-    with_deleted: bool,
     /// The name that the walk is at.
     run: Option<Run>,
 }
@@ -160,22 +163,22 @@ struct Objects<'a> {
 struct Run {
     /// The key without the version.
     name: Vec<u8>,
-    /// The version that is current; it may be a delete marker.
-    current: Option<Version>,
+    top: Top,
     listed: bool,
 }
 
 impl Objects<'_> {
     /// The versions of a name, of which this is the newest.
     fn run_of(&self, name: &[u8], version: Version, newest: &head::Head) -> Run {
-        let current = newest.current().map_or(Some(version), |current| current.version);
+        let top = self.reader.top(version, newest);
+        let current = top.current();
         let is_deleted = current.is_none() || current == Some(version) && newest.is_marker();
-        let listed = match (self.deleted, self.versions) {
+        let listed = match (self.query.deleted, self.query.versions) {
             (true, _) => is_deleted,
             (false, true) => true,
-            (false, false) => self.with_deleted || !is_deleted,
+            (false, false) => self.query.with_deleted || !is_deleted,
         };
-        Run { name: name.to_vec(), current, listed }
+        Run { name: name.to_vec(), top, listed }
     }
 }
 
@@ -192,16 +195,17 @@ impl Rows for Objects<'_> {
 
     fn newest(&mut self, key: &[u8]) -> Result<Option<Pair>, Fatal> {
         let (name, _) = head::split(key)?;
-        if self.versions && self.run.as_ref().is_some_and(|run| run.name == name) {
+        if self.query.versions && self.run.as_ref().is_some_and(|run| run.name == name) {
             return Ok(None);
         }
         let first = (Bound::Included(name), Bound::Included(key));
-        let Some(newest) = self.view.range(first.0, first.1, false).next().transpose()? else {
+        let Some(newest) = self.reader.view.range(first.0, first.1, false).next().transpose()?
+        else {
             return Ok(None);
         };
         let head = kv::decode(&newest.0, &newest.1)?;
         self.run = Some(self.run_of(name, head::split(&newest.0)?.1, &head));
-        Ok((!self.versions).then_some(newest))
+        Ok((!self.query.versions).then_some(newest))
     }
 
     fn look(&mut self, key: &[u8], value: &[u8], folded: bool) -> Result<Look<ObjectEntry>, Fatal> {
@@ -211,28 +215,35 @@ impl Rows for Objects<'_> {
             Some(run) if run.name == name => run,
             _ => self.run_of(name, version, &head),
         };
-        let rest = if self.versions && run.listed { Rest::Look } else { Rest::Skip };
-        let (current, listed) = (run.current, run.listed);
+        let rest = if self.query.versions && run.listed { Rest::Look } else { Rest::Skip };
+        let (top, mut listed) = (run.top, run.listed);
         self.run = Some(run);
-        let mut bytes = key.len() + head.mime_type.len() + 128;
-        let mut entry = None;
-        if listed {
-            let name = head::name(key)?.parse().map_err(|_| kv::misshapen(key))?;
-            if !self.versions
-                && let Some(older) = current.filter(|current| *current != version)
-                && let Some(found) = head::exact(self.view, self.container, &name, older)?
-            {
-                (version, head) = (older, found);
-            }
-            let entry = entry.insert(head.entry(name, version, current == Some(version)));
-            if self.properties && !folded {
-                let key = properties::of_object(self.container, &entry.name, version);
-                let properties = properties::read(self.view, &key)?;
-                bytes += properties.iter().map(|(k, v)| k.len() + v.len() + 8).sum::<usize>();
-                entry.properties = Some(properties);
+        let Reader { view, id, rules, .. } = self.reader;
+        let name = head::name(key)?.parse().map_err(|_| kv::misshapen(key))?;
+        if listed
+            && !self.query.versions
+            && let Some(older) = top.current().filter(|current| *current != version)
+        {
+            match head::exact(view, id, &name, older)? {
+                Some(found) => (version, head) = (older, found),
+                None => listed = false,
             }
         }
-        let version = self.versions.then_some(version);
+        let (mut entry, mut bytes) = (None, key.len() + 128);
+        if listed && head.is_shown(rules) {
+            let entry = entry.insert(self.reader.entry(name, top, version, &head)?);
+            if (self.query.properties || self.query.tags) && !folded {
+                let key = properties::of_object(id, &entry.name, version);
+                let description = description::read(view, &key, &head)?;
+                entry.properties = self.query.properties.then(|| description.flat_properties());
+                entry.tags = self.query.tags.then_some(description.tags);
+            }
+            let pairs = entry.properties.iter().chain(&entry.tags).flatten();
+            bytes += pairs.map(|(key, value)| key.len() + value.len() + 8).sum::<usize>();
+            bytes += entry.mime_type.len() + head.notes.etag.as_ref().map_or(0, String::len);
+            bytes += head.checksum.as_ref().map_or(0, |checksum| checksum.value.len());
+        }
+        let version = self.query.versions.then_some(version);
         Ok(Look { entry, version, bytes, rest })
     }
 }

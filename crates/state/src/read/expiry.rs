@@ -2,7 +2,7 @@
 
 use crate::{
     Failure,
-    kv::{container, expiry},
+    kv::{self, container, expiry},
 };
 use model::{ContainerId, ObjectName, Version};
 use std::{collections::BTreeMap, ops::Bound};
@@ -51,7 +51,7 @@ pub fn expired(
             break;
         }
         let (key, _) = pair?;
-        let (id, object, version) = expiry::parse(&key)?;
+        let (_, id, object, version) = expiry::parse(&key)?;
         let open = match open.get(&id) {
             Some(open) => *open,
             None => {
@@ -66,4 +66,12 @@ pub fn expired(
         page.upto = Some(ExpiryCursor(key));
     }
     Ok(page)
+}
+
+/// The whole expiry index, each entry with its time in seconds since 1970. Unbounded: for comparing
+/// the index with the heads.
+pub fn expiry_entries(
+    view: &dyn Read,
+) -> Result<Vec<(u64, ContainerId, ObjectName, Version)>, Failure> {
+    kv::scan(view, &expiry::all()).map(|pair| Ok(expiry::parse(&pair?.0)?)).collect()
 }

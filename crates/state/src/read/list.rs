@@ -84,12 +84,16 @@ pub(super) fn page<R: Rows>(
         }
         let look = rows.look(key, value, folded.is_some())?;
         let Some(entry) = look.entry else {
+            let goes_on = matches!(look.rest, Rest::Look);
             if cursor.steps > MAX_PAGE_STEPS {
-                listing.next = Some((name, None));
+                listing.next = Some((name, look.version.filter(|_| goes_on)));
                 break;
             }
-            // What is not listed may yet be one of many under a prefix that is.
-            cursor.seek(&past(rows.base().clone().name(&name)))?;
+            // Other names under the same prefix may be listed, so the prefix is not skipped.
+            match goes_on {
+                true => cursor.advance()?,
+                false => cursor.seek(&past(rows.base().clone().name(&name)))?,
+            }
             continue;
         };
         let full = listing.items.len() >= query.limit.min(MAX_PAGE_ENTRIES) as usize

@@ -1,12 +1,13 @@
 //! Objects and blobs.
 
+use super::revisions::Reader;
 use crate::{
     Failure,
-    kv::{self, barred, chunks, container, content, head, owner, properties},
+    kv::{self, barred, chunks, container, content, description, head, owner, properties},
 };
 use model::{
-    BlobId, Body, ChunkName, ContainerId, ContentId, Error, ErrorKind, Metachunk, Method, Object,
-    ObjectEntry, ObjectName, PolicyName, Properties, Subject, Version, VolumeId,
+    BlobId, Body, ChunkName, ContainerId, ContentId, Error, ErrorKind, Lookup, Metachunk, Method,
+    Object, ObjectEntry, ObjectName, PolicyName, Properties, Subject, Version, VolumeId, Which,
 };
 use store::Read;
 
@@ -19,9 +20,9 @@ pub fn locate(
     view: &dyn Read,
     container: &ContainerId,
     name: &ObjectName,
-    version: Option<Version>,
+    lookup: impl Into<Lookup>,
 ) -> Result<Object, Failure> {
-    let (entry, head) = existing(view, container, name, version)?;
+    let (entry, head) = existing(view, container, name, lookup.into())?;
     check_body(name, &head)?;
     let body = if head.is_marker() {
         Body::Marker
@@ -29,13 +30,21 @@ pub fn locate(
         let extents = head.extents().iter().map(|extent| chunks::read(view, extent));
         Body::Extents(extents.collect::<Result<_, _>>()?)
     };
-    let key = properties::of_object(container, name, entry.version);
-    Ok(Object { properties: properties::read(view, &key)?, entry, method: method(&head), body })
+    described(view, container, entry, &head, body)
 }
 
-/// How the content of a version is encoded: its extents have one method.
-fn method(head: &head::Head) -> Option<Method> {
-    head.extents().first().map(|extent| extent.method)
+fn described(
+    view: &dyn Read,
+    container: &ContainerId,
+    entry: ObjectEntry,
+    head: &head::Head,
+    body: Body,
+) -> Result<Object, Failure> {
+    let key = properties::of_object(container, &entry.name, entry.version);
+    let description = description::read(view, &key, head)?;
+    // All extents of a version have one method.
+    let method = head.extents().first().map(|extent| extent.method);
+    Ok(Object { entry, properties: description.flat_properties(), description, method, body })
 }
 
 /// What [`locate`] finds, without its chunk table; what was drained, too.
@@ -43,12 +52,11 @@ pub fn show_object(
     view: &dyn Read,
     container: &ContainerId,
     name: &ObjectName,
-    version: Option<Version>,
+    lookup: impl Into<Lookup>,
 ) -> Result<Object, Failure> {
-    let (entry, head) = existing(view, container, name, version)?;
+    let (entry, head) = existing(view, container, name, lookup.into())?;
     let body = if head.is_marker() { Body::Marker } else { Body::Extents(Vec::new()) };
-    let key = properties::of_object(container, name, entry.version);
-    Ok(Object { properties: properties::read(view, &key)?, entry, method: method(&head), body })
+    described(view, container, entry, &head, body)
 }
 
 /// A version with its properties and its extents, but not their rows.
@@ -86,9 +94,9 @@ pub fn outline(
     view: &dyn Read,
     container: &ContainerId,
     name: &ObjectName,
-    version: Option<Version>,
+    lookup: impl Into<Lookup>,
 ) -> Result<Outline, Failure> {
-    let (entry, head) = existing(view, container, name, version)?;
+    let (entry, head) = existing(view, container, name, lookup.into())?;
     check_body(name, &head)?;
     let extents = head.extents().iter().map(|extent| ExtentOutline {
         blob: extent.blob,
@@ -101,7 +109,11 @@ pub fn outline(
     });
     let extents = extents.collect();
     let key = properties::of_object(container, name, entry.version);
-    Ok(Outline { properties: properties::read(view, &key)?, entry, extents })
+    Ok(Outline {
+        properties: description::read(view, &key, &head)?.flat_properties(),
+        entry,
+        extents,
+    })
 }
 
 /// Rows of an extent of a version, from `first` on, at most `limit` (and at most 4,096). *Not
@@ -115,7 +127,7 @@ pub fn rows(
     first: u32,
     limit: u32,
 ) -> Result<Vec<Metachunk>, Failure> {
-    let (_, head) = existing(view, container, name, Some(version))?;
+    let (_, head) = existing(view, container, name, Some(version).into())?;
     check_body(name, &head)?;
     let gone = || {
         let message = format!("version {version} of object {name} has no extent {blob} any more");
@@ -160,31 +172,23 @@ pub(crate) fn drained(name: &ObjectName) -> Error {
 
 fn existing(
     view: &dyn Read,
-    container: &ContainerId,
+    id: &ContainerId,
     name: &ObjectName,
-    version: Option<Version>,
+    Lookup { which, rules, markers }: Lookup,
 ) -> Result<(ObjectEntry, head::Head), Failure> {
-    container::existing(view, container)?;
-    let newest = head::latest(view, container, name)?.ok_or_else(|| missing(name, version))?;
-    let current = match &newest.1.current() {
-        Some(current) => current.version,
-        None => Some(newest.0),
-    };
-    let found = match version.or(current) {
-        Some(asked) if asked == newest.0 => Some(newest),
-        Some(asked) => head::exact(view, container, name, asked)?.map(|head| (asked, head)),
-        None => None,
-    };
-    let found = found.filter(|(_, head)| version.is_some() || !head.is_marker());
-    let (found, head) = found.ok_or_else(|| missing(name, version))?;
-    Ok((head.entry(name.clone(), found, current == Some(found)), head))
+    let reader = Reader::new(view, id, container::existing(view, id)?, rules)?;
+    let markers = markers || which != Which::Current;
+    let found = reader.find(name, which)?.filter(|(_, (_, head))| markers || !head.is_marker());
+    let (top, (version, head)) = found.ok_or_else(|| missing(name, which))?;
+    Ok((reader.entry(name.clone(), top, version, &head)?, head))
 }
 
-/// The object, or the version of it, is *not found*.
-pub(crate) fn missing(name: &ObjectName, version: Option<Version>) -> Error {
-    let message = match version {
-        Some(version) => format!("there is no version {version} of object {name}"),
-        None => format!("there is no object {name}"),
+/// The object, or the revision of it, is *not found*.
+pub(crate) fn missing(name: &ObjectName, which: Which) -> Error {
+    let message = match which {
+        Which::Number(version) => format!("there is no version {version} of object {name}"),
+        Which::Null => format!("object {name} has no null version"),
+        Which::Current => format!("there is no object {name}"),
     };
     Error::not_found(Subject::Object, message)
 }

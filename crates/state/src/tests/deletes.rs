@@ -211,30 +211,3 @@ fn properties_change_in_place() {
     assert_eq!(machine.refused_as(update(Some(marker), set(&[]))), ErrorKind::NotFound);
     machine.ok(update(Some(first), set(&[("e", "5")])));
 }
-
-#[test]
-fn what_is_held_is_not_removed() {
-    use crate::kv::head::{self, Head};
-    let (mut machine, c) = Machine::with_container(Versioning::Suspended);
-    let version = machine.put(&c, "o", 10);
-    let key = head::key(&c, "o", version);
-    let stored = machine.memory.0[key.as_bytes()].clone();
-    let write = |machine: &mut Machine, edit: &dyn Fn(&mut Head)| {
-        let mut head: Head = crate::kv::decode(key.as_bytes(), &stored).unwrap();
-        edit(&mut head);
-        machine.memory.0.insert(key.as_bytes().to_vec(), crate::kv::encode(&head).unwrap());
-    };
-    let far = machine.time + 1_000_000;
-    let refuse = |machine: &mut Machine, command: Command| {
-        assert_eq!(machine.run(command).unwrap_err().kind, ErrorKind::Denied);
-    };
-    write(&mut machine, &|head| head.held = true);
-    refuse(&mut machine, delete(&c, "o", None));
-    refuse(&mut machine, delete(&c, "o", Some(version)));
-    let commit = machine.commit(&c, "o", 10);
-    refuse(&mut machine, Command::Commit(Box::new(commit)));
-    write(&mut machine, &|head| head.retained_until = Some(far));
-    refuse(&mut machine, delete(&c, "o", None));
-    machine.time = far;
-    machine.run(delete(&c, "o", None)).unwrap();
-}

@@ -5,7 +5,8 @@ use super::{
     samples,
 };
 use crate::{
-    Answer, Batch, Command, Entry, Fatal, Id, MAX_ENTRY_BYTES, PurgeCursor, StateHash, apply,
+    Answer, Batch, Command, Entry, FEATURE_LEVEL, Fatal, MAX_ENTRY_BYTES, PurgeCursor, StateHash,
+    apply,
     kv::{
         self, Kind, Present, account, barred, chunks, cluster, container, content, deletion, head,
         inbound, outbox, owner, partition, rebuild, repair, request, scan, staged, user, volume,
@@ -20,10 +21,17 @@ fn entries() -> Vec<Entry> {
     entries_of(samples::commands())
 }
 
+fn entries_of_all_levels() -> Vec<(u32, Entry)> {
+    let later = (2..=FEATURE_LEVEL).map(|level| (level, entries_of(samples::of_level(level))));
+    let all = [(0, entries())].into_iter().chain(later);
+    all.flat_map(|(level, entries)| entries.into_iter().map(move |entry| (level, entry))).collect()
+}
+
 fn entries_of(commands: Vec<Command>) -> Vec<Entry> {
     let entry = |(index, command)| Entry {
         index,
         time: START + index,
+        ahead: 0,
         request: (index % 2 == 0).then_some(RequestId([index as u8; 16])),
         command,
     };
@@ -51,22 +59,23 @@ fn digest(bytes: impl IntoIterator<Item = Vec<u8>>) -> String {
 #[test]
 fn every_command_reads_back() {
     let mut numbers = Vec::new();
-    for entry in entries().into_iter().chain(entries_of(samples::of_level_2())) {
-        let level = entry.command.level();
+    for (level, entry) in entries_of_all_levels() {
+        assert_eq!(entry.command.level(), level, "{entry:?}");
         let bytes = entry.encode(level).unwrap();
         assert_eq!(Entry::decode(entry.index, &bytes).unwrap(), entry);
         if let Some(below) = level.checked_sub(1) {
             assert_eq!(entry.encode(below).unwrap_err().kind, ErrorKind::Unavailable);
-            assert!(matches!(apply(&Memory::default(), &entry), Err(Fatal::Entry { .. })));
+            let partition = samples::partition_at(below).memory;
+            assert!(matches!(apply(&partition, &entry), Err(Fatal::Entry { .. })));
         }
-        // Format, time, request: the command's number is behind them.
-        let at = 1 + 8 + if entry.request.is_some() { 17 } else { 1 };
+        // Format, clock, time, request: the command's number is behind them.
+        let at = 1 + usize::from(level >= 2) + 8 + if entry.request.is_some() { 17 } else { 1 };
         numbers.push(bytes[at]);
     }
     numbers.sort_unstable();
     numbers.dedup();
     // A new command needs a sample: it is at the end, and this number grows.
-    assert_eq!(numbers, (0..49).collect::<Vec<u8>>());
+    assert_eq!(numbers, (0..55).collect::<Vec<u8>>());
 }
 
 #[test]
@@ -79,12 +88,36 @@ fn formats_stay_as_they_are() {
 }
 
 #[test]
+fn formats_of_later_levels_stay_as_they_are() {
+    let digests = (2..=FEATURE_LEVEL).map(|level| {
+        let Machine { mut memory, index, .. } = samples::partition_at(level);
+        let (mut entries, mut records) = (Vec::new(), Vec::new());
+        for (index, command) in (index + 1..).zip(samples::of_level(level)) {
+            let request = Some(RequestId([index as u8; 16]));
+            let entry = Entry { index, time: START + index, ahead: 3, request, command };
+            entries.push(entry.encode(level).unwrap());
+            let applied = apply(&memory, &entry).unwrap();
+            assert!(applied.reply.is_ok(), "{entry:?}: {:?}", applied.reply);
+            memory.write(applied.changes);
+            records.extend(memory.0.clone().into_iter().flat_map(|(key, value)| [key, value]));
+        }
+        [digest(entries), digest(records)]
+    });
+    let recorded = [
+        ["8ea5035cb4dcf72d", "ec96956bd7cc4440"],
+        ["17b607041d631b2b", "08e0e24c59992720"],
+        ["367fbecba9bf0b10", "fc3baa52f042ff84"],
+    ];
+    assert_eq!(digests.collect::<Vec<_>>(), recorded);
+}
+
+#[test]
 fn what_is_no_entry_is_fatal() {
     let bytes = entries()[0].encode(0).unwrap();
     let mut unknown_format = bytes.clone();
-    unknown_format[0] = 2;
+    unknown_format[0] = 3;
     let mut unknown_command = bytes.clone();
-    unknown_command[10] = 45;
+    unknown_command[10] = 127;
     let longer = [&bytes[..], &[0]].concat();
     for bad in [&unknown_format, &unknown_command, &longer, &bytes[..bytes.len() - 1].to_vec()] {
         assert!(matches!(Entry::decode(1, bad), Err(Fatal::Entry { .. })), "{bad:?}");
@@ -102,7 +135,7 @@ fn an_entry_has_a_largest_size() {
         let mut page = super::harness::pages(&c, machine.incarnation(&c), &extent).remove(0);
         page.rows = extent.metachunks;
         let command = Command::StagePage(Box::new(page));
-        Entry { index: 1, time: START, request: None, command }
+        Entry { index: 1, time: START, ahead: 0, request: None, command }
     };
     assert!(entry(1).encode(0).unwrap().len() <= MAX_ENTRY_BYTES / 8);
     assert_eq!(entry(80).encode(0).unwrap_err().kind, ErrorKind::Exhausted);
@@ -113,14 +146,14 @@ fn what_could_not_be_read_back_is_not_proposed() {
     let mut policy = Policy::built_in().remove(0);
     policy.method = Method::Erasure { data: 30, parity: 3 };
     let command = Command::SetPolicy { policy, make_default: false };
-    let entry = Entry { index: 1, time: START, request: None, command };
+    let entry = Entry { index: 1, time: START, ahead: 0, request: None, command };
     assert_eq!(entry.encode(0).unwrap_err().kind, ErrorKind::Invalid);
 }
 
 #[test]
 fn a_feature_level_that_is_unknown_halts() {
-    let command = Command::RaiseFeatureLevel { level: crate::FEATURE_LEVEL + 1 };
-    let entry = Entry { index: 1, time: START, request: None, command };
+    let command = Command::RaiseFeatureLevel { level: FEATURE_LEVEL + 1 };
+    let entry = Entry { index: 1, time: START, ahead: 0, request: None, command };
     assert_eq!(entry.encode(0).unwrap_err().kind, ErrorKind::Invalid);
     let halted = apply(&Memory::default(), &entry);
     assert!(matches!(halted, Err(Fatal::FeatureLevel { .. })));
@@ -260,7 +293,18 @@ fn answers_read_back() {
         Answer::AccountFlushed { complete: false },
         Answer::SnapshotTarget { incarnation: 7, published: true },
         Answer::Expired { versions: 1, looked_at: 2 },
-        Answer::Removed { found: true, removed: false, marker: Some(Id::Number(Version(10))) },
+        Answer::Removed(model::Removal::default()),
+        Answer::Stored(crate::Stored {
+            id: Some(model::VersionId::Null),
+            version: Version(10),
+            time: 7,
+            etag: Some("e".into()),
+            blob: model::BlobId([3; 16]),
+            content: ContentId([4; 16]),
+            size: 5,
+            tolerance: 2,
+            dropped: 1,
+        }),
     ];
     for (number, answer) in (0..).zip(answers) {
         let bytes = postcard::to_stdvec(&answer).unwrap();
@@ -271,11 +315,13 @@ fn answers_read_back() {
 
 proptest! {
     #[test]
-    fn random_bytes_never_panic(mut bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+    fn random_bytes_never_panic(
+        mut bytes in prop::collection::vec(any::<u8>(), 0..200), format in 1..=2u8,
+    ) {
         let _ = Entry::decode(1, &bytes);
         read_as_all(b"k", &bytes);
         if let Some(first) = bytes.first_mut() {
-            *first = 1;
+            *first = format;
         }
         let _ = Entry::decode(1, &bytes);
         read_as_all(b"k", &bytes);
@@ -283,15 +329,17 @@ proptest! {
 
     #[test]
     fn damaged_entries_never_panic(
-        which in 0..100usize, at in any::<prop::sample::Index>(), byte: u8,
+        which in any::<prop::sample::Index>(), at in any::<prop::sample::Index>(), byte: u8,
     ) {
-        let entries = entries();
-        let mut bytes = entries[which % entries.len()].encode(0).unwrap();
+        let entries = entries_of_all_levels();
+        let (level, entry) = which.get(&entries);
+        let mut bytes = entry.encode(*level).unwrap();
         let at = at.index(bytes.len());
         bytes[at] = byte;
         if let Ok(entry) = Entry::decode(1, &bytes) {
             // A damaged entry that can still be read is applied or refused.
-            let damaged = matches!(apply(&state(), &entry), Err(Fatal::Record { .. }));
+            let state = if *level == 0 { state() } else { samples::partition_at(*level).memory };
+            let damaged = matches!(apply(&state, &entry), Err(Fatal::Record { .. }));
             prop_assert!(!damaged);
         }
     }

@@ -58,11 +58,13 @@ pub(super) struct Machine {
     pub(super) memory: Memory,
     pub(super) index: u64,
     pub(super) time: u64,
+    /// By how many microseconds `time` is ahead of the leader's clock.
+    pub(super) ahead: u64,
 }
 
 impl Machine {
     pub(super) fn new() -> Self {
-        Self { memory: Memory::default(), index: 0, time: START }
+        Self { memory: Memory::default(), index: 0, time: START, ahead: 0 }
     }
 
     /// With one container, `a/c`.
@@ -79,7 +81,8 @@ impl Machine {
     ) -> Result<Reply, Fatal> {
         self.index += 1;
         self.time += 1;
-        let entry = Entry { index: self.index, time: self.time, request, command };
+        let entry =
+            Entry { index: self.index, time: self.time, ahead: self.ahead, request, command };
         // The log gives back the entry that was proposed.
         let bytes = entry.encode(read::status(&self.memory).unwrap().feature_level).unwrap();
         assert_eq!(Entry::decode(entry.index, &bytes).unwrap(), entry);
@@ -88,18 +91,18 @@ impl Machine {
         Ok(applied.reply)
     }
 
-    pub(super) fn run(&mut self, command: Command) -> Reply {
-        self.try_run(None, command).unwrap()
+    pub(super) fn run(&mut self, command: impl Into<Command>) -> Reply {
+        self.try_run(None, command.into()).unwrap()
     }
 
-    pub(super) fn ok(&mut self, command: Command) -> Answer {
+    pub(super) fn ok(&mut self, command: impl Into<Command>) -> Answer {
         let reply = self.run(command);
         self.check_hash();
         reply.unwrap()
     }
 
     /// A refused command changes nothing but log time.
-    pub(super) fn refused(&mut self, command: Command) -> Error {
+    pub(super) fn refused(&mut self, command: impl Into<Command>) -> Error {
         let rest = |memory: &Memory| {
             let others = memory.0.iter().filter(|(key, _)| key[0] > Kind::Digest as u8);
             others.map(|(k, v)| (k.clone(), v.clone())).collect::<BTreeMap<_, _>>()
@@ -111,8 +114,14 @@ impl Machine {
         error
     }
 
-    pub(super) fn refused_as(&mut self, command: Command) -> ErrorKind {
+    pub(super) fn refused_as(&mut self, command: impl Into<Command>) -> ErrorKind {
         self.refused(command).kind
+    }
+
+    /// How a command would be refused, if it would. It is tried on a copy.
+    pub(super) fn refusal(&self, command: impl Into<Command>) -> Option<ErrorKind> {
+        let command = command.into();
+        self.clone().run(command.clone()).is_err().then(|| self.clone().refused_as(command))
     }
 
     pub(super) fn check_hash(&self) {

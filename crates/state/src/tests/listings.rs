@@ -126,7 +126,7 @@ prop_compose! {
         let marker_version = marker_version.map(|n| Version(super::harness::START + n * 10));
         ListQuery {
             prefix, delimiter, marker, marker_version, end_marker, limit, versions, deleted,
-            with_deleted, properties: false, reverse,
+            with_deleted, properties: false, tags: false, rules: None, reverse,
         }
     }
 }

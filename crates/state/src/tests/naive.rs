@@ -107,6 +107,8 @@ pub(super) struct Staged {
 #[derive(Clone, Default)]
 pub(super) struct Naive {
     pub(super) time: u64,
+    /// The time up to which versions have expired: the leader's clock from level 2 on.
+    passed: u64,
     level: u32,
     last_version: u64,
     fence: u64,
@@ -128,6 +130,7 @@ impl Naive {
         command: &Command,
     ) -> Outcome {
         self.time = self.time.max(time);
+        self.passed = if self.level >= 2 { time } else { self.time };
         let known = self.answers.iter().find(|(_, id, _)| Some(*id) == request);
         let outcome = match known {
             Some((_, _, outcome)) => outcome.clone(),
@@ -148,14 +151,14 @@ impl Naive {
     }
 
     /// Versions that may go, as the index has them: those that go first first.
-    pub(super) fn due(&self) -> Vec<(ContainerId, ObjectName, Version)> {
+    pub(super) fn due(&self, time: u64) -> Vec<(ContainerId, ObjectName, Version)> {
         let mut due = Vec::new();
         for (id, container) in &self.containers {
             if container.hidden || container.frozen.at(self.time) {
                 continue;
             }
             for (name, stored) in container.all() {
-                let is_due = stored.delete_at.is_some_and(|at| at <= self.time / 1_000_000);
+                let is_due = stored.delete_at.is_some_and(|at| at <= time / 1_000_000);
                 if is_due && !stored.is_marker() {
                     due.push((stored.delete_at, (*id, name, stored.version)));
                 }
@@ -402,7 +405,7 @@ impl Naive {
         condition: &Precondition,
     ) -> Result<&mut Stored, ErrorKind> {
         let latest = self.latest(id, name)?;
-        check(condition, latest.as_ref(), self.time)?;
+        check(condition, latest.as_ref(), self.passed)?;
         let wanted = version.or(latest.map(|v| v.version)).ok_or(ErrorKind::NotFound)?;
         let found = self.container(id)?.find(name, wanted);
         found.filter(|v| !v.is_marker()).ok_or(ErrorKind::NotFound)

@@ -8,8 +8,7 @@ use crate::{
     read,
 };
 use model::{
-    ContainerId, ContentId, ErrorKind, Frozen, JobId, ObjectName, PartitionId, Precondition,
-    Version, Versioning,
+    ContainerId, ContentId, ErrorKind, Frozen, JobId, ObjectName, PartitionId, Version, Versioning,
 };
 use proptest::prelude::*;
 
@@ -87,13 +86,13 @@ fn a_purge_keeps_the_current_version() {
     machine.ok(Command::RaiseFeatureLevel { level: 2 });
     let before = machine.versions(&c, "o");
     let object: ObjectName = "o".parse().unwrap();
-    let (current, precondition) = (before[3].0, Precondition::None);
+    let current = before[3].0;
     machine.ok(Command::MakeCurrent(MakeCurrent {
         container: c,
         object: object.clone(),
         version: current,
         until: None,
-        precondition,
+        conditions: Vec::new(),
     }));
     // The delete marker on top is old enough to go with all that it covers, but covers nothing.
     let markers_before = Some(machine.time + 1);
@@ -126,7 +125,7 @@ fn a_flush_removes_the_expiry_of_a_version_that_named_another() {
         object: "o".parse().unwrap(),
         version,
         until: Some(seconds + 10),
-        precondition: Precondition::None,
+        conditions: Vec::new(),
     }));
     let incarnation = machine.incarnation(&c);
     machine.ok(Command::Flush(Flush { container: c, incarnation, limit: 10, delete_grace: 1 }));

@@ -1,22 +1,26 @@
 //! One of everything.
 
+mod levels;
+
+pub(super) use levels::{of_level, partition_at};
+
 use super::harness::{
     DAY, EC22, Machine, START, blob, create_container, extent, id, pages, properties,
 };
 use crate::{
     Command, CommitExtent, CommitMode, ContainerCounters, ContainerState, CorrectCounters,
     CreateContainer, CreateSnapshot, Damage, DeleteObject, DeletionKey, DiscardSnapshot, Drain,
-    DropImported, Expire, Flush, Id, ImportBody, ImportVersion, InitCluster, MakeCurrent,
-    Postponed, PropertyChanges, PublishSnapshot, Purge, PurgeCursor, PutUser, Rebuilding,
-    RecordScan, RegisterVolume, RemoveObject, RepairKey, Rows, Rules, ScanCursor, ScanStep,
-    SetFrozen, StoreObject, Swap, Truncate, UpdateContainer, UpdateObject, Whole,
+    DropImported, Expire, Flush, ImportBody, ImportVersion, InitCluster, Postponed,
+    PropertyChanges, PublishSnapshot, Purge, PurgeCursor, PutUser, Rebuilding, RecordScan,
+    RegisterVolume, RepairKey, Rows, ScanCursor, ScanStep, SetFrozen, Swap, Truncate,
+    UpdateContainer, UpdateObject, Whole,
 };
 use model::{
     Administrative, ChunkName, ClusterId, ContentId, Extent, Frozen, JobId, Liveness, Node, NodeId,
     PartitionId, Policy, Precondition, Role, SmallObjects, Version, Versioning, VolumeId, WriteId,
 };
 
-/// Every command, with every part of it filled.
+/// Every command of the first release, with every part of it filled.
 pub(super) fn commands() -> Vec<Command> {
     let mut all = accounts();
     all.extend(containers());
@@ -35,32 +39,6 @@ pub(super) fn commands() -> Vec<Command> {
         live_bytes: 3,
     }));
     all
-}
-
-/// Every command that belongs to feature level 2.
-pub(super) fn of_level_2() -> Vec<Command> {
-    let container = id("a", "c");
-    let object: model::ObjectName = "o".parse().unwrap();
-    let commit = Machine::new().commit(&container, "o", 5000);
-    vec![
-        Command::StoreObject(Box::new(StoreObject { commit, rules: Rules::Swift })),
-        Command::RemoveObject(RemoveObject {
-            container,
-            object: object.clone(),
-            which: Some(Id::Number(Version(10))),
-            rules: Rules::S3,
-            missing: Some("EC42".parse().unwrap()),
-            precondition: Precondition::Absent,
-            delete_grace: DAY,
-        }),
-        Command::MakeCurrent(MakeCurrent {
-            container,
-            object,
-            version: Version(10),
-            until: Some(9),
-            precondition: Precondition::None,
-        }),
-    ]
 }
 
 fn changes() -> PropertyChanges {

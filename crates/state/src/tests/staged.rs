@@ -177,7 +177,8 @@ fn ten_thousand_metachunks_are_put_read_cut_drained_and_deleted() {
     }
     let incarnation = machine.incarnation(&c);
     for page in pages(&c, incarnation, &extent) {
-        let entry = crate::Entry { index: 1, time: 1, request: None, command: stage(&page) };
+        let entry =
+            crate::Entry { index: 1, time: 1, ahead: 0, request: None, command: stage(&page) };
         assert!(entry.encode(0).unwrap().len() < MAX_ENTRY_BYTES / 4);
         machine.ok(stage(&page));
     }

@@ -1,18 +1,19 @@
 //! The rules of versions: requests of S3 and of Swift to one object, compared with a plain model of
 //! each. Half of the histories begin with versions that were stored below feature level 2.
 
-use super::harness::{Machine, create_container, delete, id, properties};
+use super::{
+    harness::{Machine, create_container, delete, id, properties},
+    objects::{SECOND, make_current, remove},
+};
 use crate::{
-    Command, CommitMode, Expire, Flush, Id, MakeCurrent, PropertyChanges, Purge, RemoveObject,
-    Rules, StoreObject, UpdateContainer, UpdateObject,
+    Command, CommitMode, Expire, Flush, PropertyChanges, Purge, RemoveObject, StoreObject,
+    UpdateContainer, UpdateObject,
     kv::head::{self, Head},
     read,
 };
-use model::{ContainerId, Precondition, Version, Versioning};
+use model::{ContainerId, Precondition, Rules, Version, VersionId as Id, Versioning, Which};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
-
-const SECOND: u64 = 1_000_000;
 
 /// A revision as clients see it: its id, its size or that it is a delete marker, whether it is
 /// current. The size tells contents apart.
@@ -285,21 +286,18 @@ impl Run {
                 } else {
                     commit.delete_at = until;
                 }
-                let mode = commit.mode;
-                let command = Command::StoreObject(Box::new(StoreObject { commit, rules }));
-                let crate::Answer::Committed { version, .. } = self.machine.ok(command) else {
-                    unreachable!()
-                };
-                if mode == CommitMode::Append {
+                if commit.mode == CommitMode::Append {
+                    let version = self.machine.put_commit(commit);
                     self.s3.append(self.state, version, size);
                     self.swift.append(self.state, version, size);
                 } else {
+                    let version = self.machine.stored(StoreObject { rules, ..commit.into() });
                     self.s3.store(self.state, version, Some(size));
                     self.swift.store(self.state, version, size, until);
                 }
             }
             52..68 => {
-                self.remove(None, rules);
+                self.remove(Which::Current, rules);
                 let newest = self.heads().first().map_or(Version(0), |(version, _)| *version);
                 match self.state {
                     Versioning::Suspended => self.s3.remove(Id::Null),
@@ -310,7 +308,7 @@ impl Run {
             _ if self.state == Versioning::Suspended && self.kind != Kind::Mixed => {}
             68..85 => {
                 let named = if is_null { Id::Null } else { Id::Number(version) };
-                self.remove(Some(named), rules);
+                self.remove(if is_null { Which::Null } else { Which::Number(version) }, rules);
                 self.s3.remove(named);
                 match is_null {
                     true => self.swift.slot = None,
@@ -319,13 +317,7 @@ impl Run {
             }
             92.. if self.kind == Kind::Mixed => self.sweep(step),
             _ if self.kind != Kind::S3 && !is_null => {
-                let command = Command::MakeCurrent(MakeCurrent {
-                    container: self.container,
-                    object: "o".parse().unwrap(),
-                    version,
-                    until,
-                    precondition: Precondition::None,
-                });
+                let command = make_current(version, until);
                 let is_version = heads.iter().any(|(v, head)| *v == version && !head.is_marker());
                 assert_eq!(self.machine.run(command).is_ok(), is_version);
                 self.swift.make_current(version, until);
@@ -340,16 +332,9 @@ impl Run {
         self.check();
     }
 
-    fn remove(&mut self, which: Option<Id>, rules: Rules) {
-        self.machine.ok(Command::RemoveObject(RemoveObject {
-            container: self.container,
-            object: "o".parse().unwrap(),
-            which,
-            rules,
-            missing: Some("EC22".parse().unwrap()),
-            precondition: Precondition::None,
-            delete_grace: 1000,
-        }));
+    fn remove(&mut self, which: Which, rules: Rules) {
+        let missing = Some("EC22".parse().unwrap());
+        self.machine.ok(RemoveObject { missing, ..remove(rules, which) });
     }
 
     /// Flushes a part of the container, or purges it, which leaves the current version.

@@ -9,7 +9,7 @@ use crate::{
 use client::{Client, Removed, Snapshot};
 use futures::TryStreamExt;
 use gateway::whole::Kind;
-use model::{AccountName, ContainerName};
+use model::{AccountName, ContainerName, ObjectEntry};
 use serde::Serialize;
 use std::ffi::{OsStr, OsString};
 
@@ -20,6 +20,9 @@ struct Gone<'a> {
     container: &'a str,
     #[serde(flatten)]
     removed: Removed,
+    /// After a flush: the versions that stayed because they are locked.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    locked: Option<u64>,
 }
 
 /// A container that its account was told of.
@@ -64,7 +67,8 @@ pub async fn run(
         ContainerAction::Flush { container, fast } => {
             let name = given::container(&container)?;
             let flush = client.flush_container(account, &name).fast(fast);
-            upkeep.gone(flush.await, &name, &container).await?;
+            let done = async { Ok((flush.await?, Some(upkeep.locked(&name).await?))) };
+            upkeep.gone(done.await, &name, &container).await?;
         }
         ContainerAction::Purge { container, keep, markers_older_than } => {
             let name = given::container(&container)?;
@@ -75,7 +79,7 @@ pub async fn run(
             if let Some(age) = markers_older_than {
                 purge = purge.markers_older_than(age.0);
             }
-            upkeep.gone(purge.await, &name, &container).await?;
+            upkeep.gone(purge.await.map(|removed| (removed, None)), &name, &container).await?;
         }
         ContainerAction::Refresh { containers } => return upkeep.tell(&containers, false).await,
         ContainerAction::Touch { containers } => return upkeep.tell(&containers, true).await,
@@ -93,24 +97,43 @@ impl Upkeep<'_> {
 
     async fn gone(
         &self,
-        done: Result<Removed, client::Error>,
+        done: Result<(Removed, Option<u64>), client::Error>,
         container: &ContainerName,
         given: &OsStr,
     ) -> anyhow::Result<()> {
-        let removed = match done {
-            Ok(removed) => removed,
+        let (removed, locked) = match done {
+            Ok(done) => done,
             Err(error) => return Err(self.named(error, given).await),
         };
         let (account, container) = (self.account.as_str(), container.as_str());
-        let gone = Gone { account, container, removed };
+        let gone = Gone { account, container, removed, locked };
         Ok(self.output.show(&gone, |gone| {
             let versions = size::count(gone.removed.versions, "version");
             let markers = match gone.removed.markers {
                 0 => String::new(),
                 markers => format!(" and {}", size::count(markers, "delete marker")),
             };
-            format!("removed {versions}{markers} from {}", printable(gone.container))
+            let stayed = match gone.locked {
+                Some(locked @ 1..) => format!("; {} stayed", size::count(locked, "locked version")),
+                _ => String::new(),
+            };
+            format!("removed {versions}{markers} from {}{stayed}", printable(gone.container))
         })?)
+    }
+
+    /// How many versions of a container are locked now.
+    async fn locked(&self, container: &ContainerName) -> Result<u64, client::Error> {
+        if self.client.show_container(self.account, container).await?.lock.is_none() {
+            return Ok(0);
+        }
+        let now = session::now(self.client).await?;
+        let mut entries =
+            self.client.list_objects(self.account, container).versions(true).entries();
+        let mut count = 0;
+        while let Some(ObjectEntry { lock, .. }) = entries.try_next().await? {
+            count += u64::from(lock.hold || lock.retention.is_some_and(|r| r.until > now));
+        }
+        Ok(count)
     }
 
     /// Refreshes containers, or touches those that must exist.
@@ -178,7 +201,7 @@ impl Upkeep<'_> {
         if args.discard {
             let removed = self.client.discard_snapshot(&to_account, &to_container).await?;
             let (account, container) = (to_account.as_str(), to_container.as_str());
-            let gone = Gone { account, container, removed };
+            let gone = Gone { account, container, removed, locked: None };
             return Ok(self.output.show(&gone, |gone| {
                 let versions = size::count(gone.removed.versions, "version");
                 format!("discarded {}: {versions}", printable(gone.container))

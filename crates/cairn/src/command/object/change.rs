@@ -3,11 +3,12 @@
 use super::{Place, names};
 use crate::{
     arguments::{Change, ObjectArgs, Removal},
-    command::{given, kept},
+    command::{given, kept, session},
     failure::usage,
+    output::printable,
 };
 use client::Error;
-use model::{ContainerName, Object, Properties, Version};
+use model::{Condition, ContainerName, DescriptionChanges, Object, Properties, Rules, Version};
 
 /// Changes of an object. Properties that a gateway keeps with it stay.
 #[derive(Default)]
@@ -28,7 +29,7 @@ pub async fn set(
     change: &Change,
 ) -> anyhow::Result<()> {
     let delete_at_time = match delete_at {
-        Some(at) => Some(Some(given::time_to_come(at, place.now().await?)?)),
+        Some(at) => Some(Some(given::time_to_come(at, session::now(&place.client).await?)?)),
         None => None,
     };
     let changes = Changes {
@@ -67,36 +68,69 @@ pub async fn unset(
 async fn change_object(place: &Place, args: &ObjectArgs, changes: Changes) -> anyhow::Result<()> {
     let (container, object) = names(args)?;
     let version = args.version.map(Version);
+    let mut tried = None;
     loop {
         let shown = place.look(&container, &object, version).await?;
-        match change(place, &container, &shown, &changes).await {
+        let is_another = tried.replace(shown.entry.version) != Some(shown.entry.version);
+        let is_chosen = shown.entry.current_since.or(shown.entry.current_until).is_some();
+        let done = match kept::current(&shown.entry) {
+            Some(current) => change_pointer(place, &container, &shown, current, &changes).await,
+            None if version.is_none() && is_chosen => {
+                change_chosen(place, &container, &shown, &changes).await
+            }
+            None => update(place, &container, &shown, &changes, changes.delete_at).await,
+        };
+        match done {
             // It was overwritten meanwhile.
-            Err(Error::NoSuchObject(_)) if version.is_none() => {}
+            Err(Error::NoSuchObject(_) | Error::Precondition(_))
+                if version.is_none() && is_another => {}
             done => {
                 done?;
-                return place.changed(args).await;
+                return place
+                    .changed(args, format!("changed {}", printable(object.as_str())))
+                    .await;
             }
         }
     }
 }
 
-/// Changes a version. If that is a pointer to an older one, users see what is said of the older one; but
-/// when the object is deleted by itself is said of the pointer.
-async fn change(
+/// Changes an object whose version was made current, or is current until a time. The object's end
+/// is that time, and the version outlives it.
+async fn change_chosen(
     place: &Place,
     container: &ContainerName,
     shown: &Object,
     changes: &Changes,
 ) -> Result<(), Error> {
-    if let Some(version) = kept::current(&shown.entry) {
-        match place.look(container, &shown.entry.name, Some(version)).await {
-            Ok(current) => update(place, container, &current, changes, None).await?,
-            // It is gone: there is nothing that users see.
-            Err(Error::NoSuchObject(_)) => {}
-            Err(error) => return Err(error),
+    // An end that the version has itself would come in place of the new one.
+    let own_end = changes.delete_at.and(shown.entry.delete_at).map(|_| None);
+    update(place, container, shown, changes, own_end).await?;
+    let Some(until) = changes.delete_at else { return Ok(()) };
+    let client = place.client.with_rules(Rules::Swift);
+    let unchanged = DescriptionChanges::default();
+    let describe = client.describe_object(&place.account, container, &shown.entry.name, unchanged);
+    describe.delete_at(until).condition(Condition::Version(shown.entry.version)).await.map(drop)
+}
+
+/// Changes an object whose current version is named by a pointer of the first release's gateway.
+/// Readers see the description of that version; listings and expiry go by the pointer.
+async fn change_pointer(
+    place: &Place,
+    container: &ContainerName,
+    pointer: &Object,
+    current: Version,
+    changes: &Changes,
+) -> Result<(), Error> {
+    let current = place.look(container, &pointer.entry.name, Some(current)).await;
+    match (update(place, container, pointer, changes, changes.delete_at).await, current) {
+        (Ok(()), Ok(current)) => update(place, container, &current, changes, None).await,
+        (Ok(()), Err(Error::NoSuchObject(_))) => Ok(()),
+        // From level 2 on a pointer takes no changes: the first change of its object removes it.
+        (Err(Error::NoSuchObject(_)), Ok(current)) if pointer.entry.latest => {
+            change_chosen(place, container, &current, changes).await
         }
+        (Err(error), _) | (_, Err(error)) => Err(error),
     }
-    update(place, container, shown, changes, changes.delete_at).await
 }
 
 async fn update(

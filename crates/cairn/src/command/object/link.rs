@@ -3,7 +3,7 @@
 use super::Place;
 use crate::{
     arguments::LinkArgs,
-    command::{given, kept, session},
+    command::{given, kept, locks, session},
     output::{printable, size},
 };
 use client::Linked;
@@ -35,11 +35,12 @@ pub async fn run(place: &Place, args: LinkArgs) -> anyhow::Result<()> {
     };
     let properties = given::properties(&args.properties)?;
     let content = args.content_id.as_deref().map(given::content_id).transpose()?;
+    let lock = locks::of_version(&args.lock, &place.client).await?;
     let linked = async {
         let mut version = args.version.map(Version);
         let mut object = place.look(&container, &object, version).await?;
         if let Some(current) = kept::current(&object.entry) {
-            // The latest version has no content, and says that this one is current.
+            // A pointer of the first release's gateway: it has no content, and names this version.
             object = place.look(&container, &object.entry.name, Some(current)).await?;
         }
         let (from, to) = (&place.account, &to_account);
@@ -58,6 +59,9 @@ pub async fn run(place: &Place, args: LinkArgs) -> anyhow::Result<()> {
         }
         if let Some(id) = content {
             link = link.content(id);
+        }
+        if let Some(lock) = lock {
+            link = link.lock(lock);
         }
         if args.if_absent {
             link = link.precondition(Precondition::Absent);

@@ -1,10 +1,14 @@
 //! `cairn object`.
 
 mod change;
+mod current;
+mod delete;
 mod get;
 mod head;
 mod link;
+mod list;
 mod locate;
+mod lock;
 mod perfdata;
 mod put;
 mod repair;
@@ -15,49 +19,17 @@ mod truncate;
 mod upkeep;
 mod view;
 
-use super::{
-    each::{Each, told},
-    given, listing, session,
-};
+use super::{given, session};
 use crate::{
-    arguments::{ListArgs, ObjectAction, ObjectArgs, ObjectCommand, SeveralArgs},
+    arguments::{DeleteArgs, ObjectAction, ObjectArgs, ObjectCommand, SeveralArgs},
     failure::{Exit, usage},
-    output::{Output, printable, size, time},
+    output::{Output, printable},
 };
 use client::Client;
 use gateway::whole::{self, Kind, Unreadable, Whole};
-use model::{
-    AccountName, ContainerName, ErrorKind, Object, ObjectEntry, ObjectName, Subject, Version,
-};
-use serde::Serialize;
-use std::{
-    ffi::{OsStr, OsString},
-    time::{Duration, UNIX_EPOCH},
-};
+use model::{AccountName, ContainerName, ErrorKind, Object, ObjectName, Subject, Version};
+use std::{ffi::OsStr, time::Duration};
 use view::View;
-
-/// The outcome of a deletion.
-#[derive(Serialize)]
-struct Deleted<'a> {
-    account: &'a str,
-    container: &'a str,
-    object: &'a str,
-    /// The version that is gone, or that of the delete marker.
-    version: Version,
-    /// Whether a delete marker hides the object and the versions of it that are kept.
-    marker: bool,
-}
-
-/// The entries and fields that a listing shows.
-#[derive(Clone, Copy)]
-struct Shown {
-    versions: bool,
-    /// Older versions of the marker than this one too.
-    behind: Option<Version>,
-    deleted: bool,
-    with_deleted: bool,
-    properties: bool,
-}
 
 /// The store, and the account to work in.
 struct Place {
@@ -99,19 +71,12 @@ pub async fn run(command: ObjectCommand, output: Output) -> anyhow::Result<Exit>
         ObjectAction::Head { object, trust_level } => {
             return head::run(&place, &object, trust_level).await;
         }
-        ObjectAction::List {
-            container,
-            list,
-            versions,
-            version_marker,
-            deleted,
-            with_deleted,
-            properties,
-        } => {
-            let behind = version_marker.map(Version);
-            let shown = Shown { versions, behind, deleted, with_deleted, properties };
-            place.list(&container, &list, shown).await
+        ObjectAction::List(args) => list::run(&place, &args).await,
+        ObjectAction::MakeCurrent { object, until } => {
+            current::run(&place, &object, until.as_deref()).await
         }
+        ObjectAction::Lock(args) => lock::lock(&place, args).await,
+        ObjectAction::Unlock(args) => lock::unlock(&place, args).await,
         ObjectAction::Truncate { object, size } => truncate::run(&place, &object, size.0).await,
         ObjectAction::Link(args) => link::run(&place, args).await,
         ObjectAction::Drain(args) => return upkeep::drain(&place, &args).await,
@@ -126,13 +91,10 @@ pub async fn run(command: ObjectCommand, output: Output) -> anyhow::Result<Exit>
             let wait = if no_wait { Duration::ZERO } else { wait.0 };
             repair::run(&place, &object, wait).await
         }
-        ObjectAction::Delete { container, objects, version } => {
-            let done = place.delete(&container, &objects, version).await;
-            return match done {
-                Ok(exit) => Ok(exit),
-                Err(error) => Err(place.naming(error, &container).await),
-            };
-        }
+        ObjectAction::Delete(args) => match delete::run(&place, &args).await {
+            Ok(exit) => return Ok(exit),
+            Err(error) => Err(error),
+        },
         ObjectAction::Set { object, mime_type, delete_at, change } => {
             change::set(&place, &object, mime_type.as_deref(), delete_at.as_deref(), &change).await
         }
@@ -156,7 +118,7 @@ impl Place {
         session::naming(error, &self.client, &self.account, container).await
     }
 
-    /// A version of an object, or the latest.
+    /// A version of an object, or the current one.
     async fn look(
         &self,
         container: &ContainerName,
@@ -194,6 +156,7 @@ impl Place {
         let kind = Kind::of(&shown.entry, &shown.properties);
         let (entry, mut etag) = whole::listed(&shown.entry);
         shown.entry = entry;
+        shown.entry.tags = Some(shown.description.tags.clone());
         if kind.is_some() {
             let names = (&self.account, &container, &object);
             match Whole::find(&self.client, names, args.version.map(Version), false).await {
@@ -231,13 +194,12 @@ impl Place {
         Err(model::Error::new(ErrorKind::Conflict, Subject::Object, why).into())
     }
 
-    /// Says that an object was changed; with `--json`, prints the object as it is now.
-    async fn changed(&self, args: &ObjectArgs) -> anyhow::Result<()> {
+    /// Says how an object was changed; with `--json`, prints the object as it is now.
+    async fn changed(&self, args: &ObjectArgs, text: String) -> anyhow::Result<()> {
         if self.output.json {
             return self.show(args).await;
         }
-        let object = printable(&args.object.to_string_lossy());
-        Ok(self.output.show(&(), |()| format!("changed {object}"))?)
+        Ok(self.output.show(&(), |()| text)?)
     }
 
     /// Finds out which object, in which version, has the content whose id was given.
@@ -245,7 +207,7 @@ impl Place {
         let container = given::container(action.container_mut())?;
         let Some((object, version)) = action.object_mut() else {
             return Err(match action {
-                ObjectAction::Delete { objects, .. }
+                ObjectAction::Delete(DeleteArgs { objects, .. })
                 | ObjectAction::Drain(SeveralArgs { objects, .. })
                 | ObjectAction::Touch(SeveralArgs { objects, .. }) => {
                     usage!("--content goes with one object, not with {}", objects.len())
@@ -267,126 +229,4 @@ impl Place {
         *version = Some(found.0);
         Ok(())
     }
-
-    async fn list(&self, container: &OsStr, args: &ListArgs, shown: Shown) -> anyhow::Result<()> {
-        let Shown { versions, behind, deleted, with_deleted, properties } = shown;
-        let container = given::container(container)?;
-        let mut wanted = listing::Wanted::new(args)?.behind(behind);
-        let mut first = true;
-        while let Some((limit, next)) = wanted.next_page() {
-            let mut page = self
-                .client
-                .list_objects(&self.account, &container)
-                .prefix(&wanted.prefix)
-                .delimiter(&wanted.delimiter)
-                .marker(&wanted.marker)
-                .end_marker(&wanted.end_marker)
-                .reverse(wanted.reverse)
-                .versions(versions)
-                .deleted(deleted)
-                .with_deleted(with_deleted)
-                .properties(properties)
-                .limit(limit);
-            if let Some(next) = next {
-                page = page.resume(next);
-            }
-            let page = wanted.take(page.await?);
-            let versions = versions || deleted || with_deleted;
-            let mut columns = vec![">SIZE", "MODIFIED"];
-            if versions {
-                columns.extend([">VERSION", "STATE"]);
-            }
-            columns.push("NAME");
-            if properties {
-                columns.push("PROPERTIES");
-            }
-            let columns = &columns[..];
-            let row = |entry: &ObjectEntry| row(entry, versions);
-            listing::show(self.output, &page, columns, first, row, view::entry)?;
-            first = false;
-        }
-        Ok(())
-    }
-
-    async fn delete(
-        &self,
-        container: &OsStr,
-        objects: &[OsString],
-        version: Option<u64>,
-    ) -> anyhow::Result<Exit> {
-        let container = given::container(container)?;
-        let names = given::all(objects, given::object)?;
-        if version.is_some() && names.len() > 1 {
-            return Err(usage!("--version goes with one object, not with {}", names.len()));
-        }
-        let mut each = Each::of(self.output, names.len());
-        let outcomes = match version {
-            Some(version) => {
-                let [object] = &names[..] else { return Ok(each.exit()) };
-                let delete = self.client.delete_object(&self.account, &container, object);
-                vec![(object.clone(), delete.version(Version(version)).await)]
-            }
-            None => self.client.delete_objects(&self.account, &container, names).await?,
-        };
-        for (object, outcome) in outcomes {
-            let done = outcome.map(|client::Deleted { version, marker }| {
-                let deleted = Deleted {
-                    account: self.account.as_str(),
-                    container: container.as_str(),
-                    object: object.as_str(),
-                    version,
-                    marker,
-                };
-                self.output.show(&deleted, Deleted::text)
-            });
-            each.take(told(done))?;
-        }
-        Ok(each.exit())
-    }
-
-    /// The cluster's time, in seconds since 1970: objects expire by it, and this machine's clock may
-    /// be off.
-    async fn now(&self) -> anyhow::Result<u64> {
-        let cluster = self.client.cluster();
-        // The map tells the time.
-        cluster.cached_map().await?;
-        let clock = UNIX_EPOCH.elapsed().unwrap_or_default().as_micros() as u64;
-        Ok(cluster.time(clock) / 1_000_000)
-    }
-}
-
-impl Deleted<'_> {
-    fn text(&self) -> String {
-        let object = printable(self.object);
-        match self.marker {
-            true => format!(
-                "deleted {object}: its delete marker {} hides the versions that are kept",
-                self.version
-            ),
-            false => format!("deleted version {} of {object}", self.version),
-        }
-    }
-}
-
-fn row(entry: &ObjectEntry, versions: bool) -> Vec<String> {
-    let size = match entry.marker {
-        true => "-".to_owned(),
-        false => size::human(whole::listed(entry).0.size),
-    };
-    let mut row = vec![size, time::rfc3339(entry.modified)];
-    if versions {
-        let state = match (entry.marker, entry.latest) {
-            (true, true) => "deleted",
-            (true, false) => "marker",
-            (false, true) => "latest",
-            (false, false) => "old",
-        };
-        row.extend([entry.version.to_string(), state.to_owned()]);
-    }
-    row.push(entry.name.to_string());
-    if let Some(properties) = &entry.properties {
-        let pairs = properties.iter().map(|(key, value)| format!("{key}={value}"));
-        row.push(pairs.collect::<Vec<_>>().join(" "));
-    }
-    row
 }

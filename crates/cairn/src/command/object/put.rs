@@ -3,7 +3,7 @@
 use super::{Place, perfdata, perfdata::Perfdata, source};
 use crate::{
     arguments::PutArgs,
-    command::given,
+    command::{given, locks, session},
     failure::usage,
     output::{printable, size},
 };
@@ -34,9 +34,10 @@ pub async fn run(place: &Place, args: PutArgs) -> anyhow::Result<()> {
     let properties = given::properties(&args.properties)?;
     let policy: Option<PolicyName> = args.policy.map(|p| p.parse()).transpose()?;
     let delete_at = match args.delete_at {
-        Some(at) => Some(given::time_to_come(&at, place.now().await?)?),
+        Some(at) => Some(given::time_to_come(&at, session::now(&place.client).await?)?),
         None => None,
     };
+    let lock = locks::of_version(&args.lock, &place.client).await?;
     // The grammar lets nothing else through.
     let file = args.file.ok_or_else(|| usage!("a file is missing"))?;
     let mime_type = match args.mime_type {
@@ -66,6 +67,9 @@ pub async fn run(place: &Place, args: PutArgs) -> anyhow::Result<()> {
     }
     if let Some(id) = &args.content_id {
         put = put.content(given::content_id(id)?);
+    }
+    if let Some(lock) = lock {
+        put = put.lock(lock);
     }
     if args.if_absent {
         put = put.precondition(Precondition::Absent);

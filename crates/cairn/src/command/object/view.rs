@@ -1,11 +1,11 @@
 //! Objects as they are shown.
 
 use crate::{
-    command::account::properties_text,
+    command::{account::properties_text, locks},
     output::{printable, size, time},
 };
 use gateway::whole::{self, Kind};
-use model::{AccountName, ContainerName, Method, Object, ObjectEntry, Properties};
+use model::{AccountName, ContainerName, Method, Object, ObjectEntry, Properties, VersionId};
 use serde::Serialize;
 
 /// A version of an object as machines see it: what listings show of it, its entity tag, and
@@ -29,12 +29,39 @@ struct Entry<'a> {
     #[serde(flatten)]
     entry: &'a ObjectEntry,
     etag: Option<String>,
+    /// Whether gateways give it the id `null`: a write replaces it while versions are paused.
+    null_version: bool,
+}
+
+impl<'a> Entry<'a> {
+    fn of(entry: &'a ObjectEntry, etag: Option<String>) -> Self {
+        Self { entry, etag, null_version: entry.id == Some(VersionId::Null) }
+    }
+}
+
+/// Properties or tags on one line.
+pub fn pairs(pairs: &Properties) -> String {
+    pairs.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" ")
+}
+
+/// The lines that only some versions have: their ends, lock and tags.
+fn particulars(entry: &ObjectEntry) -> String {
+    let mut lines = Vec::new();
+    lines.extend(entry.current_since.map(|at| ("current", format!("since {}", time::rfc3339(at)))));
+    lines.extend(entry.current_until.map(|at| ("current", format!("until {}", time::second(at)))));
+    let waits = entry.lock.expiry(entry.delete_at) != entry.delete_at;
+    let waits = if waits { ", but not before its lock ends" } else { "" };
+    lines.extend(entry.delete_at.map(|at| ("goes", format!("{}{waits}", time::second(at)))));
+    lines.extend(locks::version_phrases(entry.lock).into_iter().map(|phrase| ("lock", phrase)));
+    let tags = entry.tags.as_ref().filter(|tags| !tags.is_empty());
+    lines.extend(tags.map(|tags| ("tags", printable(&pairs(tags)))));
+    lines.iter().map(|(name, value)| format!("{name:12}{value}\n")).collect()
 }
 
 /// An entry of a listing as machines see it.
 pub fn entry(entry: &ObjectEntry) -> serde_json::Value {
     let (entry, etag) = whole::listed(entry);
-    serde_json::json!(Entry { entry: &entry, etag })
+    serde_json::json!(Entry::of(&entry, etag))
 }
 
 impl<'a> View<'a> {
@@ -44,7 +71,7 @@ impl<'a> View<'a> {
             account: account.as_str(),
             container: container.as_str(),
             object: object.entry.name.as_str(),
-            entry: Entry { entry: &object.entry, etag: object.entry.etag() },
+            entry: Entry::of(&object.entry, object.entry.etag()),
             kind: None,
             method: object.method,
             properties: &object.properties,
@@ -59,22 +86,20 @@ impl<'a> View<'a> {
 
     /// For people.
     pub fn text(&self) -> String {
-        let Entry { entry, etag } = &self.entry;
+        let Entry { entry, etag, null_version } = &self.entry;
         let state = match (entry.marker, entry.latest) {
             (true, _) => ", a delete marker",
             (false, true) => ", the latest",
             (false, false) => "",
         };
-        let goes = entry.delete_at.map_or(String::new(), |seconds| {
-            format!("goes        {}\n", time::rfc3339(seconds.saturating_mul(1_000_000)))
-        });
+        let null = if *null_version { ", the null version" } else { "" };
         let kind = self.kind.map_or(String::new(), |kind| format!(", a {kind}"));
         let method = self.method.map_or(String::new(), |method| format!(" ({method})"));
         let drained = if entry.drained { " (drained: its bytes are gone)" } else { "" };
         format!(
-            "object      {}{kind}\ncontainer   {}\naccount     {}\nversion     {}{state}\n\
+            "object      {}{kind}\ncontainer   {}\naccount     {}\nversion     {}{state}{null}\n\
              size        {} ({})\netag        {}\nmime type   {}\npolicy      {}{method}\n\
-             content     {}{drained}\ncreated     {}\nmodified    {}\n{goes}{}",
+             content     {}{drained}\ncreated     {}\nmodified    {}\n{}{}",
             printable(self.object),
             printable(self.container),
             printable(self.account),
@@ -87,6 +112,7 @@ impl<'a> View<'a> {
             entry.content,
             time::rfc3339(entry.created),
             time::rfc3339(entry.modified),
+            particulars(entry),
             properties_text(self.properties),
         )
     }

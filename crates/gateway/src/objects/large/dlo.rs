@@ -14,6 +14,7 @@ use crate::{
 };
 use client::{
     AccountName, ContainerName, ListedName, Object, ObjectEntry, ObjectName, Properties, Version,
+    Which,
 };
 use futures::{StreamExt, TryStreamExt, stream};
 use md5::{Digest, Md5};
@@ -144,10 +145,14 @@ impl Pages {
 
     /// Unless it is not there any more.
     async fn listed(&self, mut entry: ObjectEntry) -> Result<Option<Listed>, Error> {
-        if entry::pointed(&entry).is_some() {
+        if self.reader.pointed(&entry).is_some() {
             let container = &self.manifest.container;
-            let place =
-                Place { account: &self.account, container, object: &entry.name, version: None };
+            let place = Place {
+                account: &self.account,
+                container,
+                object: &entry.name,
+                which: Which::Current,
+            };
             entry = match self.reader.there(place).await? {
                 Some(current) => current.entry,
                 None => return Ok(None),

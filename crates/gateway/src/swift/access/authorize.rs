@@ -6,7 +6,7 @@ use crate::{
         error::Error,
         gateway::Gateway,
         properties,
-        rights::{Access, Rights},
+        rights::{Action, Privileges, Rights},
     },
     swift::{
         access::{
@@ -18,7 +18,7 @@ use crate::{
         refusal::Refusal,
     },
 };
-use client::{AccountName, Container, ContainerName};
+use client::{Container, ContainerName, Rules};
 use futures::{FutureExt, future::BoxFuture};
 use http::Method;
 use std::sync::Arc;
@@ -66,9 +66,8 @@ impl Call {
             caller: self.caller.clone(),
             referrer: self.header("referer").map(str::to_owned),
         };
-        let owner = asker.may(method, account, container, in_object).await?;
-        let exceeds_quotas = self.caller.is_reseller();
-        Ok(Authority { owner, exceeds_quotas, ..Authority::of(&self.gateway, Arc::new(asker)) })
+        let action = Action { method, account: &account.name, container, in_object };
+        Ok(Authority::check(&self.gateway, Arc::new(asker), action, Rules::Swift).await?)
     }
 
     /// How somebody who may not is sent away.
@@ -78,16 +77,11 @@ impl Call {
 }
 
 impl Rights for Asker {
-    fn may_read<'a>(
-        &'a self,
-        account: &'a AccountName,
-        container: &'a ContainerName,
-        what: Access,
-    ) -> BoxFuture<'a, Result<(), Error>> {
+    fn permit<'a>(&'a self, action: Action<'a>) -> BoxFuture<'a, Result<Privileges, Error>> {
         async move {
-            let account = Account::named(account);
-            let in_object = what == Access::Object;
-            self.may(&Method::GET, &account, Some(container), in_object).await.map(drop)
+            let Action { method, account, container, in_object } = action;
+            let owner = self.may(method, &Account::named(account), container, in_object).await?;
+            Ok(Privileges { owner, exceeds_quotas: self.caller.is_reseller() })
         }
         .boxed()
     }

@@ -2,12 +2,7 @@
 
 use crate::{
     http::path::{escape, unescape},
-    objects::{
-        authority::Authority,
-        delete,
-        place::{Names, Place},
-        versions::Named,
-    },
+    objects::{delete, place::Names},
     swift::{
         bulk::report::{self, Report, line},
         call::Call,
@@ -17,10 +12,9 @@ use crate::{
         refusal::{Outcome, Refusal},
     },
 };
-use client::{AccountName, Container, ContainerName, ObjectName};
+use client::{AccountName, ContainerName, ObjectName, Which};
 use futures::StreamExt;
 use http::{Method, StatusCode};
-use std::sync::Arc;
 
 /// Objects of a container that are deleted at a time.
 const AT_A_TIME: usize = 1000;
@@ -112,7 +106,7 @@ impl Lines {
 }
 
 /// Objects of one container, with the paths under which they were named.
-type Batch = (AccountName, ContainerName, Vec<(String, ObjectName)>);
+type Batch = (AccountName, ContainerName, Vec<(String, (ObjectName, Which))>);
 
 /// Deletes one thing after the other, and remembers what became of each.
 pub struct Deleter<'a> {
@@ -136,7 +130,7 @@ impl<'a> Deleter<'a> {
     }
 
     /// Deletes an object, now or with others of its container. `path` is what it was called.
-    pub async fn object(&mut self, path: &str, named: Names) {
+    pub async fn object(&mut self, path: &str, named: Names, which: Which) {
         let Names { account, container, object } = named;
         let fits = self.batch.as_ref().is_some_and(|(of, within, objects)| {
             *of == account && *within == container && objects.len() < AT_A_TIME
@@ -145,7 +139,7 @@ impl<'a> Deleter<'a> {
             self.flush().await;
         }
         let (_, _, objects) = self.batch.get_or_insert_with(|| (account, container, Vec::new()));
-        objects.push((path.to_owned(), object));
+        objects.push((path.to_owned(), (object, which)));
     }
 
     /// Deletes what names, escaped, say: the objects, then the containers, which may be empty then.
@@ -175,7 +169,7 @@ impl<'a> Deleter<'a> {
             });
             match named {
                 Ok((container, Some(object))) => {
-                    self.object(&plain, Names { account, container, object }).await;
+                    self.object(&plain, Names { account, container, object }, Which::Current).await;
                 }
                 Ok((container, None)) => containers.push((plain, container)),
                 Err(refusal) => self.failed(&plain, refusal.status),
@@ -247,49 +241,20 @@ impl<'a> Deleter<'a> {
         }
     }
 
-    /// Deletes objects of a container: all at once where nothing is kept of them, each as by a
-    /// request of its own otherwise.
+    /// Deletes objects of a container, if the caller may.
     async fn delete_all(
         &self,
         account: &AccountName,
         container: &ContainerName,
-        names: Vec<ObjectName>,
+        names: Vec<(ObjectName, Which)>,
     ) -> Result<Vec<Result<(), Refusal>>, Refusal> {
-        let (authority, found) = self.may_delete(account, container).await?;
-        if delete::deletes_plainly(&found) {
-            let done = authority.client().delete_objects(account, container, names).await?;
-            return Ok(done.into_iter().map(|(_, done)| Ok(done.map(drop)?)).collect());
-        }
-        let mut outcomes = Vec::with_capacity(names.len());
-        for object in &names {
-            let place = Place { account, container, object, version: None };
-            let done = delete::delete(&authority, &found, (place, Named::Latest), None).await;
-            outcomes.push(done.map(drop).map_err(Refusal::from));
-        }
-        Ok(outcomes)
-    }
-
-    /// The container of objects that are to be deleted, if the caller may.
-    async fn may_delete(
-        &self,
-        account: &AccountName,
-        container: &ContainerName,
-    ) -> Result<(Authority, Arc<Container>), Refusal> {
         let (call, of) = (self.call, Account::named(account));
         let authority = call.authorize_for(&Method::DELETE, &of, Some(container), true).await?;
-        Ok((authority, call.gateway.container_for_write(account, container).await?))
-    }
-
-    /// Deletes one version of an object, or its latest, now.
-    pub async fn version(&mut self, path: &str, names: &Names, named: Named) {
-        self.flush().await;
-        let done = async {
-            let (authority, found) = self.may_delete(&names.account, &names.container).await?;
-            delete::delete(&authority, &found, (names.place(), named), None).await?;
-            Ok(())
-        };
-        let done = done.await;
-        self.note(path, done);
+        let found = call.gateway.existing_container(account, container).await?;
+        let removals = delete::delete_many(&authority, &found, names).await?.into_iter();
+        Ok(removals
+            .map(|removal| removal?.found.then_some(()).ok_or_else(Refusal::not_found))
+            .collect())
     }
 
     /// Takes note of what became of an object.

@@ -5,7 +5,7 @@ use crate::{
     objects::{
         authority::Authority,
         place::Names,
-        write::{self, Description, Upload},
+        write::{self, Upload},
     },
     swift::{
         bulk::{
@@ -13,14 +13,14 @@ use crate::{
             tar::{File, Files, Reader},
         },
         call::Call,
-        expiry, limits, metadata,
-        object_headers::{announced, content_type},
+        expiry, limits,
+        object_headers::{announced, description},
         path::{container_name, object_name},
         refusal::{Outcome, Refusal},
     },
 };
 use async_compression::tokio::bufread::{BzDecoder, GzipDecoder};
-use client::{Container, ContainerName, Precondition, Source, Versioning};
+use client::{Container, ContainerName, Source, Versioning};
 use futures::TryStreamExt;
 use http::{HeaderMap, HeaderName, Method, StatusCode};
 use std::{
@@ -153,12 +153,9 @@ impl<'a> Unpacking<'a> {
             source: Source::reader(content),
             bytes: Some(file.size),
             etag: None,
-            description: Description {
-                mime_type: content_type(&headers, &named.object)?,
-                properties: metadata::of_new_object(&headers)?,
-                delete_at: expiry::of(&headers, call.now())?,
-            },
-            precondition: Precondition::None,
+            description: description(&headers, &named.object)?,
+            delete_at: expiry::of(&headers, call.now())?,
+            condition: None,
         };
         write::store(&authority, &container, named.place(), upload).await?;
         Ok(())

@@ -3,4 +3,5 @@
 pub mod dlo;
 pub mod manifest;
 pub mod slo;
+pub mod slo_deletion;
 pub mod symlink;

@@ -1,39 +1,31 @@
-//! Static large objects: requests that store, show, copy and delete manifests.
+//! Static large objects: requests that store, show and copy manifests.
 
 use crate::{
     http::{headers, path::escape, range::Wanted},
     objects::{
-        annotations::Listed,
         authority::Authority,
         content::Content,
-        large::{
-            segments::MOST_LEVELS,
-            slo::{Entry, Large, OWN, ObjectEntry, read},
-        },
+        large::slo::{Entry, Large, OWN, ObjectEntry, read},
         place::{Names, Place},
         properties,
         reader::{Found, How, Reader},
-        versions::{self, Named},
-        write::{Description, Upload},
+        write::Upload,
     },
     swift::{
-        bulk::{
-            delete::Deleter,
-            report::{self, Report},
-        },
+        bulk::report::{self, Report},
         call::Call,
         expiry,
         large::manifest::{Described, Head, etag, named, object_entry, parse},
         limits,
         listing::Form,
-        metadata,
-        object_headers::{IS_MANIFEST, announced, content_type, precondition},
+        object_headers::{IS_MANIFEST, announced, description, precondition},
         refusal::{Outcome, Refusal},
         store,
     },
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
+use client::{Description, Notes, Which};
 use futures::{FutureExt, StreamExt, future::BoxFuture};
 use http::{HeaderMap, StatusCode};
 use md5::{Digest, Md5};
@@ -130,9 +122,8 @@ async fn put_described(
     described: Vec<Described>,
 ) -> Result<Stored, Failure> {
     let delete_at = expiry::of(&call.headers, call.now())?;
-    let properties = metadata::of_new_object(&call.headers)?;
-    let mime_type = content_type(&call.headers, call.object()?)?;
-    store(call, authority, described, Description { mime_type, properties, delete_at }).await
+    let description = description(&call.headers, call.object()?)?;
+    store(call, authority, described, description, delete_at).await
 }
 
 /// Copies a manifest as such to the call's target: its segments are looked at again, in the
@@ -142,6 +133,7 @@ pub async fn copy(
     authority: &Authority,
     manifest: &Content,
     description: Description,
+    delete_at: Option<u64>,
 ) -> Outcome {
     let copied = async {
         let entries = read(manifest).await?;
@@ -156,7 +148,7 @@ pub async fn copy(
                 range: range.as_deref().and_then(Wanted::parse),
             },
         });
-        store(call, authority, described.collect(), description).await
+        store(call, authority, described.collect(), description, delete_at).await
     };
     let form = report::form(&call.headers).unwrap_or(Form::Text);
     copied.await.or_else(|failure: Failure| failure.answer(form))
@@ -168,9 +160,10 @@ async fn store(
     authority: &Authority,
     described: Vec<Described>,
     mut description: Description,
+    delete_at: Option<u64>,
 ) -> Result<Stored, Failure> {
     let container = call.container_for_write().await?;
-    let precondition = precondition(call, authority).await?;
+    let condition = precondition(call, authority).await?;
     let (entries, size) = check(call, &authority.reader, described).await?;
     let etag = etag(&entries);
     if call.header("etag").is_some_and(|wanted| wanted.trim_matches('"') != etag) {
@@ -179,16 +172,14 @@ async fn store(
     let manifest = serde_json::to_vec(&entries)
         .map_err(|_| Refusal::new(StatusCode::INTERNAL_SERVER_ERROR))?;
     description.properties.insert(properties::own_key(OWN), format!("{etag} {size}"));
-    let mime_type = Listed::of(&description.mime_type).mime_type;
-    let listed =
-        Listed { mime_type, bytes: Some(size), slo_etag: Some(&etag), ..Listed::default() };
-    description.mime_type = listed.kept();
+    description.notes = Notes { bytes: Some(size), etag: Some(etag.clone()), link: false };
     let upload = Upload {
         bytes: Some(manifest.len() as u64),
         source: manifest.into(),
         etag: None,
         description,
-        precondition,
+        delete_at,
+        condition,
     };
     let mut stored = store::store(call, authority, &container, upload).await?;
     headers::set(stored.headers_mut(), "etag", &format!("\"{etag}\""));
@@ -206,7 +197,7 @@ async fn head(reader: &Reader, path: &str, manifest: &Names) -> Result<Head, Ref
     Ok(Head {
         etag: found.content.etag.unwrap_or_default(),
         size: found.content.size,
-        mime_type: Listed::of(&found.object.entry.mime_type).mime_type.to_owned(),
+        mime_type: found.object.description.media_type.clone(),
         modified: found.content.modified,
         large: Large::of(&found.object).is_some(),
     })
@@ -290,7 +281,8 @@ pub async fn manifest(
     let wants_bytes = content.origin.is_some();
     if !wants_bytes {
         let how = How { manifests: false, ..How::default() };
-        content = authority.reader.find(names.place(), how).await?.content;
+        let place = Place { which: Which::Number(object.entry.version), ..names.place() };
+        content = authority.reader.find(place, how).await?.content;
     }
     let entries = read(&content).await?;
     let raw = |entry: Entry| match entry {
@@ -308,79 +300,4 @@ pub async fn manifest(
     content.size = bytes.len() as u64;
     content.origin = if wants_bytes { Some(Box::new(bytes)) } else { None };
     Ok(content)
-}
-
-/// Answers `DELETE ?multipart-manifest=delete`: the segments go, then the manifest, or the version of
-/// it that is named.
-pub async fn delete(call: Call, authority: Authority, version: Named) -> Outcome {
-    let form = report::form(&call.headers)?;
-    let work = async move {
-        let mut deleter = Deleter::new(&call);
-        match call.place() {
-            Ok(place) => {
-                let manifest = place.names();
-                delete_all(&mut deleter, &authority.reader, manifest, version, 0).await;
-            }
-            Err(refusal) => deleter.failed("/", refusal.status),
-        }
-        deleter.finish().await.render(form, "delete")
-    };
-    Ok(report::patient(StatusCode::OK, form, false, work).await)
-}
-
-/// Boxed: a segment can be a manifest itself.
-fn delete_all<'a>(
-    deleter: &'a mut Deleter<'_>,
-    reader: &'a Reader,
-    manifest: Names,
-    version: Named,
-    depth: u8,
-) -> BoxFuture<'a, ()> {
-    async move {
-        let path = format!("/{}/{}", manifest.container, manifest.object);
-        match entries_of(reader, &manifest, version, depth).await {
-            Ok(entries) => {
-                for entry in entries {
-                    let Entry::Object(entry) = entry else { continue };
-                    match entry.named(&manifest) {
-                        Ok(named) if entry.sub_slo => {
-                            delete_all(deleter, reader, named, Named::Latest, depth + 1).await;
-                        }
-                        Ok(named) => deleter.object(&entry.name, named).await,
-                        Err(error) => deleter.failed(&entry.name, Refusal::from(error).status),
-                    }
-                }
-                match version {
-                    Named::Latest => deleter.object(&path, manifest).await,
-                    version => deleter.version(&path, &manifest, version).await,
-                }
-            }
-            Err(refusal) if refusal.status == StatusCode::NOT_FOUND => deleter.missing += 1,
-            Err(refusal) if refusal.status == StatusCode::BAD_REQUEST => {
-                deleter.wrong(&path, &refusal.text());
-            }
-            Err(refusal) => deleter.failed(&path, refusal.status),
-        }
-    }
-    .boxed()
-}
-
-async fn entries_of(
-    reader: &Reader,
-    manifest: &Names,
-    version: Named,
-    depth: u8,
-) -> Result<Vec<Entry>, Refusal> {
-    if depth > MOST_LEVELS {
-        return Err(Refusal::bad("Manifests are nested too deep"));
-    }
-    reader.may_read(&manifest.account, &manifest.container).await?;
-    let how = How { manifests: false, ..How::default() };
-    let place = Place { version: version.exactly(), ..manifest.place() };
-    let found = reader.find(place, how).await?;
-    versions::check(version, &found.object)?;
-    if Large::of(&found.object).is_none() {
-        return Err(Refusal::bad("Not an SLO manifest"));
-    }
-    Ok(read(&found.content).await?)
 }

@@ -6,7 +6,6 @@ use crate::{
         path::{escape, unescape},
     },
     objects::{
-        annotations::Listed,
         authority::Authority,
         error::Error,
         large::{
@@ -16,12 +15,12 @@ use crate::{
         place::Names,
         properties,
         reader::How,
-        write::{Description, Upload},
+        write::Upload,
     },
     swift::{
         call::Call,
-        expiry, metadata,
-        object_headers::{announced, content_type, precondition},
+        expiry,
+        object_headers::{announced, description, precondition},
         path::{Account, Target, container_and_object},
         refusal::{Outcome, Refusal},
         store,
@@ -133,11 +132,13 @@ pub async fn put(call: &mut Call, authority: &Authority) -> Outcome {
     if target == call.place()?.names() {
         return Err(Refusal::bad("Symlink cannot target itself"));
     }
-    let mut properties = metadata::of_new_object(&call.headers)?;
+    let mut description = description(&call.headers, call.object()?)?;
+    description.notes.link = true;
+    let properties = &mut description.properties;
     let path = format!("{}/{}", escape(target.container.as_str()), escape(target.object.as_str()));
     properties.insert(properties::own_key(TARGET), path);
     if let Some(account) = &to_account {
-        set_account(&mut properties, account);
+        set_account(properties, account);
     }
     let mut mime_type = MIME_TYPE.to_owned();
     let etag = call.header(ETAG).map(|etag| etag.trim_matches('"').to_owned());
@@ -153,22 +154,18 @@ pub async fn put(call: &mut Call, authority: &Authority) -> Outcome {
         if let Some(large) = large {
             properties.insert(properties::own_key(SLO_ETAG), large.etag);
         }
-        mime_type = Listed::of(&found.entry.mime_type).mime_type.to_owned();
+        mime_type = found.description.media_type;
     }
-    if call.header("content-type").is_some() {
-        mime_type = content_type(&call.headers, call.object()?)?;
+    if call.header("content-type").is_none() {
+        description.media_type = mime_type;
     }
-    let listed = Listed { mime_type: &mime_type, link: true, ..Listed::default() };
     let upload = Upload {
         source: Source::from(Bytes::new()),
         bytes: Some(0),
         etag: None,
-        description: Description {
-            mime_type: listed.kept(),
-            properties,
-            delete_at: expiry::of(&call.headers, call.now())?,
-        },
-        precondition: precondition(call, authority).await?,
+        description,
+        delete_at: expiry::of(&call.headers, call.now())?,
+        condition: precondition(call, authority).await?,
     };
     store::store(call, authority, &container, upload).await
 }

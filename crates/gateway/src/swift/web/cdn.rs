@@ -128,6 +128,7 @@ async fn dispatch(
     parts: &Parts,
     payload: &mut Option<Payload>,
 ) -> Outcome {
+    gateway.check_level().await?;
     let path = parts.uri.path();
     if let Some(rest) = path.strip_prefix(PUBLIC).filter(|rest| rest.starts_with('/')) {
         return Box::pin(public(gateway, front, parts, Target::parse(&rest[1..])?)).await;
@@ -201,7 +202,7 @@ async fn public(gateway: &Gateway, front: &Front, parts: &Parts, target: Target)
 /// Answers what owners say and ask.
 async fn manage(call: &Call) -> Outcome {
     let authority = call.authorize_for(&Method::POST, &call.target.account, None, false).await?;
-    if !authority.owner {
+    if !authority.is_owner() {
         return Err(call.denied(&call.target.account));
     }
     let Some(name) = &call.target.container else {

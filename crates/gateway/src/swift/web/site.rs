@@ -7,16 +7,16 @@ use crate::{
         path::escape,
         query::{Query, is_true},
     },
-    objects::{annotations::Listed, authority::Authority},
+    objects::authority::Authority,
     swift::{
         access::{caller::Caller, tempurl::Below},
         answer::{empty, without_lifetime},
         call::Call,
-        container,
         dispatch::answer_call,
         listing::{Row, Wanted, escape_xml},
         path::Target,
         refusal::{Outcome, Refusal},
+        rows::rows,
     },
 };
 use client::{Object, ObjectName, Properties};
@@ -152,7 +152,7 @@ async fn of_object(call: Call, site: &Site) -> Outcome {
         ..Wanted::of(&Query::default())?
     };
     let listed = match may_list(&call).await {
-        Ok(authority) => container::rows(&call, &authority, &below, false).await,
+        Ok(authority) => rows(&call, &authority, &below, false).await,
         Err(refusal) => Err(refusal),
     };
     match listed {
@@ -234,10 +234,8 @@ pub async fn below(call: &Call, signed: &Below) -> Outcome<Option<Response<Body>
         "" => None,
         _ => call.authorize().await?.reader.there(call.place()?).await?,
     };
-    let is_content = |object: Object| {
-        let kind = Listed::of(&object.entry.mime_type).mime_type;
-        !site.is_directory(kind, object.entry.size)
-    };
+    let is_content =
+        |object: Object| !site.is_directory(&object.description.media_type, object.entry.size);
     if !site.lists() || there.is_some_and(is_content) {
         return Ok(None);
     }
@@ -272,7 +270,7 @@ async fn list(call: &Call, site: &Site, prefix: &str, signed: &Below) -> Outcome
         delimiter: "/".to_owned(),
         ..Wanted::of(&Query::default())?
     };
-    let rows = container::rows(call, &authority, &wanted, false).await?;
+    let rows = rows(call, &authority, &wanted, false).await?;
     if !prefix.is_empty() && rows.is_empty() {
         return refused(call, site, Refusal::not_found()).await;
     }

@@ -115,9 +115,9 @@ impl Naive {
             return Err(ErrorKind::Conflict);
         }
         let latest = self.latest(&command.container, &command.object)?;
-        check(&command.precondition, latest.as_ref(), self.time)?;
+        check(&command.precondition, latest.as_ref(), self.passed)?;
         // From level 2 on, a version that has expired is not there any more.
-        let has_come = |at| self.level >= 2 && at * 1_000_000 <= self.time;
+        let has_come = |at| self.level >= 2 && at * 1_000_000 <= self.passed;
         let is_over = |v: &Stored| v.delete_at.is_some_and(has_come);
         let live = latest.filter(|v| !v.is_marker() && !is_over(v));
         if let (CommitMode::Append, Some(live)) = (command.mode, &live) {

@@ -11,7 +11,7 @@ impl Naive {
         let (id, name) = (&command.container, &command.object);
         self.writable(id)?;
         let latest = self.latest(id, name)?;
-        check(&command.precondition, latest.as_ref(), self.time)?;
+        check(&command.precondition, latest.as_ref(), self.passed)?;
         let keeps = self.container(id)?.versioning.keeps_versions();
         if latest.is_none() && (command.version.is_some() || !keeps || command.missing.is_none()) {
             return Err(ErrorKind::NotFound);
@@ -38,7 +38,7 @@ impl Naive {
         self.writable(id)?;
         let mut versions = 0;
         for (name, version) in &command.versions {
-            if !self.due().contains(&(*id, name.clone(), *version)) {
+            if !self.due(self.passed).contains(&(*id, name.clone(), *version)) {
                 continue;
             }
             let latest = self.containers[id].objects[name][0].version == *version;

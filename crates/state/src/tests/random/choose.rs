@@ -81,7 +81,7 @@ impl Run {
                 delete_grace: 1000,
             }),
             50 | 51 => self.freeze(&container, step),
-            68 => Command::RaiseFeatureLevel { level: 1 + picks[0] as u32 % 2 },
+            68 => Command::RaiseFeatureLevel { level: 1 + picks[0] as u32 % 4 },
             64.. => self.expire(&container, step),
             52 => Command::RefreshContainer {
                 account: account.parse().unwrap(),
@@ -262,7 +262,7 @@ impl Run {
 
     /// Mostly what is due, sometimes what is not or is not there.
     fn expire(&self, container: &ContainerId, step: &Step) -> Command {
-        let due = self.naive.due().into_iter().filter(|(id, ..)| id == container);
+        let due = self.naive.due(self.naive.time).into_iter().filter(|(id, ..)| id == container);
         let mut versions: Vec<_> = due.map(|(_, object, version)| (object, version)).collect();
         versions.truncate(1 + step.picks[0] % 4);
         for name in ["o", "p"].map(|name| name.parse::<ObjectName>().unwrap()) {

@@ -182,7 +182,7 @@ impl Run {
                 break;
             }
         }
-        assert_eq!(due, self.naive.due());
+        assert_eq!(due, self.naive.due(self.naive.time));
     }
 
     /// No page is there but those of tables that are committed or staged.
@@ -241,7 +241,7 @@ impl Run {
             let (index, time) = (self.machine.index + 1, self.machine.time + 1);
             self.machine.ok(command.clone());
             self.naive.pass(self.machine.time);
-            self.log.push(crate::Entry { index, time, request: None, command });
+            self.log.push(crate::Entry { index, time, ahead: 0, request: None, command });
         }
         assert!(self.machine.outbox().is_empty());
         let mut want = BTreeMap::<&str, [u64; 5]>::new();

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     arguments::PutArgs,
-    command::{given, object::Place},
+    command::{given, locks, object::Place},
     failure::usage,
     output::{Transfer, Transfers},
 };
@@ -48,6 +48,12 @@ pub async fn run(place: &Place, args: PutArgs) -> anyhow::Result<()> {
     let directory = PathBuf::from(&args.object);
     if directory.is_file() {
         return Err(usage!("{} is a file; leave out -r", directory.display()));
+    }
+    if locks::of_version(&args.lock, &place.client).await?.is_some() {
+        return Err(usage!(
+            "-r skips unchanged files and would leave them unlocked: give the container a default \
+             retention with `cairn container set --lock`"
+        ));
     }
     let properties = given::properties(&args.properties)?;
     if properties.contains_key(time::PROPERTY) {
@@ -258,6 +264,8 @@ impl Up {
             match update.set(time::PROPERTY, mtime.to_property()).await {
                 // Somebody has put another in its place.
                 Err(Error::NoSuchObject(_)) => return Ok(false),
+                // The version is locked: the next run compares the hashes again.
+                Err(error) if error.is_locked() => {}
                 done => done?,
             }
         }

@@ -7,8 +7,8 @@
 use crate::{
     Error,
     container::Place,
+    leftovers::Leftovers,
     metadata::{Metadata, ask},
-    traces::Traces,
 };
 use model::{BlobId, ErrorKind};
 use proto::v1::{self, metadata_client::MetadataClient};
@@ -20,7 +20,7 @@ use tokio::time::Instant;
 pub(crate) async fn conclude<T, Fut>(
     place: &Place,
     blobs: &[BlobId],
-    traces: &Traces,
+    leftovers: &Leftovers,
     send: impl Fn(Arc<Metadata>) -> Fut,
 ) -> Result<T, Error>
 where
@@ -32,10 +32,10 @@ where
         return Err(Error::DeadlineReached { stage: "writing" });
     }
     // From here on the chunks may be part of a version.
-    let chunks = traces.disarm();
+    let chunks = leftovers.disarm();
     let error = match send(metadata.clone()).await {
         Ok(answer) => {
-            traces.restore_unnamed();
+            leftovers.restore_unnamed();
             return Ok(answer);
         }
         Err(error) => error,
@@ -47,7 +47,7 @@ where
     let outcome_open = error.kind() == ErrorKind::Indeterminate;
     match abort(place, blobs).await {
         Ok(()) => {
-            traces.restore(chunks);
+            leftovers.restore(chunks);
             Err(if late() && (outcome_open || error.kind() == ErrorKind::Unavailable) {
                 Error::DeadlineReached { stage: "the commit" }
             } else if outcome_open {

@@ -17,14 +17,14 @@ const TIDY: Duration = Duration::from_secs(3);
 
 /// Every chunk that an upload began to write. Dropped before a commit was sent, it deletes
 /// them; afterwards only on request, and what stays is left to garbage collection.
-pub(crate) struct Traces {
+pub(crate) struct Leftovers {
     servers: Arc<ChunkServers>,
     chunks: Mutex<Vec<(VolumeRef, ChunkName)>>,
     /// Those of them that no commit will name.
     unnamed: Mutex<Vec<(VolumeRef, ChunkName)>>,
 }
 
-impl Traces {
+impl Leftovers {
     pub(crate) fn new(servers: Arc<ChunkServers>) -> Self {
         Self { servers, chunks: Mutex::default(), unnamed: Mutex::default() }
     }
@@ -69,7 +69,7 @@ impl Traces {
     }
 }
 
-impl Drop for Traces {
+impl Drop for Leftovers {
     fn drop(&mut self) {
         let chunks = std::mem::take(&mut *self.chunks.lock());
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };

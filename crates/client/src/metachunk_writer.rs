@@ -4,10 +4,10 @@ use crate::{
     Error, VolumeFailure, VolumeRef,
     counters::Counters,
     lane::Lane,
+    leftovers::Leftovers,
     plan::write::{Command, Event, WritePlan},
     servers::{ChunkServers, NotStored},
     stripe::Pieces,
-    traces::Traces,
 };
 use bytes::Bytes;
 use futures::{
@@ -49,15 +49,15 @@ pub(crate) struct Placed {
 impl Placed {
     /// Whether its chunk servers will have to be shown something newer.
     pub(crate) fn is_stale(&self) -> bool {
-        self.volumes.iter().flatten().chain(&self.spares).any(|v| v.leave.is_stale())
+        self.volumes.iter().flatten().chain(&self.spares).any(|v| v.capabilities.is_stale())
     }
 }
 
 /// What all rows of an upload share.
-pub(crate) struct RowContext {
+pub(crate) struct WriteContext {
     pub(crate) servers: Arc<ChunkServers>,
     pub(crate) counters: Arc<Counters>,
-    pub(crate) traces: Arc<Traces>,
+    pub(crate) leftovers: Arc<Leftovers>,
     pub(crate) blob: BlobId,
     pub(crate) quorum: usize,
     /// Cancelled when any row failed.
@@ -66,7 +66,7 @@ pub(crate) struct RowContext {
     pub(crate) error: Mutex<Option<Error>>,
 }
 
-impl RowContext {
+impl WriteContext {
     fn fail(&self, error: Error) {
         self.error.lock().get_or_insert(error);
         self.failed.cancel();
@@ -80,7 +80,7 @@ impl RowContext {
 }
 
 /// How a metachunk ended.
-pub(crate) struct RowOutcome {
+pub(crate) struct MetachunkOutcome {
     /// The volume of each position, where its chunk is durable.
     pub(crate) volumes: Vec<Option<VolumeId>>,
     /// What went wrong beside.
@@ -88,16 +88,16 @@ pub(crate) struct RowOutcome {
 }
 
 /// A metachunk under way. Dropping it cancels its requests.
-pub(crate) struct Row {
-    context: Arc<RowContext>,
+pub(crate) struct MetachunkWriter {
+    context: Arc<WriteContext>,
     lanes: Vec<Lane>,
     fed: Arc<AtomicU64>,
-    task: AbortOnDropHandle<Option<RowOutcome>>,
+    task: AbortOnDropHandle<Option<MetachunkOutcome>>,
 }
 
-impl Row {
+impl MetachunkWriter {
     /// Opens every position.
-    pub(crate) fn open(context: Arc<RowContext>, number: u32, placed: &Placed) -> Self {
+    pub(crate) fn open(context: Arc<WriteContext>, number: u32, placed: &Placed) -> Self {
         let lanes: Vec<Lane> = placed.volumes.iter().map(|_| Lane::default()).collect();
         let fed = Arc::new(AtomicU64::new(0));
         let driver = Driver::new(context.clone(), number, placed, lanes.clone(), fed.clone());
@@ -126,7 +126,7 @@ impl Row {
     }
 
     /// Waits until every position is settled.
-    pub(crate) async fn finished(&mut self) -> Result<RowOutcome, Error> {
+    pub(crate) async fn finished(&mut self) -> Result<MetachunkOutcome, Error> {
         match (&mut self.task).await {
             Ok(outcome) => outcome.ok_or_else(|| self.context.take_error()),
             Err(error) => Err(Error::internal(format!("writing a metachunk ended: {error}"))),
@@ -138,7 +138,7 @@ impl Row {
 type Answer = (usize, u32, Result<(), NotStored>);
 
 struct Driver {
-    context: Arc<RowContext>,
+    context: Arc<WriteContext>,
     number: u32,
     write: WriteId,
     volumes: BTreeMap<VolumeId, VolumeRef>,
@@ -159,7 +159,7 @@ struct Driver {
 
 impl Driver {
     fn new(
-        context: Arc<RowContext>,
+        context: Arc<WriteContext>,
         number: u32,
         placed: &Placed,
         lanes: Vec<Lane>,
@@ -185,7 +185,7 @@ impl Driver {
     }
 
     /// Until the end; nothing if the metachunk failed.
-    async fn run(mut self, placed: Placed) -> Option<RowOutcome> {
+    async fn run(mut self, placed: Placed) -> Option<MetachunkOutcome> {
         let volumes: Vec<_> = placed.volumes.iter().map(|v| v.as_ref().map(|v| v.id)).collect();
         let spares = placed.spares.iter().map(|v| v.id);
         let (mut plan, mut commands) =
@@ -265,7 +265,11 @@ impl Driver {
         self.failures.push(VolumeFailure { volume: *volume, address, reason, full });
     }
 
-    fn carry_out(&mut self, command: Command, plan: &WritePlan) -> ControlFlow<Option<RowOutcome>> {
+    fn carry_out(
+        &mut self,
+        command: Command,
+        plan: &WritePlan,
+    ) -> ControlFlow<Option<MetachunkOutcome>> {
         match command {
             Command::Open { position, volume } => {
                 self.cancel(position, "it did not take the chunk in time");
@@ -284,9 +288,9 @@ impl Driver {
                 let is_unnamed = |(volume, chunk): &(VolumeRef, ChunkName)| {
                     volumes.get(usize::from(chunk.position)).copied().flatten() != Some(volume.id)
                 };
-                self.context.traces.leave_unnamed(opened.filter(is_unnamed));
+                self.context.leftovers.leave_unnamed(opened.filter(is_unnamed));
                 let failures = std::mem::take(&mut self.failures);
-                return ControlFlow::Break(Some(RowOutcome { volumes, failures }));
+                return ControlFlow::Break(Some(MetachunkOutcome { volumes, failures }));
             }
             Command::Fail => {
                 self.lanes.iter().for_each(Lane::close);
@@ -324,7 +328,7 @@ impl Driver {
             position: position as u8,
             write: self.write,
         };
-        self.context.traces.add(volume.clone(), chunk);
+        self.context.leftovers.add(volume.clone(), chunk);
         self.opened.push((volume.clone(), chunk));
         let lane = self.lanes[position].clone();
         let (attempt, body) = lane.body();

@@ -1,0 +1,70 @@
+//! Object lock.
+
+use crate::cluster::{Cluster, account, container, object, revisions, stones, tomorrow};
+use cairn_client::{
+    ContainerLock, DefaultRetention, Lock, LockMode, Period, Retention, Versioning, Which,
+};
+
+const HOLD: Lock = Lock { retention: None, hold: true };
+
+#[tokio::test]
+async fn a_locked_version_stays_until_its_lock_is_lifted() {
+    let cluster = Cluster::start().await;
+    let (stones, o) = (stones(&cluster.client), object("o"));
+    let mode = LockMode::Governance;
+    let lock = ContainerLock { default: Some(DefaultRetention { mode, period: Period::Days(2) }) };
+    assert!(stones.create_container().lock(lock).quota(99).await.unwrap());
+    let shown = stones.show_container().await.unwrap();
+    assert_eq!(
+        (shown.lock, shown.versioning, shown.quota),
+        (Some(lock), Versioning::Unlimited, Some(99))
+    );
+    let version = stones.put_object(&o, "deed").lock(HOLD).await.unwrap().version;
+    let before = (revisions(&stones).await, cluster.files());
+    let remove = || stones.remove_objects([(o.clone(), Which::Number(version))]);
+    let shorter = Some(Retention { mode, until: tomorrow() });
+    for error in [
+        stones.delete_object(&o).version(version).await.unwrap_err(),
+        stones.remove_object(&o).version(version).bypass_governance().await.unwrap_err(),
+        remove().await.unwrap().remove(0).unwrap_err(),
+        stones.append_object(&o, "x").await.unwrap_err(),
+        stones.truncate_object(&o, 1).await.unwrap_err(),
+        stones.drain_object(&o).await.unwrap_err(),
+        stones.update_object(&o).set("k", "v").await.unwrap_err(),
+        stones.lock_object(&o).retention(shorter).await.unwrap_err(),
+    ] {
+        assert!(error.is_locked(), "{error:?}");
+    }
+    assert_eq!((revisions(&stones).await, cluster.files()), before);
+
+    let (acme, other) = (account("acme"), container("other"));
+    let link = || stones.link_object(&o).to(&acme, &other, &o);
+    link().await.unwrap();
+    assert!(cluster.client.show_object(&acme, &other, &o).await.unwrap().entry.lock.is_empty());
+    assert!(link().lock(HOLD).await.is_err(), "the container has no object lock");
+
+    stones.lock_object(&o).hold(false).retention(shorter).bypass_governance().await.unwrap();
+    assert_eq!(revisions(&stones).await[0].lock, Lock { retention: shorter, hold: false });
+    assert!(remove().bypass_governance().await.unwrap().remove(0).unwrap().found);
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_flush_goes_on_behind_locked_versions() {
+    let cluster = Cluster::start().await;
+    let stones = stones(&cluster.client);
+    stones.create_container().versioning(Versioning::Unlimited).await.unwrap();
+    stones.lock_container(ContainerLock::default()).await.unwrap();
+    // More than one command looks at.
+    let put = |n| stones.put_object(&object(&format!("a{n}")), "").lock(HOLD).into_future();
+    for batch in 0..11 {
+        futures::future::try_join_all((0..100).map(|n| put(batch * 100 + n))).await.unwrap();
+    }
+    stones.put_object(&object("z"), "").await.unwrap();
+    let flush = || cluster.client.flush_container(&account("acme"), &container("stones"));
+    assert_eq!(flush().fast(true).await.unwrap().versions, 1);
+    assert_eq!(flush().await.unwrap().versions, 1100);
+    let shown = stones.show_container().await.unwrap();
+    assert_eq!((shown.objects, shown.live_objects), (1100, 0));
+    cluster.stop().await;
+}

@@ -1,0 +1,106 @@
+//! Object lock: retention and legal holds, which keep a version from being removed or changed.
+
+use crate::Error;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+const DAY_SECONDS: u64 = 24 * 3600;
+
+/// The longest default retention, as in S3.
+const MAX_YEARS: u32 = 100;
+
+/// How strict a retention is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum LockMode {
+    /// A request that asks to bypass it can shorten it, or remove the version.
+    Governance,
+    /// It can only be prolonged.
+    Compliance,
+}
+
+impl fmt::Display for LockMode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Governance => "governance",
+            Self::Compliance => "compliance",
+        })
+    }
+}
+
+/// Keeps a version until a time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Retention {
+    /// How strict it is.
+    pub mode: LockMode,
+    /// Its end, in seconds since 1970.
+    pub until: u64,
+}
+
+/// The lock of a version. The default locks nothing.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lock {
+    /// Its retention, which may have ended.
+    pub retention: Option<Retention>,
+    /// A legal hold keeps the version until the hold is released. Nothing bypasses it.
+    pub hold: bool,
+}
+
+impl Lock {
+    /// Whether it has neither a retention nor a hold.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// When a version with this lock expires that is to go at `delete_at`: not before its retention
+    /// ends, and never under a hold. In seconds since 1970.
+    pub fn expiry(self, delete_at: Option<u64>) -> Option<u64> {
+        let retained = self.retention.map_or(0, |retention| retention.until);
+        delete_at.filter(|_| !self.hold).map(|at| at.max(retained))
+    }
+}
+
+/// The length of a default retention, in the unit that it was set in.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Period {
+    /// Days of 24 hours.
+    Days(u32),
+    /// Years of 365 days, with as many leap days as they can hold.
+    Years(u32),
+}
+
+impl Period {
+    /// Its length in seconds.
+    pub fn seconds(self) -> u64 {
+        DAY_SECONDS
+            * match self {
+                Self::Days(days) => u64::from(days),
+                Self::Years(years) => u64::from(years) * 365 + u64::from(years.div_ceil(4)),
+            }
+    }
+
+    /// Refuses less than a day and more than 100 years.
+    pub fn check(self) -> Result<(), Error> {
+        if (DAY_SECONDS..=Self::Years(MAX_YEARS).seconds()).contains(&self.seconds()) {
+            return Ok(());
+        }
+        Err(Error::invalid(format!("a default retention lasts from 1 day to {MAX_YEARS} years")))
+    }
+}
+
+/// The retention of new versions that bring none.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DefaultRetention {
+    /// How strict it is.
+    pub mode: LockMode,
+    /// How long it lasts from the creation of a version.
+    pub period: Period,
+}
+
+/// Object lock of a container. Once it is on, it stays on, and the container keeps versions.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ContainerLock {
+    /// Absent: versions are locked only on request.
+    pub default: Option<DefaultRetention>,
+}

@@ -1,0 +1,92 @@
+//! Locks of versions and of containers.
+
+use super::{missing, unknown};
+use crate::v1::{self, default_retention};
+use model::{ContainerLock, DefaultRetention, Error, Lock, LockMode, Period, Retention};
+
+fn mode_from(number: i32) -> Result<LockMode, Error> {
+    match v1::LockMode::try_from(number).map_err(|_| unknown("lock mode", number))? {
+        v1::LockMode::Unspecified => Err(missing("lock mode")),
+        v1::LockMode::Governance => Ok(LockMode::Governance),
+        v1::LockMode::Compliance => Ok(LockMode::Compliance),
+    }
+}
+
+fn mode_to(mode: LockMode) -> i32 {
+    i32::from(match mode {
+        LockMode::Governance => v1::LockMode::Governance,
+        LockMode::Compliance => v1::LockMode::Compliance,
+    })
+}
+
+/// The lock of a version from a message; an absent one locks nothing.
+pub fn lock_from(message: Option<v1::Lock>) -> Result<Lock, Error> {
+    let v1::Lock { retention, hold } = message.unwrap_or_default();
+    Ok(Lock { retention: retention.map(TryInto::try_into).transpose()?, hold })
+}
+
+/// The lock of a version for a message; nothing if it is empty.
+pub fn lock_to(lock: Lock) -> Option<v1::Lock> {
+    (!lock.is_empty())
+        .then(|| v1::Lock { retention: lock.retention.map(Into::into), hold: lock.hold })
+}
+
+/// The new retention from a message: `None` keeps the old one, `Some(None)` removes it.
+pub fn retention_change_from(
+    message: Option<v1::RetentionChange>,
+) -> Result<Option<Option<Retention>>, Error> {
+    message.map(|change| change.to.map(TryInto::try_into).transpose()).transpose()
+}
+
+/// The reverse of [`retention_change_from`].
+pub fn retention_change_to(change: Option<Option<Retention>>) -> Option<v1::RetentionChange> {
+    change.map(|to| v1::RetentionChange { to: to.map(Into::into) })
+}
+
+impl TryFrom<v1::Retention> for Retention {
+    type Error = Error;
+    fn try_from(m: v1::Retention) -> Result<Self, Error> {
+        Ok(Self { mode: mode_from(m.mode)?, until: m.until })
+    }
+}
+
+impl From<Retention> for v1::Retention {
+    fn from(r: Retention) -> Self {
+        Self { mode: mode_to(r.mode), until: r.until }
+    }
+}
+
+impl TryFrom<v1::DefaultRetention> for DefaultRetention {
+    type Error = Error;
+    fn try_from(m: v1::DefaultRetention) -> Result<Self, Error> {
+        let period = match m.period.ok_or_else(|| missing("period"))? {
+            default_retention::Period::Days(days) => Period::Days(days),
+            default_retention::Period::Years(years) => Period::Years(years),
+        };
+        period.check()?;
+        Ok(Self { mode: mode_from(m.mode)?, period })
+    }
+}
+
+impl From<DefaultRetention> for v1::DefaultRetention {
+    fn from(r: DefaultRetention) -> Self {
+        let period = match r.period {
+            Period::Days(days) => default_retention::Period::Days(days),
+            Period::Years(years) => default_retention::Period::Years(years),
+        };
+        Self { mode: mode_to(r.mode), period: Some(period) }
+    }
+}
+
+impl TryFrom<v1::ContainerLock> for ContainerLock {
+    type Error = Error;
+    fn try_from(m: v1::ContainerLock) -> Result<Self, Error> {
+        Ok(Self { default: m.retention.map(TryInto::try_into).transpose()? })
+    }
+}
+
+impl From<ContainerLock> for v1::ContainerLock {
+    fn from(lock: ContainerLock) -> Self {
+        Self { retention: lock.default.map(Into::into) }
+    }
+}

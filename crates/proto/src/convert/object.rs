@@ -1,0 +1,137 @@
+//! Objects in answers. Media type, notes, headers and properties travel once, in the flat form that
+//! every release reads.
+
+use super::{
+    id_from, id_to, lock_from, lock_to, missing, pairs_from, properties_from, properties_to,
+};
+use crate::v1;
+use model::{
+    Body, ContentId, Description, Error, Hash, Notes, Object, ObjectEntry, Version, VersionId,
+};
+
+/// An MD5 from a message.
+pub fn md5_from(bytes: Option<Vec<u8>>) -> Result<Option<[u8; 16]>, Error> {
+    bytes
+        .map(|b| <[u8; 16]>::try_from(b).map_err(|_| Error::invalid("an MD5 has 16 bytes")))
+        .transpose()
+}
+
+/// A BLAKE3 hash from a message.
+pub fn hash_from(bytes: Option<Vec<u8>>) -> Result<Option<Hash>, Error> {
+    bytes.map(|b| Hash::try_from(&b[..])).transpose()
+}
+
+/// The notes among the parameters of a media type. Most entries of a listing have no parameters.
+fn notes_in(mime_type: &str) -> Notes {
+    if mime_type.contains(';') { Notes::split(mime_type).1 } else { Notes::default() }
+}
+
+impl TryFrom<v1::ObjectEntry> for ObjectEntry {
+    type Error = Error;
+    fn try_from(m: v1::ObjectEntry) -> Result<Self, Error> {
+        let version = Version(m.version);
+        let id = match m.id() {
+            // The first release knows revisions by their numbers only.
+            v1::IdKind::Unspecified => Some(VersionId::Number(version)),
+            _ => id_from(m.id, version)?,
+        };
+        Ok(Self {
+            name: m.name.parse()?,
+            version,
+            id,
+            latest: m.latest,
+            current_since: m.current_since,
+            current_until: m.current_until,
+            marker: m.marker,
+            drained: m.drained,
+            content: ContentId::try_from(&m.content[..])?,
+            size: m.size,
+            hash: hash_from(m.hash)?,
+            md5: md5_from(m.md5)?,
+            notes: m.notes.map_or_else(|| notes_in(&m.mime_type), Into::into),
+            mime_type: m.mime_type,
+            checksum: m.checksum.map(TryInto::try_into).transpose()?,
+            lock: lock_from(m.lock)?,
+            policy: m.policy.parse()?,
+            created: m.created,
+            modified: m.modified,
+            delete_at: m.delete_at,
+            properties: m.properties.map(|p| properties_from(p.list)).transpose()?,
+            tags: m.tags.map(|tags| pairs_from(tags.list, "tag")).transpose()?,
+        })
+    }
+}
+
+impl From<ObjectEntry> for v1::ObjectEntry {
+    fn from(e: ObjectEntry) -> Self {
+        Self {
+            name: e.name.to_string(),
+            version: e.version.0,
+            id: id_to(e.id),
+            latest: e.latest,
+            current_since: e.current_since,
+            current_until: e.current_until,
+            marker: e.marker,
+            content: e.content.0.to_vec(),
+            size: e.size,
+            hash: e.hash.map(|h| h.0.to_vec()),
+            md5: e.md5.map(|m| m.to_vec()),
+            notes: (e.notes != notes_in(&e.mime_type)).then(|| e.notes.into()),
+            mime_type: e.mime_type,
+            checksum: e.checksum.map(Into::into),
+            lock: lock_to(e.lock),
+            policy: e.policy.to_string(),
+            created: e.created,
+            modified: e.modified,
+            drained: e.drained,
+            delete_at: e.delete_at,
+            properties: e.properties.map(|p| v1::Properties { list: properties_to(p) }),
+            tags: e.tags.map(|tags| v1::Properties { list: properties_to(tags) }),
+        }
+    }
+}
+
+impl TryFrom<v1::Object> for Object {
+    type Error = Error;
+    fn try_from(m: v1::Object) -> Result<Self, Error> {
+        let entry: ObjectEntry = m.entry.ok_or_else(|| missing("entry"))?.try_into()?;
+        let body = if entry.marker {
+            Body::Marker
+        } else {
+            let extents = m.extents.into_iter().map(TryInto::try_into);
+            Body::Extents(extents.collect::<Result<_, _>>()?)
+        };
+        let method = match (m.chunk_method, &body) {
+            (Some(method), _) => Some(method.parse()?),
+            // Servers that do not say it may show the extents.
+            (None, Body::Extents(extents)) => extents.first().map(|extent| extent.method),
+            (None, Body::Marker) => None,
+        };
+        let properties = properties_from(m.properties)?;
+        let mut description = Description {
+            media_type: entry.media_type().to_owned(),
+            notes: entry.notes.clone(),
+            checksum: entry.checksum.clone(),
+            tags: pairs_from(m.tags, "tag")?,
+            ..Description::default()
+        };
+        description.set_flat_properties(properties.clone());
+        Ok(Self { entry, properties, description, method, body })
+    }
+}
+
+impl From<Object> for v1::Object {
+    fn from(o: Object) -> Self {
+        let extents = match o.body {
+            Body::Extents(extents) => extents.into_iter().map(Into::into).collect(),
+            Body::Marker => Vec::new(),
+        };
+        Self {
+            entry: Some(o.entry.into()),
+            properties: properties_to(o.properties),
+            tags: properties_to(o.description.tags),
+            extents,
+            chunk_method: o.method.map(|method| method.to_string()),
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! The parts of a version's description that its head does not hold: they may be large, and
+//! listings need them only on request. A version without any has no record.
+
+use super::{Key, Record, get, head::Head, put};
+use crate::{Fatal, Reserved, txn::Txn};
+use model::{Description, Headers, Properties, Tags};
+use serde::{Deserialize, Serialize};
+use store::Read;
+
+#[derive(Default, Serialize, Deserialize)]
+struct Rest {
+    properties: Properties,
+    /// Absent in format 1, which has the headers among the properties.
+    #[serde(skip)]
+    more: Option<(Headers, Tags, Option<Reserved>)>,
+}
+
+impl Record for Rest {
+    const FORMAT: u8 = 2;
+
+    fn encode(&self) -> postcard::Result<Vec<u8>> {
+        match &self.more {
+            Some(more) => postcard::to_extend(&(self, more), vec![2]),
+            None => postcard::to_extend(self, vec![1]),
+        }
+    }
+
+    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+        if format == 1 {
+            return Ok(bytes);
+        }
+        let (more, rest) = postcard::take_from_bytes(bytes)?;
+        self.more = Some(more);
+        Ok(rest)
+    }
+}
+
+/// The whole description of the version with this head.
+pub(crate) fn read(view: &dyn Read, key: &Key, head: &Head) -> Result<Description, Fatal> {
+    let Rest { properties, more } = get(view, key.as_bytes())?.unwrap_or_default();
+    let mut description = Description {
+        media_type: head.media_type.clone(),
+        notes: head.notes.clone(),
+        checksum: head.checksum.clone(),
+        ..Description::default()
+    };
+    match more {
+        Some((headers, tags, _)) => Ok(Description { headers, tags, properties, ..description }),
+        None => {
+            description.set_flat_properties(properties);
+            Ok(description)
+        }
+    }
+}
+
+/// Puts a description into a head, which the caller writes, and writes the rest in the head's format.
+pub(crate) fn write(
+    txn: &mut Txn,
+    key: Key,
+    head: &mut Head,
+    description: Description,
+) -> Result<(), Fatal> {
+    let flat = head.links.is_none().then(|| description.flat_properties());
+    let Description { media_type, notes, checksum, headers, tags, properties } = description;
+    (head.media_type, head.notes, head.checksum) = (media_type, notes, checksum);
+    if headers.is_empty() && tags.is_empty() && properties.is_empty() {
+        txn.delete(key.into_bytes());
+        return Ok(());
+    }
+    let rest = match flat {
+        Some(properties) => Rest { properties, more: None },
+        None => Rest { properties, more: Some((headers, tags, None)) },
+    };
+    put(txn, key, &rest)
+}

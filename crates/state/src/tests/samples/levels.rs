@@ -1,0 +1,164 @@
+//! Every command, variant and field that came with a feature level.
+
+use crate::{
+    Command, CreateSnapshot, DescribeObject, FlushUnlocked, ImportBody, ImportObject,
+    LockContainer, LockObject, RemoveObject, StoreObject,
+    tests::{
+        harness::{Machine, START, blob, create_container, extent, id, properties},
+        objects::*,
+    },
+};
+use model::{
+    Checksum, ChecksumAlgorithm, Condition, ContainerLock, ContentId, DefaultRetention,
+    Description, DescriptionChanges, Header, JobId, Lock, LockMode, Notes, Period, Precondition,
+    Retention, Rules, Version, VersionId, Versioning, Which,
+};
+
+/// The version of format 1 that the samples begin with.
+const OLD: Version = Version(START + 10);
+
+/// The partition that the samples of a level are applied to.
+pub(in crate::tests) fn partition_at(level: u32) -> Machine {
+    let (mut machine, _) = Machine::with_container(Versioning::Unlimited);
+    assert_eq!(machine.put_commit(machine.old_version(1)), OLD);
+    machine.ok(machine.old_pointer(OLD, Some(NOW + 50)));
+    machine.ok(Command::RaiseFeatureLevel { level });
+    machine
+}
+
+/// The commands that need just this level. In this order all are accepted.
+pub(in crate::tests) fn of_level(level: u32) -> Vec<Command> {
+    match level {
+        2 => versions(),
+        3 => settings(Versioning::Newest(2)),
+        4 => locks(),
+        _ => panic!("level {level} needs samples"),
+    }
+}
+
+fn description(algorithm: ChecksumAlgorithm) -> Description {
+    Description {
+        media_type: "text/html".into(),
+        notes: Notes { bytes: Some(7), etag: Some("e".into()), link: true },
+        checksum: Some(Checksum { algorithm, composite: true, value: vec![1, 2] }),
+        headers: Header::ALL[..7].iter().map(|header| (*header, header.name().into())).collect(),
+        tags: properties(&[("t", "u")]),
+        properties: properties(&[("k", "v")]),
+    }
+}
+
+fn store(number: u8, rules: Rules) -> StoreObject {
+    let mut machine = partition_at(2);
+    machine.index = 100 + u64::from(number);
+    StoreObject {
+        content_id: Some(ContentId([number + 1; 16])),
+        md5: Some([3; 16]),
+        description: description(ChecksumAlgorithm::ALL[usize::from(number)]),
+        delete_at: Some(NOW + 9),
+        ..machine.upload(rules, 50)
+    }
+}
+
+fn settings(versioning: Versioning) -> Vec<Command> {
+    let snapshot = CreateSnapshot {
+        account: "a".parse().unwrap(),
+        container: "s".parse().unwrap(),
+        source: container(),
+        source_incarnation: 1,
+        job: JobId([5; 16]),
+        policy: None,
+        versioning,
+        quota: None,
+        properties: properties(&[]),
+    };
+    vec![
+        set_versioning(versioning).into(),
+        create_container("a", "d", versioning),
+        Command::CreateSnapshot(snapshot),
+    ]
+}
+
+fn versions() -> Vec<Command> {
+    let new = description(ChecksumAlgorithm::Md5);
+    let changes = DescriptionChanges {
+        media_type: Some(new.media_type),
+        notes: Some(new.notes),
+        headers: Some(new.headers),
+        tags: Some(new.tags),
+        properties: Some(new.properties),
+    };
+    let conditions = vec![
+        Condition::Present,
+        Condition::Version(OLD),
+        Condition::Etag("e".into()),
+        Condition::NotEtag("f".into()),
+        Condition::Modified(NOW),
+        Condition::Size(1),
+        Condition::EndsAt(NOW + 8),
+        Condition::Covered,
+        Condition::Latest(Precondition::Absent),
+    ];
+    let (old, delete_at) = (Which::Number(OLD), Some(Some(NOW + 8)));
+    let missing = Some("EC42".parse().unwrap());
+    let mut all = vec![
+        store(0, Rules::Swift).into(),
+        make_current(OLD, Some(NOW + 7)).into(),
+        DescribeObject { changes, delete_at, ..describe(Rules::S3, old) }.into(),
+        RemoveObject { missing, ..remove(Rules::Swift, Which::Current) }.into(),
+        RemoveObject { conditions, ..remove(Rules::S3, old) }.into(),
+        StoreObject { conditions: vec![Condition::Absent], ..store(1, Rules::S3) }.into(),
+    ];
+    all.extend(settings(Versioning::Paused));
+    all.extend((2..10).map(|number| store(number, Rules::S3).into()));
+    all.extend([
+        remove(Rules::S3, Which::Null).into(),
+        Command::DeleteEmptyContainer { container: id("a", "d"), rules: Rules::Swift },
+        import(),
+    ]);
+    all
+}
+
+fn import() -> Command {
+    let (container, content) = (id("a", "s"), ContentId([8; 16]));
+    let blob = blob(&container, 20);
+    let extents = Some(vec![extent(blob, 50, 1, START).into()]);
+    Command::ImportObject(Box::new(ImportObject {
+        container,
+        job: JobId([5; 16]),
+        object: object(),
+        version: OLD,
+        id: Some(VersionId::Null),
+        latest: true,
+        current_since: Some(3),
+        current_until: Some(4),
+        body: ImportBody::Content { content, blob, size: 50, hash: None, md5: None, extents },
+        created: 1,
+        modified: 2,
+        policy: "EC22".parse().unwrap(),
+        description: description(ChecksumAlgorithm::Sha1),
+        delete_at: Some(9),
+        reserved: None,
+    }))
+}
+
+fn locks() -> Vec<Command> {
+    let Command::CreateContainer(new) = create_container("a", "d", Versioning::Unlimited) else {
+        unreachable!()
+    };
+    let default = Some(DefaultRetention { mode: LockMode::Compliance, period: Period::Years(4) });
+    let retention = Some(Retention { mode: LockMode::Governance, until: NOW + 60 });
+    let old = Which::Number(OLD);
+    vec![
+        Command::LockContainer(LockContainer::New(new, ContainerLock { default })),
+        lock_container(Some(DefaultRetention {
+            mode: LockMode::Compliance,
+            period: Period::Days(3),
+        })),
+        StoreObject { lock: Lock { retention, hold: false }, ..store(0, Rules::S3) }.into(),
+        StoreObject { lock: Lock { retention: None, hold: true }, ..store(1, Rules::S3) }.into(),
+        LockObject { retention: Some(retention), bypass: true, ..lock_object(old) }.into(),
+        LockObject { hold: Some(false), ..lock_object(Which::Current) }.into(),
+        RemoveObject { bypass: true, ..remove(Rules::S3, old) }.into(),
+        Command::FlushUnlocked(FlushUnlocked { flush: flush(5), after: Some((object(), OLD)) }),
+    ]
+}

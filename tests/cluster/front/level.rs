@@ -1,0 +1,53 @@
+//! A gateway of a cluster that was not raised yet.
+
+use super::PATIENCE;
+use crate::harness::{Scene, eventually, get};
+use client::Client;
+use std::{net::TcpListener, process::Command};
+use transport::Secret;
+
+const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/9e4b56e.tar.xz");
+
+#[test]
+fn a_gateway_waits_until_its_cluster_is_raised() {
+    let scene = Scene::new();
+    let mut tar = Command::new("tar");
+    tar.args(["-xf", RELEASED, "store/meta", "store/secret"]).current_dir(scene.path(""));
+    assert!(tar.status().unwrap().success());
+    let [data, secret] =
+        ["store/meta", "store/secret"].map(|name| scene.path(name).display().to_string());
+    let arguments = ["meta", "--listen", "127.0.0.1:0", "--data", &data, "--secret", &secret];
+    let mut node = scene.daemon("meta", &arguments.map(Into::into));
+    let meta = node.ready()["address"].as_str().unwrap().to_owned();
+
+    // A gateway tells its ports only when it is ready.
+    let listeners = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let [swift, cdn, admin] = listeners.map(|listener| listener.local_addr().unwrap().to_string());
+    let line =
+        format!("gateway --listen {swift} --cdn-listen {cdn} --admin-listen {admin} --meta {meta}");
+    let arguments: Vec<_> = line.split(' ').chain(["--secret", &secret]).map(Into::into).collect();
+    let mut gateway = scene.daemon("gateway", &arguments);
+    let advice = "cairn cluster upgrade";
+    eventually("the log names the command", PATIENCE, || {
+        gateway.log().contains(advice).then_some(())
+    });
+    let pages = [
+        (&swift, "/healthcheck", 200),
+        (&swift, "/v1/AUTH_alpha/plain", 401),
+        (&cdn, "/cdn/AUTH_alpha/plain/o", 404),
+        (&admin, "/health/ready", 200),
+    ];
+    for (address, path, _) in pages {
+        let (status, said) = get(address, path);
+        assert!(status == 503 && said.contains(advice), "{path}: {status} {said}");
+    }
+    assert!(!gateway.has_said_ready());
+
+    let key = Secret::read(secret.as_ref()).unwrap().keys().daemon;
+    let cluster = Client::builder().seed(meta).access_key(key).build().unwrap().cluster();
+    scene.run(cluster.raise(2)).unwrap();
+    gateway.ready();
+    for (address, path, status) in pages {
+        assert_eq!(get(address, path).0, status, "{path}");
+    }
+}
