@@ -1,7 +1,7 @@
 //! A simulated cluster: machines on turmoil's hosts.
 
 use crate::{
-    machine::{Machine, Site},
+    machine::{EPOCH_SECONDS, Machine, Site},
     network::{Flakiness, SimConnect, address},
     observer::Observer,
     random::Rng,
@@ -10,7 +10,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use turmoil::Sim;
 
 /// Simulated time between two looks at the world; no message is faster.
-const TICK: Duration = Duration::from_millis(5);
+pub const TICK: Duration = Duration::from_millis(5);
 
 /// The slowest message.
 const SLOWEST: Duration = Duration::from_millis(30);
@@ -41,6 +41,8 @@ pub struct Size {
     pub metas: usize,
     /// Volumes of each chunk server.
     pub volumes: Vec<u64>,
+    /// Gateways.
+    pub gateways: usize,
 }
 
 impl Cluster<'_> {
@@ -48,7 +50,7 @@ impl Cluster<'_> {
     pub fn new(size: &Size, rng: &Rng, observer: &Observer) -> Self {
         let mut sim = turmoil::Builder::new()
             .rng_seed(rng.fork("network").next())
-            .epoch(std::time::UNIX_EPOCH + Duration::from_secs(1_800_000_000))
+            .epoch(std::time::UNIX_EPOCH + Duration::from_secs(EPOCH_SECONDS))
             .simulation_duration(FOREVER)
             .tick_duration(TICK)
             .min_message_latency(Duration::from_millis(1))
@@ -61,11 +63,14 @@ impl Cluster<'_> {
         for (n, volumes) in size.volumes.iter().enumerate() {
             machines.push(Machine::chunk(&format!("chunk-{n}"), *volumes, rng, observer));
         }
+        let gateways: Vec<_> = (0..size.gateways).map(|n| format!("gateway-{n}")).collect();
+        machines.extend(gateways.iter().map(|name| Machine::gateway(name, rng, observer)));
         let site = Site {
             observer: observer.clone(),
             connector: Arc::new(SimConnect::default()),
             flakiness: Flakiness::default(),
             metas: metas.iter().map(|meta| address(meta)).collect(),
+            gateways: gateways.iter().map(|gateway| address(gateway)).collect(),
             ended: Arc::default(),
             clients: Arc::default(),
         };
@@ -153,7 +158,7 @@ impl Cluster<'_> {
             return true;
         }
         // A machine without power says no goodbyes: the others find out by themselves. Nor does
-        // a chunk server: it would say them in the order of a hash table of its connections.
+        // a chunk server or a gateway: it would say them in the order of a hash table.
         let others = self.others(name);
         others.iter().for_each(|other| self.sim.partition(name, other.as_str()));
         self.sim.crash(name);

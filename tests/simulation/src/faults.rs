@@ -198,7 +198,10 @@ impl Schedule {
                     self.later(now, 100..6000, Undo::Release(machine, other));
                 }
             }
-            13..17 if self.menu.disks => self.trouble_disk(cluster, now, machine),
+            // A gateway has no disk to fail.
+            13..17 if self.menu.disks && !cluster.machine(&machine).is_gateway() => {
+                self.trouble_disk(cluster, now, machine)
+            }
             17 | 22..24 if self.menu.losses => match self.losses.of {
                 Loss::Bits => self.flip(cluster),
                 Loss::Volume => self.lose_volume(cluster, now),
@@ -216,6 +219,10 @@ impl Schedule {
                 let ahead = if self.rng.one_in(2) { millis } else { -millis };
                 cluster.site.observer.note(format_args!("clock of {machine} {ahead} ms"));
                 cluster.machine(&machine).clock().set_ahead(ahead * 1000);
+                // Chunk servers judge neither expiry nor locks.
+                if cluster.machine(&machine).volumes().is_empty() {
+                    cluster.site.observer.clock_jumped(ahead * 1000);
+                }
                 self.later(now, 500..10_000, Undo::Clock(machine));
             }
             _ => {}

@@ -1,15 +1,20 @@
 //! The invariants of the design, a file for each: what is checked, and how.
 //!
-//! Three of them are checked while the simulation runs, from what disks and state stores show;
+//! Seven of them are checked while the simulation runs, from what disks and state stores show;
 //! the others at its end, from what clients were told and what they then find.
 
+pub mod answers;
 pub mod applied;
 pub mod census;
 pub mod collected;
 pub mod converges;
 pub mod counters;
 pub mod deleted;
+pub mod indexed;
+pub mod locked;
 pub mod named;
+pub mod null;
+pub mod numbered;
 pub mod readable;
 pub mod replicas;
 pub mod whole;
@@ -35,6 +40,16 @@ pub enum Invariant {
     Applied = 7,
     /// 8: once faults stop, everything becomes whole and quiet.
     Converges = 8,
+    /// 9: gateways and the store answer by the rules of versions, expiry and locks.
+    Answers = 9,
+    /// 10: an object has at most one null revision.
+    Null = 10,
+    /// 11: no locked version is removed or changed.
+    Locked = 11,
+    /// 12: a PUT or DELETE without a version removes no version with a number.
+    Numbered = 12,
+    /// 13: the expiry index and the counters of containers fit the heads.
+    Indexed = 13,
 }
 
 impl fmt::Display for Invariant {

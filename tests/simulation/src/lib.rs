@@ -1,7 +1,7 @@
 //! Cairn in a simulated world.
 //!
-//! The real metadata nodes, chunk servers and clients run over turmoil: one thread, simulated
-//! time, a simulated network, and disks and state stores in memory that lose what was not synced.
+//! The real metadata nodes, chunk servers, gateways and clients run over turmoil: one thread,
+//! simulated time and network, and disks and state stores in memory that lose what was not synced.
 //! Everything that happens follows from a seed: what clients do, which messages are late, which
 //! machine loses power in the middle of a write. An oracle knows what clients were told and
 //! checks the invariants of the design; a seed that violates one can be run again, and tells the
@@ -15,6 +15,8 @@
 //! | `workload`, `faults` | what clients do, and what goes wrong |
 //! | `history`, `contents`, `observer` | what was seen |
 //! | `naive` | what an object is, told simply: what was seen must fit it |
+//! | `versions` | clients of Swift and of locks: their requests, and the rules that answers must fit |
+//! | `order`, `heads` | the search for an order of operations; the heads after each log entry |
 //! | `invariant` | the checkers, a file for each invariant |
 
 #[cfg(not(tokio_unstable))]
@@ -24,13 +26,16 @@ pub mod cluster;
 pub mod contents;
 pub mod disk;
 pub mod faults;
+pub mod heads;
 pub mod history;
 pub mod invariant;
 pub mod machine;
 pub mod naive;
 pub mod network;
 pub mod observer;
+pub mod order;
 pub mod random;
 pub mod run;
 pub mod stores;
+pub mod versions;
 pub mod workload;

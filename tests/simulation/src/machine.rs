@@ -1,16 +1,15 @@
-//! The machines of a simulated cluster: the data that outlives their processes, and the daemons,
-//! put together from the same parts as in the binary.
+//! The machines of a simulated cluster: the data that outlives their processes.
+
+mod daemons;
 
 use crate::{
     disk::{DiskCopy, Platter},
-    network::{Flakiness, SimListener, address},
+    network::Flakiness,
     observer::Observer,
     random::Rng,
     stores::{SimStores, StoresCopy},
 };
-use chunk::{ChunkServer, Directory, VolumeConfig, index::MemoryIndexes};
-use meta::{Node, Services};
-use model::{Method, Policy, PolicyName};
+use model::{Method, Policy};
 use parking_lot::Mutex;
 use std::{
     fmt::Display,
@@ -20,12 +19,14 @@ use std::{
         Arc,
         atomic::{AtomicI64, Ordering},
     },
-    time::Duration,
 };
-use transport::{AccessKey, App, Connect, HttpPool, Keys, Secret};
+use transport::{AccessKey, Connect, Keys, Secret};
 
-/// When simulations begin, in microseconds since 1970.
-const EPOCH_MICROS: u64 = 1_800_000_000_000_000;
+/// When simulations begin, in seconds since 1970.
+pub const EPOCH_SECONDS: u64 = 1_800_000_000;
+
+/// A time after the end of every simulation, and before that of every default retention.
+pub const HORIZON_SECONDS: u64 = EPOCH_SECONDS + 12 * 3600;
 
 /// Where metadata nodes keep everything.
 const META_DIR: &str = "/meta";
@@ -47,6 +48,8 @@ pub struct Site {
     pub flakiness: Flakiness,
     /// The addresses of the metadata nodes.
     pub metas: Vec<String>,
+    /// The addresses of the gateways.
+    pub gateways: Vec<String>,
     /// Machines whose process has ended by itself.
     pub ended: Arc<Mutex<Vec<String>>>,
     /// Clients, which live for as long as the simulation: the connections of one are closed in
@@ -111,7 +114,7 @@ impl Clock {
 
     fn micros(&self) -> u64 {
         let elapsed = turmoil::sim_elapsed().map(|elapsed| elapsed.as_micros() as u64);
-        let now = EPOCH_MICROS + elapsed.unwrap_or_else(|| self.observer.now());
+        let now = EPOCH_SECONDS * 1_000_000 + elapsed.unwrap_or_else(|| self.observer.now());
         now.saturating_add_signed(self.ahead_micros.load(Ordering::Relaxed))
     }
 }
@@ -128,6 +131,8 @@ pub enum Role {
         /// The directories of its volumes.
         volumes: Mutex<Vec<PathBuf>>,
     },
+    /// It serves Swift's API, and keeps nothing.
+    Gateway,
 }
 
 /// A machine, whether or not its process runs. Cheap to clone.
@@ -157,6 +162,16 @@ impl Machine {
             observer.add_volume(name, machine.platter().clone(), root);
         }
         machine
+    }
+
+    /// A machine with a gateway.
+    pub fn gateway(name: &str, rng: &Rng, observer: &Observer) -> Self {
+        Self::new(name, rng, observer, Role::Gateway)
+    }
+
+    /// Whether it is a gateway's.
+    pub fn is_gateway(&self) -> bool {
+        matches!(self.0.role, Role::Gateway)
     }
 
     fn new(name: &str, rng: &Rng, observer: &Observer, role: Role) -> Self {
@@ -189,14 +204,14 @@ impl Machine {
     pub fn stores(&self) -> Option<&SimStores> {
         match &self.0.role {
             Role::Meta { stores } => Some(stores),
-            Role::Chunk { .. } => None,
+            Role::Chunk { .. } | Role::Gateway => None,
         }
     }
 
     /// Its volumes.
     pub fn volumes(&self) -> Vec<PathBuf> {
         match &self.0.role {
-            Role::Meta { .. } => Vec::new(),
+            Role::Meta { .. } | Role::Gateway => Vec::new(),
             Role::Chunk { volumes } => volumes.lock().clone(),
         }
     }
@@ -251,131 +266,4 @@ impl Machine {
             stores.crash(&mut self.0.rng.lock());
         }
     }
-
-    /// Its process, started anew.
-    pub async fn run(self, site: Site) {
-        let boot = self.0.rng.lock().next();
-        let rng = Arc::new(Mutex::new(Rng::new(boot)));
-        let name = self.name().to_owned();
-        let process = async {
-            match &self.0.role {
-                Role::Meta { stores } => self.serve_metadata(&site, stores, rng).await,
-                Role::Chunk { .. } => self.serve_chunks(&site, &self.volumes(), rng).await,
-            }
-        };
-        site.clone().live(name, process).await;
-    }
-
-    async fn serve_metadata(
-        &self,
-        site: &Site,
-        stores: &SimStores,
-        rng: Arc<Mutex<Rng>>,
-    ) -> Result<(), Box<dyn Display>> {
-        let policy: PolicyName = "EC22".parse().map_err(failed)?;
-        let mut config = meta::Config::new(META_DIR.into(), address(self.name()), policy);
-        config.peers = site.metas.clone();
-        config.partitions = 1;
-        config.policies = policies();
-        config.delete_grace = Duration::from_secs(2);
-        config.volume_silence = Duration::from_millis(2500);
-        config.volume_grace = Duration::from_secs(1);
-        config.snapshot_log_bytes = 48 * 1024;
-        config.log_segment_bytes = 64 * 1024;
-        config.reserve_bytes = 1024 * 1024;
-        let clock = self.0.clock.clone();
-        let seams = meta::Seams {
-            disk: Arc::new(self.0.platter.boot()),
-            connector: site.connector.clone(),
-            clock: Arc::new(move || clock.micros()),
-            random: Arc::new(move |buffer| rng.lock().fill(buffer)),
-            stores: Arc::new(stores.clone()),
-        };
-        let (node, mut failures) = Node::open(config, seams, Site::keys()).await.map_err(chain)?;
-        let health = {
-            let node = node.clone();
-            Arc::new(move || node.ready())
-        };
-        let app = App::new(node.gate(), Services::routes(node.clone()), None, health, None);
-        let listener = SimListener::bind().await.map_err(failed)?;
-        let serving = transport::serve(listener, app, pending(), Duration::ZERO);
-        let work = async {
-            node.found().await.map_err(chain)?;
-            pending().await
-        };
-        tokio::select! {
-            () = serving => Ok(()),
-            () = node.run(pending()) => Ok(()),
-            ended = work => ended,
-            failure = failures.recv() => match failure {
-                Some(error) => Err(chain(error)),
-                None => Ok(()),
-            },
-        }
-    }
-
-    async fn serve_chunks(
-        &self,
-        site: &Site,
-        volumes: &[PathBuf],
-        rng: Arc<Mutex<Rng>>,
-    ) -> Result<(), Box<dyn Display>> {
-        let location = |path: &Path| {
-            let volume = path.file_name().and_then(|n| n.to_str()).unwrap_or("volume");
-            format!("site.rack.{}.{volume}", self.name()).parse().map_err(failed)
-        };
-        let volumes = volumes
-            .iter()
-            .map(|path| Ok(VolumeConfig { path: path.clone(), location: location(path)? }));
-        let config = chunk::Config {
-            data_dir: "/chunk".into(),
-            volumes: volumes.collect::<Result<_, Box<dyn Display>>>()?,
-            address: address(self.name()),
-            cluster: None,
-            format: true,
-            reserve_bytes: None,
-        };
-        let clock = self.0.clock.clone();
-        let seams = chunk::Seams {
-            disk: Arc::new(self.0.platter.boot()),
-            random: Arc::new(move || {
-                let mut bytes = [0; 16];
-                rng.lock().fill(&mut bytes);
-                bytes
-            }),
-            now: Arc::new(move || clock.micros() / 1000),
-            indexes: Arc::new(MemoryIndexes),
-        };
-        let server = ChunkServer::open_with(config, seams).await.map_err(chain)?;
-        let pool = HttpPool::new(site.connector.clone(), &Site::key());
-        let routes = tonic::service::Routes::new(server.grpc_service(pool));
-        let health = {
-            let server = server.clone();
-            Arc::new(move || server.health())
-        };
-        let handler = Arc::new(server.http_handler(Site::keys().capabilities));
-        let app = App::new(Site::key(), routes, Some(handler), health, None);
-        let listener = SimListener::bind().await.map_err(failed)?;
-        let connector = site.connector.clone();
-        let directory = Arc::new(Directory::new(connector, Site::key(), site.metas.clone()));
-        tokio::select! {
-            () = transport::serve(listener, app, pending(), Duration::ZERO) => Ok(()),
-            ended = server.run_heartbeats(directory, pending()) => ended.map_err(failed),
-        }
-    }
-}
-
-fn failed(error: impl Display) -> Box<dyn Display> {
-    Box::new(error.to_string())
-}
-
-/// An error with its causes.
-fn chain(error: impl std::error::Error) -> Box<dyn Display> {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        text.push_str(&format!(": {error}"));
-        cause = error.source();
-    }
-    Box::new(text)
 }

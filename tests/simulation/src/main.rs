@@ -113,6 +113,8 @@ struct Tally {
     simulated: Duration,
     operations: BTreeMap<String, u64>,
     answered: BTreeMap<String, u64>,
+    requests: BTreeMap<String, BTreeMap<String, u64>>,
+    raised_late: u64,
 }
 
 impl Tally {
@@ -130,6 +132,8 @@ impl Tally {
             simulated: verdict.simulated,
             operations: counts(&verdict.operations),
             answered: counts(&verdict.answered),
+            requests: verdict.requests.clone(),
+            raised_late: verdict.raised_late.into(),
         }
     }
 
@@ -138,17 +142,25 @@ impl Tally {
         self.events += other.events;
         self.simulated += other.simulated;
         self.violated.extend(other.violated);
-        for (sums, counts) in
-            [(&mut self.operations, other.operations), (&mut self.answered, other.answered)]
-        {
+        self.raised_late += other.raised_late;
+        let add = |sums: &mut BTreeMap<String, u64>, counts: BTreeMap<String, u64>| {
             counts.into_iter().for_each(|(what, count)| *sums.entry(what).or_default() += count);
+        };
+        add(&mut self.operations, other.operations);
+        add(&mut self.answered, other.answered);
+        for (kind, counts) in other.requests {
+            add(self.requests.entry(kind).or_default(), counts);
         }
     }
 
     /// The last lines, and whether all is well.
     fn close(&self, from: u64, count: u64, seconds: f64) -> ExitCode {
-        let Self { done, violated, events, simulated, operations, answered } = self;
+        let Self { done, violated, events, simulated, operations, answered, .. } = self;
         println!("operations {operations:?}; definite answers {answered:?}");
+        for (kind, counts) in &self.requests {
+            println!("{kind:<28}{:>8} {counts:?}", counts.values().sum::<u64>());
+        }
+        println!("{} seeds raised the level while clients worked", self.raised_late);
         for (seed, invariants) in violated {
             println!("seed {seed} violates {invariants:?}: tests/simulate --seed {seed}");
         }

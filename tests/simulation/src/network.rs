@@ -5,6 +5,7 @@ use futures::{FutureExt, future::BoxFuture};
 use parking_lot::Mutex;
 use std::{
     io::{self, ErrorKind, IoSlice},
+    net::IpAddr,
     pin::Pin,
     sync::{
         Arc,
@@ -13,7 +14,10 @@ use std::{
     task::{Context, Poll, ready},
     time::Duration,
 };
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::{
+    io::{AsyncRead, AsyncWrite, ReadBuf},
+    time::{Instant, Sleep, sleep},
+};
 use transport::{BoxIo, Connect, Listener};
 use turmoil::net::{TcpListener, TcpStream};
 
@@ -22,6 +26,13 @@ pub const PORT: u16 = 7000;
 
 /// How long a connection may take to come about, as over TCP.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Pools close idle connections of this age or more, all at once and in the order of a hash table.
+const POOLED: Duration = Duration::from_secs(20);
+
+/// Such a connection waits for up to so many milliseconds before it closes. Its port says for how
+/// many, so the order follows from the seed.
+const CLOSING_MILLIS: u16 = 1024;
 
 /// The address of a machine.
 pub fn address(machine: &str) -> String {
@@ -39,10 +50,22 @@ impl SimListener {
 }
 
 impl Listener for SimListener {
-    type Io = TcpStream;
+    type Io = SimStream;
 
-    async fn accept(&mut self) -> io::Result<TcpStream> {
-        self.0.accept().await.map(|(stream, _)| stream)
+    async fn accept(&mut self) -> io::Result<SimStream> {
+        let (stream, _) = self.0.accept().await?;
+        Ok(SimStream::new(stream))
+    }
+}
+
+impl gateway::Connection for SimStream {
+    fn remote(&self) -> io::Result<IpAddr> {
+        Ok(self.stream.peer_addr()?.ip())
+    }
+
+    /// Turmoil has no such option, and its buffers take every answer of a simulation whole.
+    fn limit_silence(&self, _: Duration) -> io::Result<()> {
+        Ok(())
     }
 }
 
@@ -82,31 +105,41 @@ impl Connect for SimConnect {
             let connecting = TcpStream::connect((machine, PORT));
             let stream = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await;
             let stream = stream.map_err(|_| io::Error::from(ErrorKind::TimedOut))??;
-            let Some((flakiness, rng)) = flaky else { return Ok(Box::new(stream) as BoxIo) };
-            let pieces = rng.lock().below(flakiness.get());
-            Ok(Box::new(FlakyStream { stream, pieces, flakiness, broken: false }) as BoxIo)
+            let mut stream = SimStream { opened: Some(Instant::now()), ..SimStream::new(stream) };
+            if let Some((flakiness, rng)) = flaky {
+                (stream.pieces, stream.flakiness) = (rng.lock().below(flakiness.get()), flakiness);
+            }
+            Ok(Box::new(stream) as BoxIo)
         }
         .boxed()
     }
 }
 
-/// A connection that breaks when an answer has come in, so that what was asked was done and
-/// nobody knows.
-struct FlakyStream {
+/// A connection. A flaky one breaks when an answer has come in, so that a request was done and its
+/// client does not know.
+pub struct SimStream {
     stream: TcpStream,
     /// What it receives before it breaks.
     pieces: u64,
     flakiness: Flakiness,
     broken: bool,
+    /// When it was opened, if this is the client's end.
+    opened: Option<Instant>,
+    closing: Option<Pin<Box<Sleep>>>,
 }
 
-impl FlakyStream {
+impl SimStream {
+    fn new(stream: TcpStream) -> Self {
+        let flakiness = Flakiness::default();
+        Self { stream, pieces: 0, flakiness, broken: false, opened: None, closing: None }
+    }
+
     fn check(&self) -> io::Result<()> {
         if self.broken { Err(ErrorKind::ConnectionReset.into()) } else { Ok(()) }
     }
 }
 
-impl AsyncRead for FlakyStream {
+impl AsyncRead for SimStream {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -127,7 +160,7 @@ impl AsyncRead for FlakyStream {
     }
 }
 
-impl AsyncWrite for FlakyStream {
+impl AsyncWrite for SimStream {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -143,6 +176,11 @@ impl AsyncWrite for FlakyStream {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if self.opened.is_some_and(|opened| opened.elapsed() >= POOLED) {
+            let millis = 1 + self.stream.local_addr()?.port() % CLOSING_MILLIS;
+            let wait = || Box::pin(sleep(Duration::from_millis(millis.into())));
+            ready!(self.closing.get_or_insert_with(wait).poll_unpin(cx));
+        }
         Pin::new(&mut self.stream).poll_shutdown(cx)
     }
 

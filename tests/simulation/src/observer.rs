@@ -3,12 +3,16 @@
 //! client's word.
 
 use crate::{
+    cluster::TICK,
     disk::Platter,
+    heads::Watch,
     invariant::{Invariant, Violation, collected::Collected, named::Named, replicas::Replicas},
+    machine::EPOCH_SECONDS,
+    versions::ledger::Ledger,
 };
 use chunk::files::Paths;
 use model::{ChunkName, VolumeId};
-use parking_lot::Mutex;
+use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     fmt::{self, Write},
@@ -23,6 +27,9 @@ const STORY_LINES: usize = 400;
 /// Bytes that a chunk of a simulation has at most.
 const MAX_CHUNK_BYTES: u64 = 1 << 20;
 
+/// The longest that an answer may take and still tell the cluster's time.
+const TOLD_LATE_MICROS: u64 = 2_000_000;
+
 /// Watches. Cheap to clone; clones watch together.
 #[derive(Clone, Default)]
 pub struct Observer(Arc<Mutex<State>>);
@@ -31,7 +38,6 @@ pub struct Observer(Arc<Mutex<State>>);
 struct State {
     now_micros: u64,
     events: u64,
-    sealed: bool,
     hash: Hash,
     /// The last lines, or all of them as they come, if somebody wants to read.
     told: Option<VecDeque<String>>,
@@ -39,9 +45,13 @@ struct State {
     volumes: Vec<VolumeSite>,
     replicas: Replicas,
     partitions: BTreeMap<String, BTreeSet<(VolumeId, ChunkName)>>,
+    ledger: Ledger,
+    heads: Watch,
+    /// The most microseconds that a server's clock has been behind and ahead.
+    skew: (u64, u64),
     violations: Vec<Violation>,
-    /// Checkers that look away, so that another one can be seen to fire.
-    off: BTreeSet<Invariant>,
+    /// The only checker that counts, so that it can be seen to fire.
+    only: Option<Invariant>,
 }
 
 #[derive(Default)]
@@ -71,15 +81,33 @@ impl Observer {
         state.aloud = aloud;
     }
 
-    /// What follows is not part of the history: idle connections are closed after half a minute,
-    /// in the order of a hash table.
-    pub fn seal(&self) {
-        self.0.lock().sealed = true;
+    /// Lets all checkers but one look away.
+    pub fn heed_only(&self, invariant: Invariant) {
+        self.0.lock().only = Some(invariant);
     }
 
-    /// Lets a checker look away.
-    pub fn ignore(&self, invariant: Invariant) {
-        self.0.lock().off.insert(invariant);
+    /// The requests about versions and locks. The observer is locked while they are held.
+    pub fn ledger(&self) -> MappedMutexGuard<'_, Ledger> {
+        MutexGuard::map(self.0.lock(), |state| &mut state.ledger)
+    }
+
+    /// A server's clock was set so many microseconds ahead. That counts for the rest of the
+    /// simulation: the wrong time lives on in log time and in the time that servers tell each other.
+    pub fn clock_jumped(&self, micros: i64) {
+        let (behind, ahead) = &mut self.0.lock().skew;
+        let skew = if micros < 0 { behind } else { ahead };
+        *skew = micros.unsigned_abs().max(*skew);
+    }
+
+    /// The earliest and the latest second since 1970 that a server's clock may have shown since a
+    /// time of the simulation.
+    pub fn clocks_since(&self, micros: u64) -> (u64, u64) {
+        let State { now_micros, skew: (behind, ahead), .. } = *self.0.lock();
+        // A server whose clock is far off goes by a time that it was told, which comes late.
+        let late = if behind.max(ahead) > 0 { TOLD_LATE_MICROS } else { 0 };
+        let epoch = EPOCH_SECONDS * 1_000_000;
+        let latest = epoch + now_micros + TICK.as_micros() as u64 + ahead;
+        ((epoch + micros - behind - late) / 1_000_000, latest / 1_000_000)
     }
 
     /// The time, in microseconds of the simulation.
@@ -96,11 +124,9 @@ impl Observer {
     pub fn note(&self, what: fmt::Arguments<'_>) {
         let state = &mut *self.0.lock();
         let now = state.now_micros;
-        if !state.sealed {
-            state.events += 1;
-            // A hasher takes everything.
-            let _ = writeln!(state.hash, "{now} {what}");
-        }
+        state.events += 1;
+        // A hasher takes everything.
+        let _ = writeln!(state.hash, "{now} {what}");
         let Some(told) = &mut state.told else { return };
         let line = format!("{:>10.3} {what}", now as f64 / 1e6);
         if state.aloud {
@@ -167,13 +193,13 @@ impl Observer {
     }
 
     /// A replica has written a batch; `applied` says up to where it has applied its log, if the
-    /// batch says so, and `heads` whether versions changed.
+    /// batch says so, and `keys` which records of containers and versions changed.
     pub fn applied(
         &self,
         node: &str,
         partition: &str,
         applied: &[u8],
-        heads: bool,
+        keys: &[Vec<u8>],
         view: &dyn Read,
     ) {
         let hash = match state::read::state_hash(view) {
@@ -186,11 +212,15 @@ impl Observer {
             Ok(first) => first,
             Err(what) => return state.violate(Invariant::Replicas, what),
         };
-        if !first || !heads {
+        if !first || keys.is_empty() {
             return;
         }
-        let named = match state::read::named_chunks(view) {
-            Ok(named) => named.into_iter().collect(),
+        let faults = state.heads.check(view, keys, &state.ledger);
+        let named = match faults.and_then(|faults| Ok((faults, state::read::named_chunks(view)?))) {
+            Ok((faults, named)) => {
+                faults.into_iter().for_each(|(invariant, what)| state.violate(invariant, what));
+                named.into_iter().collect()
+            }
             Err(error) => {
                 let what = format!("{node} {partition}: its records cannot be read: {error}");
                 return state.violate(Invariant::Replicas, what);
@@ -236,7 +266,7 @@ impl Observer {
 
 impl State {
     fn violate(&mut self, invariant: Invariant, what: String) {
-        if !self.off.contains(&invariant) {
+        if self.only.is_none_or(|only| only == invariant) {
             self.violations.push(Violation { invariant, at_micros: self.now_micros, what });
         }
     }

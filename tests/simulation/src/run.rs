@@ -1,38 +1,18 @@
 //! A simulation, from a seed to a verdict.
 
+mod life;
+
 use crate::{
     cluster::{Cluster, Size},
-    faults::{Menu, Schedule},
+    faults::Menu,
     history::History,
-    invariant::{Invariant, Violation, applied, census, converges, counters, deleted, readable},
+    invariant::{Invariant, Violation, answers, applied, deleted, readable},
     observer::Observer,
     random::Rng,
-    workload::{Mischief, Part, Worker},
+    versions::places,
+    workload::Mischief,
 };
-use parking_lot::Mutex;
 use std::{collections::BTreeMap, panic::AssertUnwindSafe, sync::Arc, time::Duration};
-
-/// Who brings a cluster up.
-const FOUNDER: &str = "founder";
-
-/// Who looks at everything when faults have stopped.
-const LAST: &str = "last";
-
-/// Who has everything repaired in the end.
-const OPERATOR: &str = "operator";
-
-/// How long the cluster may take to come up.
-const START: Duration = Duration::from_secs(60);
-
-/// How long clients may take for what they began, when faults have stopped.
-const FINISH: Duration = Duration::from_secs(240);
-
-/// When faults have stopped, what they held up still takes so long: an operation on a slow disk, on
-/// which the start of a server may wait.
-const CALM: Duration = Duration::from_secs(4);
-
-/// How long everything may take to become quiet, when faults have stopped.
-const SETTLE: Duration = Duration::from_secs(300);
 
 /// What somebody does to a cluster from outside.
 pub type Meddle = Arc<dyn Fn(Moment, &mut Cluster<'_>) + Send + Sync>;
@@ -46,12 +26,16 @@ pub struct Options {
     pub clients: u32,
     /// What each of them does.
     pub operations: u32,
+    /// How many of them also send requests about versions and locks. Each brings a gateway.
+    pub owners: u32,
+    /// How many such requests each sends.
+    pub requests: u32,
     /// How large the cluster is; the seed decides otherwise.
     pub size: Option<Size>,
     /// What clients do wrong on purpose.
     pub mischief: Mischief,
-    /// Checkers that look away.
-    pub ignored: Vec<Invariant>,
+    /// The only checker that counts. The simulation ends as soon as it fires.
+    pub only: Option<Invariant>,
     /// Whether the story is told; aloud, or with a violation only.
     pub tell: Option<bool>,
     /// Something done once to the cluster when it is up, and something before the last look.
@@ -77,9 +61,11 @@ impl Default for Options {
             menu: Menu::ALL,
             clients: 3,
             operations: 25,
+            owners: 2,
+            requests: 35,
             size: None,
             mischief: Mischief::default(),
-            ignored: Vec::new(),
+            only: None,
             tell: None,
             meddle: None,
         }
@@ -103,6 +89,10 @@ pub struct Verdict {
     pub operations: BTreeMap<&'static str, u64>,
     /// Operations by what they were, if they had a definite answer.
     pub answered: BTreeMap<&'static str, u64>,
+    /// Requests about versions and locks: how many of each kind ended how.
+    pub requests: BTreeMap<String, BTreeMap<String, u64>>,
+    /// Whether clients began at level 0.
+    pub raised_late: bool,
     /// The end of the story, if it was to be told.
     pub story: Vec<String>,
 }
@@ -126,11 +116,13 @@ fn run_here(seed: u64, options: &Options) -> Verdict {
     if let Some(aloud) = options.tell {
         observer.tell(aloud);
     }
-    options.ignored.iter().for_each(|invariant| observer.ignore(*invariant));
+    if let Some(invariant) = options.only {
+        observer.heed_only(invariant);
+    }
     let history = History::new(observer.clone());
     let mut simulated = Duration::ZERO;
     let lived = std::panic::catch_unwind(AssertUnwindSafe(|| {
-        live(seed, options, &observer, &history, &mut simulated)
+        life::live(seed, options, &observer, &history, &mut simulated)
     }));
     match lived {
         Ok(Ok(())) => {}
@@ -153,6 +145,13 @@ fn run_here(seed: u64, options: &Options) -> Verdict {
         told(Invariant::Deleted, deleted::check(&operations));
         told(Invariant::Applied, applied::check(&operations, &mut contents));
     }
+    for (place, versioning) in places() {
+        let fault = answers::check(observer.ledger().of(place.container, place.object), versioning);
+        if let Some(fault) = fault {
+            observer.violated(Invariant::Answers, format!("{place}: {fault}"));
+        }
+    }
+    let requests = observer.ledger().counts();
     let (hash, events) = observer.summary();
     let (operations, answered) = history.counts();
     Verdict {
@@ -163,192 +162,14 @@ fn run_here(seed: u64, options: &Options) -> Verdict {
         simulated,
         operations,
         answered,
+        requests,
+        raised_late: raise_after(seed).is_some(),
         story: observer.story(),
     }
 }
 
-/// Whether something has come about, and what to say if it has not.
-type Flag = Arc<Mutex<u32>>;
-
-fn live(
-    seed: u64,
-    options: &Options,
-    observer: &Observer,
-    history: &History,
-    simulated: &mut Duration,
-) -> Result<(), String> {
-    let mut rng = Rng::new(seed);
-    let size = options
-        .size
-        .clone()
-        .unwrap_or_else(|| Size { metas: 3, volumes: (0..4).map(|_| 1 + rng.below(2)).collect() });
-    let mut cluster = Cluster::new(&size, &rng, observer);
-    let mut life = Life { cluster: &mut cluster, options, history, rng: &rng, simulated };
-    life.start()?;
-    let mut schedule = life.work()?;
-    life.finish(&mut schedule)
-}
-
-struct Life<'a, 'b> {
-    cluster: &'a mut Cluster<'b>,
-    options: &'a Options,
-    history: &'a History,
-    rng: &'a Rng,
-    simulated: &'a mut Duration,
-}
-
-impl Life<'_, '_> {
-    /// Steps until something holds.
-    fn until(
-        &mut self,
-        what: &str,
-        within: Duration,
-        schedule: &mut Option<&mut Schedule>,
-        mut holds: impl FnMut(&mut Cluster<'_>) -> bool,
-    ) -> Result<(), String> {
-        let end = self.cluster.elapsed() + within;
-        while !holds(self.cluster) {
-            if self.cluster.elapsed() > end {
-                return Err(format!("{what} did not come about within {within:?}"));
-            }
-            self.cluster.step().map_err(|error| error.to_string())?;
-            *self.simulated = self.cluster.elapsed();
-            let mut ended = std::mem::take(&mut *self.cluster.site.ended.lock());
-            ended.retain(|machine| !self.cluster.is_refused(machine));
-            if let Some(schedule) = schedule {
-                for machine in ended {
-                    schedule.ended(self.cluster, &machine);
-                }
-            } else {
-                ended.iter().for_each(|machine| self.cluster.start(machine));
-            }
-        }
-        Ok(())
-    }
-
-    fn meddle(&mut self, moment: Moment) {
-        if let Some(meddle) = &self.options.meddle {
-            meddle(moment, self.cluster);
-        }
-    }
-
-    fn worker(&mut self, name: &str) -> Result<Worker, String> {
-        let part = match name {
-            FOUNDER | OPERATOR => Part::Operator,
-            LAST => Part::LastLook,
-            _ => Part::User,
-        };
-        let site = self.cluster.site.clone();
-        let worker = Worker::new(
-            name,
-            &site,
-            self.history.clone(),
-            self.rng.fork(name),
-            self.options.mischief,
-            part,
-        );
-        self.cluster.clients.push(name.to_owned());
-        worker.map_err(|error| error.to_string())
-    }
-
-    /// Has a client do something; the flag counts those that are done.
-    fn client<F>(
-        &mut self,
-        name: &str,
-        done: &Flag,
-        work: impl FnOnce(Worker) -> F,
-    ) -> Result<(), String>
-    where
-        F: Future<Output = Result<(), client::Error>> + 'static,
-    {
-        let (work, done) = (work(self.worker(name)?), done.clone());
-        self.cluster.sim.client(name.to_owned(), async move {
-            work.await?;
-            *done.lock() += 1;
-            Ok(())
-        });
-        Ok(())
-    }
-
-    /// The cluster comes up, in peace.
-    fn start(&mut self) -> Result<(), String> {
-        let done = Flag::default();
-        let volumes = self.cluster.volumes();
-        self.client(FOUNDER, &done, |worker| async move { worker.prepare(volumes).await })?;
-        self.until("a cluster", START, &mut None, |_| *done.lock() == 1)?;
-        self.meddle(Moment::Up);
-        Ok(())
-    }
-
-    /// Clients work, and things go wrong.
-    fn work(&mut self) -> Result<Schedule, String> {
-        let done = Flag::default();
-        let Options { clients, operations, menu, .. } = *self.options;
-        for n in 0..clients {
-            self.client(&format!("client-{n}"), &done, |worker| async move {
-                worker.work(operations).await;
-                Ok(())
-            })?;
-        }
-        let now = self.cluster.elapsed();
-        let mut schedule = Schedule::new(menu, self.rng.fork("faults"), now);
-        // Faults go on for as long as most of the work would take without them.
-        let chaos = now + Duration::from_millis(u64::from(operations) * 600);
-        while self.cluster.elapsed() < chaos && *done.lock() < clients {
-            schedule.step(self.cluster);
-            self.until("a step", START, &mut Some(&mut schedule), step())?;
-        }
-        schedule.heal(self.cluster);
-        self.cluster.site.observer.note(format_args!("faults stop"));
-        self.until("the end of the clients' work", FINISH, &mut None, |_| *done.lock() == clients)?;
-        Ok(schedule)
-    }
-
-    /// Everything must be well again.
-    fn finish(&mut self, _: &mut Schedule) -> Result<(), String> {
-        self.meddle(Moment::Done);
-        let calm = self.cluster.elapsed() + CALM;
-        self.until("calm", START, &mut None, |cluster| cluster.elapsed() >= calm)?;
-        self.history.last_look();
-        let done = Flag::default();
-        self.client(LAST, &done, |worker| async move {
-            worker.look_at_all().await;
-            Ok(())
-        })?;
-        self.until("the last look", FINISH, &mut None, |_| *done.lock() == 1)?;
-        self.cluster.site.observer.seal();
-        self.meddle(Moment::Looked);
-        let done = Flag::default();
-        let lost = self.cluster.site.observer.lost_volumes();
-        let given_up = lost.clone();
-        self.client(OPERATOR, &done, |worker| async move {
-            worker.repair_all(&given_up).await;
-            Ok(())
-        })?;
-        self.until("a look at every chunk", FINISH, &mut None, |_| *done.lock() == 1)?;
-        let unquiet = |cluster: &Cluster<'_>| converges::check(&cluster.counting(), &lost);
-        let quiet = |cluster: &mut Cluster<'_>| unquiet(cluster).is_none();
-        let settled = self.until("quiet", SETTLE, &mut None, quiet);
-        if let Some(what) = converges::hashes(&self.cluster.counting()) {
-            self.cluster.site.observer.violated(Invariant::Replicas, what);
-        }
-        if settled.is_ok() {
-            self.meddle(Moment::Quiet);
-            let (machines, observer) = (self.cluster.counting(), &self.cluster.site.observer);
-            let checked = [counters::check(&machines), census::check(&machines, observer)];
-            for what in checked.into_iter().flatten() {
-                observer.violated(Invariant::Converges, what);
-            }
-        }
-        settled.map_err(|error| format!("{error}: {}", unquiet(self.cluster).unwrap_or_default()))
-    }
-}
-
-/// Holds after one step.
-fn step() -> impl FnMut(&mut Cluster<'_>) -> bool {
-    let mut steps = 0;
-    move |_| {
-        steps += 1;
-        steps > 1
-    }
+/// How long clients work at level 0, which they do in a third of the seeds.
+fn raise_after(seed: u64) -> Option<Duration> {
+    let mut rng = Rng::new(seed).fork("raise");
+    rng.one_in(3).then(|| Duration::from_millis(rng.within(500..5000)))
 }

@@ -9,8 +9,8 @@ use store::{Change, Error, MemoryStore, Read, Store};
 /// Key under which a replica writes how far it has applied its log.
 const APPLIED_KEY: &[u8] = &[0, 1];
 
-/// First bytes of the keys of heads of versions, and of pages of chunk tables.
-const HEADS: [u8; 2] = [0x22, 0x24];
+/// First bytes of the keys of containers, heads, pages of chunk tables, and the expiry index.
+const WATCHED: [u8; 4] = [0x20, 0x22, 0x24, 0x28];
 
 /// What damages the batches of a replica on their way to its store, on purpose.
 pub type Tamper = Arc<dyn Fn(&str, &mut Vec<Change>) + Send + Sync>;
@@ -105,12 +105,13 @@ impl Store for SimStore {
         }
         let applied = batch.iter().find(|(key, _)| key == APPLIED_KEY);
         let applied = applied.and_then(|(_, value)| value.clone());
-        let heads = batch.iter().any(|(key, _)| key.first().is_some_and(|b| HEADS.contains(b)));
+        let is_watched = |key: &&Vec<u8>| key.first().is_some_and(|kind| WATCHED.contains(kind));
+        let keys: Vec<_> = batch.iter().map(|(key, _)| key).filter(is_watched).cloned().collect();
         self.store.write(batch)?;
         if let Some(applied) = applied {
             let view = self.store.snapshot();
             let Inner { node, observer, .. } = &*self.stores.0;
-            observer.applied(node, &self.partition, &applied, heads, &*view);
+            observer.applied(node, &self.partition, &applied, &keys, &*view);
         }
         Ok(())
     }

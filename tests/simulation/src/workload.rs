@@ -2,6 +2,7 @@
 
 mod changes;
 mod looks;
+mod operator;
 
 use crate::{
     contents::Content,
@@ -9,11 +10,12 @@ use crate::{
     machine::Site,
     network::SimConnect,
     random::Rng,
+    versions,
 };
 use bytes::Bytes;
 use client::{
-    AccountName, Client, ContainerName, Error, ErrorKind, Hashers, ListedName, ObjectName,
-    PolicyName, Repaired, Role, Source, UserKey, UserName, Version, Versioning, VolumeId,
+    AccountName, Client, ContainerName, Error, ErrorKind, Hashers, ObjectName, Source, UserKey,
+    Version, Versioning,
 };
 use parking_lot::Mutex;
 use std::{sync::Arc, time::Duration};
@@ -28,12 +30,14 @@ const LAST_DEADLINE: Duration = Duration::from_secs(24);
 /// Whose part a worker plays.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Part {
-    /// Those of daemons: it founds, and repairs.
+    /// That of an operator or a gateway, with the key of the daemons.
     Operator,
     /// A user's.
     User,
     /// A user's, when all is well again.
     LastLook,
+    /// That of the account's admin.
+    Owner,
 }
 
 /// How long anything may take: an answer that is later is none.
@@ -59,6 +63,9 @@ pub const ACCOUNT: &str = "account";
 /// The user as whom clients work, one of the account.
 const USER: &str = "account:worker";
 
+/// The admin of the account: versions and locks need one.
+pub const OWNER: &str = "account:owner";
+
 /// Whether an object's container keeps versions.
 pub fn keeps_versions(object: &str) -> bool {
     object.split('/').next() == Some(KEPT)
@@ -66,7 +73,7 @@ pub fn keeps_versions(object: &str) -> bool {
 
 /// The names of all containers.
 pub fn containers() -> impl Iterator<Item = &'static str> {
-    CONTAINERS.into_iter().map(|(name, ..)| name)
+    CONTAINERS.into_iter().chain(versions::CONTAINERS).map(|(name, ..)| name)
 }
 
 /// Every object that clients touch.
@@ -84,6 +91,8 @@ pub struct Mischief {
     pub garbles: bool,
     /// It lets objects go before it says so.
     pub hurries: bool,
+    /// It leaves out the condition of a PUT that is not to overwrite.
+    pub overwrites: bool,
 }
 
 /// A client at work.
@@ -111,20 +120,7 @@ impl Worker {
         mischief: Mischief,
         part: Part,
     ) -> Result<Self, Error> {
-        let random = Mutex::new(rng.fork("client"));
-        let client = Client::builder()
-            .seeds(site.metas.iter().cloned())
-            .connector(Arc::new(SimConnect::flaky(site.flakiness.clone(), rng.fork("breaks"))))
-            .random(Arc::new(move |buffer| random.lock().fill(buffer)))
-            .deadline(if part == Part::LastLook { LAST_DEADLINE } else { DEADLINE })
-            .hashers(Hashers::inline())
-            .memory_bytes(64 << 20);
-        let client = match part {
-            Part::Operator => client.access_key(Site::key()),
-            Part::User | Part::LastLook => client.user(USER.parse()?, user_key()),
-        };
-        let client = client.build()?;
-        site.clients.lock().push(client.clone());
+        let client = connect(site, &rng, part)?;
         let account = ACCOUNT.parse()?;
         let (name, rng) = (name.to_owned(), Arc::new(Mutex::new(rng)));
         Ok(Self { name, client, history, rng, account, mischief })
@@ -132,39 +128,6 @@ impl Worker {
 
     fn below(&self, bound: u64) -> u64 {
         self.rng.lock().below(bound)
-    }
-
-    /// Waits until so many volumes are up, then creates the user and the containers.
-    pub async fn prepare(&self, volumes: usize) -> Result<(), Error> {
-        loop {
-            let up = match self.client.cluster().map().await {
-                Ok(map) => map.volumes.iter().filter(|v| v.takes_chunks()).count(),
-                Err(_) => 0,
-            };
-            if up == volumes {
-                break;
-            }
-            sleep(Duration::from_millis(200)).await;
-        }
-        let user: UserName = USER.parse()?;
-        let users = self.client.users();
-        loop {
-            match users.create(&user, Role::Writer, &user_key()).await {
-                Ok(()) | Err(Error::AlreadyExists(_)) => break,
-                Err(_) => sleep(Duration::from_millis(200)).await,
-            }
-        }
-        for (name, policy, versioning) in CONTAINERS {
-            let (name, policy): (ContainerName, PolicyName) = (name.parse()?, policy.parse()?);
-            let creating = || {
-                let create = self.client.create_container(&self.account, &name);
-                create.policy(policy.clone()).versioning(versioning)
-            };
-            while creating().await.is_err() {
-                sleep(Duration::from_millis(200)).await;
-            }
-        }
-        Ok(())
     }
 
     /// Does so many things.
@@ -223,49 +186,8 @@ impl Worker {
         for (object, version, _) in self.history.versions(KEPT) {
             self.look_at(&object, version).await;
         }
-        for container in containers() {
+        for (container, ..) in CONTAINERS {
             self.list(container, 1000).await;
-        }
-    }
-
-    /// What an operator does in the end: gives up lost volumes, and has every chunk of every
-    /// version looked at by its server.
-    pub async fn repair_all(&self, lost: &[VolumeId]) {
-        for volume in lost {
-            while self.client.cluster().rebuild_volume(*volume, false).await.is_err() {
-                sleep(Duration::from_millis(500)).await;
-            }
-        }
-        for container in containers() {
-            let Ok(container) = container.parse() else { return };
-            let versions = loop {
-                let query = self.client.list_objects(&self.account, &container);
-                match query.versions(true).limit(10_000).await {
-                    Ok(listing) => break listing.items,
-                    Err(_) => sleep(Duration::from_millis(500)).await,
-                }
-            };
-            let entries = versions.into_iter().filter_map(|item| match item {
-                ListedName::Entry(entry) => Some(entry),
-                ListedName::Prefix(_) => None,
-            });
-            for entry in entries.filter(|entry| !entry.marker && !entry.drained) {
-                let repair = || {
-                    let repair = self.client.repair_object(&self.account, &container, &entry.name);
-                    repair.version(entry.version)
-                };
-                // Servers of volumes that were given up do not answer: their chunks are searched.
-                // All others must.
-                let looked_at = |r: &Repaired| r.before.unknown == 0 || !lost.is_empty();
-                loop {
-                    match repair().await {
-                        Ok(repaired) if looked_at(&repaired) => break,
-                        // It has gone by itself.
-                        Err(Error::NoSuchObject(_)) if entry.delete_at.is_some() => break,
-                        _ => sleep(Duration::from_millis(500)).await,
-                    }
-                }
-            }
         }
     }
 
@@ -297,8 +219,31 @@ impl Worker {
     }
 }
 
+/// The client library, connected to a cluster.
+///
+/// # Errors
+/// A defect: its configuration is not valid.
+pub fn connect(site: &Site, rng: &Rng, part: Part) -> Result<Client, Error> {
+    let random = Mutex::new(rng.fork("client"));
+    let client = Client::builder()
+        .seeds(site.metas.iter().cloned())
+        .connector(Arc::new(SimConnect::flaky(site.flakiness.clone(), rng.fork("breaks"))))
+        .random(Arc::new(move |buffer| random.lock().fill(buffer)))
+        .deadline(if part == Part::LastLook { LAST_DEADLINE } else { DEADLINE })
+        .hashers(Hashers::inline())
+        .memory_bytes(64 << 20);
+    let client = match part {
+        Part::Operator => client.access_key(Site::key()),
+        Part::User | Part::LastLook => client.user(USER.parse()?, user_key()),
+        Part::Owner => client.user(OWNER.parse()?, user_key()),
+    };
+    let client = client.build()?;
+    site.clients.lock().push(client.clone());
+    Ok(client)
+}
+
 /// Bounds a wait: what is later than that is not known.
-async fn within<T>(call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+pub async fn within<T>(call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
     let late = |_| Error::Indeterminate(model::Error::indeterminate("no answer in time"));
     timeout(PATIENCE, call).await.map_err(late)?
 }
@@ -318,7 +263,8 @@ fn missing_or(error: &Error) -> Outcome {
     }
 }
 
-fn user_key() -> UserKey {
+/// The key of all users. It counts as generated, so no login has to stretch it.
+pub fn user_key() -> UserKey {
     UserKey::generate([7; 32])
 }
 

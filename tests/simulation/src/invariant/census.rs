@@ -5,14 +5,15 @@
 //! its positions, all on different volumes, and all of them verify.
 
 use crate::{
-    invariant::{converges::partitions, counters::entries},
+    heads::Heads,
+    invariant::converges::partitions,
     machine::Machine,
     observer::Observer,
     workload::{ACCOUNT, containers},
 };
 use bytes::Bytes;
 use layout::Verifier;
-use model::{AccountName, ContainerId, Extent, ListQuery};
+use model::{AccountName, ContainerId, Extent};
 use state::{Failure, read};
 use std::collections::BTreeSet;
 use store::{Read, Store};
@@ -40,12 +41,8 @@ fn of_container(
 ) -> Result<Option<String>, Failure> {
     let account: AccountName = ACCOUNT.parse()?;
     let id = ContainerId::of(&account, &container.parse()?);
-    if read::find_container(view, &id)?.is_none() {
-        return Ok(None);
-    }
-    let versions =
-        entries(|query| read::list_objects(view, &id, &ListQuery { versions: true, ..query }))?;
-    for entry in versions.iter().filter(|entry| !entry.marker && !entry.drained) {
+    let Some(heads) = Heads::read(view, &id)? else { return Ok(None) };
+    for entry in heads.revisions.iter().filter(|entry| !entry.marker && !entry.drained) {
         let object = read::locate(view, &id, &entry.name, Some(entry.version))?;
         for extent in object.extents() {
             if let Some(what) = of_extent(extent, observer) {

@@ -5,7 +5,7 @@
 //! empty, and every partition has been searched for the chunks of lost volumes. Then everything [counts what it holds](super::counters), and [what was lost is
 //! rebuilt](super::census).
 
-use crate::machine::Machine;
+use crate::machine::{HORIZON_SECONDS, Machine};
 use model::VolumeId;
 use state::{Failure, read};
 use std::collections::BTreeMap;
@@ -14,9 +14,6 @@ use store::{MemoryStore, Store};
 
 /// Key under which a replica writes how far it has applied its log.
 const APPLIED_KEY: &[u8] = &[0, 1];
-
-/// A time that does not come.
-const FOREVER: u64 = u64::MAX / 2;
 
 /// Where the directory is, which has no chunks.
 const DIRECTORY: &str = "p0";
@@ -63,8 +60,9 @@ fn quiet(store: &MemoryStore, lost: &[VolumeId]) -> Option<String> {
         if status.deletions + status.outbox + status.repairs + rebuilds > 0 {
             return Ok(Some(format!("still to do: {status:?}")));
         }
-        // Whatever clients let go by itself is to go within moments.
-        let expired = read::expired(&*view, None, FOREVER, FOREVER, 1)?.versions.pop();
+        // Versions expire within moments, unless a default retention keeps them for a day.
+        let horizon = HORIZON_SECONDS * 1_000_000;
+        let expired = read::expired(&*view, None, horizon, horizon, 1)?.versions.pop();
         if let Some((_, object, version)) = expired {
             return Ok(Some(format!("still to go by itself: {object}, version {version}")));
         }

@@ -5,8 +5,9 @@
 //! its list. What was to go by itself is not among them any more.
 
 use crate::{
-    invariant::converges::partitions,
-    machine::Machine,
+    heads::Heads,
+    invariant::{converges::partitions, indexed},
+    machine::{HORIZON_SECONDS, Machine},
     workload::{ACCOUNT, containers},
 };
 use model::{
@@ -38,25 +39,16 @@ fn count(machines: &[Machine]) -> Result<Option<String>, Failure> {
         for name in containers() {
             let name: ContainerName = name.parse()?;
             let id = ContainerId::of(&account, &name);
-            let Some(container) = read::find_container(&*view, &id)? else { continue };
-            let says =
-                [container.objects, container.bytes, container.live_objects, container.live_bytes];
-            let objects = entries(|query| {
-                let query = ListQuery { versions: true, ..query };
-                read::list_objects(&*view, &id, &query)
-            })?;
-            if let Some(late) = objects.iter().find(|o| !o.marker && o.delete_at.is_some()) {
+            let Some(heads) = Heads::read(&*view, &id)? else { continue };
+            let is_due = |at| at < HORIZON_SECONDS;
+            if let Some(late) = heads.revisions.iter().find(|o| o.expires().is_some_and(is_due)) {
                 return Ok(Some(format!("{name}/{} was to go by itself: {late:?}", late.name)));
             }
-            let objects = objects.iter().filter(|object| !object.marker);
-            let holds = objects.fold([0; 4], |sum, object| {
-                let live = u64::from(object.latest);
-                add(sum, [1, object.size, live, live * object.size])
-            });
-            if says != holds {
-                return Ok(Some(format!("container {name} counts {says:?} and holds {holds:?}")));
+            if let Some(fault) = indexed::counters(&heads) {
+                return Ok(Some(format!("container {name}: {fault}")));
             }
-            held.insert(name, holds);
+            let it = heads.container;
+            held.insert(name, [it.objects, it.bytes, it.live_objects, it.live_bytes]);
         }
         // The account is in one of the partitions.
         let Ok(shown) = read::show_account(&*view, &account) else { continue };

@@ -12,13 +12,14 @@ use simulation::{
     stores::Tamper,
     workload::Mischief,
 };
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 use store::Change;
 
 /// Seeds that may be needed until a fault shows.
 const SEEDS: u64 = 12;
 
 const LISTED: u8 = 0x12;
+const CONTAINER: u8 = 0x20;
 const HEAD: u8 = 0x22;
 const EXPIRY: u8 = 0x28;
 const REQUEST: u8 = 0x50;
@@ -30,19 +31,12 @@ fn fires(invariant: Invariant, options: Options) {
 
 /// Runs seeds until the checker fires and says something, all others looking away.
 fn fires_saying(words: &str, invariant: Invariant, options: Options) {
-    use Invariant as I;
-    let all = [
-        I::Readable,
-        I::Deleted,
-        I::Named,
-        I::Collected,
-        I::Replicas,
-        I::Whole,
-        I::Applied,
-        I::Converges,
-    ];
-    let ignored = all.into_iter().filter(|other| *other != invariant).collect();
-    let options = Options { ignored, ..options };
+    // Only the clients run whose work the checker looks at.
+    let options = match invariant < Invariant::Answers {
+        true => Options { owners: 0, ..options },
+        false => Options { operations: 0, ..options },
+    };
+    let options = Options { only: Some(invariant), ..options };
     let says = |seed| run(seed, &options).violations.iter().any(|v| v.what.contains(words));
     let fired = (0..SEEDS).any(says);
     assert!(fired, "{invariant} is not seen to be violated");
@@ -64,6 +58,27 @@ fn tampered(only: Option<&'static str>, keep: fn(&Change) -> bool) -> Options {
                 let tamper: Tamper = Arc::new(move |_, batch| batch.retain(keep));
                 stores.tamper(tamper);
             }
+        }
+    })
+}
+
+/// On all replicas a new revision removes the head of the one before it.
+fn overwriting() -> Options {
+    peaceful(|moment, cluster| {
+        let metas = cluster.machines.iter().filter_map(|machine| machine.stores());
+        for stores in metas.filter(|_| moment == Moment::Up) {
+            let newest = Mutex::new(BTreeMap::new());
+            stores.tamper(Arc::new(move |_, batch| {
+                for (key, _) in batch.clone().into_iter().filter(|change| is(HEAD, change)) {
+                    // A key ends with the version, and newer ones sort first.
+                    let mut newest = newest.lock();
+                    let last = newest.entry(key[..key.len() - 8].to_vec()).or_insert(key.clone());
+                    if key < *last {
+                        batch.retain(|(key, _)| key != last);
+                        batch.push((std::mem::replace(last, key), None));
+                    }
+                }
+            }));
         }
     })
 }
@@ -244,4 +259,40 @@ fn a_chunk_that_nobody_made_anew_is_missed() {
         platter.boot().remove_file(&file).expect("it can be removed");
     });
     fires_saying("on volume", Invariant::Converges, gone);
+}
+
+#[test]
+fn a_condition_that_is_not_checked_breaks_the_rules() {
+    let mischief = Mischief { overwrites: true, ..Mischief::default() };
+    fires(Invariant::Answers, Options { menu: Menu::NONE, mischief, ..Options::default() });
+}
+
+#[test]
+fn a_replaced_null_revision_that_stays_is_a_second_one() {
+    fires(Invariant::Null, tampered(None, |change| !is(HEAD, change) || change.1.is_some()));
+}
+
+#[test]
+fn an_overwrite_that_removes_a_locked_version_is_seen() {
+    fires_saying("was removed", Invariant::Locked, overwriting());
+}
+
+#[test]
+fn an_overwrite_that_removes_a_version_with_a_number_is_seen() {
+    fires_saying("was removed", Invariant::Numbered, overwriting());
+}
+
+#[test]
+fn missing_and_stale_entries_of_the_expiry_index_do_not_fit_the_heads() {
+    let missing = tampered(None, |change| !is(EXPIRY, change));
+    let stale = tampered(None, |change| !is(EXPIRY, change) || change.1.is_some());
+    for options in [missing, stale] {
+        fires_saying("the expiry index has", Invariant::Indexed, options);
+    }
+}
+
+#[test]
+fn counters_that_are_not_written_do_not_fit_the_heads() {
+    let forgetful = tampered(None, |change| !is(CONTAINER, change));
+    fires_saying("the container counts", Invariant::Indexed, forgetful);
 }

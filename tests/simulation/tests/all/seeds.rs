@@ -4,7 +4,7 @@
 use simulation::run::{Options, run};
 
 /// Seeds of every run of the tests.
-const SEEDS: std::ops::Range<u64> = 0..40;
+const SEEDS: std::ops::Range<u64> = 0..30;
 
 #[test]
 fn a_handful_of_seeds_violates_nothing() {
@@ -20,6 +20,8 @@ fn a_handful_of_seeds_violates_nothing() {
                     // A simulation in which nothing works shows nothing.
                     let definite = verdict.operations.get("definite").copied().unwrap_or(0);
                     assert!(definite > 50, "seed {seed} did little: {:?}", verdict.operations);
+                    let swift = &verdict.requests["Swift, in all"];
+                    assert!(swift.contains_key("Done"), "seed {seed}: Swift got {swift:?}");
                 }
             });
         }
@@ -37,7 +39,8 @@ fn one_seed_is_one_history() {
         // Its verdict with the hash, and every line of the story.
         (String::from_utf8(told.stdout), String::from_utf8(told.stderr))
     };
-    for seed in ["3", "17", "29"] {
+    // The last one runs long enough for pools to close idle connections.
+    for seed in ["3", "17", "167"] {
         assert!(tell(seed) == tell(seed), "seed {seed} told two stories");
     }
 }

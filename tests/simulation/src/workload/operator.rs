@@ -1,0 +1,84 @@
+//! The operator's work: founding a cluster, raising its level, and repairing it in the end.
+
+use super::{CONTAINERS, OWNER, USER, Worker, containers, user_key};
+use crate::versions;
+use client::{Error, ListedName, PolicyName, Repaired, Role, VolumeId};
+use futures::future::try_join_all;
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// The time between two tries.
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// Repeats a call until it succeeds.
+async fn insist<T, F: IntoFuture<Output = Result<T, Error>>>(call: impl Fn() -> F) -> T {
+    loop {
+        match call().await {
+            Ok(answer) => return answer,
+            Err(_) => sleep(PAUSE).await,
+        }
+    }
+}
+
+impl Worker {
+    /// Waits until so many volumes are up, then creates the users and the containers.
+    pub async fn prepare(&self, volumes: usize) -> Result<(), Error> {
+        let cluster = self.client.cluster();
+        let up = async || {
+            insist(|| cluster.volumes()).await.iter().filter(|it| it.takes_chunks()).count()
+        };
+        while up().await != volumes {
+            sleep(PAUSE).await;
+        }
+        for (user, role) in [(USER, Role::Writer), (OWNER, Role::Admin)] {
+            let (users, user) = (self.client.users(), user.parse()?);
+            let create = async || users.create(&user, role, &user_key()).await;
+            while !matches!(create().await, Ok(()) | Err(Error::AlreadyExists(_))) {
+                sleep(PAUSE).await;
+            }
+        }
+        for (name, policy, versioning) in CONTAINERS.into_iter().chain(versions::CONTAINERS) {
+            let (name, policy): (_, PolicyName) = (name.parse()?, policy.parse()?);
+            let create = || self.client.create_container(&self.account, &name);
+            insist(|| create().policy(policy.clone()).versioning(versioning)).await;
+        }
+        Ok(())
+    }
+
+    /// Raises the cluster to the highest level.
+    pub async fn raise(&self) {
+        let cluster = self.client.cluster();
+        insist(|| cluster.raise(state::FEATURE_LEVEL)).await;
+    }
+
+    /// Gives up lost volumes, and has every chunk of every version looked at by its server.
+    pub async fn repair_all(&self, lost: &[VolumeId]) -> Result<(), Error> {
+        let cluster = self.client.cluster();
+        for volume in lost {
+            insist(|| cluster.rebuild_volume(*volume, false)).await;
+        }
+        try_join_all(containers().map(|container| self.repair(container, lost))).await.map(drop)
+    }
+
+    async fn repair(&self, container: &str, lost: &[VolumeId]) -> Result<(), Error> {
+        let container = container.parse()?;
+        let list = || self.client.list_objects(&self.account, &container);
+        let versions = insist(|| list().versions(true).limit(10_000)).await.items;
+        let entries = versions.into_iter().filter_map(ListedName::entry);
+        for entry in entries.filter(|entry| !entry.marker && !entry.drained) {
+            let repair = || self.client.repair_object(&self.account, &container, &entry.name);
+            // Servers of volumes that were given up do not answer: their chunks are searched.
+            // All others must.
+            let looked_at = |r: &Repaired| r.before.unknown == 0 || !lost.is_empty();
+            loop {
+                match repair().version(entry.version).await {
+                    Ok(repaired) if looked_at(&repaired) => break,
+                    // It has expired, or a gateway has finished a request whose client left.
+                    Err(Error::NoSuchObject(_)) => break,
+                    _ => sleep(PAUSE).await,
+                }
+            }
+        }
+        Ok(())
+    }
+}
