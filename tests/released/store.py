@@ -13,104 +13,39 @@
 All start `cairn server` on free ports of 127.0.0.1 and stop it.
 """
 
-import contextlib
 import hashlib
-import http.client
 import json
 import os
 import pathlib
 import random
 import shutil
-import signal
-import subprocess
 import sys
 import tarfile
 import tempfile
 import time
 import urllib.parse
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from processes import Failed, Headers, Server, Store, expect
+
+# The answers of a store, by question.
+Answers = dict[str, Any]
 
 # 2100-01-01, in seconds since 1970: when objects with an end expire.
 FAR = 4102444800
 
 
-def content(name, size):
+def content(name: str, size: int) -> bytes:
     """Bytes that follow from the name and compress well."""
     seed = hashlib.sha256(name.encode()).digest()
     return (seed * (size // 32 + 1))[:size]
 
 
-class Store:
-    """A running server over a data directory."""
-
-    def __init__(self, binary, data, *options):
-        self.binary, self.data, self.options = binary, data, options
-
-    def __enter__(self):
-        listen = [word for name in ("", "swift-", "cdn-") for word in (f"--{name}listen", "127.0.0.1:0")]
-        command = [self.binary, "server", "--data", self.data, *listen, "--json", *self.options]
-        log = pathlib.Path(f"{self.data}.log")
-        with log.open("w") as errors:
-            self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=errors, text=True)
-        line = self.process.stdout.readline()
-        if not line:
-            sys.exit(f"the server does not start: {log.read_text()[-600:]}")
-        self.ready = json.loads(line)
-        self.swift = urllib.parse.urlsplit(self.ready["swift"])
-        self.cli("cluster", "status", "--wait", "60s")
-        return self
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
-
-    def __exit__(self, *_):
-        if self.process.poll() is not None:
-            return
-        self.process.send_signal(signal.SIGTERM)
-        self.process.wait(60)
-
-    def cli(self, *arguments, data=None, check=True, raw=False):
-        env = {**os.environ, "CAIRN_CREDENTIALS": self.ready["credentials"]}
-        command = [self.binary, *arguments, *([] if raw else ["--json"])]
-        done = subprocess.run(command, input=data, capture_output=True, env=env)
-        if check and done.returncode:
-            sys.exit(f"cairn {' '.join(arguments)}: {done.returncode} {done.stderr.decode()[-400:]}")
-        return done.stdout if raw else parse(done.stdout)
-
-    def login(self, user, key):
-        status, headers, _ = self.http("GET", "/auth/v1.0", {"X-Auth-User": user, "X-Auth-Key": key})
-        assert status == 200, status
-        return {"X-Auth-Token": headers["x-auth-token"]}
-
-    def http(self, method, path, headers=None, body=None):
-        connection = http.client.HTTPConnection(self.swift.hostname, self.swift.port, timeout=60)
-        with contextlib.closing(connection):
-            headers = dict(headers or {})
-            if method in ("PUT", "POST"):
-                headers["Content-Length"] = str(len(body or b""))
-            connection.request(method, urllib.parse.quote(path, safe="/?=&%,:"), body, headers)
-            answer = connection.getresponse()
-            return answer.status, {k.lower(): v for k, v in answer.getheaders()}, answer.read()
-
-    def swift_ok(self, *arguments, **named):
-        status, headers, body = self.http(*arguments, **named)
-        if status >= 300:
-            sys.exit(f"{arguments[:2]}: {status} {body[:300]}")
-        return headers, body
-
-
-def parse(text):
-    text = text.decode()
-    try:
-        return json.loads(text)
-    except ValueError:
-        return [json.loads(line) for line in text.splitlines() if line.strip()]
-
-
 SIZES = {"empty": 0, "one": 1, "inline": 4096, "block": 65536, "block+1": 65537, "stripe-1": 262143, "three": 3_000_001}
 
 
-def fill(store):
+def fill(store: Store) -> None:
     c = store.cli
     c("policy", "set", "SMALLCHUNKS", "ec/algo=rs_vand,k=4,m=2", "--chunk-blocks", "2")
     c("policy", "set", "MIXED", "ec/algo=rs_vand,k=3,m=2", "--small-bytes", "100KiB", "--small-policy", "THREECOPIES")
@@ -166,10 +101,10 @@ def fill(store):
     c("container", "snapshot", "two", "two-snapshot", *a)
     c("container", "set", "three", "--frozen", *a)
     # Through Swift
-    token = store.login("alpha:admin", "key of alpha:admin")
+    token = store.swift.login("alpha:admin", "key of alpha:admin")
 
-    def s(method, path, headers=None, body=None):
-        return store.swift_ok(method, "/v1/AUTH_alpha" + path, {**token, **(headers or {})}, body)
+    def s(method: str, path: str, headers: Headers | None = None, body: bytes | None = None) -> tuple[Headers, bytes]:
+        return store.swift.ok(method, "/v1/AUTH_alpha" + path, {**token, **(headers or {})}, body)
 
     s("POST", "", {"X-Account-Meta-Temp-URL-Key": "secret", "X-Account-Meta-Colour": "red"})
     s(
@@ -210,7 +145,7 @@ def fill(store):
     s("POST", "/null-versions", {"X-Versions-Enabled": "false"})
 
 
-def draw(store, seed):
+def draw(store: Store, seed: str) -> None:
     """Runs random operations on a few names."""
     random.seed(seed)
     c, a = store.cli, ("--account", "beta")
@@ -222,7 +157,7 @@ def draw(store, seed):
         size = random.choice((0, 10, 3000, 50_000, 262_144, 900_000))
         put = ("object", "put", container, name, "-")
         policy = random.choice(((), ("--policy", "TWOCOPIES"), ("--policy", "THREECOPIES")))
-        c(
+        store.run(
             *random.choices(
                 (
                     (*put, *policy, "--property", f"step={step}"),
@@ -238,7 +173,6 @@ def draw(store, seed):
             )[0],
             *a,
             data=content(str(step), size),
-            check=False,
         )
 
 
@@ -265,7 +199,7 @@ HEADERS = (
 )
 
 
-def look(store):
+def look(store: Store) -> Answers:
     """Asks the store for all that it can tell: the answers, by question."""
     seen = {}
     c = store.cli
@@ -284,13 +218,13 @@ def look(store):
                 if entry.get("marker") or entry.get("deleted") or entry.get("drained"):
                     continue
                 name, version = entry["name"], entry["version"]
-                body = c("object", "get", container, name, "-", "--version", str(version), *a, raw=True, check=False)
+                body = store.run("object", "get", container, name, "-", "--version", str(version), *a).stdout
                 seen[f"content {account}/{container}/{name}/{version}"] = [len(body), hashlib.sha256(body).hexdigest()]
-    token = store.login("alpha:admin", "key of alpha:admin")
-    reseller = store.login("alpha:reseller", "key of reseller")
+    token = store.swift.login("alpha:admin", "key of alpha:admin")
+    reseller = store.swift.login("alpha:reseller", "key of reseller")
 
-    def ask(path, headers):
-        status, answer, body = store.http("GET", "/v1/AUTH_alpha" + path, headers)
+    def ask(path: str, headers: Headers) -> bytes:
+        status, answer, body = store.swift.ask("GET", "/v1/AUTH_alpha" + path, headers)
         kept = {k: v for k, v in answer.items() if k in HEADERS or "-meta-" in k}
         # The text of an error names its request.
         said = [kept, len(body), hashlib.sha256(body).hexdigest()] if status < 400 else []
@@ -308,23 +242,23 @@ def look(store):
         for entry in listing:
             if entry.get("name"):
                 ask(f"{path}/{entry['name']}?version-id={entry['version_id']}", token)
-        for entry in json.loads(store.http("GET", "/v1/AUTH_alpha" + path + "?format=json", token)[2] or b"[]"):
+        for entry in json.loads(store.swift.ask("GET", "/v1/AUTH_alpha" + path + "?format=json", token)[2] or b"[]"):
             ask(f"{path}/{urllib.parse.quote(entry['name'])}", token)
     ask("/web/", {})
     return seen
 
 
-def entries(listing):
+def entries(listing: Any) -> list[Any]:
     if isinstance(listing, list):
         return listing
     return next((v for v in listing.values() if isinstance(v, list)), [])
 
 
-def names(listing):
+def names(listing: Any) -> list[str]:
     return [e["name"] if isinstance(e, dict) else e for e in entries(listing)]
 
 
-def missing(old, new, where=""):
+def missing(old: Any, new: Any, where: str = "") -> Iterator[str]:
     """Names everything in the old answer that the new one lacks or contradicts."""
     if isinstance(old, dict) and isinstance(new, dict):
         for key, value in old.items():
@@ -341,16 +275,16 @@ def missing(old, new, where=""):
         yield f"{where}: {str(old)[:80]!r} before, {str(new)[:80]!r} now"
 
 
-def make(binary, archive, seed=None):
+def make(binary: str, archive: str, seed: str | None = None) -> None:
     with tempfile.TemporaryDirectory() as scratch:
         data = f"{scratch}/store"
-        with Store(binary, data) as store:
+        with Server(binary, data) as store:
             fill(store)
         for part in range(3 if seed else 0):
-            with Store(binary, data, "--snapshot-log", "16KiB") as store:
+            with Server(binary, data, "--snapshot-log", "16KiB") as store:
                 draw(store, f"{seed} {part}")
-                store.kill()
-        with Store(binary, data) as store:
+                store.daemon.kill()
+        with Server(binary, data) as store:
             seen = settled(store)
         answers = pathlib.Path(scratch, "answers.json")
         answers.write_text(json.dumps(seen, indent=1, ensure_ascii=False, sort_keys=True))
@@ -358,7 +292,7 @@ def make(binary, archive, seed=None):
     print(f"{len(seen)} answers")
 
 
-def settled(store):
+def settled(store: Store) -> Answers:
     """The answers once they stay the same: counters reach their accounts a moment later."""
     before = None
     while (seen := look(store)) != before:
@@ -367,32 +301,38 @@ def settled(store):
     return seen
 
 
-def check(binary, archive):
+def unpack(archive: str, directory: str) -> Answers:
+    """Unpacks the store into `directory`/store, and returns its answers."""
+    with tarfile.open(archive) as packed:
+        packed.extractall(directory)
+    answers: Answers = json.loads(pathlib.Path(directory, "answers.json").read_text())
+    return answers
+
+
+def compare(before: Answers, store: Store, when: str) -> None:
+    faults = list(missing(before, look(store)))
+    heading = f"{when}: {len(faults)} answers differ from those of the release that wrote the store"
+    expect(not faults, "\n".join([heading, *faults[:20]]))
+
+
+def check(binary: str, archive: str) -> None:
     with tempfile.TemporaryDirectory() as scratch:
-        with tarfile.open(archive) as packed:
-            packed.extractall(scratch)
-        before = json.loads(pathlib.Path(scratch, "answers.json").read_text())
+        before = unpack(archive, scratch)
         # The second time it opens what this release wrote itself.
         for attempt in ("opened", "opened again"):
-            with Store(binary, f"{scratch}/store") as store:
-                faults = list(missing(before, look(store)))
-            for fault in faults[:20]:
-                print(f"{attempt}: {fault}")
-            if faults:
-                sys.exit(f"{len(faults)} answers differ from those of the release that wrote the store")
+            with Server(binary, f"{scratch}/store") as store:
+                compare(before, store, attempt)
     print(f"all {len(before)} answers as before, twice")
 
 
-def accept(binary, archive):
+def accept(binary: str, archive: str) -> None:
     """Takes over the answers that differ, where a change of them is right."""
     with tempfile.TemporaryDirectory() as scratch:
-        with tarfile.open(archive) as packed:
-            packed.extractall(scratch)
+        before = unpack(archive, scratch)
         shutil.copytree(f"{scratch}/store", f"{scratch}/opened")
-        with Store(binary, f"{scratch}/opened") as store:
+        with Server(binary, f"{scratch}/opened") as store:
             seen = look(store)
         answers = pathlib.Path(scratch, "answers.json")
-        before = json.loads(answers.read_text())
         for question, answer in before.items():
             for change in missing(answer, seen.get(question), question):
                 print(change)
@@ -401,12 +341,17 @@ def accept(binary, archive):
         pack(archive, f"{scratch}/store", answers)
 
 
-def pack(archive, data, answers):
+def pack(archive: str, data: str, answers: pathlib.Path) -> None:
     with tarfile.open(archive, "w:xz", preset=9) as packed:
         packed.add(data, "store")
         packed.add(answers, "answers.json")
 
 
 if __name__ == "__main__":
-    verb, program, packed_store, *options = sys.argv[1:] if len(sys.argv) > 3 else sys.exit(__doc__)
-    {"make": make, "check": check, "accept": accept}[verb](os.path.abspath(program), packed_store, *options)
+    verbs: dict[str, Callable[..., None]] = {"make": make, "check": check, "accept": accept}
+    if len(sys.argv) < 4 or sys.argv[1] not in verbs:
+        sys.exit(__doc__)
+    try:
+        verbs[sys.argv[1]](os.path.abspath(sys.argv[2]), *sys.argv[3:])
+    except Failed as failure:
+        sys.exit(str(failure))

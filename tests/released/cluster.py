@@ -1,0 +1,150 @@
+"""The upgrade of a cluster, in the steps of `deploy/README.md`."""
+
+import contextlib
+
+import hashes
+from load import ACCOUNT, NativeWriter, SwiftWriter, Writer, under_load
+from processes import Daemon, Headers, Http, Store, eventually, expect, free_addresses
+
+USER, KEY = f"{ACCOUNT}:admin", "the key of the load"
+ROOT = f"/v1/AUTH_{ACCOUNT}"
+
+
+class Cluster:
+    """Three metadata nodes, three chunk servers and two gateways of the old release, stopped with `stack`."""
+
+    def __init__(self, old: str, new: str, scratch: str, stack: contextlib.ExitStack) -> None:
+        free, secret, credentials = free_addresses(10), f"{scratch}/secret", f"{scratch}/credentials.toml"
+        metas, chunks, fronts, admins = free[:3], free[3:6], free[6:8], free[8:]
+        peers = ",".join(metas)
+        # The second gateway is the first to get the new release.
+        self.old = Store(old, credentials, Http(f"http://{fronts[0]}"))
+        self.new = Store(new, credentials, Http(f"http://{fronts[1]}"))
+        self.new_health = Http(f"http://{admins[1]}")
+        self.old.cli("secret", "new", secret)
+
+        def start(role: str, n: int, address: str, *options: str) -> Daemon:
+            name = f"{scratch}/{role}{n}"
+            data = [] if role == "gateway" else ["--data", name]
+            place = ["--listen", address, "--secret", secret, "--peers" if role == "meta" else "--meta", peers]
+            return stack.enter_context(Daemon(old, name, role, *place, *data, *options))
+
+        founding = ["--partitions", "2", "--snapshot-log", "1", "--delete-grace", "2s"]
+        self.metas = [start("meta", n, address, *founding) for n, address in enumerate(metas)]
+        self.chunks = [
+            start("chunk", n, address, *(f"--volume={scratch}/volume{n}{v}=host{n}.{v}" for v in "ab"))
+            for n, address in enumerate(chunks)
+        ]
+        self.gateways = [
+            start("gateway", n, address, "--admin-listen", admins[n], "--cdn-listen", "none")
+            for n, address in enumerate(fronts)
+        ]
+        self.expect_all_ready()
+        first = ["--secret-file", secret, "--meta", peers, "--out", credentials]
+        self.old.cli("user", "create", "root", "--role", "operator", *first)
+        # Writes go on while a chunk server restarts.
+        self.old.cli("policy", "set", "HALF", "ec/algo=rs_vand,k=2,m=2", "--default")
+        self.old.wait_until_healthy()
+        self.old.cli("account", "create", ACCOUNT)
+        self.old.cli("user", "create", USER, "--role", "admin", "--key", KEY)
+        self.token = self.old.swift.login(USER, KEY)
+
+    def expect_all_ready(self) -> None:
+        for daemon in self.metas + self.chunks + self.gateways:
+            daemon.ready()
+
+    def replace(self, daemon: Daemon) -> None:
+        daemon.replace(self.new.binary)
+        daemon.ready()
+        self.new.wait_until_healthy()
+
+    def compare_hashes(self, when: str) -> None:
+        hashes.compare(self.new, [meta.name for meta in self.metas])
+        print(f"{when}: the replicas' hashes are equal", flush=True)
+
+    def expect_refusal(self, line: str, words: str) -> None:
+        done = self.new.run(*line.split())
+        expect(done.returncode and words in done.stderr.decode(), f"no refusal with {words!r}: {done}")
+
+    def expect_no_new_features(self) -> None:
+        for setting in ("--keep-newest 3", "--versioning paused", "--lock"):
+            self.expect_refusal(f"container create early {setting} -a {ACCOUNT}", "cluster upgrade")
+        self.expect_refusal(f"container show early -a {ACCOUNT}", "no container")
+
+    def expect_waiting_gateway(self) -> None:
+        gateway = self.gateways[1]
+        eventually("the new gateway names the command", lambda: "cairn cluster upgrade" in gateway.log())
+        expect(not gateway.announced(), "the new gateway says that it serves")
+        for reply in (self.new_health.ask("GET", "/health/ready"), self.new.swift.ask("GET", ROOT, self.token)):
+            expect(reply.status == 503, f"the waiting gateway answers {reply}")
+
+    def fill_for_old_gateway(self) -> None:
+        swift, token = self.old.swift, self.token
+        swift.ok("PUT", f"{ROOT}/plain", token)
+        for container in ("enabled", "paused"):
+            swift.ok("PUT", f"{ROOT}/{container}", token | {"X-Versions-Enabled": "true"})
+            swift.ok("PUT", f"{ROOT}/{container}/o", token, b"before")
+        swift.ok("POST", f"{ROOT}/paused", token | {"X-Versions-Enabled": "false"})
+
+    def expect_old_gateway_to_spare_versions(self) -> None:
+        swift, token = self.old.swift, self.token
+
+        def refused(method: str, path: str, headers: Headers) -> None:
+            reply = swift.ask(method, f"{ROOT}/{path}", token | headers)
+            expect(reply.status == 503, f"the old gateway answers {method} {path} with {reply}")
+
+        for container, other in (("enabled", "false"), ("paused", "true")):
+            listing = ["object", "list", container, "--versions", "--properties", "-a", ACCOUNT]
+            before = self.new.cli(*listing)
+            for method in ("PUT", "POST", "DELETE"):
+                refused(method, f"{container}/o", {"X-Object-Meta-By": "old"})
+            refused("POST", container, {"X-Versions-Enabled": other})
+            expect(self.new.cli(*listing) == before, f"the old gateway changed container {container}")
+            expect(swift.ok("GET", f"{ROOT}/{container}/o", token)[1] == b"before", "the old gateway misreads")
+        refused("POST", "plain", {"X-Versions-Enabled": "true"})
+        for method in ("PUT", "POST", "GET", "DELETE"):
+            swift.ok(method, f"{ROOT}/plain/o", token)
+
+
+def upgrade(old: str, new: str, scratch: str) -> None:
+    """every daemon of a cluster is replaced under load"""
+    with contextlib.ExitStack() as stack:
+        cluster = Cluster(old, new, scratch, stack)
+        cluster.fill_for_old_gateway()
+        gateways = [cluster.old.swift, cluster.new.swift]
+        writers: list[Writer] = []
+        for kind, versioned in (("plain", False), ("versions", True)):
+            writers.append(SwiftWriter(f"swift-{kind}", versioned, gateways, cluster.token))
+            writers.append(NativeWriter(f"old-{kind}", versioned, cluster.old))
+            writers.append(NativeWriter(f"new-{kind}", versioned, cluster.new))
+
+        for count, meta in enumerate(cluster.metas, 1):
+            cluster.expect_refusal("cluster upgrade", "older release")
+            with under_load(writers):
+                cluster.replace(meta)
+            cluster.expect_no_new_features()
+            cluster.compare_hashes(f"{count} of 3 metadata nodes replaced")
+
+        with under_load(writers):
+            gateways.pop()
+            cluster.gateways[1].replace(new)
+            cluster.expect_waiting_gateway()
+            levels = cluster.new.cli("cluster", "upgrade")
+            expect(levels["from"] == 0 and levels["to"] > 1, f"the upgrade went {levels}")
+            cluster.gateways[1].ready()
+            cluster.new_health.ok("GET", "/health/ready")
+            gateways[:] = [cluster.new.swift]
+            cluster.expect_old_gateway_to_spare_versions()
+        print(f"raised to level {levels['to']}: the new gateway waited, the old one spares versions", flush=True)
+
+        with under_load(writers):
+            cluster.replace(cluster.gateways[0])
+            gateways.append(cluster.old.swift)
+            for chunk in cluster.chunks:
+                cluster.replace(chunk)
+        cluster.new.cli("container", "create", "late", "--keep-newest", "3", "--lock", "-a", ACCOUNT)
+        cluster.compare_hashes("all daemons replaced")
+        cluster.expect_all_ready()
+        for writer in writers:
+            writer.verify()
+            print(f"{writer.container}: as {writer.acknowledged} changes left it; {writer.unanswered} requests failed")

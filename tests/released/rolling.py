@@ -1,0 +1,61 @@
+"""Upgrades stores of the first release to this one, with the real programs of both."""
+
+import argparse
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+import cluster
+import single
+from processes import Failed
+
+RELEASE = "9e4b56e"
+TREE = Path(__file__).resolve().parents[2]
+PARTS = {"cluster": cluster.upgrade, "unraised": single.unraised, "back": single.back, "kills": single.kills}
+
+
+def build(source: Path, target: Path) -> Path:
+    subprocess.run(["cargo", "build", "--locked", "--bin", "cairn", "--target-dir", target], cwd=source, check=True)
+    return target / "debug/cairn"
+
+
+def released() -> Path:
+    """The binary of the release. It is built from git once, and kept outside the tree."""
+    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "cairn-tests")
+    binary = cache / f"cairn-{RELEASE}"
+    if not binary.exists():
+        cache.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=cache) as source:
+            archive = subprocess.check_output(["git", "archive", RELEASE], cwd=TREE)
+            subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)
+            build(Path(source), Path(source, "target")).rename(binary)
+    return binary
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser("tests/rolling", description=__doc__)
+    parser.add_argument("--old", type=Path, metavar="BINARY", help=f"of {RELEASE}; by default it is built from git")
+    parser.add_argument("--new", type=Path, metavar="BINARY", help="by default it is built from this tree")
+    parser.add_argument("--only", action="append", choices=PARTS, help="run this part; may be repeated")
+    options = parser.parse_args()
+    for binary in (options.old, options.new):
+        if binary and not (binary.is_file() and os.access(binary, os.X_OK)):
+            parser.error(f"{binary} is not a program")
+    old = options.old or released()
+    new = options.new or build(TREE, TREE / os.environ.get("CARGO_TARGET_DIR", "target"))
+    for name in options.only or PARTS:
+        print(f"== {name}: {PARTS[name].__doc__}", flush=True)
+        scratch = tempfile.mkdtemp(prefix="cairn-rolling-")
+        try:
+            PARTS[name](str(old.resolve()), str(new.resolve()), scratch)
+        except Failed as failure:
+            sys.exit(f"FAILED: {failure}\nLogs and data are in {scratch}")
+        shutil.rmtree(scratch)
+    print("all passed")
+
+
+if __name__ == "__main__":
+    main()
