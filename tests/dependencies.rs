@@ -1,6 +1,10 @@
-//! Dependencies between the crates point one way.
+//! Dependencies between the crates, and between the modules of the gateway, point one way.
 
-use std::{collections::BTreeMap, process::Command};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+    process::Command,
+};
 
 const PURE: [&str; 8] =
     ["model", "checksum", "erasure", "layout", "recovery", "placement", "diagnosis", "state"];
@@ -38,7 +42,7 @@ fn pure_crates_import_no_runtime() {
 
 #[test]
 fn only_kernels_have_unsafe_code() {
-    let crates = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     for entry in std::fs::read_dir(crates).expect("the crates are there") {
         let krate = entry.expect("an entry").path();
         let Ok(manifest) = std::fs::read_to_string(krate.join("Cargo.toml")) else { continue };
@@ -78,53 +82,124 @@ fn gateways_see_the_client_library_and_no_protocol_between_daemons() {
     assert!(uses.iter().any(|d| d == "cairn-client"), "the check sees dependencies at all");
 }
 
-/// The modules that a file imports from its own crate: the first names of its paths that begin with
-/// `crate::`.
-fn imports(text: &str) -> Vec<&str> {
-    let is_word = |c: char| c.is_alphanumeric() || c == '_';
-    let mut names = Vec::new();
-    for path in text.split("crate::").skip(1) {
-        let Some(group) = path.strip_prefix('{') else {
-            names.extend(path.split(|c| !is_word(c)).next());
-            continue;
-        };
-        let mut depth = 0;
-        for part in group.split_inclusive([',', '{', '}']) {
-            let name = part.trim_start().split(|c| !is_word(c)).next();
-            names.extend(name.filter(|name| depth == 0 && !name.is_empty()));
-            match part.chars().next_back() {
-                Some('{') => depth += 1,
-                Some('}') if depth == 0 => break,
-                Some('}') => depth -= 1,
-                _ => {}
+/// Modules by their paths, each with the modules that it imports.
+type Modules = BTreeMap<String, BTreeSet<String>>;
+
+/// The paths of the use tree at the start of a text.
+fn leaves(tree: &str) -> Vec<String> {
+    let (mut paths, mut groups, mut path) = (Vec::new(), Vec::new(), String::new());
+    for c in tree.chars() {
+        match c {
+            c if c.is_alphanumeric() || "_:".contains(c) => path.push(c),
+            '{' if path.is_empty() || path.ends_with("::") => groups.push(path.clone()),
+            _ => {
+                if groups.last() != Some(&path) {
+                    paths.push(path);
+                }
+                if c == '}' {
+                    groups.pop();
+                }
+                let Some(group) = groups.last() else { break };
+                path = group.clone();
             }
         }
     }
-    names
+    paths
+}
+
+/// The imports among modules, of which the source is given. Comments and tests do not count.
+fn imports(sources: &BTreeMap<String, String>) -> Modules {
+    let owner = |path: String| {
+        let path = format!("{path}::");
+        sources.keys().rfind(|module| path.starts_with(&format!("{module}::"))).cloned()
+    };
+    let mut modules = Modules::new();
+    for (module, text) in sources {
+        let lines = text.lines().take_while(|line| !line.ends_with("mod tests {"));
+        let code =
+            lines.filter(|line| !line.trim().starts_with("//")).collect::<Vec<_>>().join("\n");
+        assert!(!code.contains("super::"), "{module} must import by paths that begin with `crate`");
+        let paths = code.split("crate::").skip(1).flat_map(leaves);
+        // Names that belong to no module are those that the root exports.
+        let used = paths.map(|path| owner(path).unwrap_or_else(|| "lib".to_owned()));
+        modules.insert(module.clone(), used.filter(|used| used != module).collect());
+    }
+    modules
+}
+
+fn gateway_modules() -> Modules {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../gateway/src");
+    let (mut sources, mut paths) = (BTreeMap::new(), vec![root.clone()]);
+    while let Some(path) = paths.pop() {
+        if let Ok(entries) = std::fs::read_dir(&path) {
+            paths.extend(entries.map(|entry| entry.expect("an entry").path()));
+        } else if !path.ends_with("tests.rs") {
+            let name = path.strip_prefix(&root).expect("it is below the root").to_string_lossy();
+            let module = name.trim_end_matches(".rs").trim_end_matches("/mod").replace('/', "::");
+            sources.insert(module, std::fs::read_to_string(&path).expect("a source file"));
+        }
+    }
+    imports(&sources)
+}
+
+/// The modules that import themselves by way of others.
+fn in_circles(modules: &Modules) -> Vec<&str> {
+    let returns = |start: &&String| {
+        let (mut seen, mut next) = (BTreeSet::new(), vec![*start]);
+        while let Some(module) = next.pop() {
+            next.extend(modules[module].iter().filter(|used| seen.insert(*used)));
+        }
+        seen.contains(start)
+    };
+    modules.keys().filter(returns).map(String::as_str).collect()
+}
+
+/// Imports from a room that is not below the importer's. Protocols are side by side.
+fn trespasses(modules: &Modules) -> Vec<String> {
+    let room = |module: &str| module.split("::").next().unwrap_or_default().to_owned();
+    let floor = |module: &str| match room(module).as_str() {
+        "seams" => 0,
+        "http" => 1,
+        "config" => 2,
+        "objects" => 3,
+        "swift" | "s3" => 4,
+        "serve" => 5,
+        "lib" => 6,
+        other => panic!("give the room {other} a floor"),
+    };
+    let pairs = modules.iter().flat_map(|(from, used)| used.iter().map(move |to| (from, to)));
+    let wrong = pairs.filter(|(from, to)| room(from) != room(to) && floor(from) <= floor(to));
+    wrong.map(|(from, to)| format!("{from} imports {to}")).collect()
 }
 
 #[test]
-fn rooms_of_the_gateway_import_only_what_is_below_them() {
-    let rooms = [
-        ("http", &["http", "seams"][..]),
-        ("objects", &["config", "http", "objects", "seams"]),
-        ("swift", &["config", "http", "objects", "seams", "swift"]),
+fn rooms_of_the_gateway_import_only_rooms_below_them() {
+    assert_eq!(trespasses(&gateway_modules()), [""; 0]);
+}
+
+#[test]
+fn the_only_circle_in_the_gateway_is_that_of_nesting_manifests() {
+    let nesting = [
+        "objects::large::dlo",
+        "objects::large::segments",
+        "objects::large::slo",
+        "objects::reader",
     ];
-    let source = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../gateway/src");
-    for (room, below) in rooms {
-        let mut folders = vec![source.join(room)];
-        while let Some(folder) = folders.pop() {
-            for entry in std::fs::read_dir(folder).expect("the room is there") {
-                let path = entry.expect("an entry").path();
-                if path.is_dir() {
-                    folders.push(path);
-                    continue;
-                }
-                let text = std::fs::read_to_string(&path).expect("a file of the room");
-                let above = imports(&text).into_iter().find(|name| !below.contains(name));
-                assert_eq!(above, None, "{path:?} imports what is not below it");
-            }
-        }
-    }
-    assert_eq!(imports("use crate::{a::{b, c}, d::e, f};\ncrate::g::h()"), ["a", "d", "f", "g"]);
+    assert_eq!(in_circles(&gateway_modules()), nesting);
+}
+
+#[test]
+fn protocols_that_import_each_other_are_found() {
+    let sources = [
+        ("http", "// crate::s3::put"),
+        ("s3::put", "use crate::{\n    http,\n    swift::{call::{self, Call}},\n};"),
+        ("swift", ""),
+        ("swift::call", "fn f() { crate::s3::put::g(); }"),
+    ];
+    let modules = imports(&sources.map(|(name, text)| (name.to_owned(), text.to_owned())).into());
+    assert_eq!(
+        trespasses(&modules),
+        ["s3::put imports swift::call", "swift::call imports s3::put"]
+    );
+    assert_eq!(in_circles(&modules), ["s3::put", "swift::call"]);
 }
