@@ -227,10 +227,9 @@ fn what_was_broken_off_goes_on_where_it_was() {
 
     // A file that is there under its name is whole at any time.
     let down = ["object", "save", "-r", "c", b, "--jobs", "2", "--json"];
-    let saved = || match back.exists() {
-        true => files(&back).keys().filter(|name| !name.starts_with(".cairn-partial")).count(),
-        false => 0,
-    };
+    // A walk through the directory would race with the renaming of unfinished files.
+    let originals = files(&tree);
+    let saved = || originals.keys().filter(|name| back.join(name).exists()).count();
     for (how, at_least) in [(Signal::KILL, 20), (Signal::INT, 60)] {
         let child = store.spawn(&down);
         eventually("some files are saved", PATIENCE, || (saved() > at_least).then_some(()));
@@ -238,7 +237,6 @@ fn what_was_broken_off_goes_on_where_it_was() {
         let answer = Answer::finish(child);
         assert_eq!(answer.code, (how == Signal::INT).then_some(130), "{}", answer.error);
         assert!(saved() < 400, "it was too quick to be broken off");
-        let originals = files(&tree);
         for (name, file) in files(&back) {
             let partial = name.starts_with(".cairn-partial");
             assert!(partial || originals[&name] == file, "{}", name.display());
