@@ -345,6 +345,7 @@ def test_a_deletion_at_a_time_is_of_what_is_to_end_then(conn, container, made):
         assert read(conn, kept, "o") == b"1"
         conn.delete_object(kept, "o", headers={"X-If-Delete-At": "9000000000"})
         assert read(conn, kept, "o") is None
+        assert refused(conn.delete_object, kept, "o", headers={"X-If-Delete-At": "9000000000"}) == 404
 
 
 def test_a_version_is_deleted_at_its_time_or_not(conn, container):

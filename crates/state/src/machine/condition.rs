@@ -7,7 +7,7 @@ use crate::{
     read::missing_object,
 };
 use model::{
-    Condition, Error, ErrorKind, MAX_CONDITIONS, ObjectName, Precondition, Subject, Which,
+    Condition, Error, ErrorKind, MAX_CONDITIONS, ObjectName, Precondition, Rules, Subject, Which,
 };
 
 /// Refuses a command unless all its conditions hold of a revision.
@@ -20,14 +20,14 @@ pub(super) fn check(
     check_all(cx, revisions, which, conditions, false)
 }
 
-/// The same for a removal, to which a delete marker is a version without content.
+/// The same for a removal. By the rules of S3, a delete marker is a version without content.
 pub(super) fn check_removal(
     cx: &Context,
     revisions: &Revisions,
     which: Which,
     conditions: &[Condition],
 ) -> Result<(), Failure> {
-    check_all(cx, revisions, which, conditions, true)
+    check_all(cx, revisions, which, conditions, revisions.rules == Rules::S3)
 }
 
 fn check_all(

@@ -40,7 +40,8 @@ impl Revisions<'_> {
             self.number_null(cx)?;
         }
         let own = is_null.then_some(version);
-        let since = self.newest.as_ref().map_or(head.created, |(_, newest)| newest.created);
+        // Without a current version, the object counts as deleted from now on: no purge takes it early.
+        let since = self.newest.as_ref().map_or(cx.now(), |(_, newest)| newest.created);
         let implied = Current { version: self.newest_version(), until: None, since };
         let links = Links {
             null_revision: own.or(self.links().null_revision),

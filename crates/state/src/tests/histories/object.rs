@@ -173,7 +173,9 @@ impl Object {
         let current = self.find(Which::Current, clock);
         let is_current = |version| current.is_some_and(|it| it.version == version);
         let found = self.find(which, clock).filter(|it| it.is_shown(rules));
-        let found = found.filter(|it| !it.has_expired(clock) && (is_removal || !it.marker));
+        let found = found.filter(|it| {
+            !it.has_expired(clock) && (is_removal && rules == Rules::S3 || !it.marker)
+        });
         for condition in conditions {
             let marker = self.find(which, clock).filter(|it| it.marker && it.is_shown(rules));
             let etag = |it: &Revision| it.description.notes.etag.clone().or(it.etag.clone());
