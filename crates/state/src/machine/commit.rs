@@ -106,7 +106,7 @@ fn create(
     let stored = Stored { id, ..revisions.stored(version, &head) };
     revisions.add(cx, numbered, version, head, command.description.clone())?;
     if until.is_some() {
-        revisions.make_current(cx, Some(version), until)?;
+        revisions.set_current_until(cx, version, until)?;
     }
     Ok(stored)
 }
@@ -172,7 +172,7 @@ fn append(
     let stored = revisions.stored(version, &head);
     revisions.change(cx, (version, head), Some(description))?;
     if until.is_some() {
-        revisions.make_current(cx, Some(version), until)?;
+        revisions.set_current_until(cx, version, until)?;
     }
     Ok(stored)
 }

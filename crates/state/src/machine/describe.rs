@@ -60,7 +60,7 @@ fn apply(
     write(cx, revisions, found, change, Some(None))?;
     let is_current = revisions.current(cx)?.is_some_and(|(current, _)| current == version);
     if is_current && until != revisions.current_until() {
-        revisions.make_current(cx, Some(version), until)?;
+        revisions.set_current_until(cx, version, until)?;
     } else if !is_current && until.is_some() {
         let message = format!("version {version} is not current, so it cannot cease to be");
         return Err(Error::invalid(message).into());

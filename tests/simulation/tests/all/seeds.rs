@@ -6,9 +6,12 @@ use simulation::run::{Options, run};
 /// Seeds of every run of the tests.
 const SEEDS: std::ops::Range<u64> = 0..30;
 
+/// Seeds that found a fault. In 2300 a change of an expiry gave the null version a number.
+const REGRESSIONS: [u64; 1] = [2300];
+
 #[test]
 fn a_handful_of_seeds_violates_nothing() {
-    let seeds: Vec<u64> = SEEDS.collect();
+    let seeds: Vec<u64> = SEEDS.chain(REGRESSIONS).collect();
     let threads = std::thread::available_parallelism().map_or(1, |n| n.get());
     std::thread::scope(|scope| {
         for share in seeds.chunks(seeds.len().div_ceil(threads)) {

@@ -27,6 +27,17 @@ impl Revisions<'_> {
         self.link(cx, Links { null_revision, current })
     }
 
+    /// Changes when `version`, the current one, ceases to be current. All ids stay.
+    pub(crate) fn set_current_until(
+        &mut self,
+        cx: &mut Context,
+        version: Version,
+        until: Option<u64>,
+    ) -> Result<(), Fatal> {
+        let current = Some(Current { version: Some(version), until, since: cx.now() });
+        self.link(cx, Links { current, ..self.links() })
+    }
+
     /// Writes a revision of a snapshot among the others. No version is current until one comes with
     /// `current`, so the order does not matter.
     pub(crate) fn import(

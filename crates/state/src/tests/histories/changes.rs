@@ -33,7 +33,7 @@ impl Naive {
             if current.is_none_or(|current| current.version != it.version) {
                 refuse(until.is_some(), ErrorKind::Invalid)?;
             } else if until != object.until() {
-                object.choose(it.version, until, self.time);
+                object.set_until(it.version, until, self.time);
             }
         }
         Ok(())

@@ -181,7 +181,7 @@ impl Naive {
                 (live.size, live.modified) = (live.size + command.size, self.time);
                 (live.etag, live.description.checksum) = (None, None);
                 match (command.delete_at, object.until()) {
-                    (Some(at), Some(_)) => object.choose(live.version, Some(at), self.time),
+                    (Some(at), Some(_)) => object.set_until(live.version, Some(at), self.time),
                     (at, _) => live.delete_at = at.or(live.delete_at),
                 }
                 live.description.properties.extend(command.description.properties.clone());
@@ -220,7 +220,7 @@ impl Naive {
             ..self.marker(null, delete_at)
         };
         object.add(new.clone(), command.rules);
-        object.choose(new.version, until, self.time);
+        object.set_until(new.version, until, self.time);
         Ok(self.stored(&new, command.size))
     }
 

@@ -158,6 +158,10 @@ impl Object {
     pub(super) fn choose(&mut self, version: Version, until: Option<u64>, since: u64) {
         let newest = self.revisions.last_mut().unwrap();
         newest.null &= newest.version == version;
+        self.set_until(version, until, since);
+    }
+
+    pub(super) fn set_until(&mut self, version: Version, until: Option<u64>, since: u64) {
         self.current = Current::Chosen { version, until, since };
         self.tidy();
     }
