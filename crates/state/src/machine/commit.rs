@@ -14,6 +14,7 @@ use crate::{
         content,
         head::{self, Body, Head, Versioned},
     },
+    pointed_version,
     read::drained_object,
 };
 use model::{BlobId, ContainerId, ContentId, Error, ErrorKind, Subject, Versioning, Which};
@@ -26,6 +27,13 @@ pub(super) fn store(cx: &mut Context, command: &StoreObject) -> Result<Answer, F
 }
 
 pub(super) fn commit(cx: &mut Context, command: &Commit) -> Result<Answer, Failure> {
+    // A gateway of the first release may have sent it just before the raise. Stored now, its pointer
+    // would be an empty version in place of the one that it names.
+    let is_pointer = pointed_version(command.size, &command.mime_type).is_some();
+    if cx.has_links() && command.mode == CommitMode::Version && is_pointer {
+        let message = "this gateway is too old to change versions: use the cluster's release";
+        return Err(Error::new(ErrorKind::Unavailable, Subject::Container, message).into());
+    }
     let Stored { version, content, size, tolerance, dropped, .. } =
         write(cx, &command.clone().into())?;
     Ok(Answer::Committed { version, content, size, tolerance, dropped })

@@ -135,6 +135,16 @@ fn deleting_an_old_pointer_makes_the_newest_version_current() {
 }
 
 #[test]
+fn an_old_pointer_that_the_raise_overtakes_is_refused() {
+    let (mut machine, [first, _]) = of_old_gateway();
+    let pointer = Commit { mode: CommitMode::Version, ..machine.old_pointer(first, None) };
+    assert_eq!(machine.refusal(pointer.clone()), None);
+    machine.raise();
+    assert_eq!(machine.refused_as(pointer), ErrorKind::Unavailable);
+    assert_eq!(machine.picture(), "[2] 1");
+}
+
+#[test]
 fn only_a_commit_appends() {
     let mut machine = Machine::raised(Versioning::Suspended);
     let append = StoreObject { mode: CommitMode::Append, ..machine.upload(S3, 1) };
