@@ -30,7 +30,7 @@ const UPGRADER: &str = "upgrader";
 /// How long the cluster may take to come up.
 const START: Duration = Duration::from_secs(60);
 
-/// How long clients may take for what they began, when faults have stopped.
+/// How long clients may take to finish their requests once faults have stopped.
 const FINISH: Duration = Duration::from_secs(240);
 
 /// When faults have stopped, what they held up still takes so long: an operation on a slow disk, on
