@@ -259,6 +259,15 @@ fn frames(bytes: &[u8]) -> Vec<Frame> {
     frames
 }
 
+/// The frames that a later one of their segment proves to have been synced. Damage to the last batch
+/// of a node that was killed is harmless: its next start has written that batch again.
+fn proven(bytes: &[u8]) -> Vec<Frame> {
+    let mut frames = frames(bytes);
+    let durable = frames.last().map_or(0, |last| last.durable);
+    frames.retain(|frame| frame.sequence <= durable);
+    frames
+}
+
 /// Kinds of frames, as `wal/FORMAT.md` numbers them.
 const ENTRY: u8 = 4;
 const FREE: u8 = 11;
@@ -287,7 +296,7 @@ fn a_flipped_bit_in_a_frame_of_any_kind_keeps_a_node_from_starting() {
     trial.writes_go_on(&load);
     let log = trial.cluster.data(NODE).join("log");
     eventually("the log is cut", PATIENCE, || {
-        let cut = |bytes: Vec<u8>| frames(&bytes).iter().any(|frame| frame.kind == 7);
+        let cut = |bytes: Vec<u8>| proven(&bytes).iter().any(|frame| frame.kind == 7);
         segments(&log).into_values().any(cut).then_some(())
     });
     trial.cluster.kill(NODE);
@@ -297,24 +306,24 @@ fn a_flipped_bit_in_a_frame_of_any_kind_keeps_a_node_from_starting() {
     trial.cluster.kill(NODE);
 
     let written = segments(&log);
-    let all = written.iter().map(|(path, bytes)| (path, frames(bytes)));
+    let all = written.iter().map(|(path, bytes)| (path, proven(bytes)));
     let all: Vec<_> = all.flat_map(|(p, f)| f.into_iter().map(move |f| (p, f))).collect();
     // One that was about to be removed when the node was killed is read by nobody.
-    let freed: Vec<String> = all
-        .iter()
-        .filter(|(_, frame)| frame.kind == FREE)
-        .map(|(_, frame)| format!("{:016x}-", frame.index))
+    let freed: Vec<String> = written
+        .values()
+        .flat_map(|bytes| frames(bytes))
+        .filter(|frame| frame.kind == FREE)
+        .map(|frame| format!("{:016x}-", frame.index))
         .collect();
     let is_freed = |path: &Path| {
         let name = path.file_name().unwrap().to_str().unwrap();
         freed.iter().any(|id| name.starts_with(id))
     };
     let all: Vec<_> = all.into_iter().filter(|(path, _)| !is_freed(path)).collect();
-    let proven = all.iter().map(|(_, frame)| frame.durable).max().unwrap();
     let mut seen = BTreeSet::new();
     for (kind, name) in KINDS {
         // The newest is as good as any.
-        let newest = all.iter().rfind(|(_, f)| f.kind == kind && f.sequence <= proven);
+        let newest = all.iter().rfind(|(_, f)| f.kind == kind);
         let Some((path, frame)) = newest else { continue };
         seen.insert(kind);
         let at = match frame.payload.is_empty() {
