@@ -2,8 +2,18 @@
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let root = "../../proto";
-    let files = ["types", "metadata", "directory", "peer", "users", "volumes"]
-        .map(|name| format!("{root}/cairn/v1/{name}.proto"));
+    let files = [
+        "types",
+        "metadata",
+        "directory",
+        "peer",
+        "uploads",
+        "users",
+        "keys",
+        "buckets",
+        "volumes",
+    ]
+    .map(|name| format!("{root}/cairn/v1/{name}.proto"));
     println!("cargo::rerun-if-changed={root}");
     let descriptors = protox::compile(&files, [root])?;
     tonic_prost_build::configure()
@@ -13,6 +23,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         .bytes(".cairn.v1.SnapshotPart.data")
         // Keys and tokens are never printed.
         .skip_debug([
+            ".cairn.v1.CreateAccessKeyRequest",
             ".cairn.v1.LoginRequest",
             ".cairn.v1.LoginResponse",
             ".cairn.v1.PutUserRequest",

@@ -118,6 +118,30 @@ macro_rules! takes_conditions {
     };
 }
 
+/// The methods of a builder of a change that serves somebody's request, over the struct that has the
+/// fields `cause` and `this_try`.
+macro_rules! of_a_request {
+    ($name:ident $(: $($field:ident).+)?) => {
+        impl $name {
+            /// The request behind the change, which its notification names. For gateways and
+            /// operators.
+            pub fn cause(mut self, cause: model::Cause) -> Self {
+                self$($(.$field)+)?.cause = Some(cause);
+                self
+            }
+
+            /// Says that this is try `attempt` (from 1) of the change that `key` stands for. If an
+            /// earlier try with the same content was applied in the last minute, by any process, the
+            /// call changes nothing and gives that try's answer. From the 17th try on, it is a
+            /// change of its own.
+            pub fn repeatable(mut self, key: [u8; 32], attempt: u32) -> Self {
+                self$($(.$field)+)?.this_try = Some($crate::repeat::Try { key, attempt });
+                self
+            }
+        }
+    };
+}
+
 /// The methods of a builder of a listing, over its field `query` and its method `page(&self)`.
 macro_rules! lists {
     ($name:ident => $entry:ty) => {
@@ -214,7 +238,8 @@ macro_rules! lists {
 }
 
 pub(crate) use {
-    awaitable, changes_properties, lists, names_revision, takes_conditions, takes_properties,
+    awaitable, changes_properties, lists, names_revision, of_a_request, takes_conditions,
+    takes_properties,
 };
 
 /// Entries of a page unless the caller asks for another number.

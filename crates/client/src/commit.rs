@@ -2,25 +2,26 @@
 
 use crate::{
     Changed, Error,
-    commit_outcome::{abort, conclude},
+    commit_outcome::{abort, conclude_try},
     container::Place,
     leftovers::Leftovers,
     level,
     metadata::{Metadata, ask},
+    repeat::{RequestIds, Try},
     table::new_extents,
 };
 use model::{
-    BlobId, Condition, ContentId, Description, Extent, Hash, Lock, MAX_CONDITIONS, Notes,
-    ObjectName, PolicyName, Precondition, Properties,
+    BlobId, Cause, Condition, ContentId, Description, Extent, Hash, Lock, MAX_CONDITIONS, Notes,
+    ObjectName, PolicyName, Precondition, Properties, Protection,
 };
 use proto::{
-    convert::{conditions_to, lock_to, properties_to, rules_to},
+    convert::{conditions_to, lock_to, properties_to, protection_to, rules_to},
     v1::{self, CommitMode, metadata_client::MetadataClient},
 };
 use std::sync::Arc;
 
 /// The media type of objects whose writer gave none.
-const DEFAULT_MEDIA_TYPE: &str = "application/octet-stream";
+pub(crate) const DEFAULT_MEDIA_TYPE: &str = "application/octet-stream";
 
 /// The options that uploads and links share.
 #[derive(Default)]
@@ -34,22 +35,39 @@ pub(crate) struct Options {
     pub(crate) precondition: Precondition,
     pub(crate) conditions: Vec<Condition>,
     pub(crate) lock: Lock,
+    pub(crate) protection: Option<Protection>,
+    pub(crate) cause: Option<Cause>,
+    pub(crate) this_try: Option<Try>,
 }
 
 impl Options {
     /// Whether the first release has all of these options.
     pub(crate) fn are_plain(&self) -> bool {
-        self.description.is_none() && self.conditions.is_empty() && self.lock.is_empty()
+        self.description.is_none()
+            && self.conditions.is_empty()
+            && self.lock.is_empty()
+            && self.protection.as_ref().is_none_or(Protection::is_empty)
+            && self.cause.is_none()
+            && self.this_try.is_none()
     }
 
-    /// Refuses too many conditions before any chunk is written.
+    /// The conditions, with the precondition among them.
+    pub(crate) fn all_conditions(&self) -> Vec<v1::Condition> {
+        let mut conditions = self.conditions.clone();
+        if self.precondition != Precondition::None {
+            conditions.push(Condition::Latest(self.precondition.clone()));
+        }
+        conditions_to(conditions)
+    }
+
+    /// Refuses values that are out of bounds before any chunk is written.
     pub(crate) fn check(&self) -> Result<(), Error> {
         let count = self.conditions.len() + usize::from(self.precondition != Precondition::None);
         if count > MAX_CONDITIONS {
             let message = format!("a request has at most {MAX_CONDITIONS} conditions, not {count}");
             return Err(Error::invalid(message));
         }
-        Ok(())
+        Ok(self.protection.as_ref().map_or(Ok(()), Protection::check)?)
     }
 
     /// The description that was given, with the media type and the properties that were given apart.
@@ -101,7 +119,18 @@ pub(crate) struct Committed {
     pub(crate) dropped: u32,
 }
 
-/// The request of a commit. Every release takes the plain one, at every feature level.
+impl Committed {
+    pub(crate) fn of(answer: v1::CommitResponse) -> Result<Self, Error> {
+        Ok(Self {
+            content: ContentId::try_from(&answer.content[..])?,
+            tolerance: answer.tolerance,
+            dropped: answer.dropped,
+            changed: Changed::of(answer)?,
+        })
+    }
+}
+
+/// The request of a commit, without its id. Every release takes the plain one, at every feature level.
 #[derive(Clone)]
 enum Request {
     Plain(Box<v1::CommitRequest>),
@@ -111,15 +140,18 @@ enum Request {
 impl Request {
     async fn send(
         self,
+        request_id: Vec<u8>,
         metadata: Arc<Metadata>,
         place: &Place,
     ) -> Result<v1::CommitResponse, Error> {
         let route = place.route();
         match self {
-            Self::Plain(request) => {
+            Self::Plain(mut request) => {
+                request.request_id = request_id;
                 ask!(metadata, route, Write, MetadataClient::commit, *request).await
             }
-            Self::Full(request) => {
+            Self::Full(mut request) => {
+                request.request_id = request_id;
                 let level = if request.lock.is_some() { level::LOCKS } else { level::REVISIONS };
                 ask!(metadata, route, Write, MetadataClient::store_object, *request, level).await
             }
@@ -134,6 +166,7 @@ impl Commit<'_> {
         leftovers: &Leftovers,
     ) -> Result<Committed, Error> {
         let (place, blobs) = (self.place, self.blobs);
+        let (ids, alone) = (self.request_ids(), self.options.this_try.is_none());
         let request = match new_extents(place, self.incarnation, extents).await {
             Ok(extents) if self.is_plain() => Request::Plain(Box::new(self.plain(extents))),
             Ok(extents) => Request::Full(Box::new(self.full(extents))),
@@ -143,14 +176,24 @@ impl Commit<'_> {
                 return Err(error);
             }
         };
-        let send = |metadata| request.clone().send(metadata, place);
-        let answer = conclude(place, blobs, leftovers, send).await?;
-        Ok(Committed {
-            content: ContentId::try_from(&answer.content[..])?,
-            tolerance: answer.tolerance,
-            dropped: answer.dropped,
-            changed: Changed::of(answer)?,
-        })
+        let request = &request;
+        let send = |metadata: Arc<Metadata>| {
+            ids.send(move |id| request.clone().send(id, metadata.clone(), place))
+        };
+        let is_own =
+            |answer: &v1::CommitResponse| alone || blobs.iter().any(|blob| answer.blob == blob.0);
+        Committed::of(conclude_try(place, blobs, leftovers, send, is_own).await?)
+    }
+
+    fn request_ids(&self) -> RequestIds {
+        // Each try of an encrypted content stores other bytes, but its MD5 is that of the clear text.
+        let sum: &[u8] = match (&self.md5, &self.hash) {
+            (Some(md5), _) => md5,
+            (None, Some(hash)) => &hash.0,
+            (None, None) => &[],
+        };
+        let facts = [b"store", sum, &self.size.to_le_bytes()];
+        RequestIds::new(self.place, self.object, self.options.this_try, &facts)
     }
 
     fn is_plain(&self) -> bool {
@@ -164,7 +207,7 @@ impl Commit<'_> {
     fn plain(self, extents: Vec<v1::NewExtent>) -> v1::CommitRequest {
         let Self { place, options, .. } = self;
         v1::CommitRequest {
-            request_id: place.metadata.request_id(),
+            request_id: Vec::new(),
             account: place.account.to_string(),
             container: place.container.to_string(),
             incarnation: self.incarnation,
@@ -186,12 +229,8 @@ impl Commit<'_> {
 
     fn full(self, extents: Vec<v1::NewExtent>) -> v1::StoreObjectRequest {
         let Self { place, options, .. } = self;
-        let mut conditions = options.conditions.clone();
-        if options.precondition != Precondition::None {
-            conditions.push(Condition::Latest(options.precondition.clone()));
-        }
         v1::StoreObjectRequest {
-            request_id: place.metadata.request_id(),
+            request_id: Vec::new(),
             account: place.account.to_string(),
             container: place.container.to_string(),
             incarnation: self.incarnation,
@@ -206,9 +245,11 @@ impl Commit<'_> {
             mode: options.mode.into(),
             delete_at: options.delete_at,
             description: Some(self.description.into()),
-            conditions: conditions_to(conditions),
+            conditions: options.all_conditions(),
             rules: rules_to(place.rules),
             lock: lock_to(options.lock),
+            protection: options.protection.clone().and_then(protection_to),
+            cause: options.cause.clone().map(Into::into),
         }
     }
 }

@@ -26,6 +26,21 @@ pub(crate) async fn conclude<T, Fut>(
 where
     Fut: Future<Output = Result<T, Error>>,
 {
+    conclude_try(place, blobs, leftovers, send, |_| true).await
+}
+
+/// As [`conclude`], for a write that shares its request ids with other tries. `is_own` says whether an
+/// answer is about this try's blobs.
+pub(crate) async fn conclude_try<T, Fut>(
+    place: &Place,
+    blobs: &[BlobId],
+    leftovers: &Leftovers,
+    send: impl Fn(Arc<Metadata>) -> Fut,
+    is_own: impl Fn(&T) -> bool,
+) -> Result<T, Error>
+where
+    Fut: Future<Output = Result<T, Error>>,
+{
     let metadata = &place.metadata;
     let late = || metadata.end().is_some_and(|end| end <= Instant::now());
     if late() {
@@ -35,7 +50,11 @@ where
     let chunks = leftovers.disarm();
     let error = match send(metadata.clone()).await {
         Ok(answer) => {
-            leftovers.restore_unnamed();
+            if !is_own(&answer) && abort(place, blobs).await.is_ok() {
+                leftovers.restore(chunks);
+            } else {
+                leftovers.restore_unnamed();
+            }
             return Ok(answer);
         }
         Err(error) => error,

@@ -8,7 +8,7 @@ use crate::{
     servers::{ChunkServers, NotCopied},
 };
 use futures::{StreamExt, stream};
-use model::{BlobId, ChunkName, Extent, Metachunk, Object, VolumeId, WriteId};
+use model::{BlobId, ChunkName, Extent, Metachunk, VolumeId, WriteId};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// Chunks copied at the same time.
@@ -48,12 +48,12 @@ pub(crate) struct Copy<'a> {
 }
 
 impl<'a> Copy<'a> {
-    /// Of a version: nothing is copied yet.
+    /// Of these extents: nothing is copied yet.
     pub(crate) fn new(
         client: &'a Arc<Inner>,
         names: &'a NewNames,
         leftovers: &'a Leftovers,
-        object: &Object,
+        sources: &[Extent],
     ) -> Self {
         let row = |row: &Metachunk| Metachunk {
             length: row.length,
@@ -61,7 +61,7 @@ impl<'a> Copy<'a> {
             volumes: vec![None; row.volumes.len()],
             rewritten: Vec::new(),
         };
-        let extents = object.extents().iter().zip(&names.blobs).map(|(extent, blob)| Extent {
+        let extents = sources.iter().zip(&names.blobs).map(|(extent, blob)| Extent {
             blob: *blob,
             metachunks: extent.metachunks.iter().map(row).collect(),
             ..extent.clone()
@@ -85,9 +85,9 @@ impl<'a> Copy<'a> {
 
     /// Copies what is not copied yet. Called again with the version as it was located again, it
     /// looks where chunks went meanwhile.
-    pub(crate) async fn run(&mut self, object: &Object, volumes: &[VolumeRef]) {
+    pub(crate) async fn run(&mut self, sources: &[Extent], volumes: &[VolumeRef]) {
         let volumes = volumes.iter().map(|v| (v.id, v)).collect();
-        let tasks = self.tasks(object, &volumes);
+        let tasks = self.tasks(sources, &volumes);
         self.missing = false;
         let servers: Arc<ChunkServers> = self.client.servers.clone();
         let capabilities = self.names.capabilities.clone();
@@ -121,9 +121,9 @@ impl<'a> Copy<'a> {
         }
     }
 
-    fn tasks(&self, object: &Object, volumes: &BTreeMap<VolumeId, &VolumeRef>) -> Vec<Task> {
+    fn tasks(&self, sources: &[Extent], volumes: &BTreeMap<VolumeId, &VolumeRef>) -> Vec<Task> {
         let mut tasks = Vec::new();
-        for (index, (source, copy)) in object.extents().iter().zip(&self.extents).enumerate() {
+        for (index, (source, copy)) in sources.iter().zip(&self.extents).enumerate() {
             for (number, (row, copied)) in
                 source.metachunks.iter().zip(&copy.metachunks).enumerate()
             {

@@ -1,7 +1,7 @@
 //! How applications find the store, and as whom: a small private file, `credentials.toml`.
 
 use crate::{Client, ClientBuilder, Error};
-use model::{AccountName, UserKey, UserName};
+use model::{AccessKeyId, AccountName, SecretKey, UserKey, UserName};
 use serde::{Deserialize, Serialize};
 use std::{
     ffi::OsString,
@@ -20,9 +20,10 @@ pub struct Credentials {
     user: UserName,
     key: UserKey,
     account: Option<AccountName>,
+    s3_key: Option<(AccessKeyId, SecretKey)>,
 }
 
-/// The file.
+/// The file. An access key stands in comments, because the first release refuses unknown fields.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct File {
@@ -80,12 +81,17 @@ impl Credentials {
     /// Those of a user of the store whose metadata nodes listen at these addresses.
     pub fn new(addresses: &[String], user: &UserName, key: &UserKey) -> Self {
         let (addresses, user, key) = (addresses.to_vec(), user.clone(), key.clone());
-        Self { addresses, user, key, account: None }
+        Self { addresses, user, key, account: None, s3_key: None }
     }
 
     /// The same, at other addresses.
     pub fn at(&self, addresses: &[String]) -> Self {
         Self { addresses: addresses.to_vec(), ..self.clone() }
+    }
+
+    /// The same, with an access key of the user for S3.
+    pub fn with_s3_key(&self, id: &AccessKeyId, secret: &SecretKey) -> Self {
+        Self { s3_key: Some((id.clone(), secret.clone())), ..self.clone() }
     }
 
     /// Reads a file.
@@ -138,7 +144,8 @@ impl Credentials {
             return Err("it has no address".to_owned());
         }
         let key = file.key.parse().map_err(|error: model::Error| error.to_string())?;
-        Ok(Self { addresses, user: file.user, key, account: file.account })
+        let s3_key = commented(text, "access_key").zip(commented(text, "secret_key"));
+        Ok(Self { addresses, user: file.user, key, account: file.account, s3_key })
     }
 
     /// The text of the file, with the key in it: for a file that only its owner can read.
@@ -150,7 +157,13 @@ impl Credentials {
         let (user, key) = (self.user.clone(), self.key.reveal().to_owned());
         let file = File { address, user, key, account: self.account.clone() };
         // Text, and lists of it, are always written.
-        toml::to_string(&file).unwrap_or_default()
+        let text = toml::to_string(&file).unwrap_or_default();
+        let Some((id, secret)) = &self.s3_key else { return text };
+        let [id, secret] = [id.as_str(), secret.reveal()].map(toml::Value::from);
+        format!(
+            "{text}\n# For clients of S3. Keep these lines as comments.\n\
+             # access_key = {id}\n# secret_key = {secret}\n"
+        )
     }
 
     /// Where metadata nodes listen, `host:port`.
@@ -168,6 +181,11 @@ impl Credentials {
         &self.key
     }
 
+    /// Its access key for S3, if the file has one. The library does not use it.
+    pub fn s3_key(&self) -> Option<(&AccessKeyId, &SecretKey)> {
+        self.s3_key.as_ref().map(|(id, secret)| (id, secret))
+    }
+
     /// The account to work in: the one that the file names, else that of the user, who may be of
     /// none.
     pub fn account(&self) -> Option<&AccountName> {
@@ -179,6 +197,12 @@ impl fmt::Debug for Credentials {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Credentials({} at {:?})", self.user, self.addresses)
     }
+}
+
+/// The value in a line `# NAME = "VALUE"`.
+fn commented<T: std::str::FromStr>(text: &str, name: &str) -> Option<T> {
+    let mut comments = text.lines().filter_map(|line| line.strip_prefix("# "));
+    comments.find_map(|line| line.parse::<toml::Table>().ok()?.get(name)?.as_str()?.parse().ok())
 }
 
 fn usual_places() -> Vec<PathBuf> {
@@ -203,7 +227,8 @@ mod tests {
         let path = dir.path().join(Credentials::FILE);
         let (user, key) = ("acme:alice".parse().unwrap(), UserKey::generate([3; 32]));
         let one = Credentials::new(&["127.0.0.1:1".to_owned()], &user, &key);
-        for credentials in [one.clone(), one.at(&["a:1".to_owned(), "b:2".to_owned()])] {
+        let s3 = one.with_s3_key(&"a#b".parse().unwrap(), &"it's \"odd\" \\".parse().unwrap());
+        for credentials in [one.clone(), s3, one.at(&["a:1".to_owned(), "b:2".to_owned()])] {
             transport::write_private(&path, &credentials.reveal()).unwrap();
             assert_eq!(Credentials::read(&path).unwrap(), credentials);
             assert_eq!(credentials.account().unwrap().as_str(), "acme");

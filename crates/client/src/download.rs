@@ -66,7 +66,7 @@ impl Download {
         Self { watch, ..self }
     }
 
-    /// The object, with its properties.
+    /// The object, as [`OpenObject::object`](crate::OpenObject::object).
     pub fn object(&self) -> &Object {
         &self.object
     }

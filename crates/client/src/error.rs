@@ -28,6 +28,9 @@ pub enum Error {
     /// The object, or the version asked for, does not exist.
     #[error(transparent)]
     NoSuchObject(model::Error),
+    /// The upload does not exist, or was aborted or completed.
+    #[error(transparent)]
+    NoSuchUpload(model::Error),
     /// Something else that was named (a volume, a policy, a node) does not exist.
     #[error(transparent)]
     NotFound(model::Error),
@@ -160,6 +163,7 @@ impl Error {
             Self::NoSuchAccount(_)
             | Self::NoSuchContainer(_)
             | Self::NoSuchObject(_)
+            | Self::NoSuchUpload(_)
             | Self::NotFound(_) => ErrorKind::NotFound,
             Self::AlreadyExists(_) => ErrorKind::AlreadyExists,
             Self::Precondition(_) => ErrorKind::Precondition,
@@ -205,6 +209,7 @@ impl Error {
             | Self::NoSuchAccount(error)
             | Self::NoSuchContainer(error)
             | Self::NoSuchObject(error)
+            | Self::NoSuchUpload(error)
             | Self::NotFound(error)
             | Self::AlreadyExists(error)
             | Self::Precondition(error)

@@ -1,5 +1,7 @@
 //! Reading an object: locate, then stream.
 
+mod sections;
+
 use crate::{
     ByteRange, Damage, Damages, Download, Error, VolumeRef,
     changes::{awaitable, names_revision},
@@ -7,12 +9,18 @@ use crate::{
     container::Place,
     locate::locate,
     metadata::ask,
-    reader::{self, Contents, ReadContext, Whereabouts},
+    parts::{Page, Parts, Wanted},
+    reader::{self, Contents, ReadContext, Section, Whereabouts},
     timings::{Stopwatch, Timings},
 };
-use futures::future::BoxFuture;
-use model::{Object, ObjectName, Subject, Version, Which};
+use futures::{
+    StreamExt, TryStreamExt,
+    future::BoxFuture,
+    stream::{self, BoxStream},
+};
+use model::{Object, ObjectName, Part, Subject, Version, Which};
 use proto::v1::{self, metadata_client::MetadataClient};
+use sections::Paged;
 use std::{ops::Range, sync::Arc};
 
 /// Reads an object when awaited: what is known of it, and its bytes as a stream.
@@ -24,6 +32,7 @@ pub struct GetObject {
     pub(crate) which: Which,
     pub(crate) ranges: Vec<ByteRange>,
     pub(crate) timings: Option<Timings>,
+    pub(crate) cipher_text: bool,
 }
 
 awaitable!(GetObject => Download);
@@ -40,6 +49,13 @@ impl GetObject {
     /// Adds ranges.
     pub fn ranges<R: Into<ByteRange>>(mut self, ranges: impl IntoIterator<Item = R>) -> Self {
         self.ranges.extend(ranges.into_iter().map(Into::into));
+        self
+    }
+
+    /// Reads an encrypted content as it is stored, for a caller who heeds [`Object::encryption`].
+    /// Otherwise reading it is [`Error::Invalid`].
+    pub fn cipher_text(mut self) -> Self {
+        self.cipher_text = true;
         self
     }
 
@@ -64,7 +80,8 @@ impl GetObject {
             )));
         }
         watch.split(|s| &mut s.resolve);
-        Ok(OpenObject { client: self.client, place: self.place, object, volumes, watch })
+        let Self { client, place, cipher_text, .. } = self;
+        Ok(OpenObject { client, place, object, volumes, watch, cipher_text })
     }
 
     async fn run(mut self) -> Result<Download, Error> {
@@ -81,12 +98,38 @@ pub struct OpenObject {
     object: Object,
     volumes: Vec<VolumeRef>,
     watch: Stopwatch,
+    cipher_text: bool,
 }
 
 impl OpenObject {
-    /// The object, with its properties.
+    /// The object, with its properties. One that is made of parts has no extents here:
+    /// [`Client::locate_object`](crate::Client::locate_object) gives them.
     pub fn object(&self) -> &Object {
         &self.object
+    }
+
+    /// The parts that overlap a range, each with the offset of its first byte in the content. A version
+    /// that was not completed from an upload has none.
+    pub fn parts(&self, range: Range<u64>) -> BoxStream<'static, Result<(u64, Part), Error>> {
+        let entry = &self.object.entry;
+        let Some(parts) = Parts::of(&self.place, entry) else { return stream::empty().boxed() };
+        let each = |page: Page| stream::iter(page.parts).map(|it| Ok((it.offset, it.part)));
+        let pages = parts.without_tables().pages(range.start..range.end.min(entry.size));
+        pages.map_ok(each).try_flatten().boxed()
+    }
+
+    /// The nth part, counted from 1 whatever the parts' numbers, with its offset in the content.
+    ///
+    /// # Errors
+    /// [`Error::NoSuchObject`] if the version was removed and the deletion grace is over.
+    pub async fn part(&self, n: u32) -> Result<Option<(u64, Part)>, Error> {
+        let n = u64::from(n);
+        let parts = Parts::of(&self.place, &self.object.entry);
+        let Some(parts) = parts.filter(|parts| (1..=parts.count).contains(&n)) else {
+            return Ok(None);
+        };
+        let page = parts.without_tables().page(&Wanted::Positions(n - 1..n)).await?;
+        Ok(page.parts.into_iter().next().map(|it| (it.offset, it.part)))
     }
 
     /// Starts reading ranges, one after the other, or without any the whole content.
@@ -97,6 +140,10 @@ impl OpenObject {
         &self,
         ranges: impl IntoIterator<Item = impl Into<ByteRange>>,
     ) -> Result<Download, Error> {
+        if self.object.encryption.is_some() && !self.cipher_text {
+            let name = &self.object.entry.name;
+            return Err(Error::invalid(format!("{name} is encrypted: read it through a gateway")));
+        }
         let size = self.object.entry.size;
         let mut wanted = Vec::new();
         for range in ranges {
@@ -121,23 +168,29 @@ pub(crate) fn open(
 ) -> Result<Download, Error> {
     let (name, size) = (object.entry.name.clone(), object.entry.size);
     let stored: u64 = object.extents().iter().map(model::Extent::length).sum();
-    if stored != size {
+    let parts = Parts::of(&place, &object.entry);
+    if parts.is_none() && stored != size {
         return Err(Error::corrupt(format!(
             "{name} has {size} bytes, but its chunk tables have {stored}"
         )));
     }
     let damages = Damages::default();
-    let contents = OfMetadata { place, object: name, version: object.entry.version };
+    let version = Arc::new(OfMetadata { place, object: name, version: object.entry.version });
     let context = ReadContext {
         servers: client.servers.clone(),
         memory: client.memory.clone(),
         counters: client.counters.clone(),
-        contents: Arc::new(contents),
+        contents: version.clone(),
         damages: damages.clone(),
     };
     let whole = matches!(ranges.as_slice(), [one] if *one == (0..size));
-    let whereabouts = Whereabouts::new(object.clone(), volumes);
-    let (parts, task) = reader::start(context, whereabouts, ranges.clone(), whole);
+    let sections = match parts {
+        Some(parts) => {
+            Paged { version, object: object.clone(), parts, whole }.sections(ranges.clone())
+        }
+        None => Section::only(version, Whereabouts::new(object.clone(), volumes), &ranges, whole),
+    };
+    let (parts, task) = reader::start(context, sections);
     Ok(Download::new(object, ranges, damages, parts, task))
 }
 

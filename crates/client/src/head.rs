@@ -5,9 +5,9 @@ use crate::{
     changes::{awaitable, names_revision},
     client::Inner,
     container::Place,
-    locate::{locate, show},
+    locate::{Tables, locate, show, tables},
 };
-use futures::{StreamExt, stream};
+use futures::{StreamExt, TryStreamExt, stream};
 use model::{AccountName, ChunkName, ContainerName, Extent, ObjectName, VolumeId, Which};
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -86,9 +86,19 @@ impl HeadObject {
         if object.entry.marker {
             return Ok(false);
         }
+        let mut tables = tables(&self.place, &object, volumes);
+        while let Some(some) = tables.try_next().await? {
+            if !self.are_there(some).await? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    async fn are_there(&self, (extents, volumes): Tables) -> Result<bool, Error> {
         let volumes = volumes.into_iter().map(|v| (v.id, v)).collect();
         let mut asked = Vec::new();
-        for extent in object.extents() {
+        for extent in &extents {
             for number in 0..extent.metachunks.len() {
                 asked.push(self.is_there(extent, number as u32, &volumes));
             }

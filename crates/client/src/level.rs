@@ -19,6 +19,18 @@ const NEWEST: u32 = 3;
 /// The level of object lock.
 pub(crate) const LOCKS: u32 = 4;
 
+/// The level of access keys and bucket names.
+pub(crate) const KEYS: u32 = 5;
+
+/// The level of documents.
+pub(crate) const DOCUMENTS: u32 = 7;
+
+/// The level of uploads made of parts, and of owners, grants and encryption.
+pub(crate) const UPLOADS: u32 = 6;
+
+/// The level of events, their causes, and jobs.
+pub(crate) const EVENTS: u32 = 8;
+
 /// The level of a request that sets this versioning.
 pub(crate) fn of_versioning(versioning: Option<Versioning>) -> u32 {
     match versioning {

@@ -62,8 +62,28 @@
 //! | 2 | conditions, descriptions, checksums, [`Versioning::Paused`], `remove_object`, `remove_objects`, `make_current`, `describe_object`, changes by [`Client::with_rules`] |
 //! | 3 | [`Versioning::Newest`] |
 //! | 4 | locks, `bypass_governance` |
+//! | 6 | uploads made of parts, [`Protection`], `grants` |
+//! | 8 | [`Cause`] |
 //!
 //! Reads of [`Which::Null`] and with [`ShowObject::markers`] need only servers that know level 2.
+//!
+//! # Uploads made of parts
+//!
+//! Up to 10,000 parts are stored in any order, by any number of processes, and become one version. It
+//! is read, linked and repaired like any other, but neither appended to nor truncated. Its entity tag
+//! is in [`ObjectEntry::notes`].
+//!
+//! ```no_run
+//! # async fn example(client: cairn_client::Client) -> Result<(), cairn_client::Error> {
+//! let (acme, films, name) = ("acme".parse()?, "films".parse()?, "long".parse()?);
+//! let id = client.create_upload(&acme, &films, &name).await?;
+//! let upload = client.list_parts(&acme, &films, &name, id, 0, 0).await?.upload;
+//! let second = client.put_part(&acme, &films, &upload, 2, "the end").await?;
+//! let first = client.put_part(&acme, &films, &upload, 1, "the beginning and ").await?;
+//! client.complete_upload(&acme, &films, &name, id, &[first, second]).await?;
+//! # Ok(())
+//! # }
+//! ```
 //!
 //! # Programs without async
 //!
@@ -103,6 +123,8 @@
 //! - `prepare`, `writing`, `writer`, `metachunk_writer`, `lane`, `stripe`, `memory`, `source`,
 //!   `steady`, `ending`, `table`, `commit`, `commit_outcome`, `leftovers`: how a content is written.
 //! - `reader`, `metachunk`, `blocks`, `decode`, `download`, `damage`, `health`: how it is read.
+//! - `upload`: uploads made of parts; `parts`: the chunk tables of their versions, by pages.
+//! - `repeat`: the request ids of changes that their caller repeats.
 //! - `copy`: the chunks of a link, copied where they are.
 //! - `servers`: one chunk, one request; `capabilities`: the proofs that it may be sent.
 //!
@@ -112,8 +134,10 @@
 #[doc = include_str!("../OPENIO.md")]
 pub mod openio {}
 
+mod access_key;
 mod account;
 mod blocks;
+mod bucket;
 mod capabilities;
 mod changes;
 mod client;
@@ -134,6 +158,7 @@ mod file;
 mod get;
 mod head;
 mod health;
+mod job;
 mod lane;
 mod leftovers;
 mod level;
@@ -146,6 +171,7 @@ mod metachunk;
 mod metachunk_writer;
 mod metadata;
 mod object;
+mod parts;
 mod plan;
 mod prepare;
 mod put;
@@ -155,6 +181,7 @@ mod reader;
 mod refresh;
 mod remove;
 mod repair;
+mod repeat;
 mod resolve;
 mod revision;
 mod servers;
@@ -168,12 +195,15 @@ mod sweep;
 mod table;
 mod timings;
 mod truncate;
+mod upload;
 mod user;
 mod within;
 mod writer;
 mod writing;
 
+pub use access_key::AccessKeys;
 pub use account::{CreateAccount, ListContainers, UpdateAccount};
+pub use bucket::Buckets;
 pub use client::{Client, ClientBuilder};
 pub use cluster::{Cluster, LostObject, NodeReport, problems};
 pub use container::{CreateContainer, CreateContainers, UpdateContainer};
@@ -191,6 +221,7 @@ pub use error::{Error, VolumeFailure};
 pub use file::UnfinishedFile;
 pub use get::{GetObject, OpenObject};
 pub use head::{HeadObject, TrustLevel};
+pub use job::Jobs;
 pub use level::Levels;
 pub use link::{Link, LinkObject, Linked};
 pub use list::ListObjects;
@@ -211,21 +242,29 @@ pub use sparse::SparseFile;
 pub use sweep::{FlushContainer, PurgeContainer, Removed};
 pub use timings::{Stages, Timings};
 pub use truncate::{TruncateObject, Truncated};
+pub use upload::{CompleteUpload, CreateUpload, PutPart};
 pub use user::Users;
 pub use within::InContainer;
 
 pub use checksum::Hashers;
 pub use model::{
-    Account, AccountName, Administrative, BlobId, Body, Checksum, ChecksumAlgorithm, ChunkName,
-    ClusterId, ClusterMap, Condition, Container, ContainerEntry, ContainerId, ContainerLock,
-    ContainerName, ContentId, DefaultRetention, Description, DescriptionChanges, ErrorKind, Extent,
-    Frozen, Hash, Header, Headers, ListedName, Listing, Liveness, Location, Lock, LockMode, Lookup,
-    MAX_CONDITIONS, Metachunk, Method, Node, NodeId, Notes, Object, ObjectEntry, ObjectName,
-    Partition, PartitionId, PartitionTable, Period, Policy, PolicyName, Precondition, Properties,
-    Removal, Retention, Revision, Role, Rules, Slot, SmallObjects, Subject, Tags, TraceId, User,
-    UserKey, UserName, Version, VersionId, Versioning, Volume, VolumeId, Which, WriteId,
+    AccessKey as AccessKeyInfo, AccessKeyId, Account, AccountName, Administrative, Assembly,
+    BlobId, Body, Cause, Checksum, ChecksumAlgorithm, ChunkName, Claim, ClusterId, ClusterMap,
+    Condition, Container, ContainerEntry, ContainerId, ContainerLock, ContainerName, ContentId,
+    DefaultRetention, Description, DescriptionChanges, DocumentKind, Documents, Encryption,
+    ErrorKind, Event, EventId, EventKind, Extent, Frozen, Grant, Grantee, Hash, Header, Headers,
+    Job, JobCounts, JobId, JobKind, JobStep, KeyHolder, ListedName, Listing, Liveness, Location,
+    Lock, LockMode, Lookup, MAX_ACCESS_KEYS, MAX_CONDITIONS, MAX_DOCUMENT_BYTES, MAX_GRANTS,
+    MAX_PARTS, Metachunk, Method, Node, NodeId, Notes, Object, ObjectEntry, ObjectName, Part,
+    Partition, PartitionId, PartitionTable, PartsPage, Pass, Period, Permission, Policy,
+    PolicyName, Precondition, Properties, Protection, Removal, Retention, Revision, Role, Rules,
+    Sealed, SecretKey, Slot, SmallObjects, Subject, Tags, TraceId, Upload, UploadId, UploadsPage,
+    UploadsQuery, User, UserKey, UserName, Version, VersionId, Versioning, Via, Volume, VolumeId,
+    Which, WriteId,
 };
-pub use transport::{AccessKey, BoxIo, Connect, LocalConnector, SecretError, TcpConnector};
+pub use transport::{
+    AccessKey, BoxIo, Connect, LocalConnector, SealingKey, SecretError, TcpConnector,
+};
 
 #[cfg(test)]
 mod tests;

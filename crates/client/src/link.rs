@@ -1,19 +1,25 @@
 //! Linking: an object whose chunks are copies, made where they are, of another's.
 
+mod parts;
+mod source;
+
+pub(crate) use source::Source;
+
 use crate::{
     Changed, Client, Error, VolumeFailure,
-    changes::{awaitable, names_revision, takes_conditions},
+    changes::{awaitable, names_revision, of_a_request, takes_conditions},
     client::Inner,
     commit::{Commit, Committed, Options},
     container::Place,
-    copy::{Copy, NewNames},
+    copy::NewNames,
     leftovers::Leftovers,
     locate::locate,
+    parts::Parts,
     prepare::prepare_names,
 };
 use model::{
-    AccountName, ContainerName, ContentId, Description, ErrorKind, Extent, Lock, Notes, Object,
-    ObjectName, Precondition, Properties, Subject, Version, VersionId, Which,
+    AccountName, ContainerName, ContentId, Description, ErrorKind, Lock, Notes, Object, ObjectName,
+    Precondition, Properties, Protection, Subject, Version, VersionId, Which,
 };
 use proto::v1::CommitMode;
 use serde::Serialize;
@@ -99,7 +105,8 @@ pub struct Linked {
     pub failures: Vec<VolumeFailure>,
 }
 
-/// Links an object when awaited.
+/// Links an object when awaited. The link of an object made of parts is an open upload meanwhile, which
+/// stays if the call is dropped.
 #[must_use = "nothing happens until it is awaited"]
 pub struct LinkObject {
     client: Arc<Inner>,
@@ -116,6 +123,7 @@ pub struct LinkObject {
 
 awaitable!(LinkObject => Linked);
 takes_conditions!(LinkObject: options.conditions);
+of_a_request!(LinkObject: options);
 
 impl LinkObject {
     /// The id of the new content, which must be new in its container.
@@ -134,6 +142,13 @@ impl LinkObject {
     /// As [`PutObject::lock`](crate::PutObject::lock). A link never has the lock of its source.
     pub fn lock(mut self, lock: Lock) -> Self {
         self.options.lock = lock;
+        self
+    }
+
+    /// As [`PutObject::protection`](crate::PutObject::protection). It must have an encryption just if the
+    /// source has one. By default a link has the source's encryption, but neither its owner nor its grants.
+    pub fn protection(mut self, protection: Protection) -> Self {
+        self.options.protection = Some(protection);
         self
     }
 
@@ -180,7 +195,7 @@ impl LinkObject {
         self
     }
 
-    async fn run(self) -> Result<Linked, Error> {
+    async fn run(mut self) -> Result<Linked, Error> {
         self.options.check()?;
         if let Some(properties) = &self.properties {
             model::check_properties(properties)?;
@@ -192,18 +207,55 @@ impl LinkObject {
         }
         let description = self.describe(&object.description);
         description.check()?;
-        let count = object.extents().len().max(1);
-        let prepare =
-            || prepare_names(&self.place, count, object.entry.size, Some(&self.object), None);
-        let names = match prepare().await {
+        self.protect(&object)?;
+        let (committed, failures) = match Parts::of(&self.source, &object.entry) {
+            Some(parts) => Box::pin(self.link_parts(&parts, &object.entry, description)).await?,
+            None => {
+                let source = Source { place: &self.source, object: &object, volumes: &volumes };
+                self.link_extents(source, description).await?
+            }
+        };
+        let Committed { changed, content, tolerance, dropped } = committed;
+        let Changed { version, id, time, size, .. } = changed;
+        let source = object.entry.version;
+        Ok(Linked { content, version, id, time, size, source, tolerance, dropped, failures })
+    }
+
+    /// Settles the protection of the link. Its bytes are those of the source, encrypted or not.
+    fn protect(&mut self, source: &Object) -> Result<(), Error> {
+        let kept = || Protection { encryption: source.encryption.clone(), ..Protection::default() };
+        let protection = self.options.protection.get_or_insert_with(kept);
+        if protection.encryption.is_some() != source.encryption.is_some() {
+            return Err(Error::invalid(
+                "a link neither encrypts nor decrypts: store the bytes anew",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Makes the first call to the link's container, which is created if that is allowed.
+    async fn in_container<T, Fut>(&self, call: impl Fn() -> Fut) -> Result<T, Error>
+    where
+        Fut: Future<Output = Result<T, Error>>,
+    {
+        match call().await {
             Err(Error::NoSuchContainer(_) | Error::NoSuchAccount(_)) if self.autocreate => {
                 self.place.create_container().await?;
-                prepare().await?
+                call().await
             }
-            other => other?,
-        };
+            other => other,
+        }
+    }
+
+    async fn link_extents(
+        &self,
+        source: Source<'_>,
+        description: Description,
+    ) -> Result<(Committed, Vec<VolumeFailure>), Error> {
+        let (count, size) = (source.object.extents().len().max(1), source.object.entry.size);
+        let prepare = || prepare_names(&self.place, count, size, Some(&self.object), None);
+        let names = self.in_container(prepare).await?;
         let leftovers = Leftovers::new(self.client.servers.clone());
-        let source = Source { place: &self.source, object: &object, volumes: &volumes };
         let outcome = self.link(source, description, &names, &leftovers).await;
         if outcome.is_err() {
             leftovers.tidy().await;
@@ -211,14 +263,15 @@ impl LinkObject {
         outcome
     }
 
-    /// Copies the chunks of the source.
-    async fn copy(
-        &self,
-        source: Source<'_>,
-        names: &NewNames,
-        leftovers: &Leftovers,
-    ) -> Result<(Vec<Extent>, Vec<VolumeFailure>), Error> {
-        match source.copy(&self.client, names, leftovers).await {
+    /// Waits for the copy of the source's chunks, until the deadline.
+    async fn copy<T>(&self, copying: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+        let copied = match self.place.metadata.end() {
+            None => copying.await,
+            Some(end) => tokio::time::timeout_at(end, copying)
+                .await
+                .map_err(|_| Error::DeadlineReached { stage: "copying the chunks" })?,
+        };
+        match copied {
             // The source is gone, and another version may have taken its place.
             Err(Error::NoSuchObject(_)) if self.source_which.number().is_none() => {
                 locate(&self.source, &self.source_object, self.source_which).await?;
@@ -234,16 +287,9 @@ impl LinkObject {
         description: Description,
         names: &NewNames,
         leftovers: &Leftovers,
-    ) -> Result<Linked, Error> {
-        let object = source.object;
-        let copied = self.copy(source, names, leftovers);
-        let (extents, failures) = match self.place.metadata.end() {
-            None => copied.await?,
-            Some(end) => tokio::time::timeout_at(end, copied)
-                .await
-                .map_err(|_| Error::DeadlineReached { stage: "copying the chunks" })??,
-        };
-        let entry = &object.entry;
+    ) -> Result<(Committed, Vec<VolumeFailure>), Error> {
+        let (extents, failures) = self.copy(source.copy(&self.client, names, leftovers)).await?;
+        let entry = &source.object.entry;
         let commit = Commit {
             place: &self.place,
             incarnation: names.incarnation,
@@ -256,20 +302,7 @@ impl LinkObject {
             md5: entry.md5,
             policy: &entry.policy,
         };
-        let Committed { changed, content, tolerance, dropped } =
-            commit.run(extents, leftovers).await?;
-        let Changed { version, id, time, size, .. } = changed;
-        Ok(Linked {
-            content,
-            version,
-            id,
-            time,
-            size,
-            source: entry.version,
-            tolerance,
-            dropped,
-            failures,
-        })
+        Ok((commit.run(extents, leftovers).await?, failures))
     }
 
     /// The description of the link, given that of its source.
@@ -297,38 +330,4 @@ fn no_content(object: &Object) -> Error {
 fn changed(object: &ObjectName) -> Error {
     let message = format!("{object} was changed while it was linked: try again");
     Error::Conflict(model::Error::new(ErrorKind::Conflict, Subject::Object, message))
-}
-
-/// A version whose chunks are copied.
-pub(crate) struct Source<'a> {
-    pub(crate) place: &'a Place,
-    pub(crate) object: &'a Object,
-    pub(crate) volumes: &'a [crate::VolumeRef],
-}
-
-impl Source<'_> {
-    /// Copies every chunk, durably. Where one was moved meanwhile, the version is located once
-    /// more; where the version is gone, so is the copy.
-    pub(crate) async fn copy(
-        &self,
-        client: &Arc<Inner>,
-        names: &NewNames,
-        leftovers: &Leftovers,
-    ) -> Result<(Vec<Extent>, Vec<VolumeFailure>), Error> {
-        let mut copy = Copy::new(client, names, leftovers, self.object);
-        copy.run(self.object, self.volumes).await;
-        if copy.misses_chunks() {
-            let entry = &self.object.entry;
-            let (now, volumes) =
-                locate(self.place, &entry.name, Which::Number(entry.version)).await?;
-            let blobs = |object: &Object| -> Vec<_> {
-                object.extents().iter().map(|e| (e.blob, e.metachunks.len())).collect()
-            };
-            if blobs(&now) != blobs(self.object) {
-                return Err(changed(&entry.name));
-            }
-            copy.run(&now, &volumes).await;
-        }
-        copy.finish()
-    }
 }

@@ -8,9 +8,15 @@ use crate::{
     container::Place,
     level::REVISIONS,
     metadata::ask,
+    parts::{Page, Parts},
 };
-use futures::{StreamExt, stream};
-use model::{AccountName, ChunkName, ContainerName, Extent, Object, ObjectName, VolumeId, Which};
+use futures::{
+    StreamExt, TryStreamExt,
+    stream::{self, BoxStream},
+};
+use model::{
+    AccountName, Body, ChunkName, ContainerName, Extent, Object, ObjectName, VolumeId, Which,
+};
 use proto::{
     convert::rules_to,
     v1::{self, metadata_client::MetadataClient},
@@ -46,6 +52,8 @@ fn request(place: &Place, object: &ObjectName, which: Which) -> v1::LocateReques
         null: which == Which::Null,
         rules: rules_to(place.rules),
         markers: false,
+        pages: true,
+        cipher_text: true,
     }
 }
 
@@ -67,7 +75,8 @@ pub(crate) async fn show(
     Ok(answer.try_into()?)
 }
 
-/// A version of an object and where its volumes are reached.
+/// A version of an object and where its volumes are reached. One that is made of parts comes without
+/// extents: [`tables`] and [`Parts`] have them.
 pub(crate) async fn locate(
     place: &Place,
     object: &ObjectName,
@@ -86,6 +95,22 @@ pub(crate) async fn locate(
     let (given, seconds) = (answer.capabilities, answer.capability_seconds);
     let volumes = volumes_with_capabilities(answer.volumes, given, seconds, asked);
     Ok((object.try_into()?, volumes))
+}
+
+/// Extents that follow each other, and their volumes with the capabilities to read them.
+pub(crate) type Tables = (Vec<Extent>, Vec<VolumeRef>);
+
+/// All chunk tables of a version that was located.
+pub(crate) fn tables(
+    place: &Place,
+    object: &Object,
+    volumes: Vec<VolumeRef>,
+) -> BoxStream<'static, Result<Tables, Error>> {
+    let of_page = |mut page: Page| (page.take_extents(), page.volumes);
+    match Parts::of(place, &object.entry) {
+        Some(parts) => parts.pages(0..object.entry.size).map_ok(of_page).boxed(),
+        None => stream::iter([Ok((object.extents().to_vec(), volumes))]).boxed(),
+    }
 }
 
 /// An object, and its chunks one by one.
@@ -137,8 +162,20 @@ impl LocateObject {
     }
 
     async fn run(self) -> Result<Located, Error> {
-        let (object, volumes) = locate(&self.place, &self.object, self.which).await?;
-        let mut chunks = chunks_of(&object, volumes);
+        let (mut object, volumes) = locate(&self.place, &self.object, self.which).await?;
+        let mut tables = tables(&self.place, &object, volumes);
+        let (mut all, mut chunks) = (Vec::new(), Vec::new());
+        while let Some((extents, volumes)) = tables.try_next().await? {
+            chunks.extend(self.with_states(chunks_of(all.len(), &extents, volumes)).await);
+            all.extend(extents);
+        }
+        if let Body::Extents(extents) = &mut object.body {
+            *extents = all;
+        }
+        Ok(Located { object, chunks })
+    }
+
+    async fn with_states(&self, mut chunks: Vec<LocatedChunk>) -> Vec<LocatedChunk> {
         if self.ask_servers {
             let servers = &self.client.servers;
             let asked = |mut chunk: LocatedChunk| async move {
@@ -149,14 +186,14 @@ impl LocateObject {
             };
             chunks = stream::iter(chunks).map(asked).buffered(ASKED_AT_ONCE).collect().await;
         }
-        Ok(Located { object, chunks })
+        chunks
     }
 }
 
-/// Every position of every metachunk of an object, in the order of the content.
-fn chunks_of(object: &Object, volumes: Vec<VolumeRef>) -> Vec<LocatedChunk> {
+/// Every position of every metachunk of some extents, of which the first has the index `first`.
+fn chunks_of(first: usize, extents: &[Extent], volumes: Vec<VolumeRef>) -> Vec<LocatedChunk> {
     let volumes: BTreeMap<_, _> = volumes.into_iter().map(|v| (v.id, v)).collect();
-    let extents = object.extents().iter().enumerate();
+    let extents = (first..).zip(extents);
     extents.flat_map(|(index, extent)| chunks_of_extent(index, extent, &volumes)).collect()
 }
 

@@ -44,6 +44,9 @@ pub(crate) enum Route {
     Partition(PartitionId),
 }
 
+/// The leader of the directory.
+pub(crate) const DIRECTORY: Route = Route::Partition(PartitionId::DIRECTORY);
+
 /// Whether repeating a call can matter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Effect {

@@ -59,6 +59,7 @@ impl Client {
             which: Which::Current,
             ranges: Vec::<ByteRange>::new(),
             timings: None,
+            cipher_text: false,
         }
     }
 

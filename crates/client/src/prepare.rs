@@ -7,10 +7,12 @@ use crate::{
     copy::NewNames,
     metachunk_writer::Placed,
     metadata::ask,
-    writer::Placer,
+    writer::{MOST_PLACED, Placer},
 };
 use futures::future::BoxFuture;
-use model::{BlobId, Extent, JobId, Metachunk, ObjectName, Policy, PolicyName, VolumeId, WriteId};
+use model::{
+    BlobId, Extent, JobId, Metachunk, ObjectName, Policy, PolicyName, UploadId, VolumeId, WriteId,
+};
 use proto::v1::{self, metadata_client::MetadataClient};
 use std::collections::BTreeMap;
 use tokio::time::Instant;
@@ -35,6 +37,8 @@ pub(crate) struct MetadataPlacer {
     pub(crate) blob: Vec<u8>,
     /// The object that is written anew.
     pub(crate) object: Option<ObjectName>,
+    /// The part that is written: its upload and its number.
+    pub(crate) part: Option<(UploadId, u32)>,
     /// The object that the bytes are to be added to.
     pub(crate) append_to: Option<ObjectName>,
     /// What is written takes the place of more than it is.
@@ -53,6 +57,7 @@ impl MetadataPlacer {
             blob: Vec::new(),
             upload: Vec::new(),
             object: None,
+            part: None,
             append_to: None,
             shrinks: false,
         }
@@ -73,6 +78,8 @@ impl MetadataPlacer {
             avoid: avoid.into_iter().map(|v| v.0).collect(),
             object: self.object.as_ref().map(ToString::to_string),
             append_to: self.append_to.as_ref().map(ToString::to_string),
+            part_of: self.part.map(|(upload, _)| upload.0.to_vec()),
+            part_number: self.part.map_or(0, |(_, number)| number),
             shrinks: self.shrinks,
             upload: self.upload.clone(),
             ..Default::default()
@@ -82,6 +89,12 @@ impl MetadataPlacer {
             ask!(self.place.metadata, route, Read, MetadataClient::prepare, request).await?;
         Prepared::new(answer, asked)
     }
+}
+
+/// Metachunks that the first prepare of a content places. The policy is not known yet; spare placements
+/// are cheap.
+pub(crate) fn first_count(size: Option<u64>) -> u32 {
+    size.map_or(1, |size| (size >> 26).clamp(1, u64::from(MOST_PLACED)) as u32)
 }
 
 /// Names for the copies of so many extents. `size` is that of the whole content, which is to be

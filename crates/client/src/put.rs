@@ -2,22 +2,22 @@
 
 use crate::{
     Error, VolumeFailure,
-    changes::{awaitable, takes_conditions, takes_properties},
+    changes::{awaitable, of_a_request, takes_conditions, takes_properties},
     client::{Defaults, Inner},
     commit::{Commit, Committed, Options},
     container::Place,
     counters::Counters,
     ending::{AtEnd, Ending, Expected, Uploaded, complete},
     leftovers::Leftovers,
-    prepare::{MetadataPlacer, Prepared},
+    prepare::{MetadataPlacer, Prepared, first_count},
     source::Source,
     timings::{Stopwatch, Timings},
-    writer::{MOST_PLACED, Written},
+    writer::Written,
     writing::Writing,
 };
 use model::{
     ContentId, Description, Hash, Lock, ObjectName, Policy, PolicyName, Precondition, Properties,
-    Rules, Version, VersionId,
+    Protection, Rules, Version, VersionId,
 };
 use proto::v1::CommitMode;
 use serde::Serialize;
@@ -89,6 +89,7 @@ struct Upload {
 
 takes_conditions!(PutObject: upload.options.conditions);
 takes_properties!(PutObject: upload.properties);
+of_a_request!(PutObject: upload.options);
 awaitable!(PutObject => Stored);
 
 impl PutObject {
@@ -125,6 +126,13 @@ impl PutObject {
     /// retention it gets the container's default.
     pub fn lock(mut self, lock: Lock) -> Self {
         self.upload.options.lock = lock;
+        self
+    }
+
+    /// The owner and the access list of the version, which only gateways and operators may set, and
+    /// the sealed key of a content that the caller has encrypted.
+    pub fn protection(mut self, protection: Protection) -> Self {
+        self.upload.options.protection = Some(protection);
         self
     }
 
@@ -251,6 +259,7 @@ impl PutObject {
                 place: &upload.place,
                 object: &upload.object,
                 prepared: &prepared,
+                content: prepared.blob,
                 leftovers: &leftovers,
                 shrinks: false,
             };
@@ -280,8 +289,9 @@ impl Upload {
         let plain = self.options.are_plain() && !at_end && self.place.rules != Some(Rules::Swift);
         if self.options.mode == CommitMode::Append && !plain {
             return Err(Error::invalid(
-                "an append takes no description, condition, lock or `at_end`, and not Swift's \
-                 rules: use a precondition, and describe or lock the object afterwards",
+                "an append takes no description, condition, lock, protection, cause or `at_end`, is not \
+                 repeatable, and does not follow Swift's rules: use a precondition, and describe or \
+                 lock the object afterwards",
             ));
         }
         self.options.check()
@@ -367,11 +377,7 @@ impl Upload {
             append_to: appends.then(|| self.object.clone()),
             ..MetadataPlacer::first(&self.place)
         };
-        // The policy is not known yet; what it does not need of this is cheap.
-        let count = match size {
-            Some(size) => (size >> 26).clamp(1, u64::from(MOST_PLACED)) as u32,
-            None => 1,
-        };
+        let count = first_count(size);
         match placer.prepare(count, Vec::new()).await {
             Err(Error::NoSuchContainer(_) | Error::NoSuchAccount(_)) if self.autocreate => {
                 self.place.create_container().await?;

@@ -10,8 +10,12 @@ use crate::{
     servers::ChunkServers,
 };
 use bytes::Bytes;
-use futures::future::BoxFuture;
-use model::{BlobId, Extent, Metachunk, Method, Object, VolumeId};
+use futures::{
+    StreamExt, TryStreamExt,
+    future::BoxFuture,
+    stream::{self, BoxStream},
+};
+use model::{BlobId, Extent, Hash, Metachunk, Method, Object, VolumeId};
 use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
@@ -35,6 +39,7 @@ pub(crate) struct ReadContext {
     pub(crate) servers: Arc<ChunkServers>,
     pub(crate) memory: Memory,
     pub(crate) counters: Arc<Counters>,
+    /// Of the section that is being read.
     pub(crate) contents: Arc<dyn Contents>,
     pub(crate) damages: Damages,
 }
@@ -56,46 +61,65 @@ impl Whereabouts {
     }
 }
 
-/// Starts reading ranges of a content. `whole` says that they are all of it, so that its hash
-/// can be checked.
+/// Chunk tables that are located together, and the bytes that are read from them.
+pub(crate) struct Section {
+    pub(crate) contents: Arc<dyn Contents>,
+    pub(crate) whereabouts: Whereabouts,
+    pub(crate) spans: Vec<Span>,
+}
+
+/// Ranges of a section, and the hash that their bytes must have.
+pub(crate) struct Span {
+    pub(crate) ranges: Vec<Range<u64>>,
+    pub(crate) hash: Option<Hash>,
+}
+
+/// The sections of a read, in order.
+pub(crate) type Sections = BoxStream<'static, Result<Section, Error>>;
+
+impl Section {
+    /// Ranges of a content that was located as a whole. `whole` says that they are all of it, so that
+    /// its hash can be checked.
+    pub(crate) fn only(
+        contents: Arc<dyn Contents>,
+        whereabouts: Whereabouts,
+        ranges: &[Range<u64>],
+        whole: bool,
+    ) -> Sections {
+        let hash = whereabouts.object.entry.hash.filter(|_| whole);
+        let spans = vec![Span { ranges: ranges.to_vec(), hash }];
+        stream::iter([Ok(Self { contents, whereabouts, spans })]).boxed()
+    }
+}
+
+/// Starts reading.
 pub(crate) fn start(
     context: ReadContext,
-    whereabouts: Whereabouts,
-    ranges: Vec<Range<u64>>,
-    whole: bool,
+    sections: Sections,
 ) -> (mpsc::Receiver<Part>, AbortOnDropHandle<()>) {
     // Windows bound what waits in it; the end of the content takes a place, too.
     let (sender, receiver) = mpsc::channel(PARTS_AHEAD as usize + 1);
-    let hash = whereabouts.object.entry.hash.filter(|_| whole);
     let sink = Sink {
         sender,
         memory: context.memory.clone(),
         window: Window::new(PARTS_AHEAD),
         batch: Vec::new(),
         batched: 0,
-        hasher: hash.map(|_| blake3::Hasher::new()),
+        hasher: None,
         counters: context.counters.clone(),
     };
-    let reader = Reader { context, whereabouts, sink };
-    (receiver, AbortOnDropHandle::new(tokio::spawn(reader.run(ranges))))
+    let reader = Reader { context, sink };
+    (receiver, AbortOnDropHandle::new(tokio::spawn(reader.run(sections))))
 }
 
 struct Reader {
     context: ReadContext,
-    whereabouts: Whereabouts,
     sink: Sink,
 }
 
 impl Reader {
-    async fn run(mut self, ranges: Vec<Range<u64>>) {
-        let result = self.read(ranges).await;
-        if !self.context.damages.list().is_empty() {
-            let telling = report(self.context.contents.clone(), self.context.damages.clone());
-            // The bytes are with the caller already. A program that ends with its read would
-            // take the report with it: it waits, but not for long.
-            tokio::time::timeout(REPORT_WAIT, tokio::spawn(telling)).await.ok();
-        }
-        let last = match result {
+    async fn run(mut self, sections: Sections) {
+        let last = match self.read_all(sections).await {
             Ok(()) => Part::End,
             Err(error) => Part::Failed(error.traced(self.context.servers.trace.as_ref())),
         };
@@ -103,38 +127,64 @@ impl Reader {
         self.sink.sender.send(last).await.ok();
     }
 
-    async fn read(&mut self, ranges: Vec<Range<u64>>) -> Result<(), Error> {
+    async fn read_all(&mut self, mut sections: Sections) -> Result<(), Error> {
+        while let Some(Section { contents, mut whereabouts, spans }) = sections.try_next().await? {
+            self.context.contents = contents.clone();
+            let known = self.context.damages.list().len();
+            let result = self.read_spans(&mut whereabouts, spans).await;
+            if self.context.damages.list().len() > known {
+                let telling = report(contents, self.context.damages.clone());
+                // The bytes are with the caller already. A program that ends with its read would
+                // take the report with it: it waits, but not for long.
+                tokio::time::timeout(REPORT_WAIT, tokio::spawn(telling)).await.ok();
+            }
+            result?;
+        }
+        Ok(())
+    }
+
+    async fn read_spans(
+        &mut self,
+        whereabouts: &mut Whereabouts,
+        spans: Vec<Span>,
+    ) -> Result<(), Error> {
+        for Span { ranges, hash } in spans {
+            self.sink.hasher = hash.map(|_| blake3::Hasher::new());
+            self.read(whereabouts, ranges).await?;
+            self.sink.check_hash(hash, &whereabouts.object)?;
+        }
+        Ok(())
+    }
+
+    async fn read(
+        &mut self,
+        whereabouts: &mut Whereabouts,
+        ranges: Vec<Range<u64>>,
+    ) -> Result<(), Error> {
         // All of them, of one state of the object: it may be located again on the way, and each
         // piece is then checked to be what it was.
-        let object = &self.whereabouts.object;
+        let object = &whereabouts.object;
         let pieces: Vec<Piece> =
             ranges.into_iter().flat_map(|range| pieces(object, range)).collect();
         for piece in pieces {
-            self.renew().await;
-            if !piece.is_in(&self.whereabouts.object) {
+            self.renew(whereabouts).await;
+            if !piece.is_in(&whereabouts.object) {
                 return Err(Error::unavailable("the object was replaced while it was read"));
             }
-            let reader = MetachunkReader::new(
-                &self.context,
-                &mut self.whereabouts,
-                piece.extent,
-                piece.metachunk,
-            )?;
+            let reader =
+                MetachunkReader::new(&self.context, whereabouts, piece.extent, piece.metachunk)?;
             Box::pin(reader.read(piece.range, &mut self.sink)).await?;
         }
-        self.sink.flush().await?;
-        self.sink.check_hash(&self.whereabouts.object)
+        self.sink.flush().await
     }
-}
 
-impl Reader {
     /// Locates again before a metachunk, if that is due. Where nobody answers, what there is
     /// has to do: it is good for a while yet.
-    async fn renew(&mut self) {
-        if self.whereabouts.is_stale()
+    async fn renew(&self, whereabouts: &mut Whereabouts) {
+        if whereabouts.is_stale()
             && let Ok((object, volumes)) = self.context.contents.locate().await
         {
-            self.whereabouts = Whereabouts::new(object, volumes);
+            *whereabouts = Whereabouts::new(object, volumes);
         }
     }
 }
@@ -195,16 +245,18 @@ fn pieces(object: &Object, range: Range<u64>) -> Vec<Piece> {
 /// How long the end of a read waits for its damages to be told of; telling goes on afterwards.
 const REPORT_WAIT: Duration = Duration::from_secs(3);
 
+/// Chunks in one report: the server has them verified one by one, within the call's deadline.
+const DAMAGES_PER_REPORT: usize = 128;
+
 /// Tells of damages that are still where they were found.
 async fn report(contents: Arc<dyn Contents>, damages: Damages) {
     // Chunks may have moved, or the version gone, since the read began.
     let Ok((object, _)) = contents.locate().await else { return };
-    let confirmed = damages.confirmed_by(&object);
-    if confirmed.is_empty() {
-        return;
-    }
-    if let Err(error) = contents.report(confirmed).await {
-        tracing::debug!(%error, "damage could not be reported");
+    for confirmed in damages.confirmed_by(&object).chunks(DAMAGES_PER_REPORT) {
+        if let Err(error) = contents.report(confirmed.to_vec()).await {
+            tracing::debug!(%error, "damage could not be reported");
+            return;
+        }
     }
 }
 
@@ -244,9 +296,9 @@ impl Sink {
         self.sender.send(part).await.map_err(gone)
     }
 
-    fn check_hash(&self, object: &Object) -> Result<(), Error> {
+    fn check_hash(&self, expected: Option<Hash>, object: &Object) -> Result<(), Error> {
         let Some(hasher) = &self.hasher else { return Ok(()) };
-        let (expected, actual) = (object.entry.hash, *hasher.finalize().as_bytes());
+        let actual = *hasher.finalize().as_bytes();
         if expected.is_some_and(|expected| expected.0 != actual) {
             return Err(Error::corrupt(format!(
                 "the content of {} does not have the hash it was stored with",

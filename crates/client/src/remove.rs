@@ -2,15 +2,19 @@
 
 use crate::{
     Client, Error,
-    changes::{awaitable, names_revision, takes_conditions},
+    changes::{awaitable, names_revision, of_a_request, takes_conditions},
     container::Place,
     level::{LOCKS, REVISIONS},
     metadata::ask,
+    repeat::{RequestIds, Try},
 };
-use model::{AccountName, Condition, ContainerName, ObjectName, Removal, Which};
+use model::{AccountName, Cause, Condition, ContainerName, ObjectName, Removal, Which};
 use proto::{
     convert::{conditions_to, rules_to, which_to},
-    v1::{self, metadata_client::MetadataClient, remove_objects_response::outcome::Outcome},
+    v1::{
+        self, metadata_client::MetadataClient, remove_objects_request::Item,
+        remove_objects_response::outcome::Outcome,
+    },
 };
 
 /// Objects removed by one call.
@@ -40,6 +44,8 @@ impl Client {
         RemoveObjects {
             place: self.place(account, container),
             objects: objects.into_iter().collect(),
+            conditions: None,
+            cause: None,
             mark_missing: false,
             bypass: false,
         }
@@ -53,6 +59,8 @@ pub struct RemoveObject {
     object: ObjectName,
     conditions: Vec<Condition>,
     which: Which,
+    cause: Option<Cause>,
+    this_try: Option<Try>,
     mark_missing: bool,
     bypass: bool,
 }
@@ -60,6 +68,7 @@ pub struct RemoveObject {
 awaitable!(RemoveObject => Removal);
 names_revision!(RemoveObject);
 takes_conditions!(RemoveObject: conditions);
+of_a_request!(RemoveObject);
 
 impl RemoveObject {
     pub(crate) fn new(place: Place, object: ObjectName) -> Self {
@@ -68,6 +77,8 @@ impl RemoveObject {
             object,
             conditions: Vec::new(),
             which: Which::Current,
+            cause: None,
+            this_try: None,
             mark_missing: false,
             bypass: false,
         }
@@ -89,20 +100,26 @@ impl RemoveObject {
         let place = &self.place;
         let (metadata, route) = (&place.metadata, place.route());
         let request = v1::RemoveObjectRequest {
-            request_id: metadata.request_id(),
+            request_id: Vec::new(),
             account: place.account.to_string(),
             container: place.container.to_string(),
             object: self.object.to_string(),
             conditions: conditions_to(self.conditions),
             rules: rules_to(place.rules),
             which: which_to(self.which),
+            cause: self.cause.map(Into::into),
             mark_missing: self.mark_missing,
             bypass: self.bypass,
         };
         let level = if self.bypass { LOCKS } else { REVISIONS };
-        let answer =
-            ask!(metadata, route, Write, MetadataClient::remove_object, request, level).await?;
-        Ok(answer.try_into()?)
+        let which = request.which.unwrap_or_default();
+        let facts: [&[u8]; 3] = [b"remove", &[which.null.into()], &which.version().to_le_bytes()];
+        let ids = RequestIds::new(place, &self.object, self.this_try, &facts);
+        let send = |request_id| {
+            let request = v1::RemoveObjectRequest { request_id, ..request.clone() };
+            ask!(metadata, route, Write, MetadataClient::remove_object, request, level)
+        };
+        Ok(ids.send(send).await?.try_into()?)
     }
 }
 
@@ -111,6 +128,8 @@ impl RemoveObject {
 pub struct RemoveObjects {
     place: Place,
     objects: Vec<(ObjectName, Which)>,
+    conditions: Option<Vec<Vec<Condition>>>,
+    cause: Option<Cause>,
     mark_missing: bool,
     bypass: bool,
 }
@@ -130,30 +149,48 @@ impl RemoveObjects {
         self
     }
 
-    async fn run(self) -> Result<Vec<Result<Removal, Error>>, Error> {
-        let mut all = Vec::with_capacity(self.objects.len());
-        for objects in self.objects.chunks(OBJECTS_PER_CALL) {
-            all.extend(self.remove_some(objects).await?);
+    /// The conditions of each object, in the order of the objects: one list for each.
+    pub fn conditions(mut self, conditions: Vec<Vec<Condition>>) -> Self {
+        self.conditions = Some(conditions);
+        self
+    }
+
+    /// As [`RemoveObject::cause`].
+    pub fn cause(mut self, cause: Cause) -> Self {
+        self.cause = Some(cause);
+        self
+    }
+
+    async fn run(mut self) -> Result<Vec<Result<Removal, Error>>, Error> {
+        let count = self.objects.len();
+        let conditions = self.conditions.take().unwrap_or_else(|| vec![Vec::new(); count]);
+        if conditions.len() != count {
+            return Err(Error::invalid(format!(
+                "{count} objects need {count} lists of conditions"
+            )));
+        }
+        let item = |((object, which), conditions): (&(ObjectName, Which), _)| Item {
+            object: object.to_string(),
+            which: which_to(*which),
+            conditions: conditions_to(conditions),
+        };
+        let items: Vec<_> = self.objects.iter().zip(conditions).map(item).collect();
+        let mut all = Vec::with_capacity(count);
+        for items in items.chunks(OBJECTS_PER_CALL) {
+            all.extend(self.remove_some(items).await?);
         }
         Ok(all)
     }
 
-    async fn remove_some(
-        &self,
-        objects: &[(ObjectName, Which)],
-    ) -> Result<Vec<Result<Removal, Error>>, Error> {
-        let item = |(object, which): &(ObjectName, Which)| v1::remove_objects_request::Item {
-            object: object.to_string(),
-            which: which_to(*which),
-            conditions: Vec::new(),
-        };
+    async fn remove_some(&self, items: &[Item]) -> Result<Vec<Result<Removal, Error>>, Error> {
         let place = &self.place;
         let (metadata, route) = (&place.metadata, place.route());
         let request = v1::RemoveObjectsRequest {
             request_id: metadata.request_id(),
             account: place.account.to_string(),
             container: place.container.to_string(),
-            items: objects.iter().map(item).collect(),
+            items: items.to_vec(),
+            cause: self.cause.clone().map(Into::into),
             rules: rules_to(place.rules),
             mark_missing: self.mark_missing,
             bypass: self.bypass,
@@ -161,7 +198,7 @@ impl RemoveObjects {
         let level = if self.bypass { LOCKS } else { REVISIONS };
         let answer =
             ask!(metadata, route, Write, MetadataClient::remove_objects, request, level).await?;
-        check_count(objects.len(), answer.outcomes.len())?;
+        check_count(items.len(), answer.outcomes.len())?;
         let outcome = |o: v1::remove_objects_response::Outcome| match o.outcome {
             Some(Outcome::Removed(removal)) => Ok(removal.try_into()?),
             Some(Outcome::Failed(failure)) => Err(model::Error::from(failure).into()),

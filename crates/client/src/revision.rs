@@ -8,8 +8,8 @@ use crate::{
     metadata::ask,
 };
 use model::{
-    AccountName, Condition, ContainerName, DescriptionChanges, ObjectName, Version, VersionId,
-    Which,
+    AccountName, Condition, ContainerName, DescriptionChanges, Grant, ObjectName, Version,
+    VersionId, Which,
 };
 use proto::{
     convert::{conditions_to, id_from, rules_to, which_to},
@@ -52,6 +52,7 @@ impl Client {
             which: Which::Current,
             changes,
             delete_at: None,
+            grants: None,
         }
     }
 }
@@ -135,6 +136,7 @@ pub struct DescribeObject {
     which: Which,
     changes: DescriptionChanges,
     delete_at: Option<Option<u64>>,
+    grants: Option<Option<Vec<Grant>>>,
 }
 
 awaitable!(DescribeObject => Changed);
@@ -142,6 +144,13 @@ names_revision!(DescribeObject);
 takes_conditions!(DescribeObject: conditions);
 
 impl DescribeObject {
+    /// Replaces or removes the access list. Like a change of tags, it is no modification. For gateways
+    /// and operators.
+    pub fn grants(mut self, grants: Option<Vec<Grant>>) -> Self {
+        self.grants = Some(grants);
+        self
+    }
+
     /// Says when the version expires, in seconds since 1970, or that it does not. By Swift's rules a
     /// current version whose id is a number only ceases to be current then.
     pub fn delete_at(mut self, seconds: Option<u64>) -> Self {
@@ -162,6 +171,7 @@ impl DescribeObject {
             which: which_to(self.which),
             changes: Some(self.changes.into()),
             delete_at: expiry_to(self.delete_at),
+            grants: self.grants.map(|to| v1::GrantsChange { to: to.map(Into::into) }),
         };
         let answer =
             ask!(metadata, route, Write, MetadataClient::describe_object, request, REVISIONS)

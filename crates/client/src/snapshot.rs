@@ -5,32 +5,20 @@
 //! an earlier one left in the target with the source, and brings what is missing.
 
 mod entries;
+mod import;
 mod lease;
 
 use crate::{
-    Client, Error, Removed,
-    changes::awaitable,
-    client::Inner,
-    commit_outcome::conclude,
-    container::Place,
-    leftovers::Leftovers,
-    link::Source,
-    locate::{locate, show},
-    metadata::{Metadata, ask},
-    prepare::prepare_names,
-    table::new_extents,
+    Client, Error, Removed, changes::awaitable, client::Inner, container::Place, metadata::ask,
 };
 use entries::Entries;
 use futures::{StreamExt, TryStreamExt, stream};
 use lease::Lease;
 use model::{
     AccountName, Container, ContainerId, ContainerName, ErrorKind, Frozen, JobId, ObjectEntry,
-    ObjectName, Subject, Tags, Version, Which,
+    ObjectName, Subject, Version,
 };
-use proto::{
-    convert::properties_to,
-    v1::{self, metadata_client::MetadataClient},
-};
+use proto::v1::{self, metadata_client::MetadataClient};
 use serde::Serialize;
 use std::{cmp::Ordering, sync::Arc, time::Duration};
 use tokio::time::Instant;
@@ -49,8 +37,8 @@ const WALKS: usize = 3;
 
 impl Client {
     /// Makes a container that holds what another holds now, with its versions, properties and
-    /// settings, and is frozen for good. Its chunks are copies that take no space. Locks are not
-    /// copied.
+    /// settings, and is frozen for good. Its chunks are copies that take no space. Locks, owners,
+    /// access lists and open uploads are not copied.
     ///
     /// The source takes no writes meanwhile. A snapshot that was broken off is neither seen nor
     /// in the way: asking for it again goes on with it, once the lease of the one before is over.
@@ -282,62 +270,6 @@ impl Job {
         }
         let importing: Vec<_> = imports.into_iter().map(|entry| self.import(entry)).collect();
         stream::iter(importing).buffer_unordered(IMPORTS_AT_ONCE).try_collect().await
-    }
-
-    /// Brings a version in, with copies of its chunks.
-    async fn import(&self, entry: ObjectEntry) -> Result<(), Error> {
-        if entry.marker {
-            let request = self.import_request(ObjectEntry { tags: Some(Tags::new()), ..entry });
-            let (metadata, route) = (&self.target.metadata, self.target.route());
-            ask!(metadata, route, Write, MetadataClient::import_version, request).await?;
-            return Ok(());
-        }
-        let (name, version) = (&entry.name, Which::Number(entry.version));
-        let (object, volumes) = if entry.drained {
-            (show(&self.source, name, version, false).await?, Vec::new())
-        } else {
-            locate(&self.source, name, version).await?
-        };
-        let count = object.extents().len().max(1);
-        let names = prepare_names(&self.target, count, entry.size, None, Some(self.job)).await?;
-        let leftovers = Leftovers::new(self.client.servers.clone());
-        let source = Source { place: &self.source, object: &object, volumes: &volumes };
-        let outcome = async {
-            let (extents, _) = source.copy(&self.client, &names, &leftovers).await?;
-            let extents = new_extents(&self.target, names.incarnation, extents).await?;
-            let tags = Some(object.description.tags.clone());
-            let request = v1::ImportVersionRequest {
-                properties: properties_to(object.properties.clone()),
-                blob: names.blobs.first().map(|blob| blob.0.to_vec()).unwrap_or_default(),
-                extents,
-                ..self.import_request(ObjectEntry { tags, ..object.entry.clone() })
-            };
-            let target = &self.target;
-            let send = |metadata: Arc<Metadata>| {
-                let request = request.clone();
-                async move {
-                    ask!(metadata, target.route(), Write, MetadataClient::import_version, request)
-                        .await
-                }
-            };
-            conclude(target, &names.blobs, &leftovers, send).await
-        }
-        .await;
-        if outcome.is_err() {
-            leftovers.tidy().await;
-        }
-        outcome.map(drop)
-    }
-
-    fn import_request(&self, entry: ObjectEntry) -> v1::ImportVersionRequest {
-        v1::ImportVersionRequest {
-            request_id: self.target.metadata.request_id(),
-            account: self.target.account.to_string(),
-            container: self.target.container.to_string(),
-            job: self.job.0.to_vec(),
-            entry: Some(entry.into()),
-            ..Default::default()
-        }
     }
 }
 

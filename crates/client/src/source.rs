@@ -73,8 +73,14 @@ impl Source {
     }
 
     /// Has `advance` called with the number of bytes each time that some were read.
-    pub fn watched(self, advance: impl FnMut(u64) + Send + Unpin + 'static) -> Self {
-        Self { reader: Box::pin(Watched { reader: self.reader, advance }), ..self }
+    pub fn watched(self, mut advance: impl FnMut(u64) + Send + Unpin + 'static) -> Self {
+        self.changed(move |bytes| advance(bytes.len() as u64))
+    }
+
+    /// Has `change` called with the bytes, in their order, each time that some were read. They are
+    /// stored as it leaves them: encrypted, for example.
+    pub fn changed(self, change: impl FnMut(&mut [u8]) + Send + Unpin + 'static) -> Self {
+        Self { reader: Box::pin(Watched { reader: self.reader, change }), ..self }
     }
 
     /// The last part of the path of a [file](Self::file), for an object of the same name; `None`
@@ -111,13 +117,13 @@ impl Source {
     }
 }
 
-/// A reader that tells how far it is.
+/// A reader that hands its bytes to a function first.
 struct Watched<F> {
     reader: Pin<Box<dyn AsyncRead + Send>>,
-    advance: F,
+    change: F,
 }
 
-impl<F: FnMut(u64) + Unpin> AsyncRead for Watched<F> {
+impl<F: FnMut(&mut [u8]) + Unpin> AsyncRead for Watched<F> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         task: &mut Context<'_>,
@@ -125,9 +131,9 @@ impl<F: FnMut(u64) + Unpin> AsyncRead for Watched<F> {
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
         let polled = self.reader.as_mut().poll_read(task, buffer);
-        let read = buffer.filled().len() - before;
-        if read > 0 {
-            (self.advance)(read as u64);
+        let read = &mut buffer.filled_mut()[before..];
+        if !read.is_empty() {
+            (self.change)(read);
         }
         polled
     }

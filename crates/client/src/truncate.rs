@@ -138,6 +138,12 @@ impl TruncateObject {
         if size == before {
             return Ok(Truncated { version, before, size, rewritten: 0 });
         }
+        if entry.parts.is_some() || object.encryption.is_some() {
+            return Err(Error::invalid(format!(
+                "{} is made of parts or encrypted, and cannot be cut: store it anew",
+                entry.name
+            )));
+        }
         let cut = cut(object.extents(), size);
         let leftovers = Arc::new(Leftovers::new(self.client.servers.clone()));
         let outcome = self.cut(object, volumes, cut, &leftovers).await;
@@ -227,6 +233,7 @@ impl TruncateObject {
             place: &self.place,
             object: &self.object,
             prepared: &prepared,
+            content: prepared.blob,
             leftovers,
             shrinks: true,
         };

@@ -2,17 +2,15 @@
 
 use crate::{
     Client, Error,
-    metadata::{Metadata, Route, ask},
+    metadata::{DIRECTORY, Metadata, ask},
     session::log_in,
 };
-use model::{AccountName, PartitionId, Role, User, UserKey, UserName};
+use model::{AccountName, Role, User, UserKey, UserName};
 use proto::{
     convert::role_to,
     v1::{self, users_client::UsersClient},
 };
 use std::sync::Arc;
-
-const DIRECTORY: Route = Route::Partition(PartitionId::DIRECTORY);
 
 /// Users in one page of a listing.
 const PAGE: u32 = 1000;

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use checksum::Md5Stream;
 use futures::future::BoxFuture;
 use layout::{Footer, Geometry};
-use model::{AccountName, ContainerName, Hash, Metachunk, ObjectName, Policy, VolumeId};
+use model::{AccountName, BlobId, ContainerName, Hash, Metachunk, ObjectName, Policy, VolumeId};
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 use tokio::{
     io::AsyncRead,
@@ -50,6 +50,7 @@ pub(crate) struct Spec {
     pub(crate) account: AccountName,
     pub(crate) container: ContainerName,
     pub(crate) object: ObjectName,
+    pub(crate) content: BlobId,
     pub(crate) policy: Policy,
     /// The stream that computes the MD5, if one is wanted.
     pub(crate) md5: Option<Md5Stream>,
@@ -327,7 +328,7 @@ impl Writer {
     fn footer(&self, active: &Active, position: u8) -> Footer {
         Footer {
             origin: self.context.blob,
-            content: self.context.blob,
+            content: self.spec.content,
             metachunk: active.number,
             position,
             length: active.bytes,

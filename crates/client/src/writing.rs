@@ -10,7 +10,7 @@ use crate::{
     source::Source,
     writer::{SOURCE_STALL, Spec, Writer, Written},
 };
-use model::ObjectName;
+use model::{BlobId, ObjectName};
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
@@ -20,6 +20,8 @@ pub(crate) struct Writing<'a> {
     pub(crate) place: &'a Place,
     pub(crate) object: &'a ObjectName,
     pub(crate) prepared: &'a Prepared,
+    /// The content that the footers of its chunks name.
+    pub(crate) content: BlobId,
     pub(crate) leftovers: &'a Arc<Leftovers>,
     /// It takes the place of more than it is.
     pub(crate) shrinks: bool,
@@ -33,6 +35,7 @@ impl Writing<'_> {
             account: self.place.account.clone(),
             container: self.place.container.clone(),
             object: self.object.clone(),
+            content: self.content,
             policy: prepared.policy.clone(),
             md5: md5.then(|| self.client.hashers().md5()),
             length: source.size,

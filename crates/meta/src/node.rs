@@ -89,6 +89,8 @@ pub(crate) struct Inner {
     pub(crate) key_checker: KeyChecker,
     pub(crate) repairs: Repairs,
     pub(crate) policies: PoliciesInUse,
+    /// For each partition, a log time before which no job is due.
+    pub(crate) first_due: Mutex<BTreeMap<PartitionId, u64>>,
     pub(crate) wal: Wal,
     pub(crate) room: Arc<Room>,
     pub(crate) fatal: mpsc::UnboundedSender<Error>,
@@ -165,6 +167,7 @@ impl Node {
             keys,
             repairs: Repairs::new(config.repairs_at_once),
             policies: PoliciesInUse::default(),
+            first_due: Mutex::default(),
             config,
             seams,
             partitions,
@@ -210,7 +213,8 @@ impl Node {
         &self.0.partitions[&PartitionId::DIRECTORY]
     }
 
-    fn of_slot(&self, slot: Slot) -> Result<&Partition, model::Error> {
+    /// The partition that keeps a slot.
+    pub(crate) fn of_slot(&self, slot: Slot) -> Result<&Partition, model::Error> {
         self.partition(self.0.registry.logged()?.slots.partition_of(slot))
     }
 

@@ -202,12 +202,13 @@ impl Partition {
         }
         let reached = &self.0.replica.reached;
         let (time, level) = (reached.time.next(clock), reached.level());
+        let parts = command.assembled_parts();
         let depends_on_expiry = level < state::VERSIONS_LEVEL && command.depends_on_expiry();
         let entry =
             state::Entry { index: 0, time, ahead: time.saturating_sub(clock), request, command };
         let entry = EncodedEntry(Bytes::from(entry.encode(level)?));
         let (answer, answered) = oneshot::channel();
-        let pending = Pending { entry, time, level, depends_on_expiry, answer };
+        let pending = Pending { entry, time, level, depends_on_expiry, parts, answer };
         match self.0.proposals.send_timeout(pending, DEADLINE).await {
             Ok(()) => {}
             Err(SendTimeoutError::Closed(_)) => return Err(stopped()),

@@ -17,6 +17,9 @@ use tokio::{
 /// Batches a partition has under way: the next one travels while the one before it is synced.
 const BATCHES_AHEAD: usize = 2;
 
+/// Parts that the completions of one batch read at most, so that it is applied before callers give up.
+const BATCH_PARTS: u64 = 50_000;
+
 /// A command that waits to be put into the log.
 pub struct Pending {
     /// As the log keeps it.
@@ -27,6 +30,8 @@ pub struct Pending {
     pub level: u32,
     /// Whether it does something else where an object has expired.
     pub depends_on_expiry: bool,
+    /// The parts that it makes a version of.
+    pub parts: u64,
     /// Takes its answer.
     pub answer: oneshot::Sender<Result<state::Reply, Refusal>>,
 }
@@ -55,12 +60,13 @@ pub async fn propose_batches(
         if first.answer.is_closed() {
             continue;
         }
-        let mut bytes = first.entry.0.len();
+        let (mut bytes, mut parts) = (first.entry.0.len(), first.parts);
         let mut batch = vec![first];
         while batch.len() < MAX_BATCH {
             let Ok(pending) = queue.try_recv() else { break };
             bytes += pending.entry.0.len();
-            if bytes > MESSAGE_BYTES {
+            parts += pending.parts;
+            if bytes > MESSAGE_BYTES || parts > BATCH_PARTS {
                 next = Some(pending);
                 break;
             }

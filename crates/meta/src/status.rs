@@ -117,10 +117,13 @@ pub(crate) fn known_problems(status: &NodeStatus, map: &ClusterMap) -> Vec<Probl
 }
 
 /// How far a search is, in thousandths: containers are spread over the slots evenly, and the
-/// search goes through them in their order.
+/// search goes through them in their order. The parts of uploads are the last thousandth.
 fn permille(scan: &VolumeScan, slots: &PartitionTable, partition: PartitionId) -> u32 {
     if scan.finished.is_some() {
         return 1000;
+    }
+    if scan.parts.is_some() {
+        return 999;
     }
     let Some(at) = scan.cursor.as_ref().map(|cursor| cursor.container.slot()) else { return 0 };
     let ranges = slots.ranges();

@@ -93,6 +93,10 @@ bytes_id!(
     ContentId, 16, "a content id"
 );
 bytes_id!(
+    /// An upload made of parts: two routing bytes as in a blob id, seven of log time, seven random ones.
+    UploadId, 16, "an upload id"
+);
+bytes_id!(
     /// A long piece of work that a client runs, drawn at random when it starts.
     JobId, 16, "a job id"
 );

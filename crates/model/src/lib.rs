@@ -6,29 +6,39 @@
 //! already within its bounds.
 #![forbid(unsafe_code)]
 
+mod access_key;
+mod bucket;
 mod chunk;
 mod description;
 mod error;
+mod event;
 mod id;
+mod job;
 mod location;
 mod lock;
 mod map;
 mod name;
 mod object;
 mod policy;
+mod protection;
 mod revision;
 mod trace;
+mod upload;
 mod user;
 
+pub use access_key::{AccessKey, AccessKeyId, MAX_ACCESS_KEYS, Sealed, SecretKey};
+pub use bucket::{Claim, DocumentKind, Documents, MAX_DOCUMENT_BYTES};
 pub use chunk::{ChunkName, Extent, Metachunk};
 pub use description::{
     Checksum, ChecksumAlgorithm, Description, DescriptionChanges, Header, Headers, Notes, Tags,
 };
 pub use error::{Error, ErrorKind, Subject};
+pub use event::{Cause, Event, EventId, EventKind, Via};
 pub use id::{
     BlobId, ClusterId, ContainerId, ContentId, Hash, JobId, NodeId, PartitionId, RequestId, Slot,
-    Version, VolumeId, WriteId,
+    UploadId, Version, VolumeId, WriteId,
 };
+pub use job::{Job, JobCounts, JobKind, JobStep, Pass};
 pub use location::Location;
 pub use lock::{ContainerLock, DefaultRetention, Lock, LockMode, Period, Retention};
 pub use map::{
@@ -42,6 +52,8 @@ pub use object::{
 pub use policy::{
     BLOCK_BYTES, MAX_CHUNK_BLOCKS, MAX_WIDTH, Method, Policy, PolicyName, SmallObjects,
 };
+pub use protection::{Encryption, Grant, Grantee, KeyHolder, MAX_GRANTS, Permission, Protection};
 pub use revision::{Condition, Lookup, MAX_CONDITIONS, Removal, Revision, Rules, VersionId, Which};
 pub use trace::TraceId;
+pub use upload::{Assembly, MAX_PARTS, Part, PartsPage, Upload, UploadsPage, UploadsQuery};
 pub use user::{KeyHash, Right, Role, User, UserKey, UserName};

@@ -1,9 +1,9 @@
 //! Accounts, containers, objects, and listings of them.
 
 use crate::{
-    AccountName, Checksum, ContainerId, ContainerLock, ContainerName, ContentId, Description,
-    Error, ErrorKind, Extent, Hash, JobId, Lock, Method, Notes, ObjectName, PolicyName, Rules,
-    Subject, Tags, Version, VersionId,
+    AccountName, Assembly, Checksum, ContainerId, ContainerLock, ContainerName, ContentId,
+    Description, Documents, Encryption, Error, ErrorKind, Extent, Grant, Hash, JobId, Lock, Method,
+    Notes, ObjectName, PolicyName, Rules, Subject, Tags, Version, VersionId,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -48,6 +48,9 @@ pub struct ContainerEntry {
     pub live_bytes: u64,
     /// Log time of its last change, in microseconds since 1970.
     pub modified: u64,
+    /// Log time of its creation. Absent until a container of an earlier release has changed again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub created: Option<u64>,
 }
 
 /// How refusals by a container that is frozen for good end: of a write, and of a snapshot. They
@@ -198,6 +201,12 @@ pub struct Container {
     pub live_objects: u64,
     /// Bytes of those versions.
     pub live_bytes: u64,
+    /// Bytes of the parts of open uploads. Quotas count them.
+    #[serde(default)]
+    pub uploading: u64,
+    /// Its documents.
+    #[serde(default, skip_serializing_if = "Documents::is_empty")]
+    pub documents: Documents,
     /// Whether it takes no writes.
     pub frozen: Frozen,
     /// The container it is a snapshot of.
@@ -259,6 +268,12 @@ pub struct ObjectEntry {
     /// Its retention and legal hold.
     #[serde(default, skip_serializing_if = "Lock::is_empty")]
     pub lock: Lock,
+    /// The account that owns it, unless that is the container's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<AccountName>,
+    /// The upload that it was completed from. Its entity tag is then in the notes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub parts: Option<Assembly>,
     /// The policy it was written with.
     pub policy: PolicyName,
     /// Log time of the first commit of this version, in microseconds since 1970.
@@ -330,6 +345,12 @@ pub struct Object {
     /// Its description.
     #[serde(skip)]
     pub description: Description,
+    /// Its access list, as [`Protection::grants`](crate::Protection::grants).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub grants: Option<Vec<Grant>>,
+    /// The key of its content, if a gateway encrypted that.
+    #[serde(skip)]
+    pub encryption: Option<Encryption>,
     /// How its content is encoded; `None` where there is none: of a delete marker, an empty object
     /// and a drained one.
     pub method: Option<Method>,

@@ -1,21 +1,28 @@
 //! Messages as [`model`] types and back. Whatever comes in is checked here, once.
 
+mod bucket;
 mod cluster;
 mod description;
+mod job;
 mod listing;
 mod lock;
 mod object;
+mod protection;
 mod revision;
 #[cfg(test)]
 mod tests;
+mod upload;
 mod user;
 
+pub use bucket::{document_kind_from, document_kind_to};
 pub use lock::{lock_from, lock_to, retention_change_from, retention_change_to};
 pub use object::{hash_from, md5_from};
+pub use protection::{grants_from, protection_from, protection_to};
 pub use revision::{
     conditions_from, conditions_to, id_from, id_to, lookup_from, rules_from, rules_to, which_from,
     which_to,
 };
+pub use upload::{part_number, part_refs_from, upload_description_from};
 pub use user::{role_from, role_to};
 
 use crate::v1;
@@ -108,6 +115,7 @@ impl TryFrom<v1::ContainerEntry> for ContainerEntry {
             live_objects: m.live_objects,
             live_bytes: m.live_bytes,
             modified: m.modified,
+            created: m.created,
         })
     }
 }
@@ -121,6 +129,7 @@ impl From<ContainerEntry> for v1::ContainerEntry {
             live_objects: c.live_objects,
             live_bytes: c.live_bytes,
             modified: c.modified,
+            created: c.created,
         }
     }
 }
@@ -162,6 +171,8 @@ impl TryFrom<v1::Container> for Container {
             bytes: m.bytes,
             live_objects: m.live_objects,
             live_bytes: m.live_bytes,
+            uploading: m.uploading,
+            documents: bucket::documents_from(m.documents),
             frozen: m.frozen.map_or(Ok(Frozen::No), TryInto::try_into)?,
             snapshot_of: m.snapshot_of.map(|id| ContainerId::try_from(&id[..])).transpose()?,
             properties: properties_from(m.properties)?,
@@ -214,6 +225,8 @@ impl From<Container> for v1::Container {
             live_objects: c.live_objects,
             live_bytes: c.live_bytes,
             properties: properties_to(c.properties),
+            uploading: c.uploading,
+            documents: bucket::documents_to(c.documents),
             frozen: frozen_to(c.frozen),
             snapshot_of: c.snapshot_of.map(|id| id.0.to_vec()),
         }

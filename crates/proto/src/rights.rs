@@ -69,6 +69,46 @@ const TABLE: &[(&str, &[(&str, Right)])] = &[
         ],
     ),
     (
+        "Uploads",
+        &[
+            ("CreateUpload", Right::Write),
+            ("StorePart", Right::Write),
+            ("CompleteUpload", Right::Write),
+            ("AbortUpload", Right::Write),
+            ("ListParts", Right::Read),
+            ("ListUploads", Right::Read),
+            ("LocateParts", Right::Read),
+        ],
+    ),
+    (
+        "Keys",
+        &[
+            ("CreateAccessKey", Right::Known),
+            ("UpdateAccessKey", Right::Known),
+            ("DeleteAccessKey", Right::Known),
+            ("ListAccessKeys", Right::Known),
+            ("FindAccessKey", Right::Daemon),
+            ("GetMasterKey", Right::Cluster),
+            ("PutMasterKey", Right::Cluster),
+        ],
+    ),
+    (
+        "Buckets",
+        &[
+            ("ClaimBucket", Right::Cluster),
+            ("ShowClaim", Right::Cluster),
+            ("ReleaseBucket", Right::Cluster),
+            ("PutDocument", Right::Cluster),
+            ("GetDocument", Right::Cluster),
+            ("ShowJobs", Right::Read),
+            ("RecordJob", Right::Cluster),
+            ("ListEvents", Right::Cluster),
+            ("EventsDone", Right::Cluster),
+            ("DueJobs", Right::Cluster),
+            ("ListJobs", Right::Cluster),
+        ],
+    ),
+    (
         "Directory",
         &[
             ("GetMap", Right::Known),

@@ -1,7 +1,7 @@
 //! What a command answers.
 
 use crate::PurgeCursor;
-use model::{BlobId, ContentId, Removal, Version, VersionId, VolumeId};
+use model::{BlobId, Claim, ContentId, Job, Removal, UploadId, Version, VersionId, VolumeId};
 use serde::{Deserialize, Serialize};
 
 /// The answer of a command, or why it was refused. It is kept with the request id.
@@ -107,6 +107,38 @@ pub enum Answer {
     Removed(Removal),
     /// Of the commands from level 2 on that store or change a version.
     Stored(Stored),
+    /// Of [`CreateUpload`](crate::Command::CreateUpload).
+    UploadCreated {
+        /// The id of the upload.
+        upload: UploadId,
+    },
+    /// Of [`StorePart`](crate::Command::StorePart).
+    PartStored {
+        /// The blob of the part.
+        blob: BlobId,
+        /// Log time, in microseconds since 1970.
+        time: u64,
+        /// As in [`Answer::Committed`].
+        tolerance: u32,
+        /// As in [`Answer::Committed`].
+        dropped: u32,
+    },
+    /// Of [`PutAccessKey`](crate::Command::PutAccessKey).
+    AccessKey {
+        /// Log time of the key's creation.
+        created: u64,
+    },
+    /// Of [`ClaimBucket`](crate::Command::ClaimBucket): the claim that holds, perhaps another
+    /// account's.
+    Claim(Claim),
+    /// Of [`PutDocument`](crate::Command::PutDocument).
+    DocumentPut {
+        /// False if the document stays because events are left: the command must be repeated under
+        /// another request id.
+        complete: bool,
+    },
+    /// Of [`RecordJob`](crate::Command::RecordJob): the job after the step.
+    Job(Box<Job>),
 }
 
 /// A version that was stored or changed.
@@ -118,7 +150,7 @@ pub struct Stored {
     pub version: Version,
     /// Log time of its last modification, in microseconds since 1970.
     pub time: u64,
-    /// The MD5 of its content, else the BLAKE3, in hexadecimal.
+    /// The MD5 of its content, else the BLAKE3, in hexadecimal; or the tag of its completion.
     pub etag: Option<String>,
     /// The blob that it was made with.
     pub blob: BlobId,

@@ -1,5 +1,7 @@
 //! The commands of a partition.
 
+mod access_key;
+mod bucket;
 mod container;
 mod directory;
 mod level;
@@ -8,13 +10,17 @@ mod object;
 mod queue;
 mod revision;
 mod snapshot;
+mod upload;
 
 use model::{
-    AccountName, Administrative, BlobId, ChunkName, ContainerId, ContainerName, Liveness, NodeId,
-    PartitionId, Policy, PolicyName, Properties, Rules, UserName, Versioning, VolumeId,
+    AccountName, Administrative, BlobId, ChunkName, Claim, ContainerId, ContainerName, EventId,
+    Liveness, NodeId, PartitionId, Policy, PolicyName, Properties, Rules, UserName, Versioning,
+    VolumeId,
 };
 use serde::{Deserialize, Serialize};
 
+pub use access_key::{NamedKey, PutAccessKey, PutMasterKey};
+pub use bucket::{ClaimBucket, DatedState, MAX_EVENTS_AT_ONCE, PutDocument, RecordJob, SeenJob};
 pub use container::{CorrectCounters, Flush, MAX_REMOVED, Purge, PurgeCursor, SetFrozen};
 pub use directory::{InitCluster, PutUser, RegisterVolume};
 pub use lock::{FlushUnlocked, LockContainer, LockObject};
@@ -23,15 +29,16 @@ pub use object::{
     MAX_INLINE_ROWS, MAX_ROWS, PAGE_ROWS, Rows, StagePage, Truncate, UpdateObject,
 };
 pub use queue::{
-    Damage, DeletionKey, MAX_LOST, Postponed, Rebuilding, RecordScan, RepairKey, ScanCursor,
-    ScanStep, Swap, Whole,
+    Damage, DeletionKey, MAX_LOST, PartCursor, PartId, Postponed, Rebuilding, RecordScan,
+    RepairKey, ScanCursor, ScanStep, Swap, Whole,
 };
 pub use revision::{
-    Content, DescribeObject, ImportObject, MakeCurrent, RemoveObject, Reserved, StoreObject,
+    Content, DescribeObject, Extras, ImportObject, MakeCurrent, RemoveObject, Reserved, StoreObject,
 };
 pub use snapshot::{
     CreateSnapshot, DiscardSnapshot, DropImported, ImportBody, ImportVersion, PublishSnapshot,
 };
+pub use upload::{AbortUpload, CompleteUpload, CreateUpload, RemoveParts, Selection, StorePart};
 
 /// A mutation of a partition's state. New commands are added at the end: the log knows them by
 /// their number.
@@ -255,6 +262,49 @@ pub enum Command {
     LockObject(LockObject),
     /// Removes all revisions of a container that are not locked. Answers `Purged`.
     FlushUnlocked(FlushUnlocked),
+    /// Replaces the seals of the master key. Answers `Done`.
+    PutMasterKey(PutMasterKey),
+    /// Makes or changes an access key. Answers `AccessKey`.
+    PutAccessKey(PutAccessKey),
+    /// Removes an access key. Answers `Done`.
+    DeleteAccessKey(NamedKey),
+    /// Claims a bucket name for an account. Answers `Claim`.
+    ClaimBucket(ClaimBucket),
+    /// Frees a bucket name, unless its claim was renewed or replaced. Answers `Done`.
+    ReleaseBucket {
+        /// The name.
+        bucket: ContainerName,
+        /// The claim that the proposer read.
+        claim: Claim,
+    },
+    /// `ApplyContainerStates` with times of creation. Answers `Done`.
+    TakeOverContainers {
+        /// The partition of the containers.
+        source: PartitionId,
+        /// In order of their indexes.
+        states: Vec<DatedState>,
+    },
+    /// Begins an upload made of parts. Answers `UploadCreated`.
+    CreateUpload(Box<CreateUpload>),
+    /// Adds a part to an upload. Answers `PartStored`.
+    StorePart(Box<StorePart>),
+    /// Makes a version of an upload. Answers `Stored`.
+    CompleteUpload(Box<CompleteUpload>),
+    /// Ends an upload without a version. Answers `Done`.
+    AbortUpload(AbortUpload),
+    /// Removes parts that are left over. Answers `Done`.
+    RemoveParts(RemoveParts),
+    /// Writes or removes a document of a container. Answers `DocumentPut`.
+    PutDocument(PutDocument),
+    /// Removes the oldest events of a container, which were delivered. Answers `Done`.
+    EventsDone {
+        /// The container.
+        container: ContainerId,
+        /// The last of them.
+        through: EventId,
+    },
+    /// Takes a job, or records its progress or its end. Answers `Job`.
+    RecordJob(Box<RecordJob>),
 }
 
 /// Changes of properties: first cleared if asked, then removed, then set.

@@ -3,22 +3,30 @@
 //! A key begins with the discriminant of its kind, which is permanent; a value begins with the
 //! version of its format, followed by the record in postcard's encoding.
 
+pub(crate) mod access_key;
 pub(crate) mod account;
 pub(crate) mod barred;
+pub(crate) mod bucket;
 pub(crate) mod chunks;
 pub(crate) mod cluster;
 pub(crate) mod container;
 pub(crate) mod content;
 pub(crate) mod deletion;
 pub(crate) mod description;
+pub(crate) mod document;
+pub(crate) mod event;
 pub(crate) mod expiry;
 pub(crate) mod first_release;
 pub(crate) mod head;
 pub(crate) mod inbound;
+pub(crate) mod job;
 pub(crate) mod key;
+pub(crate) mod layout;
+pub(crate) mod leftover;
 pub(crate) mod listed;
 pub(crate) mod outbox;
 pub(crate) mod owner;
+pub(crate) mod part;
 pub(crate) mod partition;
 pub(crate) mod properties;
 pub(crate) mod rebuild;
@@ -26,6 +34,7 @@ pub(crate) mod repair;
 pub(crate) mod request;
 pub(crate) mod scan;
 pub(crate) mod staged;
+pub(crate) mod upload;
 pub(crate) mod user;
 pub(crate) mod volume;
 
@@ -73,6 +82,8 @@ kinds! {
     Listed = 0x12,
     /// How far the states of another partition's containers were taken over.
     Inbound = 0x13,
+    /// The claim of a bucket name.
+    Bucket = 0x14,
     Container = 0x20,
     ContainerProperties = 0x21,
     /// A version of an object.
@@ -95,6 +106,11 @@ kinds! {
     /// What is known of the chunk table of a blob that is staged and not committed yet.
     Staged = 0x2B,
     StagedExpiry = 0x2C,
+    /// An open upload made of parts.
+    Upload = 0x2D,
+    Part = 0x2E,
+    /// The state of an upload, and the order of its parts in a version.
+    Layout = 0x2F,
     /// States of containers on their way to their accounts.
     Outbox = 0x30,
     OutboxPointer = 0x31,
@@ -105,6 +121,8 @@ kinds! {
     VolumeScan = 0x43,
     /// A chunk that is being made and is not named by a chunk table yet.
     Rebuild = 0x44,
+    /// Uploads by the time from which parts of them are removed.
+    Leftover = 0x45,
     Request = 0x50,
     RequestExpiry = 0x51,
     Cluster = 0x60,
@@ -115,6 +133,15 @@ kinds! {
     Members = 0x65,
     Slots = 0x66,
     User = 0x67,
+    AccessKey = 0x6A,
+    UserAccessKey = 0x6B,
+    MasterKey = 0x6C,
+    /// A setting of a container that only gateways understand.
+    Document = 0x70,
+    /// A change of an object that waits for delivery.
+    Event = 0x71,
+    Job = 0x72,
+    JobDue = 0x73,
 }
 
 /// A value of some key.

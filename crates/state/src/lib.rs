@@ -15,6 +15,7 @@
 //! its file in `kv`, each family of commands one in `machine`.
 #![forbid(unsafe_code)]
 
+mod added;
 mod answer;
 mod batch;
 mod command;
@@ -33,14 +34,17 @@ mod txn;
 pub use answer::{Answer, Reply, Stored};
 pub use batch::Batch;
 pub use command::{
-    Command, Commit, CommitExtent, CommitMode, ContainerCounters, ContainerState, Content,
-    CorrectCounters, CreateContainer, CreateSnapshot, Damage, DeleteObject, DeletionKey,
-    DescribeObject, DiscardSnapshot, Drain, DropImported, Expire, Flush, FlushUnlocked, ImportBody,
-    ImportObject, ImportVersion, InitCluster, LockContainer, LockObject, MAX_EXPIRED, MAX_EXTENTS,
-    MAX_INLINE_ROWS, MAX_LOST, MAX_REMOVED, MAX_ROWS, MakeCurrent, PAGE_ROWS, Postponed,
-    PropertyChanges, PublishSnapshot, Purge, PurgeCursor, PutUser, Rebuilding, RecordScan,
-    RegisterVolume, RemoveObject, RepairKey, Reserved, Rows, ScanCursor, ScanStep, SetFrozen,
-    StagePage, StoreObject, Swap, Truncate, UpdateContainer, UpdateObject, Whole,
+    AbortUpload, ClaimBucket, Command, Commit, CommitExtent, CommitMode, CompleteUpload,
+    ContainerCounters, ContainerState, Content, CorrectCounters, CreateContainer, CreateSnapshot,
+    CreateUpload, Damage, DatedState, DeleteObject, DeletionKey, DescribeObject, DiscardSnapshot,
+    Drain, DropImported, Expire, Extras, Flush, FlushUnlocked, ImportBody, ImportObject,
+    ImportVersion, InitCluster, LockContainer, LockObject, MAX_EVENTS_AT_ONCE, MAX_EXPIRED,
+    MAX_EXTENTS, MAX_INLINE_ROWS, MAX_LOST, MAX_REMOVED, MAX_ROWS, MakeCurrent, NamedKey,
+    PAGE_ROWS, PartCursor, PartId, Postponed, PropertyChanges, PublishSnapshot, Purge, PurgeCursor,
+    PutAccessKey, PutDocument, PutMasterKey, PutUser, Rebuilding, RecordJob, RecordScan,
+    RegisterVolume, RemoveObject, RemoveParts, RepairKey, Reserved, Rows, ScanCursor, ScanStep,
+    SeenJob, Selection, SetFrozen, StagePage, StoreObject, StorePart, Swap, Truncate,
+    UpdateContainer, UpdateObject, Whole,
 };
 pub use digest::StateHash;
 pub use entry::{Entry, MAX_ENTRY_BYTES};
@@ -48,5 +52,6 @@ pub use error::{Failure, Fatal};
 pub use kv::{
     DRIVER_PREFIX, FEATURE_LEVEL, VERSIONS_LEVEL,
     first_release::{VERSIONS_ENABLED, pointed_version},
+    partition::{DOCUMENTS_LEVEL, EVENTS_LEVEL, KEYS_LEVEL, UPLOADS_LEVEL},
 };
 pub use machine::{Applied, apply};

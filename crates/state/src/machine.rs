@@ -1,7 +1,10 @@
 //! Applying commands: one file for each family of them.
 
+mod access_key;
 mod account;
+mod assembly;
 mod blob;
+mod bucket;
 mod chunk;
 mod clock;
 mod cluster;
@@ -10,9 +13,13 @@ mod condition;
 mod container;
 mod deletion;
 mod describe;
+mod document;
+mod event;
 mod expiry;
 mod extents;
 mod flush;
+pub(crate) mod job;
+pub(crate) mod leftover;
 mod lock;
 mod object;
 mod outbox;
@@ -27,6 +34,7 @@ mod scan;
 mod snapshot;
 pub(crate) mod stage;
 mod truncate;
+mod upload;
 mod user;
 mod volume;
 
@@ -131,7 +139,9 @@ fn execute(cx: &mut Context, command: &Command) -> Result<Answer, Failure> {
         Command::CreateAccount { account, properties } => account::create(cx, account, properties),
         Command::UpdateAccount { account, properties } => account::update(cx, account, properties),
         Command::DeleteAccount { account } => account::delete(cx, account),
-        Command::ApplyContainerStates { source, states } => account::take_over(cx, *source, states),
+        Command::ApplyContainerStates { source, states } => {
+            account::take_over(cx, *source, states.iter().map(|state| (state, None)))
+        }
         Command::CreateContainer(command) => container::create(cx, command),
         Command::UpdateContainer(command) => container::update(cx, command),
         Command::DeleteContainer { container } => container::delete(cx, container),
@@ -193,6 +203,22 @@ fn execute(cx: &mut Context, command: &Command) -> Result<Answer, Failure> {
         Command::LockContainer(command) => lock::lock_container(cx, command),
         Command::LockObject(command) => lock::lock_object(cx, command),
         Command::FlushUnlocked(command) => flush::flush_unlocked(cx, command),
+        Command::CreateUpload(command) => upload::create(cx, command),
+        Command::StorePart(command) => upload::store_part(cx, command),
+        Command::CompleteUpload(command) => upload::complete(cx, command),
+        Command::AbortUpload(command) => upload::abort(cx, command),
+        Command::RemoveParts(command) => leftover::remove_due(cx, command),
+        Command::PutMasterKey(command) => access_key::put_master(cx, command),
+        Command::PutAccessKey(command) => access_key::put(cx, command),
+        Command::DeleteAccessKey(key) => access_key::delete(cx, key),
+        Command::ClaimBucket(command) => bucket::claim(cx, command),
+        Command::ReleaseBucket { bucket, claim } => bucket::release(cx, bucket, claim),
+        Command::TakeOverContainers { source, states } => {
+            account::take_over(cx, *source, states.iter().map(|it| (&it.state, it.created)))
+        }
+        Command::PutDocument(command) => document::put(cx, command),
+        Command::EventsDone { container, through } => job::events_done(cx, container, *through),
+        Command::RecordJob(command) => job::record(cx, command),
     }
 }
 

@@ -1,48 +1,59 @@
 //! Queries of a partition's state. Every answer is bounded, in entries and in bytes; a page that is
 //! not the last says where the next one starts.
 
+mod access_key;
 mod account;
+mod bucket;
 mod cluster;
 mod container;
 mod cursor;
 mod expiry;
+mod job;
 mod list;
 mod lost;
 mod named;
 mod object;
+mod parts;
 mod queue;
 mod recount;
 mod revisions;
 mod scan;
 mod status;
+mod upload;
 mod user;
 
 pub use crate::kv::{owner::Owner, repair::Repair, scan::VolumeScan};
+pub use access_key::{find_access_key, list_access_keys, master_key};
 pub(crate) use account::existing as existing_account;
 pub use account::{list_accounts, list_containers, show_account};
+pub use bucket::{claim, document};
 pub use cluster::{cluster_map, volume_by_identity};
 pub use container::{
     find_container, find_containers, list_objects, list_snapshot_target, named_policies,
     show_container, show_snapshot_target,
 };
 pub use expiry::{ExpiryCursor, ExpiryPage, expired, expiry_entries};
+pub use job::{due_jobs, events, jobs, jobs_of};
 pub use lost::{
     RepairRow, lost_volumes, queued_chunks, queued_repair, queued_repairs, rebuilds, repair_row,
+    repaired_version,
 };
 pub use named::named_chunks;
 pub use object::{
-    ExtentOutline, Outline, blob_owner, find_chunk, is_barred, locate, outline, resolve_content,
-    rows, show_object,
+    ExtentOutline, Outline, blob_owner, find_chunk, is_barred, locate, locate_plain, outline,
+    resolve_content, rows, show_object,
 };
 pub(crate) use object::{drained as drained_object, missing as missing_object};
+pub use parts::{LocatedPart, WantedParts, locate_parts};
 pub use queue::{
-    DueDeletion, OutboxBatch, QueuedRepair, due_deletions, inbound_mark, outbox, repairs,
-    undelivered,
+    DueDeletion, OutboxBatch, QueuedRepair, due_deletions, first_leftover, inbound_mark, outbox,
+    repairs, undelivered,
 };
 pub use recount::Recount;
 pub use revisions::replaced_bytes;
-pub use scan::{ScanPage, scan_volume, volume_scan, volume_scans};
+pub use scan::{ScanPage, scan_parts, scan_volume, volume_scan, volume_scans};
 pub use status::{Status, compute_state_hash, recorded_reply, state_hash, status};
+pub use upload::{list_parts, list_uploads, replaced_part_bytes};
 pub use user::{find_user, list_users};
 
 /// Most entries of a page.

@@ -3,7 +3,9 @@
 mod harness;
 mod objects;
 
+mod access_keys;
 mod accounts;
+mod buckets;
 mod cluster;
 mod commits;
 mod conditions;
@@ -13,6 +15,7 @@ mod descriptions;
 mod encoding;
 mod expiry;
 mod histories;
+mod jobs;
 mod keys;
 mod listings;
 mod locks;
@@ -26,5 +29,6 @@ mod samples;
 mod snapshots;
 mod staged;
 mod truncates;
+mod uploads;
 mod users;
 mod versions;

@@ -1,6 +1,6 @@
 //! The cluster secret and the keys derived from it.
 
-use crate::{capability::CapabilityKey, token::TokenKey};
+use crate::{capability::CapabilityKey, seal::SealingKey, token::TokenKey};
 use std::{
     fmt, io,
     os::unix::fs::{OpenOptionsExt, PermissionsExt},
@@ -100,6 +100,11 @@ impl Secret {
             gateway: TokenKey::new(self.derive("cairn gateway token key v1")),
             capabilities: CapabilityKey::new(self.derive("cairn capability key v1")),
         }
+    }
+
+    /// The key that seals the master key.
+    pub fn sealing_key(&self) -> SealingKey {
+        self.keys().gateway.sealing_key()
     }
 
     fn derive(&self, context: &str) -> [u8; 32] {

@@ -18,6 +18,7 @@ mod gate;
 mod greeting;
 mod listen;
 mod pool;
+mod seal;
 mod time;
 mod token;
 mod trace;
@@ -32,5 +33,6 @@ pub use connect::{Authenticated, BoxIo, Connect, Io, LocalConnector, TcpConnecto
 pub use gate::{Admitted, Bearer, Caller, Gate, Seconds, denied};
 pub use listen::{Listener, MAX_CONNECTIONS, accept, serve};
 pub use pool::{HttpPool, PoolError};
+pub use seal::SealingKey;
 pub use time::ClusterTime;
 pub use token::{Claims, TokenKey};

@@ -15,6 +15,7 @@
 //!
 //! In hexadecimal, as `authorization: Bearer <token>`.
 
+use crate::SealingKey;
 use model::{AccountName, Role, UserName};
 use std::fmt;
 
@@ -50,6 +51,12 @@ impl fmt::Debug for TokenKey {
 impl TokenKey {
     pub(crate) fn new(key: [u8; 32]) -> Self {
         Self(key)
+    }
+
+    /// A sealing key that follows from this one. That of [`Keys::gateway`](crate::Keys::gateway)
+    /// seals the master key.
+    pub fn sealing_key(&self) -> SealingKey {
+        SealingKey::new(blake3::derive_key("cairn sealing key v1", &self.0))
     }
 
     /// A token that says so.

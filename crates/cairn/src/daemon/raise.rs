@@ -48,7 +48,7 @@ pub async fn keep_earlier(config: &Config) -> anyhow::Result<()> {
 }
 
 /// A path as one word of a shell's command.
-fn quoted(path: &Path) -> String {
+pub fn quoted(path: &Path) -> String {
     let path = path.display().to_string();
     match path.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c)) {
         true => path,

@@ -242,6 +242,7 @@ impl Cluster {
             account: "acme".parse().unwrap(),
             container: "stones".parse().unwrap(),
             object: "cairn".parse().unwrap(),
+            content: BLOB,
             policy: policy.clone(),
             md5: self.md5.then(|| Hashers::of_the_process().md5()),
             length: source.size,
@@ -285,6 +286,8 @@ impl Cluster {
             checksum: None,
             lock: Default::default(),
             tags: None,
+            owner: None,
+            parts: None,
             name: "cairn".parse().unwrap(),
             version: Version(10),
             latest: true,
@@ -306,6 +309,8 @@ impl Cluster {
             entry,
             properties: Properties::new(),
             description: Default::default(),
+            grants: None,
+            encryption: None,
             method: None,
             body,
         }
@@ -340,7 +345,8 @@ impl Cluster {
         let size = object.entry.size;
         let whole = ranges.len() == 1 && ranges[0] == (0..size);
         let whereabouts = Whereabouts::new(object.clone(), self.volumes());
-        let (parts, task) = reader::start(context, whereabouts, ranges.to_vec(), whole);
+        let sections = reader::Section::only(context.contents.clone(), whereabouts, ranges, whole);
+        let (parts, task) = reader::start(context, sections);
         Download::new(object.clone(), ranges.to_vec(), damages, parts, task)
     }
 

@@ -13,7 +13,7 @@ use chunk::{
 use meta::{Node, OpenStores, PartitionStores, Services};
 use model::{ChunkName, ClusterId, Error, Policy, SmallObjects};
 use parking_lot::Mutex;
-use proto::v1::{self, directory_client::DirectoryClient};
+use proto::v1::{self, directory_client::DirectoryClient, metadata_client::MetadataClient};
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
@@ -31,9 +31,13 @@ pub const VOLUMES: u32 = 7;
 /// Partitions that containers and accounts are spread over.
 const PARTITIONS: u32 = 4;
 
+type Channel =
+    tonic::service::interceptor::InterceptedService<transport::Channel, transport::Authenticated>;
+
 /// A store with a client to it.
 pub struct Cluster {
     pub client: Client,
+    channel: Channel,
     dir: tempfile::TempDir,
     node: Node,
     server: ChunkServer,
@@ -67,7 +71,7 @@ impl Cluster {
 
     async fn start_with(delete_grace: Duration) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let keys = Secret::new([7; 32]).keys();
+        let keys = secret().keys();
         let key = keys.daemon.clone();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
@@ -100,7 +104,7 @@ impl Cluster {
         let pool = transport::HttpPool::new(connector.clone(), &key);
         let routes = Services::routes(node.clone()).add_service(server.grpc_service(pool));
         let handler = Arc::new(server.http_handler(keys.capabilities));
-        let app = App::new(key.clone(), routes, Some(handler), Arc::new(|| Ok(())), None);
+        let app = App::new(node.gate(), routes, Some(handler), Arc::new(|| Ok(())), None);
         connector.add(address.clone(), app.clone());
         let stop = CancellationToken::new();
         let ended = || stop.clone().cancelled_owned();
@@ -115,7 +119,7 @@ impl Cluster {
             let shared: Arc<dyn Connect> = connector.clone();
             transport::channel(shared, &address, &key, Duration::from_secs(5)).unwrap()
         };
-        let directory = Arc::new(Directory(DirectoryClient::new(channel)));
+        let directory = Arc::new(Directory(DirectoryClient::new(channel.clone())));
         let heart = server.run_heartbeats(directory, ended());
         work.push(tokio::spawn(async move { drop(heart.await) }));
         let client = Client::builder()
@@ -125,7 +129,7 @@ impl Cluster {
             .connect()
             .await
             .unwrap();
-        let cluster = Self { client, dir, node, server, stop, work };
+        let cluster = Self { client, channel, dir, node, server, stop, work };
         cluster.wait_for_volumes().await;
         cluster
     }
@@ -141,6 +145,14 @@ impl Cluster {
             }
         };
         tokio::time::timeout(Duration::from_secs(60), waiting).await.expect("volumes are missing");
+    }
+
+    /// Locates an object of [`stones`] with the request that the first release sends.
+    pub async fn locate_as_first_release(&self, name: &str) -> Result<v1::Object, Error> {
+        let (account, container, object) = ("acme".into(), "stones".into(), name.into());
+        let request = v1::LocateRequest { account, container, object, ..Default::default() };
+        let answer = MetadataClient::new(self.channel.clone()).locate(request).await;
+        Ok(answer.map_err(|status| proto::from_status(&status))?.into_inner().object.unwrap())
     }
 
     /// Where a chunk is kept.
@@ -170,6 +182,11 @@ impl Cluster {
         self.server.close().await;
         self.node.close().await;
     }
+}
+
+/// The secret of every store.
+pub fn secret() -> Secret {
+    Secret::new([7; 32])
 }
 
 fn policy(name: &str, method: &str, chunk_blocks: u32) -> Policy {
@@ -232,14 +249,7 @@ impl PartitionStores for MemoryStores {
 }
 
 /// The directory as the chunk server asks it.
-struct Directory(
-    DirectoryClient<
-        tonic::service::interceptor::InterceptedService<
-            transport::Channel,
-            transport::Authenticated,
-        >,
-    >,
-);
+struct Directory(DirectoryClient<Channel>);
 
 #[async_trait]
 impl DirectoryApi for Directory {

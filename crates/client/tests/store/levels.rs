@@ -1,7 +1,7 @@
 //! A store below the feature level that a call needs.
 
 use crate::cluster::{Cluster, account, container, object, revisions, stones};
-use cairn_client::{Condition, Error, Versioning};
+use cairn_client::{Condition, DocumentKind, Error, Versioning};
 
 #[tokio::test]
 async fn an_unraised_store_takes_old_calls_and_refuses_new_ones_at_once() {
@@ -29,6 +29,10 @@ async fn an_unraised_store_takes_old_calls_and_refuses_new_ones_at_once() {
     refused(2, stones.update_container().versioning(Versioning::Paused).await.err());
     refused(3, stones.update_container().versioning(Versioning::Newest(2)).await.err());
     refused(4, stones.lock_container(Default::default()).await.err());
+    refused(5, client.buckets().claim(&acme, &name, None).await.err());
+    refused(5, client.access_keys().drop_old_secret().await.err());
+    let shown = client.show_container(&acme, &name).await.unwrap();
+    refused(7, client.put_document(&shown, DocumentKind::Cors, None).await.err());
     assert_eq!((revisions(&stones).await, cluster.files()), before);
 
     stones.delete_object(&o).await.unwrap();

@@ -2,8 +2,10 @@
 //! loopback, with real volumes. One file per family of operations.
 #![allow(clippy::unwrap_used, reason = "a test may")]
 
+mod access_keys;
 mod accounts;
 mod appends;
+mod buckets;
 mod cluster;
 mod containers;
 mod deadlines;
@@ -13,7 +15,11 @@ mod levels;
 mod links;
 mod locks;
 mod objects;
+mod parts;
+mod protections;
+mod repeats;
 mod revisions;
 mod snapshots;
 mod tables;
 mod truncates;
+mod uploads;

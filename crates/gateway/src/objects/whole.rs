@@ -208,6 +208,8 @@ mod tests {
             notes: Notes::default(),
             checksum: None,
             lock: client::Lock::default(),
+            owner: None,
+            parts: None,
             tags: None,
         };
         let kind = |entry: &ObjectEntry, name: &str| {

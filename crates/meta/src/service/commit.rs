@@ -5,12 +5,14 @@ use crate::partition::Refusal;
 use model::{BlobId, ContentId, Error, Extent, Metachunk};
 use proto::{
     convert::{
-        conditions_from, hash_from, id_to, lock_from, md5_from, properties_from, rules_from,
+        conditions_from, hash_from, id_to, lock_from, md5_from, properties_from, protection_from,
+        rules_from,
     },
     v1,
 };
 use state::{
-    Answer, Command, Commit, CommitExtent, CommitMode, Content, Rows, StagePage, StoreObject,
+    Answer, Command, Commit, CommitExtent, CommitMode, Content, Extras, Rows, StagePage,
+    StoreObject,
 };
 
 impl Services {
@@ -91,7 +93,10 @@ impl Services {
             delete_at: message.delete_at,
             lock: lock_from(message.lock)?,
             delete_grace: self.grace(),
-            reserved: None,
+            extras: Extras {
+                protection: protection_from(message.protection)?,
+                cause: message.cause.map(TryInto::try_into).transpose()?,
+            },
         }));
         committed(self.propose(partition, &message.request_id, command).await?)
     }
@@ -166,7 +171,7 @@ pub(super) fn committed(answer: Answer) -> Result<v1::CommitResponse, Refusal> {
     }
 }
 
-fn mode_from(mode: i32) -> Result<CommitMode, Error> {
+pub(super) fn mode_from(mode: i32) -> Result<CommitMode, Error> {
     match v1::CommitMode::try_from(mode) {
         Ok(v1::CommitMode::Create) => Ok(CommitMode::Create),
         Ok(v1::CommitMode::Append) => Ok(CommitMode::Append),

@@ -70,7 +70,7 @@ impl Services {
             missing: self.marker_policy(message.mark_missing)?,
             bypass: message.bypass,
             delete_grace: self.grace(),
-            reserved: None,
+            cause: message.cause.map(TryInto::try_into).transpose()?,
         });
         match self.propose(partition, &message.request_id, command).await? {
             Answer::Removed(removal) => Ok(removal.into()),
@@ -93,6 +93,7 @@ impl Services {
                 which: item.which,
                 conditions: item.conditions,
                 rules: message.rules,
+                cause: message.cause.clone(),
                 mark_missing: message.mark_missing,
                 bypass: message.bypass,
             })

@@ -1,7 +1,7 @@
 //! Leave to read and write chunks, given by those who have checked that the caller may.
 
-use super::Services;
-use model::{BlobId, ContainerId, Error, ErrorKind, Subject, VolumeId};
+use super::{Services, prepare::references};
+use model::{BlobId, ContainerId, Error, ErrorKind, Extent, Subject, VolumeId};
 use proto::v1;
 use std::collections::BTreeSet;
 use transport::{ANY_VOLUME, Verbs, denied};
@@ -33,11 +33,16 @@ impl Services {
         self.leave(blobs.iter().map(|blob| (*blob, ANY_VOLUME)), OF_COPIERS)
     }
 
-    /// Leave to read every chunk of an object.
-    pub(super) fn leave_to_read(&self, object: &model::Object) -> Vec<v1::Capability> {
-        let extents = object.extents().iter();
+    /// The volumes of some extents, and the capabilities to read their chunks.
+    pub(super) fn access_to<'a>(
+        &self,
+        extents: impl Iterator<Item = &'a Extent>,
+    ) -> Result<(Vec<v1::VolumeRef>, Vec<v1::Capability>), Error> {
         let chunks = extents.flat_map(|e| e.chunks().map(|(volume, _)| (e.blob, volume)));
-        self.leave(chunks, Verbs::GET)
+        let chunks: Vec<_> = chunks.collect();
+        let map = self.0.0.registry.map()?;
+        let volumes = references(&map, chunks.iter().map(|(_, volume)| *volume))?;
+        Ok((volumes, self.leave(chunks.into_iter(), Verbs::GET)))
     }
 
     fn leave(

@@ -29,11 +29,13 @@ impl Services {
             let Some(repair) = repair else { continue };
             let container = read::find_container(&*view, &repair.container).map_err(read_failed)?;
             let Some(container) = container else { continue };
+            let version = read::repaired_version(&*view, &repair).map_err(read_failed)?;
+            let Some(version) = version else { continue };
             objects.push(Object {
                 account: container.account.to_string(),
                 container: container.name.to_string(),
                 object: repair.object.to_string(),
-                version: repair.version.0,
+                version: version.0,
             });
         }
         objects.dedup();

@@ -1,14 +1,16 @@
-//! The `Metadata` service: each call of a caller with the right to it goes to its handler, each
-//! refusal becomes a status.
+//! The `Metadata`, `Uploads` and `Buckets` services: each call of a caller with the right to it goes
+//! to its handler, each refusal becomes a status.
 
 use super::{Services, first_release::Doubt, refuse, rights::admit};
-use proto::v1::{self, metadata_server::Metadata};
+use proto::v1::{
+    self, buckets_server::Buckets, metadata_server::Metadata, uploads_server::Uploads,
+};
 use tonic::{Request, Response, Status};
 
 macro_rules! calls {
-    ($($name:ident: $request:ident => $response:ident;)*) => {
+    ($service:ident: $($name:ident: $request:ident => $response:ident;)*) => {
         #[tonic::async_trait]
-        impl Metadata for Services {
+        impl $service for Services {
             $(
                 async fn $name(
                     &self,
@@ -37,6 +39,7 @@ macro_rules! calls {
 }
 
 calls! {
+    Metadata:
     create_account: CreateAccountRequest => CreatedResponse;
     show_account: AccountRequest => Account;
     update_account: UpdateAccountRequest => Empty;
@@ -85,4 +88,30 @@ calls! {
     discard_snapshot: DiscardSnapshotRequest => FlushResponse;
     report_damage: ReportDamageRequest => Empty;
     check_chunks: CheckChunksRequest => CheckChunksResponse;
+}
+
+calls! {
+    Uploads:
+    create_upload: CreateUploadRequest => CreateUploadResponse;
+    store_part: StorePartRequest => Part;
+    complete_upload: CompleteUploadRequest => CommitResponse;
+    abort_upload: AbortUploadRequest => Empty;
+    list_parts: ListPartsRequest => ListPartsResponse;
+    list_uploads: ListUploadsRequest => ListUploadsResponse;
+    locate_parts: LocatePartsRequest => LocatePartsResponse;
+}
+
+calls! {
+    Buckets:
+    claim_bucket: ClaimBucketRequest => Claim;
+    show_claim: ShowClaimRequest => ShowClaimResponse;
+    release_bucket: ReleaseBucketRequest => Empty;
+    put_document: PutDocumentRequest => StepResponse;
+    get_document: GetDocumentRequest => GetDocumentResponse;
+    show_jobs: ShowJobsRequest => Jobs;
+    record_job: RecordJobRequest => Job;
+    list_events: ListEventsRequest => ListEventsResponse;
+    events_done: EventsDoneRequest => Empty;
+    due_jobs: DueJobsRequest => Jobs;
+    list_jobs: ListJobsRequest => Jobs;
 }

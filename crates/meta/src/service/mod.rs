@@ -1,15 +1,19 @@
 //! The gRPC services of a metadata node, one file each. A handler checks what came in, turns it
 //! into a command or a read of the right partition, and the outcome into a message.
 
+mod access_keys;
 mod accounts;
+mod buckets;
 mod commit;
 mod containers;
 mod contents;
 mod delete;
 mod directory;
 mod first_release;
+mod jobs;
 mod leave;
 mod lost;
+mod master_key;
 mod metadata;
 mod objects;
 mod peer;
@@ -21,6 +25,7 @@ mod rights;
 mod snapshot;
 mod status;
 mod sweep;
+mod uploads;
 mod users;
 
 pub(crate) use prepare::unknown_volume;
@@ -34,7 +39,7 @@ use proto::{LEADER, v1};
 use state::{Answer, Command, PropertyChanges};
 use tonic::{Status, metadata::MetadataValue};
 
-/// Cheap to clone; serves `Metadata`, `Directory`, `Users` and `Peer`.
+/// Cheap to clone; serves all gRPC services of a metadata node.
 #[derive(Clone)]
 pub struct Services(pub(crate) Node);
 
@@ -42,13 +47,17 @@ impl Services {
     /// The routes of all services of a node.
     pub fn routes(node: Node) -> tonic::service::Routes {
         use v1::{
-            directory_server::DirectoryServer, metadata_server::MetadataServer,
-            peer_server::PeerServer, users_server::UsersServer,
+            buckets_server::BucketsServer, directory_server::DirectoryServer,
+            keys_server::KeysServer, metadata_server::MetadataServer, peer_server::PeerServer,
+            uploads_server::UploadsServer, users_server::UsersServer,
         };
         let services = Self(node);
         tonic::service::Routes::new(MetadataServer::new(services.clone()))
             .add_service(DirectoryServer::new(services.clone()))
+            .add_service(UploadsServer::new(services.clone()))
             .add_service(UsersServer::new(services.clone()))
+            .add_service(KeysServer::new(services.clone()))
+            .add_service(BucketsServer::new(services.clone()))
             .add_service(
                 PeerServer::new(services)
                     .max_decoding_message_size(peer::MAX_MESSAGE_BYTES)
@@ -92,6 +101,7 @@ fn grows(command: &Command) -> bool {
             | Command::FlushUnlocked(_)
             | Command::LockObject(_)
             | Command::Abort { .. }
+            | Command::AbortUpload(_)
             | Command::Drain(_)
             | Command::Purge(_)
             | Command::Flush(_)
@@ -100,6 +110,13 @@ fn grows(command: &Command) -> bool {
             | Command::DiscardSnapshot(_)
             | Command::DeleteUser { .. }
             | Command::PutUser(_)
+            | Command::PutMasterKey(_)
+            | Command::PutAccessKey(_)
+            | Command::DeleteAccessKey(_)
+            | Command::ReleaseBucket { .. }
+            | Command::PutDocument(state::PutDocument { bytes: None, .. })
+            | Command::EventsDone { .. }
+            | Command::RecordJob(_)
             | Command::RaiseFeatureLevel { .. }
             | Command::RegisterVolume(_)
             | Command::SetAdministrative { .. }

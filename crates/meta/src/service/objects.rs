@@ -1,8 +1,8 @@
 //! Objects.
 
-use super::{Services, changes_from, container_of, prepare::references, read_failed};
+use super::{Services, changes_from, container_of, read_failed};
 use crate::{partition::Refusal, volumes::Found};
-use model::{ChunkName, Error, ObjectName, Precondition, Version, VolumeId};
+use model::{ChunkName, Error, Notes, ObjectName, Precondition, Version, VolumeId};
 use proto::{convert::lookup_from, v1};
 use state::{Command, Damage, UpdateObject};
 
@@ -39,11 +39,19 @@ impl Services {
         let name: ObjectName = message.object.parse()?;
         let view = self.0.of_container(&container)?.read().await?;
         let lookup = lookup_from(&message)?;
-        let object = state::read::locate(&*view, &container, &name, lookup).map_err(read_failed)?;
-        let map = self.0.0.registry.map()?;
-        let volumes = object.extents().iter().flat_map(|e| e.chunks()).map(|(volume, _)| volume);
-        let volumes = references(&map, volumes)?;
-        let capabilities = self.leave_to_read(&object);
+        let locate = if message.pages { state::read::locate_plain } else { state::read::locate };
+        let mut object = locate(&*view, &container, &name, lookup).map_err(read_failed)?;
+        if object.encryption.is_some() && !message.cipher_text {
+            let why =
+                format!("{name} is encrypted: read it through a gateway of the cluster's release");
+            return Err(Error::invalid(why).into());
+        }
+        if object.entry.parts.is_some() && !message.pages {
+            // This caller's link is made of extents, and would keep the tag through an append.
+            object.entry.mime_type = object.entry.media_type().to_owned();
+            object.entry.notes = Notes::default();
+        }
+        let (volumes, capabilities) = self.access_to(object.extents().iter())?;
         Ok(v1::LocateResponse {
             object: Some(object.into()),
             volumes,

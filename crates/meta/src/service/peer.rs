@@ -16,7 +16,7 @@ use openraft::{
 };
 use proto::v1;
 use serde::{Serialize, de::DeserializeOwned};
-use state::{ContainerCounters, ContainerState};
+use state::{ContainerCounters, ContainerState, DatedState};
 use std::time::Duration;
 use tonic::{Request, Response, Status, Streaming};
 
@@ -222,17 +222,15 @@ impl v1::peer_server::Peer for Services {
         let message = request.into_inner();
         let partition = self.0.partition(PartitionId(message.partition)).map_err(refuse)?;
         let states = message.states.into_iter().map(state_from).collect::<Result<_, _>>();
-        let command = state::Command::ApplyContainerStates {
-            source: PartitionId(message.source),
-            states: states.map_err(refuse)?,
-        };
+        let (source, states) = (PartitionId(message.source), states.map_err(refuse)?);
+        let command = state::Command::take_over(partition.level(), source, states);
         partition.propose(self.0.now(), None, command).await.map_err(refuse)?;
         Ok(Response::new(v1::Empty {}))
     }
 }
 
-fn state_from(message: v1::update_account_states_request::State) -> Result<ContainerState, Error> {
-    Ok(ContainerState {
+fn state_from(message: v1::update_account_states_request::State) -> Result<DatedState, Error> {
+    let state = ContainerState {
         index: message.index,
         account: message.account.parse()?,
         container: message.container.parse()?,
@@ -243,5 +241,6 @@ fn state_from(message: v1::update_account_states_request::State) -> Result<Conta
             live_bytes: c.live_bytes,
             modified: c.modified,
         }),
-    })
+    };
+    Ok(DatedState { state, created: message.counters.and_then(|c| c.created) })
 }

@@ -4,7 +4,7 @@ use super::{Services, container_of, read_failed};
 use crate::partition::Refusal;
 use model::{
     BlobId, ClusterMap, ContainerId, Error, ErrorKind, JobId, Method, ObjectName, Policy,
-    PolicyName, Subject, VolumeId, WriteId,
+    PolicyName, Subject, UploadId, VolumeId, WriteId,
 };
 use placement::Placement;
 use proto::v1;
@@ -49,8 +49,13 @@ impl Services {
         let container = container.map_err(read_failed)?;
         check_frozen(&container, log_time)?;
         if !message.shrinks {
-            let freed = match &message.object {
-                Some(name) if container.quota.is_some() => {
+            let freed = match (&message.object, &message.part_of) {
+                (_, Some(upload)) if container.quota.is_some() => {
+                    let upload = UploadId::try_from(&upload[..])?;
+                    state::read::replaced_part_bytes(&*view, &upload, message.part_number)
+                        .map_err(read_failed)?
+                }
+                (Some(name), _) if container.quota.is_some() => {
                     state::read::replaced_bytes(&*view, &id, &name.parse()?, self.0.now())
                         .map_err(read_failed)?
                 }
@@ -79,9 +84,11 @@ impl Services {
             Some(name) => policy_of(&*view, &id, &name.parse()?, &map)?,
             None => None,
         };
+        // All parts of a version have one method.
+        let size = message.size.filter(|_| message.part_of.is_none());
         let policy = match policy {
             Some(policy) => policy,
-            None => map.choose_policy(asked.as_ref(), container.policy.as_ref(), message.size)?,
+            None => map.choose_policy(asked.as_ref(), container.policy.as_ref(), size)?,
         };
 
         let avoid: Vec<_> = message.avoid.into_iter().map(VolumeId).collect();
@@ -193,14 +200,15 @@ fn check_frozen(container: &model::Container, now: u64) -> Result<(), Error> {
 }
 
 fn check_quota(container: &model::Container, freed: u64, size: u64) -> Result<(), Error> {
-    let others = container.bytes.saturating_sub(freed);
+    let held = container.bytes.saturating_add(container.uploading);
+    let others = held.saturating_sub(freed);
     match container.quota {
         Some(quota) if others.saturating_add(size) > quota => Err(Error::new(
             ErrorKind::Exhausted,
             Subject::Container,
             format!(
                 "container {}/{} holds {} of its quota of {quota} bytes",
-                container.account, container.name, container.bytes
+                container.account, container.name, held
             ),
         )),
         _ => Ok(()),

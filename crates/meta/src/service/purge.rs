@@ -276,6 +276,8 @@ mod tests {
                 delete_at: None,
                 properties: None,
                 tags: None,
+                owner: None,
+                parts: None,
                 id: None,
                 current_since: None,
                 current_until: None,

@@ -4,7 +4,7 @@ use super::{Services, commit::committed, container_of};
 use crate::partition::Refusal;
 use model::Version;
 use proto::{
-    convert::{conditions_from, retention_change_from, rules_from, which_from},
+    convert::{conditions_from, grants_from, retention_change_from, rules_from, which_from},
     v1,
 };
 use state::{Command, DescribeObject, LockObject, MakeCurrent};
@@ -40,7 +40,7 @@ impl Services {
             which: which_from(message.which)?,
             changes: message.changes.unwrap_or_default().try_into()?,
             delete_at: message.delete_at.map(|at| (at != 0).then_some(at)),
-            reserved: None,
+            grants: message.grants.map(|change| grants_from(change.to)).transpose()?,
         }));
         committed(self.propose(partition, &message.request_id, command).await?)
     }

@@ -8,8 +8,10 @@ use transport::{Admitted, denied};
 
 /// A request that names the account it is about, or is about none.
 pub(super) trait OfAccount {
-    /// Its account.
-    fn account(&self) -> Option<&str>;
+    /// Its account. Without one, users of a single account are refused.
+    fn account(&self) -> Option<&str> {
+        None
+    }
 
     /// What it needs beyond what its method does.
     fn more(&self) -> Option<Right> {
@@ -22,16 +24,17 @@ pub(super) trait OfAccount {
     }
 }
 
+/// `in` names the field that has the account. Of the rights that a request `needs`, the highest is first.
 macro_rules! of_account {
-    ($($request:ident $(needs Manage if $manages:expr)?,)*) => {
+    ($($request:ident $(in $field:ident)? $(needs $($right:ident if $applies:expr);+)?,)*) => {
         $(
             impl OfAccount for v1::$request {
                 fn account(&self) -> Option<&str> {
-                    Some(&self.account)
+                    Some(&self$(.$field.as_ref()?)?.account)
                 }
 
                 $(fn more(&self) -> Option<Right> {
-                    Some(self).is_some_and($manages).then_some(Right::Manage)
+                    None$(.or(Some(self).is_some_and($applies).then_some(Right::$right)))+
                 })?
             }
         )*
@@ -74,12 +77,30 @@ of_account! {
     DiscardSnapshotRequest,
     DeleteEmptyContainerRequest,
     LockContainerRequest,
-    StoreObjectRequest,
+    ClaimBucketRequest,
+    PutDocumentRequest,
+    GetDocumentRequest,
+    ShowJobsRequest,
+    ListEventsRequest,
+    EventsDoneRequest,
+    ListUploadsRequest,
+    StorePartRequest in upload,
+    AbortUploadRequest in upload,
+    ListPartsRequest in upload,
+    LocatePartsRequest in upload,
+    CompleteUploadRequest in upload needs Cluster if |m| m.cause.is_some(),
+    CreateUploadRequest needs Cluster if |m| m.initiator.is_some() || m.protection.iter().any(shares),
+    StoreObjectRequest needs Cluster if |m| m.cause.is_some() || m.protection.iter().any(shares),
     MakeCurrentRequest,
-    DescribeObjectRequest,
-    RemoveObjectRequest needs Manage if |request| request.bypass,
-    RemoveObjectsRequest needs Manage if |request| request.bypass,
+    DescribeObjectRequest needs Cluster if |m| m.grants.is_some(),
+    RemoveObjectRequest needs Cluster if |m| m.cause.is_some(); Manage if |m| m.bypass,
+    RemoveObjectsRequest needs Cluster if |m| m.cause.is_some(); Manage if |m| m.bypass,
     LockObjectRequest needs Manage if |request| request.bypass || request.hold == Some(false),
+}
+
+/// Whether a protection gives rights to others. An encryption gives none, and links must keep it.
+fn shares(protection: &v1::Protection) -> bool {
+    protection.owner.is_some() || protection.grants.is_some()
 }
 
 impl OfAccount for v1::SetFrozenRequest {
@@ -109,11 +130,12 @@ impl OfAccount for v1::ContainerRequest {
     }
 }
 
-impl OfAccount for v1::ListAccountsRequest {
-    fn account(&self) -> Option<&str> {
-        None
-    }
-}
+impl OfAccount for v1::ListAccountsRequest {}
+impl OfAccount for v1::ShowClaimRequest {}
+impl OfAccount for v1::ReleaseBucketRequest {}
+impl OfAccount for v1::RecordJobRequest {}
+impl OfAccount for v1::DueJobsRequest {}
+impl OfAccount for v1::ListJobsRequest {}
 
 /// The message of a caller who may send it. Nothing is looked up before this: a refusal says
 /// nothing of what exists.
@@ -150,6 +172,35 @@ mod tests {
     fn user(name: &str, role: Role) -> Option<Caller> {
         let user = name.parse().unwrap();
         Some(Caller::User(Arc::new(Claims { user, role, expires: 1, revision: 1 })))
+    }
+
+    #[test]
+    fn a_writer_keeps_an_encryption_but_gives_no_rights() {
+        fn passes(message: impl OfAccount) -> bool {
+            admit(request(user("acme:u", Role::Writer), Right::Write, message)).is_ok()
+        }
+        let store = |protection, cause| v1::StoreObjectRequest {
+            account: "acme".into(),
+            protection: Some(protection),
+            cause,
+            ..Default::default()
+        };
+        let none = v1::Protection::default;
+        assert!(passes(store(
+            v1::Protection { encryption: Some(Default::default()), ..none() },
+            None
+        )));
+        assert!(!passes(store(
+            v1::Protection { grants: Some(Default::default()), ..none() },
+            None
+        )));
+        assert!(!passes(store(v1::Protection { owner: Some("other".into()), ..none() }, None)));
+        assert!(!passes(store(none(), Some(Default::default()))));
+        for (account, expected) in [(Some("acme"), true), (Some("other"), false), (None, false)] {
+            let upload =
+                account.map(|it| v1::UploadRef { account: it.into(), ..Default::default() });
+            assert_eq!(passes(v1::StorePartRequest { upload, ..Default::default() }), expected);
+        }
     }
 
     #[test]

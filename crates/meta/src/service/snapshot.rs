@@ -4,12 +4,15 @@ use super::{Services, container_of, mismatched, read_failed, sweep::flushed};
 use crate::partition::Refusal;
 use model::{
     BlobId, Container, ContainerId, Description, Error, JobId, ListQuery, ObjectEntry, Properties,
-    Version, VersionId,
+    Protection, UploadId, Version, VersionId,
 };
-use proto::{convert::properties_from, v1};
+use proto::{
+    convert::{part_refs_from, properties_from},
+    v1,
+};
 use state::{
     Answer, Command, CreateSnapshot, DiscardSnapshot, DropImported, ImportBody, ImportObject,
-    ImportVersion, PublishSnapshot, VERSIONS_LEVEL,
+    ImportVersion, PublishSnapshot, Selection, VERSIONS_LEVEL,
 };
 
 impl Services {
@@ -62,6 +65,12 @@ impl Services {
         let entry = ObjectEntry::try_from(entry)?;
         let body = if entry.marker {
             ImportBody::Marker
+        } else if !message.parts.is_empty() {
+            ImportBody::Parts {
+                content: entry.content,
+                upload: UploadId::try_from(&message.blob[..])?,
+                parts: Selection::of(part_refs_from(message.parts)?),
+            }
         } else {
             let extents = self.extents_from(message.extents)?;
             ImportBody::Content {
@@ -76,7 +85,11 @@ impl Services {
         let target = (container, JobId::try_from(&message.job[..])?);
         let level =
             state::read::status(&*partition.read().await?).map_err(read_failed)?.feature_level;
-        let command = import(level, target, entry, body, properties_from(message.properties)?);
+        let protection =
+            Protection { encryption: message.encryption.map(Into::into), ..Protection::default() };
+        protection.check()?;
+        let command =
+            import(level, target, entry, body, properties_from(message.properties)?, protection);
         self.propose(partition, &message.request_id, command).await?;
         Ok(v1::Empty {})
     }
@@ -138,9 +151,10 @@ fn import(
     entry: ObjectEntry,
     body: ImportBody,
     properties: Properties,
+    protection: Protection,
 ) -> Command {
     let ObjectEntry { version, created, modified, delete_at, .. } = entry;
-    if level < VERSIONS_LEVEL {
+    if level < VERSIONS_LEVEL && protection.is_empty() {
         let ObjectEntry { name: object, policy, mime_type, .. } = entry;
         return Command::ImportVersion(Box::new(ImportVersion {
             container,
@@ -182,6 +196,6 @@ fn import(
         policy: entry.policy,
         description,
         delete_at,
-        reserved: None,
+        protection,
     }))
 }

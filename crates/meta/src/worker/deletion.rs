@@ -26,7 +26,7 @@ const REQUEST_CHUNKS: usize = 1000;
 
 /// How long deleted chunks stay for readers that are at them while the store is full. Later ones
 /// find them missing and locate the object anew, or are told that it is gone.
-const SHORT_GRACE: Duration = Duration::from_secs(3);
+pub(super) const SHORT_GRACE: Duration = Duration::from_secs(3);
 
 /// When chunks that were not deleted are tried again.
 const RETRY: Duration = Duration::from_secs(30);

@@ -5,10 +5,12 @@
 mod deletion;
 pub(crate) mod expiry;
 mod gauges;
+mod job_gauges;
 pub(crate) mod keeper;
 mod liveness;
 mod losses;
 mod outbox;
+mod parts;
 pub(crate) mod repair;
 mod search;
 
@@ -28,12 +30,14 @@ impl Node {
         workers.spawn(keep_running("log watch", hang::run, self.clone()));
         workers.spawn(keep_running("liveness", liveness::run, self.clone()));
         workers.spawn(keep_running("gauges", gauges::run, self.clone()));
+        workers.spawn(keep_running("job gauges", job_gauges::run, self.clone()));
         for partition in self.0.partitions.values() {
             let both = || (self.clone(), partition.clone());
             workers.spawn(keep_running("outbox", |(n, p)| outbox::run(n, p), both()));
             workers.spawn(keep_running("deletion", |(n, p)| deletion::run(n, p), both()));
             if partition.id() != PartitionId::DIRECTORY {
                 workers.spawn(keep_running("expiry", |(n, p)| expiry::run(n, p), both()));
+                workers.spawn(keep_running("parts", |(n, p)| parts::run(n, p), both()));
                 workers.spawn(keep_running("repair", |(n, p)| repair::run(n, p), both()));
             }
         }

@@ -6,7 +6,7 @@ use crate::{
 };
 use model::{Error, PartitionId};
 use proto::v1::{self, update_account_states_request as message};
-use state::{Command, ContainerState, read};
+use state::{Command, DatedState, read};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -74,17 +74,17 @@ impl Node {
                 }
                 read::outbox(&*view, after, BATCH).map_err(failed)?
             };
-            let mut destinations: BTreeMap<PartitionId, Vec<ContainerState>> = BTreeMap::new();
-            for state in batch.states {
-                let destination = table.partition_of(state.account.slot());
-                destinations.entry(destination).or_default().push(state);
+            let mut destinations: BTreeMap<PartitionId, Vec<DatedState>> = BTreeMap::new();
+            for dated in batch.states {
+                let destination = table.partition_of(dated.state.account.slot());
+                destinations.entry(destination).or_default().push(dated);
             }
             let mut indexes = Vec::new();
             for (destination, states) in destinations {
                 if missed.contains(&destination) {
                     continue;
                 }
-                let told = states.iter().map(|s| s.index).collect::<Vec<_>>();
+                let told = states.iter().map(|s| s.state.index).collect::<Vec<_>>();
                 match self.tell(partition.id(), destination, states).await {
                     Ok(()) => indexes.extend(told),
                     Err(refusal) => {
@@ -113,11 +113,11 @@ impl Node {
         &self,
         source: PartitionId,
         destination: PartitionId,
-        states: Vec<ContainerState>,
+        states: Vec<DatedState>,
     ) -> Result<(), Refusal> {
         let there = self.partition(destination)?;
         if there.leads() {
-            let command = Command::ApplyContainerStates { source, states };
+            let command = Command::take_over(there.level(), source, states);
             there.propose(self.now(), None, command).await?;
             return Ok(());
         }
@@ -135,7 +135,7 @@ impl Node {
     }
 }
 
-fn state_to(state: ContainerState) -> message::State {
+fn state_to(DatedState { state, created }: DatedState) -> message::State {
     message::State {
         index: state.index,
         account: state.account.to_string(),
@@ -146,6 +146,7 @@ fn state_to(state: ContainerState) -> message::State {
             live_objects: c.live_objects,
             live_bytes: c.live_bytes,
             modified: c.modified,
+            created,
         }),
     }
 }
@@ -157,7 +158,7 @@ fn failed(failure: state::Failure) -> Refusal {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use state::ContainerCounters;
+    use state::{ContainerCounters, ContainerState};
 
     #[test]
     fn a_full_batch_of_the_longest_names_fits_in_a_command() {
@@ -174,12 +175,12 @@ mod tests {
                 modified: u64::MAX,
             }),
         };
-        let command = Command::ApplyContainerStates {
+        let command = Command::TakeOverContainers {
             source: PartitionId(u32::MAX),
-            states: vec![state; BATCH],
+            states: vec![DatedState { state, created: Some(u64::MAX) }; BATCH],
         };
         let entry =
             state::Entry { index: 0, time: u64::MAX, ahead: u64::MAX, request: None, command };
-        entry.encode(0).unwrap();
+        entry.encode(state::KEYS_LEVEL).unwrap();
     }
 }

@@ -55,24 +55,26 @@ pub async fn step(node: &Node, partition: &Partition, outlook: &Outlook) -> Resu
 }
 
 async fn advance(node: &Node, partition: &Partition, scan: &VolumeScan) -> Result<bool, Refusal> {
-    let page = {
-        let view = partition.read().await?;
-        let from = scan.cursor.as_ref();
-        read::scan_volume(&*view, scan.volume, from, STEP_CHUNKS).map_err(failed)?
-    };
-    let more = page.next.is_some();
-    let step = ScanStep::Advance {
-        from: scan.cursor.clone(),
-        to: page.next,
-        versions: page.versions,
-        found: page.found,
-    };
+    let step = next_step(&*partition.read().await?, scan).map_err(failed)?;
     record(node, partition, scan.volume, step).await?;
+    let after = read::volume_scan(&*partition.local(), scan.volume).map_err(failed)?;
+    let more = after.is_some_and(|scan| scan.finished.is_none());
     if !more {
         let (partition, volume) = (partition.id(), scan.volume);
         tracing::info!(%partition, %volume, "the search for the volume's chunks is done");
     }
     Ok(more)
+}
+
+/// Searches the next versions or, behind the last of them, the next parts of uploads.
+fn next_step(view: &dyn store::Read, scan: &VolumeScan) -> Result<ScanStep, state::Failure> {
+    if let Some(from) = scan.parts {
+        let (found, to) = read::scan_parts(view, scan.volume, from, STEP_CHUNKS)?;
+        return Ok(ScanStep::AdvanceParts { from, to, found });
+    }
+    let from = scan.cursor.clone();
+    let page = read::scan_volume(view, scan.volume, from.as_ref(), STEP_CHUNKS)?;
+    Ok(ScanStep::Advance { from, to: page.next, versions: page.versions, found: page.found })
 }
 
 async fn record(

@@ -2,7 +2,8 @@
 //! every release reads.
 
 use super::{
-    id_from, id_to, lock_from, lock_to, missing, pairs_from, properties_from, properties_to,
+    grants_from, id_from, id_to, lock_from, lock_to, missing, pairs_from, properties_from,
+    properties_to,
 };
 use crate::v1;
 use model::{
@@ -52,6 +53,8 @@ impl TryFrom<v1::ObjectEntry> for ObjectEntry {
             mime_type: m.mime_type,
             checksum: m.checksum.map(TryInto::try_into).transpose()?,
             lock: lock_from(m.lock)?,
+            owner: m.owner.map(|owner| owner.parse()).transpose()?,
+            parts: m.parts.map(TryInto::try_into).transpose()?,
             policy: m.policy.parse()?,
             created: m.created,
             modified: m.modified,
@@ -80,6 +83,8 @@ impl From<ObjectEntry> for v1::ObjectEntry {
             mime_type: e.mime_type,
             checksum: e.checksum.map(Into::into),
             lock: lock_to(e.lock),
+            owner: e.owner.map(|owner| owner.to_string()),
+            parts: e.parts.map(Into::into),
             policy: e.policy.to_string(),
             created: e.created,
             modified: e.modified,
@@ -116,7 +121,8 @@ impl TryFrom<v1::Object> for Object {
             ..Description::default()
         };
         description.set_flat_properties(properties.clone());
-        Ok(Self { entry, properties, description, method, body })
+        let (grants, encryption) = (grants_from(m.grants)?, m.encryption.map(Into::into));
+        Ok(Self { entry, properties, description, grants, encryption, method, body })
     }
 }
 
@@ -130,6 +136,8 @@ impl From<Object> for v1::Object {
             entry: Some(o.entry.into()),
             properties: properties_to(o.properties),
             tags: properties_to(o.description.tags),
+            grants: o.grants.map(Into::into),
+            encryption: o.encryption.map(Into::into),
             extents,
             chunk_method: o.method.map(|method| method.to_string()),
         }

@@ -6,14 +6,18 @@
 //! or field.
 
 use super::{
-    Command, Commit, CommitExtent, CommitMode, Content, ImportBody, LockContainer, Reserved, Rows,
-    ScanStep, StoreObject,
+    Command, Commit, CommitExtent, CommitMode, Content, ImportBody, LockContainer, PutAccessKey,
+    Reserved, Rows, ScanStep, StoreObject,
 };
-use crate::kv::partition::{LOCKS_LEVEL, NEWEST_LEVEL, VERSIONS_LEVEL};
+use crate::kv::partition::{
+    DOCUMENTS_LEVEL, EVENTS_LEVEL, KEYS_LEVEL, LOCKS_LEVEL, NEWEST_LEVEL, UPLOADS_LEVEL,
+    VERSIONS_LEVEL,
+};
 use model::{
-    Administrative, ChecksumAlgorithm, Condition, ContainerLock, Description, Frozen, Header,
-    Headers, Liveness, LockMode, Method, Period, Precondition, Retention, Role, Rules, Versioning,
-    Which,
+    Administrative, Cause, Checksum, ChecksumAlgorithm, Condition, ContainerLock, Description,
+    DocumentKind, Frozen, Grant, Grantee, Header, Headers, JobKind, JobStep, KeyHolder, Liveness,
+    LockMode, Method, Period, Permission, Precondition, Protection, Retention, Role, Rules,
+    Versioning, Via, Which,
 };
 
 impl Command {
@@ -77,6 +81,7 @@ impl Command {
             },
             Self::RecordScan(command) => match &command.step {
                 ScanStep::Start | ScanStep::Advance { .. } | ScanStep::Forget => 0,
+                ScanStep::AdvanceParts { .. } => UPLOADS_LEVEL,
             },
             Self::PutUser(command) => command.role.map_or(0, role),
             Self::StoreObject(command) => store(command),
@@ -85,7 +90,7 @@ impl Command {
                 named(command.which, &command.conditions)
                     .max(rules(command.rules))
                     .max(bypass)
-                    .max(reserved(command.reserved))
+                    .max(cause(command.cause.as_ref()))
             }
             Self::MakeCurrent(command) => named(Which::Current, &command.conditions),
             Self::DescribeObject(command) => {
@@ -93,12 +98,12 @@ impl Command {
                 named(command.which, &command.conditions)
                     .max(rules(command.rules))
                     .max(changes)
-                    .max(reserved(command.reserved))
+                    .max(command.grants.as_ref().map_or(0, |new| grants(new.as_deref())))
             }
             Self::DeleteEmptyContainer { rules: of, .. } => rules(*of),
             Self::ImportObject(command) => body(&command.body)
                 .max(description(&command.description))
-                .max(reserved(command.reserved)),
+                .max(protection(&command.protection)),
             Self::LockContainer(LockContainer::Existing(_, lock)) => container_lock(*lock),
             Self::LockContainer(LockContainer::New(new, lock)) => {
                 container_lock(*lock).max(versioning(new.versioning))
@@ -106,6 +111,37 @@ impl Command {
             Self::LockObject(command) => named(command.which, &command.conditions)
                 .max(retention(command.retention.flatten())),
             Self::FlushUnlocked(_) => LOCKS_LEVEL,
+            Self::CreateUpload(command) => UPLOADS_LEVEL
+                .max(description(&command.description))
+                .max(protection(&command.protection))
+                .max(retention(command.lock.retention))
+                .max(reserved(command.reserved)),
+            Self::StorePart(command) => UPLOADS_LEVEL
+                .max(extents(command.extent.as_slice()))
+                .max(checksum(command.checksum.as_ref()))
+                .max(reserved(command.reserved)),
+            Self::CompleteUpload(command) => UPLOADS_LEVEL
+                .max(named(Which::Current, &command.conditions))
+                .max(rules(command.rules))
+                .max(mode(command.mode))
+                .max(checksum(command.checksum.as_ref()))
+                .max(cause(command.cause.as_ref()))
+                .max(reserved(command.reserved)),
+            Self::AbortUpload(command) => UPLOADS_LEVEL.max(reserved(command.reserved)),
+            Self::RemoveParts(_) => UPLOADS_LEVEL,
+            Self::PutMasterKey(_)
+            | Self::PutAccessKey(PutAccessKey::New { .. } | PutAccessKey::Existing { .. })
+            | Self::DeleteAccessKey(_)
+            | Self::ClaimBucket(_)
+            | Self::ReleaseBucket { .. }
+            | Self::TakeOverContainers { .. } => KEYS_LEVEL,
+            Self::PutDocument(command) => document(command.kind),
+            Self::EventsDone { .. } => EVENTS_LEVEL,
+            Self::RecordJob(command) => {
+                let (JobKind::Lifecycle | JobKind::Notifications) = command.kind;
+                let (JobStep::Hold { .. } | JobStep::End { .. }) = command.step;
+                EVENTS_LEVEL
+            }
         }
     }
 }
@@ -123,11 +159,22 @@ fn store(command: &StoreObject) -> u32 {
         .max(extents(chunks))
         .max(description(&command.description))
         .max(lock)
-        .max(reserved(command.reserved))
+        .max(protection(&command.extras.protection))
+        .max(cause(command.extras.cause.as_ref()))
 }
 
 fn reserved(fields: Option<Reserved>) -> u32 {
     fields.map_or(0, |fields| match fields {})
+}
+
+fn document(kind: DocumentKind) -> u32 {
+    use DocumentKind::*;
+    match kind {
+        Acl | Policy | PublicAccess | Ownership | Cors | Website | Encryption | Tags => {
+            DOCUMENTS_LEVEL
+        }
+        Lifecycle | Notifications => EVENTS_LEVEL,
+    }
 }
 
 fn mode(mode: CommitMode) -> u32 {
@@ -139,6 +186,7 @@ fn mode(mode: CommitMode) -> u32 {
 fn body(body: &ImportBody) -> u32 {
     match body {
         ImportBody::Marker => 0,
+        ImportBody::Parts { .. } => UPLOADS_LEVEL,
         ImportBody::Content { extents: found, .. } => extents(found.as_deref().unwrap_or_default()),
     }
 }
@@ -167,12 +215,37 @@ fn named(which: Which, conditions: &[Condition]) -> u32 {
 }
 
 fn description(description: &Description) -> u32 {
+    checksum(description.checksum.as_ref()).max(headers(&description.headers))
+}
+
+fn checksum(checksum: Option<&Checksum>) -> u32 {
     use ChecksumAlgorithm::*;
-    let checksum = description.checksum.as_ref().map_or(0, |checksum| match checksum.algorithm {
+    checksum.map_or(0, |checksum| match checksum.algorithm {
         Crc32 | Crc32c | Crc64Nvme | Sha1 | Sha256 | Sha512 | Md5 | XxHash64 | XxHash3
         | XxHash128 => VERSIONS_LEVEL,
-    });
-    checksum.max(headers(&description.headers))
+    })
+}
+
+fn protection(protection: &Protection) -> u32 {
+    let Protection { owner: _, grants: list, encryption } = protection;
+    let (None | Some(KeyHolder::Customer | KeyHolder::Cluster)) =
+        encryption.as_ref().map(|it| it.by);
+    if protection.is_empty() { 0 } else { grants(list.as_deref()) }
+}
+
+fn grants(grants: Option<&[Grant]>) -> u32 {
+    use {Grantee::*, Permission::*};
+    for Grant { grantee, permission } in grants.unwrap_or_default() {
+        let (Account(_) | AllUsers | AuthenticatedUsers | LogDelivery) = grantee;
+        let (Read | Write | ReadAcp | WriteAcp | FullControl) = permission;
+    }
+    UPLOADS_LEVEL
+}
+
+fn cause(cause: Option<&Cause>) -> u32 {
+    cause.map_or(0, |cause| match cause.via {
+        Via::Request | Via::Form | Via::Copy | Via::Lifecycle => EVENTS_LEVEL,
+    })
 }
 
 fn headers(headers: &Headers) -> u32 {

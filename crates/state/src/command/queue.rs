@@ -1,6 +1,6 @@
 //! Commands of the workers.
 
-use model::{BlobId, ChunkName, ContainerId, ObjectName, Version, VolumeId, WriteId};
+use model::{BlobId, ChunkName, ContainerId, ObjectName, UploadId, Version, VolumeId, WriteId};
 use serde::{Deserialize, Serialize};
 
 /// Names an entry of the deletion queue; the order is that of the queue.
@@ -115,6 +115,24 @@ pub struct ScanCursor {
     pub row: u32,
 }
 
+/// A part of an upload. The order is that of the records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct PartId {
+    /// The upload.
+    pub upload: UploadId,
+    /// The part's number.
+    pub number: u32,
+}
+
+/// Where a scan goes on among the parts: at this row, or the first behind it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct PartCursor {
+    /// The part.
+    pub part: PartId,
+    /// Number of the row within its extent.
+    pub row: u32,
+}
+
 /// Keeps account of a scan for the chunks of a volume, so that the next leader goes on with it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordScan {
@@ -134,7 +152,7 @@ pub enum ScanStep {
     Advance {
         /// Where it was; none at the first row.
         from: Option<ScanCursor>,
-        /// Where it is; none at the end, which finishes it.
+        /// Where it is; none behind the last version. That finishes it, unless there are parts.
         to: Option<ScanCursor>,
         /// Versions looked at on the way.
         versions: u64,
@@ -144,4 +162,13 @@ pub enum ScanStep {
     },
     /// It is forgotten.
     Forget,
+    /// As `Advance`, among the parts of uploads, which follow the versions (level 6).
+    AdvanceParts {
+        /// Where it was.
+        from: PartCursor,
+        /// Where it is; none at the end, which finishes it.
+        to: Option<PartCursor>,
+        /// The volume's chunks on the way.
+        found: Vec<Damage>,
+    },
 }

@@ -3,8 +3,8 @@
 
 use super::{Commit, CommitExtent, CommitMode, ImportBody};
 use model::{
-    BlobId, Condition, ContainerId, ContentId, Description, DescriptionChanges, Hash, JobId, Lock,
-    ObjectName, PolicyName, Rules, Version, VersionId, Which,
+    BlobId, Cause, Condition, ContainerId, ContentId, Description, DescriptionChanges, Grant, Hash,
+    JobId, Lock, ObjectName, PolicyName, Protection, Rules, Version, VersionId, Which,
 };
 use serde::{Deserialize, Serialize};
 
@@ -46,8 +46,18 @@ pub struct StoreObject {
     pub lock: Lock,
     /// How long the chunks of versions it replaces are kept, in microseconds.
     pub delete_grace: u64,
-    /// Always absent.
-    pub reserved: Option<Reserved>,
+    /// The fields of later levels.
+    #[serde(with = "crate::added")]
+    pub extras: Extras,
+}
+
+/// The fields of [`StoreObject`] that came with later levels.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Extras {
+    /// Owner, access list and encryption (level 6).
+    pub protection: Protection,
+    /// The request, for the event (level 8).
+    pub cause: Option<Cause>,
 }
 
 /// Where the bytes of a new version are.
@@ -84,7 +94,7 @@ impl From<Commit> for StoreObject {
             delete_at: commit.delete_at,
             lock: Lock::default(),
             delete_grace: commit.delete_grace,
-            reserved: None,
+            extras: Extras::default(),
         }
     }
 }
@@ -109,8 +119,9 @@ pub struct RemoveObject {
     pub bypass: bool,
     /// How long the chunks are kept, in microseconds.
     pub delete_grace: u64,
-    /// Always absent.
-    pub reserved: Option<Reserved>,
+    /// The request, for the event (level 8).
+    #[serde(with = "crate::added")]
+    pub cause: Option<Cause>,
 }
 
 /// Makes a version current; it need not be the newest.
@@ -145,8 +156,9 @@ pub struct DescribeObject {
     pub changes: DescriptionChanges,
     /// As [`StoreObject::delete_at`]. `None`: unchanged; `Some(None)`: never.
     pub delete_at: Option<Option<u64>>,
-    /// Always absent.
-    pub reserved: Option<Reserved>,
+    /// The access list (level 6). `None`: unchanged; `Some(None)`: the default.
+    #[serde(with = "crate::added")]
+    pub grants: Option<Option<Vec<Grant>>>,
 }
 
 /// Writes a revision into the hidden target of a snapshot, as it is in the source but without its
@@ -181,6 +193,7 @@ pub struct ImportObject {
     pub description: Description,
     /// When it expires, in seconds since 1970, once the container is not frozen any more.
     pub delete_at: Option<u64>,
-    /// Always absent.
-    pub reserved: Option<Reserved>,
+    /// Owner, access list and encryption (level 6).
+    #[serde(with = "crate::added")]
+    pub protection: Protection,
 }

@@ -1,10 +1,10 @@
 //! Commands that make a container the snapshot of another. Its target is hidden until it is
 //! whole: nothing but these commands finds it, and its account does not know it.
 
-use super::CommitExtent;
+use super::{CommitExtent, Selection};
 use model::{
     AccountName, BlobId, ContainerId, ContainerName, ContentId, Hash, JobId, ObjectName,
-    PolicyName, Properties, Version, Versioning,
+    PolicyName, Properties, UploadId, Version, Versioning,
 };
 use serde::{Deserialize, Serialize};
 
@@ -79,6 +79,15 @@ pub enum ImportBody {
         md5: Option<[u8; 16]>,
         /// Where its bytes are, or `None` if it was drained.
         extents: Option<Vec<CommitExtent>>,
+    },
+    /// The parts of an upload that the job made in the target (level 6).
+    Parts {
+        /// The content's id in the source, which it keeps.
+        content: ContentId,
+        /// The upload.
+        upload: UploadId,
+        /// Its parts.
+        parts: Selection,
     },
 }
 

@@ -3,8 +3,8 @@
 use super::{Key, Kind, Record, get};
 use crate::{Failure, Fatal, Reserved};
 use model::{
-    AccountName, ContainerId, ContainerLock, ContainerName, Error, ErrorKind, Frozen, JobId,
-    PolicyName, Properties, Subject, Version, VersionId, Versioning,
+    AccountName, ContainerId, ContainerLock, ContainerName, Documents, Error, ErrorKind, Frozen,
+    JobId, PolicyName, Properties, Subject, Version, VersionId, Versioning,
 };
 use serde::{Deserialize, Serialize};
 use store::Read;
@@ -37,7 +37,15 @@ pub(crate) struct Container {
     pub(crate) old_heads: Option<OldHeads>,
     #[serde(skip)]
     pub(crate) lock: Option<ContainerLock>,
+    /// Bytes of the parts of open uploads.
+    #[serde(skip)]
+    pub(crate) uploading: u64,
+    #[serde(skip)]
+    pub(crate) documents: Documents,
 }
+
+/// The end of format 2 where a container has uploaded parts or documents.
+type Extension = (u64, Documents, Option<Reserved>);
 
 /// How to read the newest version of an object if its head is of format 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,8 +71,10 @@ impl Record for Container {
     const FORMAT: u8 = 2;
 
     fn encode(&self) -> postcard::Result<Vec<u8>> {
+        let extension: Option<Extension> = (self.uploading > 0 || !self.documents.is_empty())
+            .then(|| (self.uploading, self.documents.clone(), None));
         match self.old_heads {
-            Some(old) => postcard::to_extend(&(self, old, self.lock, None::<Reserved>), vec![2]),
+            Some(old) => postcard::to_extend(&(self, old, self.lock, extension), vec![2]),
             None => postcard::to_extend(self, vec![1]),
         }
     }
@@ -73,9 +83,10 @@ impl Record for Container {
         if format == 1 {
             return Ok(bytes);
         }
-        let ((old_heads, lock, _), rest) =
-            postcard::take_from_bytes::<(_, _, Option<Reserved>)>(bytes)?;
+        let ((old_heads, lock, extension), rest) =
+            postcard::take_from_bytes::<(_, _, Option<Extension>)>(bytes)?;
         (self.old_heads, self.lock) = (Some(old_heads), lock);
+        (self.uploading, self.documents, _) = extension.unwrap_or_default();
         Ok(rest)
     }
 }
@@ -151,6 +162,8 @@ impl Container {
             bytes: self.bytes,
             live_objects: self.live_objects,
             live_bytes: self.live_bytes,
+            uploading: self.uploading,
+            documents: self.documents.clone(),
             frozen: self.frozen,
             snapshot_of: self.snapshot.as_ref().map(|snapshot| snapshot.source),
             properties,

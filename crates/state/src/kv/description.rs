@@ -2,8 +2,8 @@
 //! listings need them only on request. A version without any has no record.
 
 use super::{Key, Record, get, head::Head, put};
-use crate::{Fatal, Reserved, txn::Txn};
-use model::{Description, Headers, Properties, Tags};
+use crate::{Fatal, added::Added, txn::Txn};
+use model::{Description, Encryption, Grant, Headers, Properties, Tags};
 use serde::{Deserialize, Serialize};
 use store::Read;
 
@@ -12,7 +12,14 @@ struct Rest {
     properties: Properties,
     /// Absent in format 1, which has the headers among the properties.
     #[serde(skip)]
-    more: Option<(Headers, Tags, Option<Reserved>)>,
+    more: Option<(Headers, Tags, Added<Access>)>,
+}
+
+/// The access list of a version, and the key of its content.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Access {
+    pub(crate) grants: Option<Vec<Grant>>,
+    pub(crate) encryption: Option<Encryption>,
 }
 
 impl Record for Rest {
@@ -37,6 +44,15 @@ impl Record for Rest {
 
 /// The whole description of the version with this head.
 pub(crate) fn read(view: &dyn Read, key: &Key, head: &Head) -> Result<Description, Fatal> {
+    Ok(read_all(view, key, head)?.0)
+}
+
+/// The same, with access list and key.
+pub(crate) fn read_all(
+    view: &dyn Read,
+    key: &Key,
+    head: &Head,
+) -> Result<(Description, Access), Fatal> {
     let Rest { properties, more } = get(view, key.as_bytes())?.unwrap_or_default();
     let mut description = Description {
         media_type: head.media_type.clone(),
@@ -45,10 +61,12 @@ pub(crate) fn read(view: &dyn Read, key: &Key, head: &Head) -> Result<Descriptio
         ..Description::default()
     };
     match more {
-        Some((headers, tags, _)) => Ok(Description { headers, tags, properties, ..description }),
+        Some((headers, tags, Added(access))) => {
+            Ok((Description { headers, tags, properties, ..description }, access))
+        }
         None => {
             description.set_flat_properties(properties);
-            Ok(description)
+            Ok((description, Access::default()))
         }
     }
 }
@@ -58,18 +76,19 @@ pub(crate) fn write(
     txn: &mut Txn,
     key: Key,
     head: &mut Head,
-    description: Description,
+    (description, access): (Description, Access),
 ) -> Result<(), Fatal> {
     let flat = head.links.is_none().then(|| description.flat_properties());
     let Description { media_type, notes, checksum, headers, tags, properties } = description;
     (head.media_type, head.notes, head.checksum) = (media_type, notes, checksum);
-    if headers.is_empty() && tags.is_empty() && properties.is_empty() {
+    if headers.is_empty() && tags.is_empty() && properties.is_empty() && access == Access::default()
+    {
         txn.delete(key.into_bytes());
         return Ok(());
     }
     let rest = match flat {
         Some(properties) => Rest { properties, more: None },
-        None => Rest { properties, more: Some((headers, tags, None)) },
+        None => Rest { properties, more: Some((headers, tags, Added(access))) },
     };
     put(txn, key, &rest)
 }

@@ -1,10 +1,10 @@
 //! Heads of versions: what listings show, and where the bytes are.
 
 use super::{Key, Kind, Record, decode, key::Parts, misshapen};
-use crate::{Fatal, Reserved};
+use crate::{Fatal, added::Added};
 use model::{
-    BlobId, Checksum, ContainerId, ContentId, Hash, Lock, Metachunk, Method, Notes, ObjectName,
-    PolicyName, Retention, Rules, Version,
+    AccountName, Assembly, BlobId, Checksum, ContainerId, ContentId, Hash, Lock, Metachunk, Method,
+    Notes, ObjectName, PolicyName, Retention, Rules, UploadId, Version,
 };
 use serde::{Deserialize, Serialize};
 use store::Read;
@@ -40,6 +40,9 @@ pub(crate) struct Head {
     /// Whether it is a snapshot's copy of a pointer of the first release, which stays one.
     #[serde(skip)]
     pub(crate) copied_pointer: bool,
+    /// Absent: the container's account.
+    #[serde(skip)]
+    pub(crate) owner: Option<AccountName>,
 }
 
 /// The links from a head to revisions of its object.
@@ -64,14 +67,18 @@ pub(crate) struct Current {
     pub(crate) since: u64,
 }
 
-/// What a version's bytes are. The numbers of the variants are permanent; those from `Inline`
-/// on are reserved, and a head that names one is unreadable to this build.
+/// What a version's bytes are. The numbers of the variants are permanent; `Inline`, `Symlink` and
+/// `Remote` are reserved.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Body {
     Marker,
     Extents(Vec<Extent>),
     Inline,
-    Manifest,
+    /// The parts of the upload whose id is the head's blob. `method` is that of the first with bytes.
+    Parts {
+        count: u32,
+        method: Option<Method>,
+    },
     Symlink,
     Drained,
     Remote,
@@ -101,7 +108,7 @@ impl Record for Head {
             return postcard::to_extend(&(flat, UNUSED), vec![1]);
         };
         let rest = (links, self.lock, &self.notes, &self.checksum, self.copied_pointer);
-        postcard::to_extend(&(self, rest, None::<Reserved>), vec![2])
+        postcard::to_extend(&(self, rest, Added(self.owner.as_ref())), vec![2])
     }
 
     fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
@@ -111,10 +118,10 @@ impl Record for Head {
             self.notes = notes;
             return bytes.strip_prefix(&UNUSED).ok_or(postcard::Error::DeserializeBadEncoding);
         }
-        let ((links, lock, notes, checksum, copied_pointer, _), rest) =
-            postcard::take_from_bytes::<(_, _, _, _, _, Option<Reserved>)>(bytes)?;
+        let ((links, lock, notes, checksum, copied_pointer, Added(owner)), rest) =
+            postcard::take_from_bytes(bytes)?;
         (self.links, self.lock, self.notes, self.checksum) = (Some(links), lock, notes, checksum);
-        self.copied_pointer = copied_pointer;
+        (self.copied_pointer, self.owner) = (copied_pointer, owner);
         Ok(rest)
     }
 }
@@ -134,6 +141,24 @@ impl Head {
 
     pub(crate) fn is_drained(&self) -> bool {
         self.body == Body::Drained
+    }
+
+    pub(crate) fn is_parts(&self) -> bool {
+        self.parts().is_some()
+    }
+
+    /// The upload whose parts are its content.
+    pub(crate) fn parts(&self) -> Option<Assembly> {
+        let Body::Parts { count, .. } = self.body else { return None };
+        Some(Assembly { upload: UploadId(self.blob.0), count })
+    }
+
+    /// How its content is encoded, if it has any.
+    pub(crate) fn method(&self) -> Option<Method> {
+        match self.body {
+            Body::Parts { method, .. } => method,
+            _ => self.extents().first().map(|extent| extent.method),
+        }
     }
 
     /// Whether the time at which it expires has come at `now`, in microseconds since 1970.
@@ -217,6 +242,7 @@ impl Head {
             checksum: None,
             links: None,
             copied_pointer: false,
+            owner: None,
         }
     }
 
@@ -227,7 +253,7 @@ impl Head {
         made_with.into_iter().chain(others.filter(|blob| *blob != self.blob))
     }
 
-    /// The extents; none for a marker or a drained version.
+    /// The extents; none for a marker, a drained version or one of parts.
     pub(crate) fn extents(&self) -> &[Extent] {
         match &self.body {
             Body::Extents(extents) => extents,
@@ -243,8 +269,11 @@ impl Head {
         }
     }
 
-    /// The MD5 of the content, else its BLAKE3, in hexadecimal.
+    /// The MD5 of the content, else its BLAKE3, in hexadecimal. Parts have the tag of their completion.
     pub(crate) fn content_etag(&self) -> Option<String> {
+        if self.is_parts() {
+            return self.notes.etag.clone();
+        }
         let md5 = self.md5.map(|md5| format!("{:032x}", u128::from_be_bytes(md5)));
         md5.or_else(|| self.hash.map(|hash| hash.to_string()))
     }

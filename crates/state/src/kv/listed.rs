@@ -1,10 +1,54 @@
 //! Containers as their account lists them.
 
 use super::{Key, Kind, Record, key::Parts, misshapen};
-use crate::{ContainerCounters, Fatal};
+use crate::{ContainerCounters, Fatal, Reserved};
 use model::{AccountName, ContainerName};
+use serde::{Deserialize, Serialize};
 
-impl Record for ContainerCounters {}
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Listed {
+    pub(crate) counters: ContainerCounters,
+    /// Absent in format 1.
+    #[serde(skip)]
+    pub(crate) created: Option<u64>,
+}
+
+impl Record for Listed {
+    const FORMAT: u8 = 2;
+
+    fn encode(&self) -> postcard::Result<Vec<u8>> {
+        encode_dated(self, self.created)
+    }
+
+    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+        read_date(&mut self.created, format, bytes)
+    }
+}
+
+/// The value of a record whose format 2 adds the time of a container's creation.
+pub(super) fn encode_dated(
+    record: &impl Serialize,
+    created: Option<u64>,
+) -> postcard::Result<Vec<u8>> {
+    match created {
+        Some(created) => postcard::to_extend(&(record, created, None::<Reserved>), vec![2]),
+        None => postcard::to_extend(record, vec![1]),
+    }
+}
+
+/// Reads the rest of such a record.
+pub(super) fn read_date<'a>(
+    created: &mut Option<u64>,
+    format: u8,
+    bytes: &'a [u8],
+) -> postcard::Result<&'a [u8]> {
+    if format == 1 {
+        return Ok(bytes);
+    }
+    let ((time, _), rest) = postcard::take_from_bytes::<(_, Option<Reserved>)>(bytes)?;
+    *created = Some(time);
+    Ok(rest)
+}
 
 pub(crate) fn all(account: &AccountName) -> Key {
     Key::new(Kind::Listed).name(account.as_str())

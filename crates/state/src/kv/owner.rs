@@ -1,22 +1,68 @@
-//! Which version a blob became. Written and removed in the version's own batch.
+//! Which version or part a blob became. Written and removed in the batch of that record.
 
-use super::{Key, Kind, Record};
+use super::{
+    Key, Kind, Record, get,
+    head::{self, Extent},
+    part,
+};
+use crate::{Fatal, PartId, added};
 use model::{BlobId, ContainerId, ObjectName, Version};
 use serde::{Deserialize, Serialize};
+use store::Read;
 
-/// The version that a blob became.
+/// Stands for the version in records about parts and open uploads. No version has this number.
+pub(crate) const NO_VERSION: Version = Version(0);
+
+/// The version, part or open upload that a blob belongs to.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Owner {
     /// The container.
     pub container: ContainerId,
     /// The object's name.
     pub object: ObjectName,
-    /// Its version.
+    /// Its version; 0 for an open upload, and for a part even after the completion.
     pub version: Version,
+    /// The part (format 2).
+    #[serde(skip)]
+    pub part: Option<PartId>,
 }
 
-impl Record for Owner {}
+impl Record for Owner {
+    const FORMAT: u8 = 2;
+
+    fn encode(&self) -> postcard::Result<Vec<u8>> {
+        added::encode(self, self.part)
+    }
+
+    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+        added::read_rest(&mut self.part, format, bytes)
+    }
+}
+
+impl Owner {
+    /// The extent of a blob, if this part or version has one.
+    pub(crate) fn extent(&self, view: &dyn Read, blob: &BlobId) -> Result<Option<Extent>, Fatal> {
+        if let Some(id) = self.part {
+            return Ok(part::read(view, id)?.and_then(|part| part.extent));
+        }
+        let head = head::exact(view, &self.container, &self.object, self.version)?;
+        Ok(head.and_then(|head| head.extents().iter().find(|it| it.blob == *blob).cloned()))
+    }
+}
 
 pub(crate) fn key(blob: &BlobId) -> Key {
     Key::new(Kind::Owner).bytes(&blob.0)
+}
+
+/// The owner that a command means by a blob of a version: the part of that object with this blob,
+/// whichever version is named, or else that version.
+pub(crate) fn meant(
+    view: &dyn Read,
+    (container, object, version): (&ContainerId, &ObjectName, Version),
+    blob: &BlobId,
+) -> Result<Owner, Fatal> {
+    let is_part =
+        |it: &Owner| it.part.is_some() && (&it.container, &it.object) == (container, object);
+    let named = || Owner { container: *container, object: object.clone(), version, part: None };
+    Ok(get(view, key(blob).as_bytes())?.filter(is_part).unwrap_or_else(named))
 }

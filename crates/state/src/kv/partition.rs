@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use store::Read;
 
 /// The highest feature level that this build knows.
-pub const FEATURE_LEVEL: u32 = 4;
+pub const FEATURE_LEVEL: u32 = 8;
 
 /// The level from which the store decides about versions, and writes records of format 2.
 pub const VERSIONS_LEVEL: u32 = 2;
@@ -18,6 +18,18 @@ pub(crate) const NEWEST_LEVEL: u32 = 3;
 
 /// The level of object lock.
 pub(crate) const LOCKS_LEVEL: u32 = 4;
+
+/// The level of access keys, bucket names and creation times in listings.
+pub const KEYS_LEVEL: u32 = 5;
+
+/// The level of uploads made of parts, and of owners, grants and encryption.
+pub const UPLOADS_LEVEL: u32 = 6;
+
+/// The level of documents of containers.
+pub const DOCUMENTS_LEVEL: u32 = 7;
+
+/// The level of events and jobs.
+pub const EVENTS_LEVEL: u32 = 8;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Partition {

@@ -2,8 +2,8 @@
 
 use super::Context;
 use crate::{
-    Answer, ContainerCounters, ContainerState, Failure, Fatal, PropertyChanges,
-    kv::{self, account, account::Account, inbound, listed, properties},
+    Answer, ContainerState, Failure, Fatal, PropertyChanges,
+    kv::{self, account, account::Account, inbound, listed, listed::Listed, properties},
     read,
 };
 use model::{AccountName, Error, ErrorKind, PartitionId, Properties, Subject, check_properties};
@@ -50,26 +50,30 @@ pub(super) fn delete(cx: &mut Context, name: &AccountName) -> Result<Answer, Fai
 
 /// Takes over what another partition says of its containers. States are absolute and come in
 /// order, so whatever was missed or repeated, the last one is right.
-pub(super) fn take_over(
+pub(super) fn take_over<'a>(
     cx: &mut Context,
     source: PartitionId,
-    states: &[ContainerState],
+    states: impl Iterator<Item = (&'a ContainerState, Option<u64>)>,
 ) -> Result<Answer, Failure> {
     let key = inbound::key(source);
     let mut mark: inbound::Mark = kv::get(&cx.txn, key.as_bytes())?.unwrap_or_default();
-    for state in states {
+    for (state, created) in states {
         if state.index > mark.0 {
             mark.0 = state.index;
-            apply_state(cx, state)?;
+            apply_state(cx, state, created)?;
         }
     }
     kv::put(&mut cx.txn, key, &mark)?;
     Ok(Answer::Done)
 }
 
-fn apply_state(cx: &mut Context, state: &ContainerState) -> Result<(), Fatal> {
+fn apply_state(
+    cx: &mut Context,
+    state: &ContainerState,
+    created: Option<u64>,
+) -> Result<(), Fatal> {
     let key = listed::key(&state.account, &state.container);
-    let before: Option<ContainerCounters> = kv::get(&cx.txn, key.as_bytes())?;
+    let before: Option<Listed> = kv::get(&cx.txn, key.as_bytes())?;
     if before.is_none() && state.counters.is_none() {
         return Ok(());
     }
@@ -79,12 +83,12 @@ fn apply_state(cx: &mut Context, state: &ContainerState) -> Result<(), Fatal> {
     // Where its sums are taken anew, this one may have been counted.
     let anew = account.refresh.as_mut().filter(|refresh| state.container <= refresh.upto);
     for sums in [&mut account.sums].into_iter().chain(anew.map(|refresh| &mut refresh.sums)) {
-        before.iter().for_each(|counters| sums.remove(counters));
+        before.iter().for_each(|listed| sums.remove(&listed.counters));
         state.counters.iter().for_each(|counters| sums.add(counters));
     }
     kv::put(&mut cx.txn, account::key(&state.account), &account)?;
     match state.counters {
-        Some(counters) => kv::put(&mut cx.txn, key, &counters),
+        Some(counters) => kv::put(&mut cx.txn, key, &Listed { counters, created }),
         None => {
             cx.txn.delete(key.into_bytes());
             Ok(())

@@ -7,8 +7,9 @@ use super::{
 use crate::{
     Answer, Damage, Failure, Fatal, Swap,
     kv::{
-        chunks,
+        self, chunks,
         head::{self, Head},
+        owner, part,
     },
     read::missing_object,
 };
@@ -24,17 +25,17 @@ pub(super) fn queue_damage(cx: &mut Context, damages: &[Damage]) -> Result<Answe
 pub(super) fn queue_damages(cx: &mut Context, damages: &[Damage]) -> Result<u64, Fatal> {
     let mut queued = 0;
     for damage in damages {
-        let head = head::exact(&cx.txn, &damage.container, &damage.object, damage.version)?;
-        let extents = head.iter().flat_map(Head::extents);
-        let Some(extent) = extents.into_iter().find(|e| e.blob == damage.blob) else { continue };
-        let Some(row) = chunks::row(&cx.txn, extent, damage.metachunk)? else { continue };
+        let version = (&damage.container, &damage.object, damage.version);
+        let owner = owner::meant(&cx.txn, version, &damage.blob)?;
+        let Some(extent) = owner.extent(&cx.txn, &damage.blob)? else { continue };
+        let Some(row) = chunks::row(&cx.txn, &extent, damage.metachunk)? else { continue };
         if named(&row, damage.position) != Some((damage.volume, damage.write)) {
             continue;
         }
         let place = repair::Place {
             container: damage.container,
             object: damage.object.clone(),
-            version: damage.version,
+            version: owner.version,
             blob: damage.blob,
             metachunk: damage.metachunk,
         };
@@ -53,9 +54,26 @@ pub(super) fn swap(cx: &mut Context, command: &Swap) -> Result<Answer, Failure> 
     }
     let (id, name, version) = (&command.container, &command.object, command.version);
     let missing = || missing_object(name, model::Which::Number(version));
-    let mut head = head::exact(&cx.txn, id, name, version)?.ok_or_else(missing)?;
+    if let Some(at) = owner::meant(&cx.txn, (id, name, version), &command.blob)?.part {
+        let mut part = part::read(&cx.txn, at)?.ok_or_else(missing)?;
+        swap_in(cx, part.extent.as_mut(), command)?;
+        kv::put(&mut cx.txn, part::key(at), &part)?;
+    } else {
+        let mut head = head::exact(&cx.txn, id, name, version)?.ok_or_else(missing)?;
+        swap_in(cx, extent_of(&mut head, command), command)?;
+        revisions::rewrite(cx, Object { container: id, name }.at(version), &head)?;
+    }
+    Ok(Answer::Done)
+}
+
+/// Changes the table of an extent. The caller writes the record that holds the extent.
+fn swap_in(
+    cx: &mut Context,
+    extent: Option<&mut head::Extent>,
+    command: &Swap,
+) -> Result<(), Failure> {
     let gone = || conflict("the version has no such metachunk");
-    let extent = extent_of(&mut head, command).ok_or_else(gone)?;
+    let extent = extent.ok_or_else(gone)?;
     let mut row = chunks::row(&cx.txn, extent, command.metachunk)?.ok_or_else(gone)?;
     check_swap(&row, command)?;
     if cx.partition.lost.contains(&command.volume) {
@@ -68,10 +86,8 @@ pub(super) fn swap(cx: &mut Context, command: &Swap) -> Result<Answer, Failure> 
     rewrite(&mut row, command);
     chunks::replace(&mut cx.txn, extent, command.metachunk, row.clone())?;
     let data = extent.method.data();
-    revisions::rewrite(cx, Object { container: id, name }.at(version), &head)?;
     repair::repaired(cx, &command.blob, command.metachunk, &row, data, command.position)?;
-    delete_old(cx, command)?;
-    Ok(Answer::Done)
+    Ok(delete_old(cx, command)?)
 }
 
 fn extent_of<'a>(head: &'a mut Head, command: &Swap) -> Option<&'a mut head::Extent> {

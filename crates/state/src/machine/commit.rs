@@ -1,7 +1,9 @@
 //! Commits: new versions, and extents that are appended to existing ones.
 
 use super::{
-    Context, blob, condition,
+    Context,
+    assembly::Assembly,
+    blob, condition, event,
     extents::{self, Checked},
     lock, remove,
     revisions::{self, Next, Object, Revisions},
@@ -17,13 +19,26 @@ use crate::{
     pointed_version,
     read::drained_object,
 };
-use model::{BlobId, ContainerId, ContentId, Error, ErrorKind, Subject, Versioning, Which};
+use model::{
+    BlobId, ContainerId, ContentId, Error, ErrorKind, EventKind, Subject, Versioning, Which,
+};
+
+/// The bytes of a new version.
+pub(super) enum Source<'a> {
+    Extents(&'a Checked<'a>),
+    Parts(Box<Assembly>),
+}
 
 pub(super) fn store(cx: &mut Context, command: &StoreObject) -> Result<Answer, Failure> {
-    if command.mode == CommitMode::Append {
-        return Err(Error::invalid("only a commit can append to an object").into());
-    }
+    refuse_append(command.mode)?;
     write(cx, command).map(Answer::Stored)
+}
+
+pub(super) fn refuse_append(mode: CommitMode) -> Result<(), Error> {
+    if mode == CommitMode::Append {
+        return Err(Error::invalid("only a commit can append to an object"));
+    }
+    Ok(())
 }
 
 pub(super) fn commit(cx: &mut Context, command: &Commit) -> Result<Answer, Failure> {
@@ -44,32 +59,43 @@ fn write(cx: &mut Context, command: &StoreObject) -> Result<Stored, Failure> {
     let Content::Chunks { incarnation, blob, extents } = &command.content;
     let object = Object { container: &command.container, name: &command.object };
     revisions::edit(cx, object, command.rules, |cx, revisions| {
-        let container = &revisions.container;
-        container.check_incarnation(*incarnation)?;
+        revisions.container.check_incarnation(*incarnation)?;
         command.description.check()?;
         let added = extents::check_content(cx, object.container, blob, extents, command.size)?;
-        if command.mode == CommitMode::Version && !container.versioning.keeps_versions() {
-            let message = format!("container {} does not keep versions", container.name);
-            return Err(Error::new(ErrorKind::Conflict, Subject::Container, message).into());
-        }
-        condition::check(cx, revisions, Which::Current, &command.conditions)?;
-        revisions.modifies = true;
-        let stored = match (command.mode, revisions.live(cx)?) {
+        let stored = match (command.mode, admit(cx, command, revisions)?) {
             (CommitMode::Append, Some(live)) => {
                 append(cx, command, revisions, live, (*blob, &added))?
             }
-            (_, live) => create(cx, command, revisions, live.is_some(), (*blob, &added))?,
+            (_, live) => {
+                create(cx, command, revisions, live.is_some(), (*blob, Source::Extents(&added)))?
+            }
         };
         Ok(Stored { tolerance: added.tolerance(), dropped: added.dropped(), ..stored })
     })
 }
 
-fn create(
+/// Checks the mode and the conditions of a write. Returns the version that a read gets before it.
+pub(super) fn admit(
+    cx: &Context,
+    command: &StoreObject,
+    revisions: &mut Revisions,
+) -> Result<Option<Versioned>, Failure> {
+    let container = &revisions.container;
+    if command.mode == CommitMode::Version && !container.versioning.keeps_versions() {
+        let message = format!("container {} does not keep versions", container.name);
+        return Err(Error::new(ErrorKind::Conflict, Subject::Container, message).into());
+    }
+    condition::check(cx, revisions, Which::Current, &command.conditions)?;
+    revisions.modifies = true;
+    Ok(revisions.live(cx)?)
+}
+
+pub(super) fn create(
     cx: &mut Context,
     command: &StoreObject,
     revisions: &mut Revisions,
     live: bool,
-    (blob, added): (BlobId, &Checked),
+    (blob, source): (BlobId, Source),
 ) -> Result<Stored, Failure> {
     let (id, name) = (&command.container, &command.object);
     let versioning = revisions.container.versioning;
@@ -81,22 +107,18 @@ fn create(
     }
     let content = command.content_id.unwrap_or(blob.into());
     check_content_id(cx, id, &content)?;
-    let before = revisions.container.bytes;
+    let before = charged(revisions.container);
     let version = revisions.next_version(cx);
-    let replaced = match versioning {
-        _ if command.mode == CommitMode::Keep => None,
-        Versioning::Suspended | Versioning::Paused => revisions.replaced(cx)?,
-        Versioning::Disabled if cx.has_links() => revisions.replaced(cx)?,
-        Versioning::Newest(kept) => {
-            remove_surplus(cx, revisions, kept.saturating_sub(1), command.delete_grace)?;
-            None
+    remove_replaced(cx, command, revisions)?;
+    let kind = if let Source::Parts(_) = source { EventKind::Completed } else { EventKind::Stored };
+    let body = match source {
+        Source::Extents(added) => {
+            check_quota(revisions.container, command.size, before)?;
+            Body::Extents(extents::write(cx, revisions.object.at(version), &[], added)?)
         }
-        Versioning::Disabled | Versioning::Unlimited | Versioning::Keep(_) => None,
+        // The quota counts them already.
+        Source::Parts(parts) => parts.write(cx, revisions.container, version)?,
     };
-    if let Some(replaced) = replaced {
-        revisions.take(cx, replaced, Next::Newest, command.delete_grace)?;
-    }
-    check_quota(revisions.container, command.size, before)?;
     let numbered = versioning.keeps_versions();
     let until = command.delete_at.filter(|_| revisions.outlives(numbered));
     let head = Head {
@@ -106,17 +128,41 @@ fn create(
         hash: command.hash,
         md5: command.md5,
         delete_at: command.delete_at.filter(|_| until.is_none()),
-        body: Body::Extents(extents::write(cx, revisions.object.at(version), &[], added)?),
+        body,
+        notes: command.description.notes.clone(),
         lock: lock::of_new(cx, revisions.container, command.lock)?,
         ..Head::marker(command.policy.clone(), cx.now(), cx.now())
     };
     let id = revisions.container.id_of(version, !numbered);
     let stored = Stored { id, ..revisions.stored(version, &head) };
     revisions.add(cx, numbered, version, head, command.description.clone())?;
+    if !command.extras.protection.is_empty() {
+        revisions.protect(cx, version, command.extras.protection.clone())?;
+    }
     if until.is_some() {
         revisions.set_current_until(cx, version, until)?;
     }
+    event::stored(cx, revisions, kind, version, command.extras.cause.as_ref())?;
     Ok(stored)
+}
+
+/// Removes the revisions that a new version replaces by the container's versioning.
+fn remove_replaced(
+    cx: &mut Context,
+    command: &StoreObject,
+    revisions: &mut Revisions,
+) -> Result<(), Failure> {
+    let grace = command.delete_grace;
+    let replaced = match revisions.container.versioning {
+        _ if command.mode == CommitMode::Keep => None,
+        Versioning::Suspended | Versioning::Paused => revisions.replaced(cx)?,
+        Versioning::Disabled if cx.has_links() => revisions.replaced(cx)?,
+        Versioning::Newest(kept) => {
+            return remove_surplus(cx, revisions, kept.saturating_sub(1), grace);
+        }
+        Versioning::Disabled | Versioning::Unlimited | Versioning::Keep(_) => None,
+    };
+    replaced.map_or(Ok(()), |replaced| revisions.take(cx, replaced, Next::Newest, grace))
 }
 
 /// Removes the revisions below the newest `kept` versions, the oldest first, as far as the bounds of
@@ -135,6 +181,7 @@ fn remove_surplus(
         }
         let Some(found) = revisions.find(cx, *version)? else { continue };
         rows += remove::rows_of(&found.1);
+        event::removed(cx, revisions, &found, event::BY_ITSELF)?;
         revisions.take(cx, found, Next::None, grace)?;
     }
     Ok(())
@@ -149,6 +196,7 @@ fn append(
     (blob, added): (BlobId, &Checked),
 ) -> Result<Stored, Failure> {
     let name = &command.object;
+    revisions.check_resizable(cx, &live)?;
     let mut description = revisions.description(cx, &live)?;
     let (version, mut head) = live;
     lock::permit(cx, (name, version), &head, false)?;
@@ -158,7 +206,7 @@ fn append(
         let message = format!("object {name} has the content id {there}, which an append keeps");
         return Err(Error::new(ErrorKind::Conflict, Subject::Object, message).into());
     }
-    check_quota(revisions.container, command.size, revisions.container.bytes)?;
+    check_quota(revisions.container, command.size, charged(revisions.container))?;
     let written = extents::write(cx, revisions.object.at(version), extents, added)?;
     if written.is_empty() {
         // There is no extent to tell by that it was committed.
@@ -182,6 +230,7 @@ fn append(
     if until.is_some() {
         revisions.set_current_until(cx, version, until)?;
     }
+    event::stored(cx, revisions, EventKind::Stored, version, command.extras.cause.as_ref())?;
     Ok(stored)
 }
 
@@ -197,10 +246,15 @@ pub(super) fn check_content_id(
     Err(Error::new(ErrorKind::Conflict, Subject::Object, message).into())
 }
 
+/// The bytes that count against the quota.
+pub(super) fn charged(container: &Container) -> u64 {
+    container.bytes.saturating_add(container.uploading)
+}
+
 /// Refuses bytes beyond the quota. A container that is over it, and had as many bytes `before`, may
 /// still be overwritten in with less.
-fn check_quota(container: &Container, more: u64, before: u64) -> Result<(), Error> {
-    let bytes = container.bytes.saturating_add(more);
+pub(super) fn check_quota(container: &Container, more: u64, before: u64) -> Result<(), Error> {
+    let bytes = charged(container).saturating_add(more);
     match container.quota {
         Some(quota) if bytes > quota && bytes > before => {
             let name = &container.name;

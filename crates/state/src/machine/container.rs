@@ -1,6 +1,6 @@
 //! Containers.
 
-use super::{Context, lock, outbox, revisions};
+use super::{Context, job, leftover, lock, outbox, revisions};
 use crate::{
     Answer, CorrectCounters, CreateContainer, Failure, SetFrozen, UpdateContainer,
     kv::{
@@ -50,6 +50,8 @@ pub(super) fn create(cx: &mut Context, command: &CreateContainer) -> Result<Answ
         frozen: Frozen::No,
         snapshot: None,
         old_heads: cx.has_links().then_some(OldHeads::Numbered),
+        uploading: 0,
+        documents: Default::default(),
         lock: None,
     };
     let properties = command.properties.clone();
@@ -107,15 +109,21 @@ pub(super) fn update(cx: &mut Context, command: &UpdateContainer) -> Result<Answ
     Ok(Answer::Done)
 }
 
-/// Removes a container that holds nothing but delete markers, and those first.
+/// Removes a container that holds nothing but delete markers and open uploads, and those first.
 pub(super) fn delete(cx: &mut Context, id: &ContainerId) -> Result<Answer, Failure> {
-    let container = writable(cx, id)?;
+    let mut container = writable(cx, id)?;
     if container.objects > 0 {
         let (name, objects) = (&container.name, container.objects);
         let message = format!("container {name} is not empty: {objects} versions are in it");
         return Err(Error::new(ErrorKind::Conflict, Subject::Container, message).into());
     }
-    let complete = revisions::remove_markers(cx, id, MARKERS_AT_ONCE)?;
+    let (aborted, next) = leftover::abort_some(cx, (id, &mut container))?;
+    if aborted > 0 {
+        kv::put(&mut cx.txn, container::key(id), &container)?;
+    }
+    let complete = next.is_none() && revisions::remove_markers(cx, id, MARKERS_AT_ONCE)?;
+    let documents: Vec<_> = container.documents.keys().copied().collect();
+    let complete = complete && job::remove_documents(cx, id, &documents)?;
     if complete {
         remove(cx, id);
         outbox::announce_gone(cx, &container.account, &container.name)?;

@@ -5,7 +5,7 @@ use super::{
     revisions::{self, Object, Revisions},
 };
 use crate::{Answer, DescribeObject, Failure, UpdateObject, kv::head::Versioned};
-use model::{Description, Error, Notes, Rules, Which};
+use model::{Description, Error, Notes, Protection, Rules, Which};
 
 pub(super) fn describe(cx: &mut Context, command: &DescribeObject) -> Result<Answer, Failure> {
     let object = Object { container: &command.container, name: &command.object };
@@ -14,6 +14,10 @@ pub(super) fn describe(cx: &mut Context, command: &DescribeObject) -> Result<Ans
         let mut found = revisions.unexpired(cx, command.which)?;
         let change = |before| command.changes.clone().apply_to(before);
         apply(cx, revisions, (command.which, &mut found), change, command.delete_at)?;
+        if let Some(grants) = command.grants.clone() {
+            let protection = Protection { grants, ..revisions.protection(cx, &found)? };
+            revisions.protect(cx, found.0, protection)?;
+        }
         Ok(Answer::Stored(revisions.stored(found.0, &found.1)))
     })
 }
@@ -77,7 +81,11 @@ fn write(
     delete_at: Option<Option<u64>>,
 ) -> Result<(), Failure> {
     let before = revisions.description(cx, found)?;
-    let after = change(before.clone());
+    let mut after = change(before.clone());
+    if found.1.is_parts() {
+        // It has no other entity tag, and callers replace the notes with the media type.
+        after.notes.etag.clone_from(&before.notes.etag);
+    }
     after.check()?;
     let (version, head) = found;
     let delete_at = delete_at.unwrap_or(head.delete_at);

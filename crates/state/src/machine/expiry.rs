@@ -1,7 +1,7 @@
 //! Versions that go by themselves when their time has come.
 
 use super::{
-    Context, container, remove,
+    Context, container, event, remove,
     revisions::{Next, Object, Revisions},
 };
 use crate::{Answer, Expire, Failure, MAX_EXPIRED, kv::head::Versioned};
@@ -28,6 +28,7 @@ pub(super) fn expire(cx: &mut Context, command: &Expire) -> Result<Answer, Failu
         let has_let_go = revisions.newest().is_some_and(|(_, head)| head.has_let_go(cx.passed()));
         if has_let_go {
             revisions.make_current(cx, None, None)?;
+            event::deleted(cx, &revisions, (None, None), event::BY_ITSELF)?;
         }
         let expired = revisions.find(cx, *version)?.filter(|(_, head)| head.is_over(cx.passed()));
         versions += u32::from(has_let_go || expired.is_some() || revisions.pointer.is_some());
@@ -54,6 +55,7 @@ fn remove_one(
     let (version, head) = &expired;
     let (over, numbered) = (head.delete_at, !head.is_null(*version));
     let was_current = revisions.named(cx)?.is_some_and(|(current, _)| current == *version);
+    event::removed(cx, revisions, &expired, event::BY_ITSELF)?;
     revisions.take(cx, expired, Next::Newest, grace)?;
     let shown = revisions.newest().filter(|(_, older)| was_current && !older.is_marker());
     if let Some(policy) = shown.map(|(_, older)| older.policy.clone()) {

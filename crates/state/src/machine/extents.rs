@@ -26,6 +26,14 @@ pub(super) struct Place<'a> {
     pub(super) version: Version,
 }
 
+impl Place<'_> {
+    /// The record that leads from a blob to it.
+    pub(super) fn owner(self) -> Owner {
+        let Self { container, object, version } = self;
+        Owner { container: *container, object: object.clone(), version, part: None }
+    }
+}
+
 /// Extents that may become part of a version.
 pub(super) struct Checked<'a>(Vec<(&'a CommitExtent, Summary)>);
 
@@ -167,9 +175,7 @@ pub(super) fn write(
             }
             Rows::Staged(_) => {}
         }
-        let Place { container, object, version } = place;
-        let owner = Owner { container: *container, object: object.clone(), version };
-        kv::put(&mut cx.txn, owner::key(&extent.blob), &owner)?;
+        kv::put(&mut cx.txn, owner::key(&extent.blob), &place.owner())?;
         if summary.dropped > 0 || !cx.partition.lost.is_empty() {
             queue_dropped(cx, place, &written)?;
         }

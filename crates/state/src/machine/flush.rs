@@ -1,8 +1,8 @@
 //! Emptying a container, some revisions with each command: the last names and the oldest revisions
-//! first, so that no overwritten or deleted version becomes visible in between.
+//! first, so that no overwritten or deleted version becomes visible in between. Open uploads go last.
 
 use super::{
-    Context, container,
+    Context, container, leftover,
     purge::{Batch, STEPS_AT_ONCE, limit_of, oldest_first},
 };
 use crate::{
@@ -18,12 +18,13 @@ type Place = (ObjectName, Version);
 pub(super) struct Step {
     versions: u32,
     markers: u32,
+    uploads: usize,
     /// The last revision that it looked at, unless no other follows.
     next: Option<Place>,
 }
 
 impl From<Step> for Answer {
-    fn from(Step { versions, markers, next }: Step) -> Self {
+    fn from(Step { versions, markers, next, .. }: Step) -> Self {
         Self::Flushed { versions, markers, complete: next.is_none() }
     }
 }
@@ -31,7 +32,7 @@ impl From<Step> for Answer {
 /// Each command begins anew, so it cannot get past more locked versions than it may look at.
 pub(super) fn flush(cx: &mut Context, command: &Flush) -> Result<Answer, Failure> {
     match step(cx, command, None)? {
-        Step { versions: 0, markers: 0, next: Some(_) } => {
+        Step { versions: 0, markers: 0, uploads: 0, next: Some(_) } => {
             let message = "too many versions are locked: flush the container with a newer client";
             Err(Error::new(ErrorKind::Denied, Subject::Object, message).into())
         }
@@ -40,7 +41,7 @@ pub(super) fn flush(cx: &mut Context, command: &Flush) -> Result<Answer, Failure
 }
 
 pub(super) fn flush_unlocked(cx: &mut Context, command: &FlushUnlocked) -> Result<Answer, Failure> {
-    let Step { versions, markers, next } = step(cx, &command.flush, command.after.as_ref())?;
+    let Step { versions, markers, next, .. } = step(cx, &command.flush, command.after.as_ref())?;
     let next =
         next.map(|(object, version)| PurgeCursor { object, version: Some(version), kept: 0 });
     Ok(Answer::Purged { versions, markers, next })
@@ -51,14 +52,14 @@ fn step(cx: &mut Context, command: &Flush, after: Option<&Place>) -> Result<Step
     let mut container = container::writable(cx, id)?;
     container.check_incarnation(command.incarnation)?;
     let step = empty(cx, (id, &mut container), after, command.limit, command.delete_grace)?;
-    if step.versions + step.markers > 0 {
+    if step.versions + step.markers > 0 || step.uploads > 0 {
         container.modified = cx.now();
         container::save(cx, id, &container)?;
     }
     Ok(step)
 }
 
-/// Removes revisions that are not locked. The container is changed, not written.
+/// Removes revisions that are not locked, then aborts uploads. The container is changed, not written.
 pub(super) fn empty(
     cx: &mut Context,
     (id, container): (&ContainerId, &mut Container),
@@ -80,7 +81,12 @@ pub(super) fn empty(
         last = Some((object, version));
     }
     let (versions, markers) = batch.remove(cx, (id, container), grace)?;
-    Ok(Step { versions, markers, next })
+    if next.is_some() {
+        return Ok(Step { versions, markers, uploads: 0, next });
+    }
+    // Any place will do to go on from, since all revisions were looked at.
+    let (uploads, left) = leftover::abort_some(cx, (id, container))?;
+    Ok(Step { versions, markers, uploads, next: left.map(|name| (name, Version(0))) })
 }
 
 /// Removes a container in which a protocol shows no revision, and first those that it does not show.

@@ -1,14 +1,14 @@
 //! Removing, restoring and draining the versions of one object.
 
 use super::{
-    Context, condition,
+    Context, condition, event,
     revisions::{self, Next, Object, Revisions},
 };
 use crate::{
     Answer, DeleteObject, Drain, Failure, MakeCurrent, RemoveObject, kv::head::Body,
     read::missing_object,
 };
-use model::{PolicyName, Removal, Revision, Rules, Versioning, Which};
+use model::{EventKind, PolicyName, Removal, Revision, Rules, Versioning, Which};
 
 /// Removes a revision, or leaves the object without a current version.
 pub(super) fn remove(cx: &mut Context, command: &RemoveObject) -> Result<Answer, Failure> {
@@ -36,6 +36,14 @@ pub(super) fn remove(cx: &mut Context, command: &RemoveObject) -> Result<Answer,
             revisions.take(cx, found, next, grace)?;
         }
         revisions.modifies = removal != Removal::default();
+        if revisions.modifies {
+            event::deleted(
+                cx,
+                revisions,
+                (removal.removed, removal.marker),
+                command.cause.as_ref(),
+            )?;
+        }
         removal.current = revisions.live(cx)?.map(|live| revisions.revision(&live));
         Ok(Answer::Removed(removal))
     })
@@ -56,6 +64,7 @@ pub(super) fn delete(cx: &mut Context, command: &DeleteObject) -> Result<Answer,
                 revisions.make_current(cx, newest, None)?;
             } else {
                 let found = revisions.find(cx, version)?.ok_or_else(missing)?;
+                event::removed(cx, revisions, &found, None)?;
                 revisions.take(cx, found, Next::Newest, grace)?;
             }
             return Ok(Answer::ObjectDeleted { version, marker: false });
@@ -63,6 +72,7 @@ pub(super) fn delete(cx: &mut Context, command: &DeleteObject) -> Result<Answer,
         let over = command.silent.then(|| cx.now() / 1_000_000);
         let (removed, marker) =
             cover(cx, revisions, Which::Current, (command.missing.as_ref(), over), grace)?;
+        event::deleted(cx, revisions, (removed, marker), None)?;
         let version = marker.or(removed).map(|revision| revision.version).or(revisions.pointer);
         Ok(Answer::ObjectDeleted {
             version: version.ok_or_else(missing)?,
@@ -114,6 +124,7 @@ pub(super) fn make_current(cx: &mut Context, command: &MakeCurrent) -> Result<An
         condition::check(cx, revisions, Which::Current, &command.conditions)?;
         let (version, head) = revisions.unexpired(cx, Which::Number(command.version))?;
         revisions.make_current(cx, Some(version), command.until)?;
+        event::stored(cx, revisions, EventKind::Stored, version, None)?;
         revisions.modifies = true;
         Ok(Answer::Stored(revisions.stored(version, &head)))
     })

@@ -3,7 +3,7 @@
 use super::Context;
 use crate::{
     Answer, ContainerCounters, Failure, Fatal,
-    kv::{self, container::Container, outbox},
+    kv::{self, container::Container, outbox, partition::KEYS_LEVEL},
 };
 use model::{AccountName, ContainerId, ContainerName};
 
@@ -16,7 +16,8 @@ pub(super) fn announce(cx: &mut Context, container: &Container) -> Result<(), Fa
         live_bytes: container.live_bytes,
         modified: container.modified,
     };
-    queue(cx, &container.account, &container.name, Some(counters))
+    let created = (cx.partition.feature_level >= KEYS_LEVEL).then_some(container.created);
+    queue(cx, &container.account, &container.name, Some(counters), created)
 }
 
 /// Queues that a container is gone.
@@ -25,7 +26,7 @@ pub(super) fn announce_gone(
     account: &AccountName,
     container: &ContainerName,
 ) -> Result<(), Fatal> {
-    queue(cx, account, container, None)
+    queue(cx, account, container, None, None)
 }
 
 /// The state of before, if it was not delivered yet, is taken back: states are absolute.
@@ -34,6 +35,7 @@ fn queue(
     account: &AccountName,
     container: &ContainerName,
     counters: Option<ContainerCounters>,
+    created: Option<u64>,
 ) -> Result<(), Fatal> {
     let pointer = outbox::pointer_key(&ContainerId::of(account, container));
     match kv::get::<outbox::Pointer>(&cx.txn, pointer.as_bytes())? {
@@ -41,7 +43,7 @@ fn queue(
         None => cx.partition.outbox += 1,
     }
     let (account, container) = (account.clone(), container.clone());
-    let state = outbox::State { account, container, counters };
+    let state = outbox::State { account, container, counters, created };
     kv::put(&mut cx.txn, outbox::key(cx.index), &state)?;
     kv::put(&mut cx.txn, pointer, &outbox::Pointer(cx.index))
 }

@@ -4,7 +4,7 @@
 //! an object are removed, the oldest goes first.
 
 use super::{
-    Context, container, remove,
+    Context, container, event, remove,
     revisions::{Next, Object, Revisions},
 };
 use crate::{
@@ -55,6 +55,7 @@ impl Batch {
             let mut revisions = Revisions::open(cx, container, Object { container: id, name })?;
             // A pointer of the first release is gone as soon as it is on top.
             if let Some(found) = revisions.find(cx, *version)? {
+                event::removed(cx, &revisions, &found, None)?;
                 revisions.take(cx, found, Next::None, grace)?;
             }
         }

@@ -69,7 +69,7 @@ fn listed_behind(
         }
         let (key, value) = pair?;
         let name = listed::name(&key)?.parse().map_err(|_| kv::misshapen(&key))?;
-        found.push((name, kv::decode(&key, &value)?));
+        found.push((name, kv::decode::<listed::Listed>(&key, &value)?.counters));
     }
     Ok((found, true))
 }

@@ -54,7 +54,11 @@ pub(super) fn disown(cx: &mut Context, blob: &BlobId) -> Result<(), Failure> {
     Ok(blob::bar(cx, blob, true)?)
 }
 
-/// Rows of the chunk tables of a version.
+/// Rows of the chunk tables of a version. Parts are removed later, but their layout is rewritten, and
+/// ten of them take as much of it as a row at most.
 pub(super) fn rows_of(head: &Head) -> u64 {
+    if let Some(parts) = head.parts() {
+        return u64::from(parts.count / 10);
+    }
     head.extents().iter().map(|extent| u64::from(extent.rows)).sum()
 }

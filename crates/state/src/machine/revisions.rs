@@ -4,13 +4,16 @@
 //! From feature level 2 on the newest revision says which version is current, and which revision is
 //! the null revision ([`Links`]). Below, the newest one is current, and none is the null revision.
 
+mod access;
 mod find;
 mod links;
+
+pub(super) use find::stored;
 
 use super::{
     Context, container,
     extents::Place,
-    lock,
+    leftover, lock,
     remove::{self, disown},
 };
 use crate::{
@@ -19,10 +22,10 @@ use crate::{
         self, Present, chunks,
         container::Container,
         content::{self, Content},
-        description, expiry,
+        description::{self, Access},
+        expiry,
         head::{self, Body, Current, Head, Links, Versioned},
-        owner::{self, Owner},
-        properties,
+        owner, properties,
     },
 };
 use model::{ContainerId, Description, ObjectName, PolicyName, Revision, Rules, Version};
@@ -195,11 +198,10 @@ impl<'a> Revisions<'a> {
             self.container.objects += 1;
             self.container.bytes = self.container.bytes.saturating_add(head.size);
             let key = properties::of_object(container, object, version);
-            description::write(&mut cx.txn, key, &mut head, description)?;
+            description::write(&mut cx.txn, key, &mut head, (description, Access::default()))?;
             let of_content = Content { object: object.clone(), version };
             kv::put(&mut cx.txn, content::key(container, &head.content), &of_content)?;
-            let owner = Owner { container: *container, object: object.clone(), version };
-            kv::put(&mut cx.txn, owner::key(&head.blob), &owner)?;
+            kv::put(&mut cx.txn, owner::key(&head.blob), &self.object.at(version).owner())?;
         }
         self.schedule(cx, version, None, head.due())?;
         self.write(cx, version, head)
@@ -217,7 +219,8 @@ impl<'a> Revisions<'a> {
         }
         if let Some(description) = description {
             let key = properties::of_object(self.object.container, self.object.name, version);
-            description::write(&mut cx.txn, key, &mut head, description)?;
+            let (_, access) = description::read_all(&cx.txn, &key, &head)?;
+            description::write(&mut cx.txn, key, &mut head, (description, access))?;
         }
         let before = self.find(cx, version)?.map(|(_, head)| (head.size, head.due()));
         let (size, due) = before.unwrap_or_default();
@@ -272,6 +275,9 @@ impl<'a> Revisions<'a> {
         for extent in head.extents() {
             remove::extent(cx, extent, grace)?;
         }
+        if let Some(parts) = head.parts() {
+            leftover::drop_parts(cx, &parts.upload, grace)?;
+        }
         for blob in head.blobs() {
             disown(cx, &blob)?;
         }
@@ -279,7 +285,7 @@ impl<'a> Revisions<'a> {
     }
 
     /// Drops what is behind the first `extents` of a version, and behind the first `rows` of the
-    /// last one that stays. The caller writes the head.
+    /// last one that stays; of a version made of parts, all. The caller writes the head.
     pub(super) fn cut(
         &self,
         cx: &mut Context,
@@ -288,6 +294,9 @@ impl<'a> Revisions<'a> {
         grace: u64,
     ) -> Result<(), Failure> {
         lock::permit(cx, (self.object.name, *version), head, false)?;
+        if let Some(parts) = head.parts() {
+            leftover::drop_parts(cx, &parts.upload, grace)?;
+        }
         let Body::Extents(all) = &mut head.body else { return Ok(()) };
         for dropped in all.split_off(extents) {
             remove::extent(cx, &dropped, grace)?;

@@ -2,9 +2,9 @@
 
 use super::{Context, chunk};
 use crate::{
-    Answer, Damage, Failure, RecordScan, ScanCursor, ScanStep,
+    Answer, Damage, Failure, PartCursor, RecordScan, ScanCursor, ScanStep,
     kv::{
-        self,
+        self, part,
         scan::{self, VolumeScan},
     },
 };
@@ -18,6 +18,9 @@ pub(super) fn record(cx: &mut Context, command: &RecordScan) -> Result<Answer, F
         ScanStep::Start => start(cx, volume, before),
         ScanStep::Advance { from, to, versions, found } => {
             advance(cx, volume, before, from, to, *versions, found)
+        }
+        ScanStep::AdvanceParts { from, to, found } => {
+            advance_parts(cx, volume, before, (*from, *to), found)
         }
         ScanStep::Forget => {
             cx.txn.delete(scan::key(volume).into_bytes());
@@ -35,7 +38,15 @@ fn start(
         return Ok(Answer::Done);
     }
     let started = cx.now();
-    let scan = VolumeScan { volume, cursor: None, versions: 0, found: 0, started, finished: None };
+    let scan = VolumeScan {
+        volume,
+        cursor: None,
+        versions: 0,
+        found: 0,
+        started,
+        finished: None,
+        parts: None,
+    };
     kv::put(&mut cx.txn, scan::key(volume), &scan)?;
     Ok(Answer::Done)
 }
@@ -54,20 +65,51 @@ fn advance(
     versions: u64,
     found: &[Damage],
 ) -> Result<Answer, Failure> {
-    let there = before.filter(|scan| scan.finished.is_none() && scan.cursor == *from);
-    let Some(mut scan) = there else {
-        let message = format!("the scan for volume {volume} is not where this step begins");
-        return Err(Error::new(ErrorKind::Conflict, Subject::Volume, message).into());
-    };
+    let is_there =
+        |it: &VolumeScan| it.finished.is_none() && it.parts.is_none() && it.cursor == *from;
+    let mut scan = before.filter(is_there).ok_or_else(|| elsewhere(volume))?;
     if let (Some(from), Some(to)) = (from, to)
         && place(to) <= place(from)
     {
-        return Err(Error::invalid("a scan goes forward").into());
+        return Err(backwards().into());
     }
     scan.versions = scan.versions.saturating_add(versions);
-    scan.found = scan.found.saturating_add(chunk::queue_damages(cx, found)?);
     scan.cursor.clone_from(to);
-    scan.finished = to.is_none().then_some(cx.now());
-    kv::put(&mut cx.txn, scan::key(volume), &scan)?;
+    if to.is_none()
+        && let Some((first, _)) = kv::scan(&cx.txn, &part::all()).next().transpose()?
+    {
+        scan.parts = Some(PartCursor { part: part::parse(&first)?, row: 0 });
+    }
+    save(cx, scan, found)
+}
+
+fn advance_parts(
+    cx: &mut Context,
+    volume: VolumeId,
+    before: Option<VolumeScan>,
+    (from, to): (PartCursor, Option<PartCursor>),
+    found: &[Damage],
+) -> Result<Answer, Failure> {
+    let scan = before.filter(|scan| scan.parts == Some(from)).ok_or_else(|| elsewhere(volume))?;
+    if to.is_some_and(|to| to <= from) {
+        return Err(backwards().into());
+    }
+    save(cx, VolumeScan { parts: to, ..scan }, found)
+}
+
+/// Queues the chunks of a step, and writes the scan, which is finished if it has no cursor left.
+fn save(cx: &mut Context, mut scan: VolumeScan, found: &[Damage]) -> Result<Answer, Failure> {
+    scan.found = scan.found.saturating_add(chunk::queue_damages(cx, found)?);
+    scan.finished = (scan.cursor.is_none() && scan.parts.is_none()).then_some(cx.now());
+    kv::put(&mut cx.txn, scan::key(scan.volume), &scan)?;
     Ok(Answer::Done)
+}
+
+fn elsewhere(volume: VolumeId) -> Error {
+    let message = format!("the scan for volume {volume} is not where this step begins");
+    Error::new(ErrorKind::Conflict, Subject::Volume, message)
+}
+
+fn backwards() -> Error {
+    Error::invalid("a scan goes forward")
 }

@@ -2,8 +2,9 @@
 
 use super::{
     Context,
+    assembly::Assembly,
     commit::check_content_id,
-    container, extents, flush, outbox,
+    container, extents, flush, leftover, outbox,
     revisions::{Next, Object, Revisions},
 };
 use crate::{
@@ -18,7 +19,7 @@ use crate::{
     },
 };
 use model::{
-    ContainerId, Description, Error, ErrorKind, Frozen, JobId, Subject, Version, VersionId,
+    BlobId, ContainerId, Description, Error, ErrorKind, Frozen, JobId, Subject, Version, VersionId,
     check_properties,
 };
 
@@ -67,6 +68,8 @@ pub(super) fn create(cx: &mut Context, command: &CreateSnapshot) -> Result<Answe
         frozen: Frozen::No,
         snapshot: None,
         old_heads: cx.has_links().then_some(OldHeads::Numbered),
+        uploading: 0,
+        documents: Default::default(),
         lock: None,
     };
     let container = Container {
@@ -91,7 +94,7 @@ pub(super) fn import_object(cx: &mut Context, command: &ImportObject) -> Result<
     let version = command.version;
     let marker = Head::marker(command.policy.clone(), command.created, command.modified);
     let head = Head { delete_at: command.delete_at, ..marker };
-    let mut head = with_body(cx, object, (version, head), &command.body)?;
+    let mut head = with_body(cx, (object, &mut container), (version, head), &command.body)?;
     head.copied_pointer = pointed_version(head.size, &command.description.media_type).is_some();
     let is_null = match command.id {
         Some(id) => id == VersionId::Null,
@@ -104,6 +107,9 @@ pub(super) fn import_object(cx: &mut Context, command: &ImportObject) -> Result<
     });
     let mut revisions = Revisions::open(cx, &mut container, object)?;
     revisions.import(cx, (version, head), command.description.clone(), (is_null, current))?;
+    if !command.protection.is_empty() {
+        revisions.protect(cx, version, command.protection.clone())?;
+    }
     kv::put(&mut cx.txn, containers::key(object.container), &container)?;
     Ok(Answer::Done)
 }
@@ -117,7 +123,7 @@ pub(super) fn import_version(cx: &mut Context, command: &ImportVersion) -> Resul
     description.check()?;
     let marker = Head::marker(command.policy.clone(), command.created, command.modified);
     let head = Head { delete_at: command.delete_at, ..marker };
-    let head = with_body(cx, object, (command.version, head), &command.body)?;
+    let head = with_body(cx, (object, &mut container), (command.version, head), &command.body)?;
     let mut revisions = Revisions::open(cx, &mut container, object)?;
     revisions.import_flat(cx, (command.version, head), description)?;
     kv::put(&mut cx.txn, containers::key(object.container), &container)?;
@@ -127,7 +133,7 @@ pub(super) fn import_version(cx: &mut Context, command: &ImportVersion) -> Resul
 /// Checks an imported revision, writes its extents, and puts its content into its head.
 fn with_body(
     cx: &mut Context,
-    object: Object,
+    (object, container): (Object, &mut Container),
     (version, head): (Version, Head),
     body: &ImportBody,
 ) -> Result<Head, Failure> {
@@ -142,6 +148,12 @@ fn with_body(
         return Err(Error::new(ErrorKind::Invalid, Subject::Object, message).into());
     }
     cx.partition.last_version = cx.partition.last_version.max(version.0);
+    if let &ImportBody::Parts { content, upload, ref parts } = body {
+        let assembly = Assembly::check(cx, object, upload, parts)?;
+        check_content_id(cx, id, &content)?;
+        let (size, body) = (assembly.bytes(), assembly.write(cx, container, version)?);
+        return Ok(Head { blob: BlobId(upload.0), content, size, body, ..head });
+    }
     let &ImportBody::Content { content, blob, size, hash, md5, ref extents } = body else {
         return Ok(head);
     };
@@ -193,6 +205,8 @@ pub(super) fn publish(cx: &mut Context, command: &PublishSnapshot) -> Result<Ans
     if let Some(snapshot) = &mut container.snapshot {
         snapshot.hidden = false;
     }
+    // Jobs that broke off have left a few each.
+    leftover::abort_some(cx, (id, &mut container))?;
     container.frozen = Frozen::Forever;
     container.modified = cx.now();
     kv::put(&mut cx.txn, containers::key(id), &container)?;
@@ -214,7 +228,11 @@ pub(super) fn discard(cx: &mut Context, command: &DiscardSnapshot) -> Result<Ans
 }
 
 /// The hidden container, if it is this job's.
-fn target(cx: &Context, id: &ContainerId, job: Option<JobId>) -> Result<Container, Failure> {
+pub(super) fn target(
+    cx: &Context,
+    id: &ContainerId,
+    job: Option<JobId>,
+) -> Result<Container, Failure> {
     let found = containers::any(&cx.txn, id)?.filter(Container::is_hidden);
     let container = found.ok_or_else(|| containers::missing(id))?;
     let holder = container.snapshot.as_ref().map(|snapshot| snapshot.job);

@@ -1,7 +1,7 @@
 //! Cutting versions short.
 
 use super::{
-    Context,
+    Context, event,
     extents::{self, Checked},
     revisions::{self, Object, Revisions},
 };
@@ -13,7 +13,7 @@ use crate::{
     },
     read::drained_object,
 };
-use model::{Error, ErrorKind, Rules, Subject, Version};
+use model::{Error, ErrorKind, EventKind, Rules, Subject, Version};
 
 /// Drops the content behind the cut. The rest of the metachunk that is cut comes rewritten.
 pub(super) fn truncate(cx: &mut Context, command: &Truncate) -> Result<Answer, Failure> {
@@ -25,6 +25,7 @@ fn cut(cx: &mut Context, revisions: &mut Revisions, command: &Truncate) -> Resul
     let (id, name) = (&command.container, &command.object);
     revisions.container.check_incarnation(command.incarnation)?;
     let mut found = revisions.version(cx, command.version.into())?;
+    revisions.check_resizable(cx, &found)?;
     let (version, head) = &found;
     let Body::Extents(before) = &head.body else { return Err(drained_object(name).into()) };
     if command.size > head.size {
@@ -58,7 +59,9 @@ fn cut(cx: &mut Context, revisions: &mut Revisions, command: &Truncate) -> Resul
     (head.hash, head.md5, head.checksum) = (None, None, None);
     head.modified = cx.now();
     let answer = committed(*version, head, &tail);
+    let version = *version;
     revisions.change(cx, found, None)?;
+    event::stored(cx, revisions, EventKind::Stored, version, None)?;
     revisions.modifies = true;
     Ok(answer)
 }

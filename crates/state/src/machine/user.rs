@@ -49,6 +49,7 @@ pub(super) fn delete(cx: &mut Context, name: &UserName) -> Result<Answer, Failur
         check_not_last(cx, name)?;
     }
     cx.txn.delete(user::key(name).into_bytes());
+    super::access_key::remove_all(cx, name)?;
     Ok(Answer::Done)
 }
 

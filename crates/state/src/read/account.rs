@@ -5,7 +5,7 @@ use super::{
     list::{self, Look, Rest, Rows},
 };
 use crate::{
-    ContainerCounters, Failure, Fatal,
+    Failure, Fatal,
     kv::{self, account, key::Key, key::Parts, listed, properties},
 };
 use model::{Account, AccountName, ContainerEntry, Error, ListQuery, Listing, Subject, Version};
@@ -79,7 +79,7 @@ impl Rows for Containers {
     }
 
     fn look(&mut self, key: &[u8], value: &[u8], _: bool) -> Result<Look<ContainerEntry>, Fatal> {
-        let counters: ContainerCounters = kv::decode(key, value)?;
+        let listed::Listed { counters, created } = kv::decode(key, value)?;
         let name = listed::name(key)?.parse().map_err(|_| kv::misshapen(key))?;
         let entry = ContainerEntry {
             name,
@@ -88,6 +88,7 @@ impl Rows for Containers {
             live_objects: counters.live_objects,
             live_bytes: counters.live_bytes,
             modified: counters.modified,
+            created,
         };
         Ok(Look {
             bytes: key.len(),

@@ -19,6 +19,11 @@ pub(super) trait Rows {
     /// The name in a key.
     fn name(&self, key: &[u8]) -> Result<String, Fatal>;
 
+    /// The key of the row that the page before ended with, if that page ended within the marker's name.
+    fn marked_row(&self, name: Key, query: &ListQuery) -> Option<Key> {
+        query.marker_version.filter(|_| query.versions).map(|version| name.u64(!version.0))
+    }
+
     /// Rows of a name come with the newest last in reverse: takes notice of the newest, and gives
     /// it where it is the one to look at instead.
     fn newest(&mut self, _key: &[u8]) -> Result<Option<Pair>, Fatal> {
@@ -56,7 +61,7 @@ pub(super) fn page<R: Rows>(
     if query.limit == 0 {
         return Err(Error::invalid("the limit of a listing must be at least 1").into());
     }
-    let (from, end) = bounds(rows.base(), query);
+    let (from, end) = bounds(&rows, query);
     let mut listing = Listing { items: Vec::new(), next: None };
     if from >= end {
         return Ok(listing);
@@ -120,16 +125,17 @@ pub(super) fn page<R: Rows>(
 
 /// The first key of a page, and the first behind all pages; in reverse the first of all pages, and
 /// the first behind the page.
-fn bounds(base: &Key, query: &ListQuery) -> (Vec<u8>, Vec<u8>) {
+fn bounds(rows: &impl Rows, query: &ListQuery) -> (Vec<u8>, Vec<u8>) {
+    let base = rows.base();
     let prefix = base.clone().partial(&query.prefix);
     let (mut from, mut end) = (prefix.clone().into_bytes(), prefix.successor());
     if !query.marker.is_empty() {
         let marker = base.clone().name(&query.marker);
-        match (query.reverse, query.marker_version.filter(|_| query.versions)) {
-            // The key of that version, and the first one behind it.
-            (false, Some(version)) => from = from.max(marker.u64(!version.0).u8(0).into_bytes()),
+        match (query.reverse, rows.marked_row(marker.clone(), query)) {
+            // The key of that row, and the first one behind it.
+            (false, Some(row)) => from = from.max(row.u8(0).into_bytes()),
             (false, None) => from = from.max(marker.successor()),
-            (true, Some(version)) => end = end.min(marker.u64(!version.0).into_bytes()),
+            (true, Some(row)) => end = end.min(row.into_bytes()),
             (true, None) => end = end.min(marker.into_bytes()),
         }
     }

@@ -4,13 +4,14 @@ use crate::{
     Failure, Fatal,
     kv::{
         self, chunks,
-        head::{self, Head},
+        layout::{self, Stage},
+        owner::{self, Owner},
         partition::Partition,
         rebuild,
         repair::{self, Repair},
     },
 };
-use model::{BlobId, ChunkName, Metachunk, Method, VolumeId};
+use model::{BlobId, ChunkName, Metachunk, Method, Version, VolumeId};
 use std::collections::BTreeMap;
 use store::Read;
 
@@ -27,13 +28,23 @@ pub struct RepairRow {
 
 /// The row that an entry of the repair queue is about; `None` if it is no more.
 pub fn repair_row(view: &dyn Read, repair: &Repair) -> Result<Option<RepairRow>, Fatal> {
-    let head = head::exact(view, &repair.container, &repair.object, repair.version)?;
-    let extents = head.iter().flat_map(Head::extents);
-    let Some(extent) = extents.into_iter().find(|e| e.blob == repair.blob) else {
-        return Ok(None);
-    };
-    let row = chunks::row(view, extent, repair.metachunk)?;
+    let Some(extent) = owner_of(view, repair)?.extent(view, &repair.blob)? else { return Ok(None) };
+    let row = chunks::row(view, &extent, repair.metachunk)?;
     Ok(row.map(|row| RepairRow { origin: extent.origin, method: extent.method, row }))
+}
+
+/// The version that an entry of the repair queue is about; `None` for a part that no version has.
+pub fn repaired_version(view: &dyn Read, repair: &Repair) -> Result<Option<Version>, Failure> {
+    let Some(part) = owner_of(view, repair)?.part else { return Ok(Some(repair.version)) };
+    let layout = layout::named(view, &part.upload)?;
+    Ok(match layout.stage {
+        Stage::Completed { version, .. } => layout.has(part.number).then_some(version),
+        Stage::Open | Stage::Dropped { .. } => None,
+    })
+}
+
+fn owner_of(view: &dyn Read, repair: &Repair) -> Result<Owner, Fatal> {
+    owner::meant(view, (&repair.container, &repair.object, repair.version), &repair.blob)
 }
 
 /// The entry of a metachunk in the repair queue, if there is one.

@@ -2,12 +2,17 @@
 
 use crate::{
     Failure,
-    kv::{self, Kind, chunks, head::Head, key::Key},
+    kv::{
+        self, Kind, chunks,
+        head::Head,
+        key::Key,
+        part::{self, Part},
+    },
 };
 use model::{ChunkName, VolumeId};
 use store::Read;
 
-/// Every chunk that a committed version names, with its volume. Not bounded: for verifying a
+/// Every chunk that a version or a part names, with its volume. Not bounded: for verifying a
 /// store.
 pub fn named_chunks(view: &dyn Read) -> Result<Vec<(VolumeId, ChunkName)>, Failure> {
     let mut named = Vec::new();
@@ -16,6 +21,12 @@ pub fn named_chunks(view: &dyn Read) -> Result<Vec<(VolumeId, ChunkName)>, Failu
         let head: Head = kv::decode(&key, &value)?;
         for extent in head.extents() {
             named.extend(chunks::read(view, extent)?.chunks());
+        }
+    }
+    for pair in kv::scan(view, &part::all()) {
+        let (key, value) = pair?;
+        if let Some(extent) = kv::decode::<Part>(&key, &value)?.extent {
+            named.extend(chunks::read(view, &extent)?.chunks());
         }
     }
     Ok(named)

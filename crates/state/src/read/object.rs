@@ -2,20 +2,25 @@
 
 use super::revisions::Reader;
 use crate::{
-    Failure,
-    kv::{self, barred, chunks, container, content, description, head, owner, properties},
+    Failure, Fatal, MAX_EXTENTS, MAX_ROWS,
+    kv::{
+        self, barred, chunks, container, content, description, head, layout, owner, part,
+        properties,
+    },
 };
 use model::{
     BlobId, Body, ChunkName, ContainerId, ContentId, Error, ErrorKind, Lookup, Metachunk, Method,
     Object, ObjectEntry, ObjectName, PolicyName, Properties, Subject, Version, VolumeId, Which,
 };
+use std::borrow::Cow;
 use store::Read;
 
 /// Most rows that one call for them gives: about 400 KB.
-const MAX_ROWS_AT_ONCE: u32 = 4096;
+pub(super) const MAX_ROWS_AT_ONCE: u32 = 4096;
 
 /// A version with its properties and its chunk table: the one asked for, which may be a delete
-/// marker, or the latest, which is *not found* if it is one. *Drained* if its content was.
+/// marker, or the latest, which is *not found* if it is one. *Drained* if its content was, and
+/// *exhausted* if it has more parts or rows than a version of extents can have.
 pub fn locate(
     view: &dyn Read,
     container: &ContainerId,
@@ -23,14 +28,63 @@ pub fn locate(
     lookup: impl Into<Lookup>,
 ) -> Result<Object, Failure> {
     let (entry, head) = existing(view, container, name, lookup.into())?;
-    check_body(name, &head)?;
+    if head.parts().is_some_and(|parts| parts.count as usize > MAX_EXTENTS) {
+        return Err(too_large(name).into());
+    }
+    let extents = extents_of(view, &head)?;
+    if extents.iter().map(|extent| u64::from(extent.rows)).sum::<u64>() > MAX_ROWS.into() {
+        return Err(too_large(name).into());
+    }
+    located(view, container, entry, &head, &extents)
+}
+
+/// As [`locate`], but a version made of parts comes without extents:
+/// [`locate_parts`](super::locate_parts) has them.
+pub fn locate_plain(
+    view: &dyn Read,
+    container: &ContainerId,
+    name: &ObjectName,
+    lookup: impl Into<Lookup>,
+) -> Result<Object, Failure> {
+    let (entry, head) = existing(view, container, name, lookup.into())?;
+    located(view, container, entry, &head, head.extents())
+}
+
+fn too_large(name: &ObjectName) -> Error {
+    let message = format!(
+        "object {name} has more than {MAX_EXTENTS} parts or {MAX_ROWS} metachunks, too many to be \
+         located at once: read it with a client of the cluster's release"
+    );
+    Error::new(ErrorKind::Exhausted, Subject::Object, message)
+}
+
+/// The extents of a version, or those of its parts.
+fn extents_of<'a>(view: &dyn Read, head: &'a head::Head) -> Result<Cow<'a, [head::Extent]>, Fatal> {
+    let Some(parts) = head.parts() else { return Ok(head.extents().into()) };
+    let layout = layout::named(view, &parts.upload)?;
+    let mut extents = Vec::new();
+    for found in part::from(view, parts.upload, 0) {
+        let (number, part) = found?;
+        extents.extend(part.extent.filter(|_| layout.has(number)));
+    }
+    Ok(extents.into())
+}
+
+fn located(
+    view: &dyn Read,
+    container: &ContainerId,
+    entry: ObjectEntry,
+    head: &head::Head,
+    extents: &[head::Extent],
+) -> Result<Object, Failure> {
+    check_body(&entry.name, head)?;
     let body = if head.is_marker() {
         Body::Marker
     } else {
-        let extents = head.extents().iter().map(|extent| chunks::read(view, extent));
+        let extents = extents.iter().map(|extent| chunks::read(view, extent));
         Body::Extents(extents.collect::<Result<_, _>>()?)
     };
-    described(view, container, entry, &head, body)
+    described(view, container, entry, head, body)
 }
 
 fn described(
@@ -41,10 +95,10 @@ fn described(
     body: Body,
 ) -> Result<Object, Failure> {
     let key = properties::of_object(container, &entry.name, entry.version);
-    let description = description::read(view, &key, head)?;
-    // All extents of a version have one method.
-    let method = head.extents().first().map(|extent| extent.method);
-    Ok(Object { entry, properties: description.flat_properties(), description, method, body })
+    let (description, description::Access { grants, encryption }) =
+        description::read_all(view, &key, head)?;
+    let (properties, method) = (description.flat_properties(), head.method());
+    Ok(Object { entry, properties, description, grants, encryption, method, body })
 }
 
 /// What [`locate`] finds, without its chunk table; what was drained, too.
@@ -98,7 +152,8 @@ pub fn outline(
 ) -> Result<Outline, Failure> {
     let (entry, head) = existing(view, container, name, lookup.into())?;
     check_body(name, &head)?;
-    let extents = head.extents().iter().map(|extent| ExtentOutline {
+    let extents = extents_of(view, &head)?;
+    let extents = extents.iter().map(|extent| ExtentOutline {
         blob: extent.blob,
         origin: extent.origin,
         policy: extent.policy.clone(),
@@ -133,10 +188,12 @@ pub fn rows(
         let message = format!("version {version} of object {name} has no extent {blob} any more");
         Error::not_found(Subject::Object, message)
     };
-    let extent = head.extents().iter().find(|extent| extent.blob == *blob).ok_or_else(gone)?;
+    let extent = owner::meant(view, (container, name, version), blob)?
+        .extent(view, blob)?
+        .ok_or_else(gone)?;
     let mut rows = Vec::new();
     let wanted = limit.min(MAX_ROWS_AT_ONCE) as usize;
-    for run in chunks::runs_from(view, extent, first) {
+    for run in chunks::runs_from(view, &extent, first) {
         if rows.len() >= wanted {
             break;
         }
@@ -193,7 +250,7 @@ pub(crate) fn missing(name: &ObjectName, which: Which) -> Error {
     Error::not_found(Subject::Object, message)
 }
 
-/// The version that a blob became, if it was committed and is there still.
+/// The version or part that a blob became, if it was committed and is there still.
 pub fn blob_owner(view: &dyn Read, blob: &BlobId) -> Result<Option<owner::Owner>, Failure> {
     Ok(kv::get(view, owner::key(blob).as_bytes())?)
 }
@@ -203,15 +260,12 @@ pub fn is_barred(view: &dyn Read, blob: &BlobId) -> Result<bool, Failure> {
     Ok(view.get(barred::key(blob).as_bytes())?.is_some())
 }
 
-/// The volume on which a chunk is, if the chunk table of a committed version names exactly this
-/// chunk. What no version names may be garbage, once the fence is behind its write id.
+/// The volume on which a chunk is, if the chunk table of a version or a part names exactly this
+/// chunk. Any other chunk may be garbage, once the fence is behind its write id.
 pub fn find_chunk(view: &dyn Read, chunk: &ChunkName) -> Result<Option<VolumeId>, Failure> {
     let Some(owner) = blob_owner(view, &chunk.blob)? else { return Ok(None) };
-    let head = head::exact(view, &owner.container, &owner.object, owner.version)?;
-    let extents = head.iter().flat_map(head::Head::extents);
-    let mut extents = extents.filter(|extent| extent.blob == chunk.blob);
-    let Some(extent) = extents.next() else { return Ok(None) };
-    let row = chunks::row(view, extent, chunk.metachunk)?;
+    let Some(extent) = owner.extent(view, &chunk.blob)? else { return Ok(None) };
+    let row = chunks::row(view, &extent, chunk.metachunk)?;
     let row = row.filter(|row| row.write_of(chunk.position) == chunk.write);
     Ok(row.and_then(|row| row.volumes.get(usize::from(chunk.position)).copied().flatten()))
 }

@@ -1,7 +1,7 @@
 //! What workers take from the queues.
 
 use crate::{
-    ContainerState, DeletionKey, Failure, RepairKey,
+    ContainerState, DatedState, DeletionKey, Failure, RepairKey,
     kv::{self, deletion, inbound, key::Parts, outbox as kv_outbox, repair},
 };
 use model::{ChunkName, ContainerId, PartitionId, VolumeId};
@@ -15,7 +15,7 @@ const MAX_DUE_CHUNKS: usize = 16_384;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OutboxBatch {
     /// In order of their indexes, none left out up to the last.
-    pub states: Vec<ContainerState>,
+    pub states: Vec<DatedState>,
     /// Where to go on: everything up to this index is in it or before it.
     pub upto: u64,
     /// Whether there is more behind it.
@@ -36,9 +36,10 @@ pub fn outbox(view: &dyn Read, after: u64, limit: usize) -> Result<OutboxBatch, 
             break;
         }
         let index = Parts::of(&key).u64().ok_or_else(|| kv::misshapen(&key))?;
-        let kv_outbox::State { account, container, counters } = kv::decode(&key, &value)?;
+        let kv_outbox::State { account, container, counters, created } = kv::decode(&key, &value)?;
         batch.upto = index;
-        batch.states.push(ContainerState { index, account, container, counters });
+        let state = ContainerState { index, account, container, counters };
+        batch.states.push(DatedState { state, created });
     }
     Ok(batch)
 }
@@ -91,6 +92,11 @@ pub fn due_deletions(
         }
     }
     Ok(due)
+}
+
+/// The earliest log time, from `from` on, at which parts that are left over may be removed.
+pub fn first_leftover(view: &dyn Read, from: u64) -> Result<Option<u64>, Failure> {
+    Ok(kv::leftover::from(view, from).next().transpose()?.map(|(due, _)| due))
 }
 
 /// An entry of the repair queue.

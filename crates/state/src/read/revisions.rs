@@ -116,6 +116,8 @@ impl<'a> Reader<'a> {
             notes: head.notes.clone(),
             checksum: head.checksum.clone(),
             lock: head.lock,
+            owner: head.owner.clone(),
+            parts: head.parts(),
             policy: head.policy.clone(),
             created: head.created,
             modified: head.modified,

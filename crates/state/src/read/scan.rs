@@ -1,11 +1,13 @@
 //! Scans of all chunk tables for the chunks of a volume.
 
 use crate::{
-    Damage, Failure, Fatal, PAGE_ROWS, ScanCursor,
+    Damage, Failure, Fatal, PAGE_ROWS, PartCursor, ScanCursor,
     kv::{
         self, chunks,
-        head::{self, Head},
+        head::{self, Body, Head},
         key::Key,
+        owner::{self, Owner},
+        part::{self, Part},
         scan::{self, VolumeScan},
     },
 };
@@ -66,12 +68,42 @@ pub fn scan_volume(
     Ok(page)
 }
 
-/// A version under the scan.
+/// As [`scan_volume`], among the parts of uploads. Returns the chunks, and where to go on.
+pub fn scan_parts(
+    view: &dyn Read,
+    volume: VolumeId,
+    from: PartCursor,
+    limit: usize,
+) -> Result<(Vec<Damage>, Option<PartCursor>), Failure> {
+    let (mut found, mut rows) = (Vec::new(), 0);
+    for (looked_at, pair) in (0..).zip(kv::between(view, &part::key(from.part), &part::all())) {
+        let (key, value) = pair?;
+        let part = part::parse(&key)?;
+        let first = if part == from.part { from.row } else { 0 };
+        let rest = match looked_at < MAX_VERSIONS {
+            true => Scanned::of_part(view, &key, &value)?.scan(
+                view,
+                volume,
+                (0, first),
+                limit.max(1),
+                &mut rows,
+                &mut found,
+            )?,
+            false => Some((0, first)),
+        };
+        if let Some((_, row)) = rest {
+            return Ok((found, Some(PartCursor { part, row })));
+        }
+    }
+    Ok((found, None))
+}
+
+/// A version or a part under the scan.
 struct Scanned {
     container: ContainerId,
     object: ObjectName,
     version: Version,
-    head: Head,
+    extents: Vec<head::Extent>,
 }
 
 impl Scanned {
@@ -80,8 +112,19 @@ impl Scanned {
             container: head::container(key)?,
             object: head::name(key)?.parse().map_err(|_| kv::misshapen(key))?,
             version: head::split(key)?.1,
-            head: kv::decode(key, value)?,
+            extents: match kv::decode::<Head>(key, value)?.body {
+                Body::Extents(extents) => extents,
+                _ => Vec::new(),
+            },
         })
+    }
+
+    fn of_part(view: &dyn Read, key: &[u8], value: &[u8]) -> Result<Self, Fatal> {
+        let Part { blob, extent, .. } = kv::decode(key, value)?;
+        let owner = kv::get(view, owner::key(&blob).as_bytes())?;
+        let Owner { container, object, version, .. } =
+            owner.ok_or_else(|| kv::unreadable(key, "its blob has no owner".into()))?;
+        Ok(Self { container, object, version, extents: Vec::from_iter(extent) })
     }
 
     fn is_at(&self, at: &ScanCursor) -> bool {
@@ -103,7 +146,7 @@ impl Scanned {
         rows: &mut u64,
         found: &mut Vec<Damage>,
     ) -> Result<Option<(u32, u32)>, Fatal> {
-        for (number, table) in (0..).zip(self.head.extents()).skip(extent as usize) {
+        for (number, table) in (0..).zip(&self.extents).skip(extent as usize) {
             let mut at = if number == extent { row } else { 0 };
             while at < table.rows {
                 if found.len() >= limit || *rows >= MAX_ROWS {

@@ -158,8 +158,8 @@ fn an_outbox_batch_goes_on_where_the_last_one_ended() {
     loop {
         let batch = read::outbox(&machine.memory, after, 3).unwrap();
         assert!(batch.states.len() <= 3);
-        assert!(batch.states.iter().all(|s| s.index > after && s.index <= batch.upto));
-        all.extend(batch.states);
+        assert!(batch.states.iter().all(|s| s.state.index > after && s.state.index <= batch.upto));
+        all.extend(batch.states.into_iter().map(|dated| dated.state));
         after = batch.upto;
         if !batch.more {
             break;

@@ -75,7 +75,7 @@ fn every_command_reads_back() {
     numbers.sort_unstable();
     numbers.dedup();
     // A new command needs a sample: it is at the end, and this number grows.
-    assert_eq!(numbers, (0..55).collect::<Vec<u8>>());
+    assert_eq!(numbers, (0..69).collect::<Vec<u8>>());
 }
 
 #[test]
@@ -107,6 +107,10 @@ fn formats_of_later_levels_stay_as_they_are() {
         ["8ea5035cb4dcf72d", "ec96956bd7cc4440"],
         ["17b607041d631b2b", "08e0e24c59992720"],
         ["367fbecba9bf0b10", "fc3baa52f042ff84"],
+        ["49a8f3fbc145bcea", "394cbe5589a43f3d"],
+        ["1256613fd5bf5082", "9a93a78e803ef3ba"],
+        ["ae448149097f5c11", "bcf62b55279149f7"],
+        ["116e24bd3f917468", "f4c17d38261bca14"],
     ];
     assert_eq!(digests.collect::<Vec<_>>(), recorded);
 }
@@ -215,7 +219,13 @@ fn read_as_all(key: &[u8], value: &[u8]) {
     let _ = kv::decode::<partition::Partition>(key, value);
     let _ = kv::decode::<StateHash>(key, value);
     let _ = kv::decode::<account::Account>(key, value);
-    let _ = kv::decode::<crate::ContainerCounters>(key, value);
+    let _ = kv::decode::<kv::listed::Listed>(key, value);
+    let _ = kv::decode::<kv::access_key::AccessKey>(key, value);
+    let _ = kv::decode::<kv::access_key::MasterKey>(key, value);
+    let _ = kv::decode::<kv::document::Document>(key, value);
+    let _ = kv::decode::<kv::event::Event>(key, value);
+    let _ = kv::decode::<kv::job::JobRecord>(key, value);
+    let _ = kv::decode::<model::Claim>(key, value);
     let _ = kv::decode::<inbound::Mark>(key, value);
     let _ = kv::decode::<container::Container>(key, value);
     let _ = kv::decode::<head::Head>(key, value);
@@ -240,6 +250,9 @@ fn read_as_all(key: &[u8], value: &[u8]) {
     let _ = kv::decode::<volume::VolumeRecord>(key, value);
     let _ = kv::decode::<volume::Number>(key, value);
     let _ = kv::decode::<user::UserRecord>(key, value);
+    let _ = kv::decode::<kv::upload::Upload>(key, value);
+    let _ = kv::decode::<kv::part::Part>(key, value);
+    let _ = kv::decode::<kv::layout::Layout>(key, value);
     let _ = user::name(value);
     let _ = kv::decode::<Present>(key, value);
 }
@@ -252,6 +265,13 @@ fn the_samples_make_every_kind_of_record() {
         let applied = apply(&memory, &entry).unwrap();
         kinds.extend(applied.changes.iter().map(|(key, _)| key[0]));
         memory.write(applied.changes);
+    }
+    for level in 2..=FEATURE_LEVEL {
+        let mut machine = samples::partition_at(level);
+        for command in samples::of_level(level) {
+            machine.ok(command);
+            kinds.extend(machine.memory.0.keys().map(|key| key[0]));
+        }
     }
     let reserved = [Kind::Inline as u8];
     let all = Kind::ALL.iter().map(|k| *k as u8).filter(|k| !reserved.contains(k));

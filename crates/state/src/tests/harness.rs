@@ -223,7 +223,7 @@ impl Machine {
         let batch = read::outbox(&self.memory, 0, 1000).unwrap();
         assert!(!batch.more);
         assert_eq!(read::status(&self.memory).unwrap().outbox, batch.states.len() as u64);
-        batch.states
+        batch.states.into_iter().map(|dated| dated.state).collect()
     }
 
     pub(super) fn deletions(&self) -> Vec<read::DueDeletion> {

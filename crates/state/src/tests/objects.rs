@@ -2,9 +2,10 @@
 
 use super::harness::{Machine, START, id, properties};
 use crate::{
-    Answer, Command, Commit, DescribeObject, Drain, Expire, FEATURE_LEVEL, Flush, LockContainer,
-    LockObject, MakeCurrent, PropertyChanges, Purge, RemoveObject, StoreObject, Truncate,
-    UpdateContainer, UpdateObject, VERSIONS_ENABLED, read,
+    AbortUpload, Answer, Command, Commit, CompleteUpload, CreateUpload, DescribeObject, Drain,
+    Expire, FEATURE_LEVEL, Flush, LockContainer, LockObject, MakeCurrent, PropertyChanges, Purge,
+    RemoveObject, RemoveParts, StoreObject, StorePart, Truncate, UpdateContainer, UpdateObject,
+    VERSIONS_ENABLED, read,
 };
 use model::{
     ContainerId, ContainerLock, DefaultRetention, DescriptionChanges, ListQuery, ListedName,
@@ -27,7 +28,7 @@ macro_rules! commands {
 }
 
 commands!(Commit DescribeObject Drain Flush LockObject MakeCurrent Purge RemoveObject StoreObject
-    Truncate UpdateContainer UpdateObject);
+    Truncate UpdateContainer UpdateObject AbortUpload CompleteUpload CreateUpload RemoveParts StorePart);
 
 pub(super) fn container() -> ContainerId {
     id("a", "c")
@@ -47,7 +48,7 @@ pub(super) fn remove(rules: Rules, which: Which) -> RemoveObject {
         missing: None,
         bypass: false,
         delete_grace: 1000,
-        reserved: None,
+        cause: None,
     }
 }
 
@@ -64,7 +65,7 @@ pub(super) fn describe(rules: Rules, which: Which) -> DescribeObject {
         which,
         changes: DescriptionChanges::default(),
         delete_at: None,
-        reserved: None,
+        grants: None,
     }
 }
 

@@ -1,6 +1,8 @@
 //! One of everything.
 
+mod buckets;
 mod levels;
+mod uploads;
 
 pub(super) use levels::{of_level, partition_at};
 

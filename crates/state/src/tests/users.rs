@@ -4,15 +4,19 @@ use super::harness::Machine;
 use crate::{Answer, Command, InitCluster, PutUser, read};
 use model::{ClusterId, ErrorKind, KeyHash, Node, NodeId, Policy, Role, UserName};
 
-fn machine() -> Machine {
-    let mut machine = Machine::new();
-    machine.ok(Command::InitCluster(InitCluster {
+pub(super) fn init_cluster() -> Command {
+    Command::InitCluster(InitCluster {
         cluster: ClusterId([1; 16]),
         nodes: vec![Node { id: NodeId(1), address: "h:1".into() }],
         partitions: 1,
         policies: Policy::built_in(),
         default_policy: "EC63".parse().unwrap(),
-    }));
+    })
+}
+
+fn machine() -> Machine {
+    let mut machine = Machine::new();
+    machine.ok(init_cluster());
     machine
 }
 
@@ -24,7 +28,7 @@ fn hash(byte: u8) -> KeyHash {
     KeyHash::try_from(vec![byte]).unwrap()
 }
 
-fn create(user: &str, role: Role) -> Command {
+pub(super) fn create(user: &str, role: Role) -> Command {
     let (role, key) = (Some(role), Some(hash(1)));
     Command::PutUser(PutUser { name: name(user), role, key, create: true })
 }

@@ -116,7 +116,7 @@ impl Content {
         Ok(Self {
             length: Some(download.length()),
             size: Some(entry.size),
-            etag: entry.etag(),
+            etag: if entry.parts.is_some() { entry.notes.etag.clone() } else { entry.etag() },
             parts: download.err_into().boxed(),
         })
     }

@@ -44,9 +44,11 @@ pub fn pairs(pairs: &Properties) -> String {
     pairs.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" ")
 }
 
-/// The lines that only some versions have: their ends, lock and tags.
+/// The lines that only some versions have: their parts, owner, ends, lock and tags.
 fn particulars(entry: &ObjectEntry) -> String {
     let mut lines = Vec::new();
+    lines.extend(entry.parts.map(|parts| ("parts", parts.count.to_string())));
+    lines.extend(entry.owner.as_ref().map(|owner| ("owner", printable(owner.as_str()))));
     lines.extend(entry.current_since.map(|at| ("current", format!("since {}", time::rfc3339(at)))));
     lines.extend(entry.current_until.map(|at| ("current", format!("until {}", time::second(at)))));
     let waits = entry.lock.expiry(entry.delete_at) != entry.delete_at;

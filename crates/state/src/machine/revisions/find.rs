@@ -4,6 +4,7 @@ use super::{Context, Revisions};
 use crate::{
     Failure, Fatal, Stored,
     kv::{
+        container::Container,
         description,
         head::{self, Head, Versioned},
         properties,
@@ -112,16 +113,21 @@ impl Revisions<'_> {
 
     /// The answer about a version, of a command that brought no chunks.
     pub(crate) fn stored(&self, version: Version, head: &Head) -> Stored {
-        Stored {
-            id: self.container.id_of(version, head.is_null(version)),
-            version,
-            time: head.modified,
-            etag: head.content_etag(),
-            blob: head.blob,
-            content: head.content,
-            size: head.size,
-            tolerance: MAX_WIDTH as u32,
-            dropped: 0,
-        }
+        stored(self.container, version, head)
+    }
+}
+
+/// As [`Revisions::stored`].
+pub(crate) fn stored(container: &Container, version: Version, head: &Head) -> Stored {
+    Stored {
+        id: container.id_of(version, head.is_null(version)),
+        version,
+        time: head.modified,
+        etag: head.content_etag(),
+        blob: head.blob,
+        content: head.content,
+        size: head.size,
+        tolerance: MAX_WIDTH as u32,
+        dropped: 0,
     }
 }

@@ -245,7 +245,7 @@ impl Run {
             policy: entry.policy.clone(),
             description: shown.unwrap().description,
             delete_at: entry.delete_at,
-            reserved: None,
+            protection: model::Protection::default(),
         }))
     }
 }

@@ -6,6 +6,7 @@ use crate::{
     tests::{
         harness::{Machine, START, blob, create_container, extent, id, properties},
         objects::*,
+        users,
     },
 };
 use model::{
@@ -23,6 +24,13 @@ pub(in crate::tests) fn partition_at(level: u32) -> Machine {
     assert_eq!(machine.put_commit(machine.old_version(1)), OLD);
     machine.ok(machine.old_pointer(OLD, Some(NOW + 50)));
     machine.ok(Command::RaiseFeatureLevel { level });
+    if level == 6 {
+        super::uploads::prepare(&mut machine);
+    }
+    if level == crate::KEYS_LEVEL {
+        machine.ok(users::init_cluster());
+        machine.ok(users::create("a:u", model::Role::Writer));
+    }
     machine
 }
 
@@ -32,6 +40,10 @@ pub(in crate::tests) fn of_level(level: u32) -> Vec<Command> {
         2 => versions(),
         3 => settings(Versioning::Newest(2)),
         4 => locks(),
+        5 => super::buckets::keys(),
+        6 => super::uploads::commands(),
+        7 => super::buckets::documents(),
+        8 => super::buckets::jobs(),
         _ => panic!("level {level} needs samples"),
     }
 }
@@ -137,7 +149,7 @@ fn import() -> Command {
         policy: "EC22".parse().unwrap(),
         description: description(ChecksumAlgorithm::Sha1),
         delete_at: Some(9),
-        reserved: None,
+        protection: model::Protection::default(),
     }))
 }
 

@@ -98,7 +98,8 @@ impl Changed {
         let modified = Mtime::from_micros(entry.modified);
         let kept = properties.and_then(|properties| properties.get(PROPERTY));
         // Without a hash, the content was changed after it was stored, and its time was not.
-        let kept = kept.filter(|_| entry.hash.is_some());
+        // One made of parts never has a hash, and is never changed.
+        let kept = kept.filter(|_| entry.hash.is_some() || entry.parts.is_some());
         match kept.and_then(|kept| Mtime::from_property(kept)) {
             Some(at) => Self { at, is_kept: true, is_proof: at.is_settled(modified) },
             None => Self { at: modified, is_kept: false, is_proof: true },
@@ -140,6 +141,8 @@ mod tests {
             checksum: None,
             lock: model::Lock::default(),
             tags: None,
+            owner: None,
+            parts: None,
             marker: false,
             drained: false,
             content: model::ContentId([0; 16]),

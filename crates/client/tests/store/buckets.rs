@@ -1,0 +1,82 @@
+//! Bucket names, documents, events and jobs.
+
+use crate::cluster::{Cluster, account, container, object, stones};
+use cairn_client::{
+    Cause, Client, Container, DocumentKind, Error, EventKind, JobCounts, JobId, JobStep, Via,
+};
+
+async fn with_document(client: &Client, name: &str, kind: DocumentKind) -> Container {
+    let (acme, name) = (account("acme"), container(name));
+    client.create_container(&acme, &name).await.unwrap();
+    let made = client.show_container(&acme, &name).await.unwrap();
+    client.put_document(&made, kind, Some(b"rules".to_vec())).await.unwrap();
+    client.show_container(&acme, &name).await.unwrap()
+}
+
+#[tokio::test]
+async fn a_bucket_has_one_account_and_its_documents() {
+    let cluster = Cluster::start().await;
+    let (client, acme, name) = (&cluster.client, account("acme"), container("stones"));
+    let buckets = client.buckets();
+    let claim = buckets.claim(&acme, &name, None).await.unwrap();
+    assert_eq!(buckets.claim(&account("other"), &name, None).await.unwrap(), claim);
+    assert_eq!(buckets.show(&name).await.unwrap().as_ref(), Some(&claim));
+    buckets.release(&name, &claim).await.unwrap();
+    assert_eq!(buckets.show(&name).await.unwrap(), None);
+
+    for kind in DocumentKind::ALL {
+        let made = with_document(client, "stones", kind).await;
+        let expected = (made.documents[&kind], b"rules".to_vec());
+        assert_eq!(client.document(&acme, &name, kind).await.unwrap(), Some(expected));
+        client.put_document(&made, kind, None).await.unwrap();
+        assert_eq!(client.document(&acme, &name, kind).await.unwrap(), None);
+    }
+    let listed = client.list_containers(&acme).await.unwrap().items.remove(0).entry().unwrap();
+    assert_eq!(listed.created, Some(client.show_container(&acme, &name).await.unwrap().created));
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn jobs_of_all_partitions_are_found_and_taken_once() {
+    let cluster = Cluster::start().await;
+    let jobs = cluster.client.jobs();
+    assert_eq!(jobs.due(9).await.unwrap(), []);
+    for name in ["a", "b", "c", "d", "e"] {
+        with_document(&cluster.client, name, DocumentKind::Lifecycle).await;
+    }
+    let all = jobs.page(None).await.unwrap();
+    assert_eq!(jobs.page(Some(&all[1])).await.unwrap(), all[2..5]);
+
+    let (first, counts) =
+        (jobs.due(1).await.unwrap().remove(0), JobCounts { seen: 3, done: 2, failed: 1 });
+    let hold = JobStep::Hold { lease: 300_000_000, cursor: Vec::new(), counts };
+    let held = jobs.record(&first, JobId([1; 16]), hold.clone()).await.unwrap();
+    assert!(matches!(jobs.record(&first, JobId([2; 16]), hold).await, Err(Error::Conflict(_))));
+    assert_eq!(jobs.due(9).await.unwrap().len(), 4);
+    let ended =
+        jobs.record(&held, JobId([1; 16]), JobStep::End { counts, pause: 0 }).await.unwrap();
+    assert_eq!(ended.last.unwrap().counts, counts);
+    assert_eq!(jobs.of(&first.account, &first.container).await.unwrap(), [ended]);
+    assert_eq!(jobs.due(9).await.unwrap().len(), 5);
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn events_wait_until_they_are_done() {
+    let cluster = Cluster::start().await;
+    let (client, o) = (&cluster.client, object("o"));
+    let Container { account, name, .. } =
+        with_document(client, "stones", DocumentKind::Notifications).await;
+    let cause = Cause { user: "acme:u".parse().ok(), address: "::1".parse().ok(), via: Via::Form };
+    stones(client).put_object(&o, "one").cause(cause.clone()).await.unwrap();
+    stones(client).delete_object(&o).await.unwrap();
+
+    let jobs = client.jobs();
+    let events = jobs.events(&account, &name, 9).await.unwrap();
+    let told: Vec<_> = events.iter().map(|it| (it.kind, it.size, it.cause.clone())).collect();
+    assert_eq!(told, [(EventKind::Stored, 3, cause), (EventKind::Removed, 0, Cause::default())]);
+    jobs.events_done(&account, &name, events[0].id).await.unwrap();
+    assert_eq!(jobs.events(&account, &name, 9).await.unwrap(), events[1..]);
+    assert_eq!(jobs.due(9).await.unwrap()[0].waiting, 1);
+    cluster.stop().await;
+}

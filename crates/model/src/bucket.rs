@@ -1,0 +1,71 @@
+//! The additions that make a container a bucket of S3: a global name, and documents.
+
+use crate::{AccountName, ContainerName, JobKind, Slot};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The longest document, in bytes.
+pub const MAX_DOCUMENT_BYTES: usize = 128 * 1024;
+
+/// An account's claim of a bucket name.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Claim {
+    /// The account.
+    pub account: AccountName,
+    /// Log time at which it was made or last renewed, in microseconds since 1970.
+    pub time: u64,
+}
+
+impl Claim {
+    /// The slot that keeps the claim of a name.
+    pub fn slot(bucket: &ContainerName) -> Slot {
+        let [first, second, ..] = *blake3::hash(bucket.as_str().as_bytes()).as_bytes();
+        Slot(u16::from_be_bytes([first, second]))
+    }
+}
+
+/// The documents of a container, each with a revision that grows with every change.
+pub type Documents = BTreeMap<DocumentKind, u64>;
+
+/// A setting of a container whose bytes only gateways understand. Records know the kinds by their
+/// numbers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[allow(missing_docs, reason = "the names are those of S3's settings")]
+pub enum DocumentKind {
+    Acl,
+    Policy,
+    PublicAccess,
+    Ownership,
+    Cors,
+    Lifecycle,
+    Website,
+    Notifications,
+    Encryption,
+    Tags,
+}
+
+impl DocumentKind {
+    /// Every kind, in the order of its number.
+    pub const ALL: [Self; 10] = [
+        Self::Acl,
+        Self::Policy,
+        Self::PublicAccess,
+        Self::Ownership,
+        Self::Cors,
+        Self::Lifecycle,
+        Self::Website,
+        Self::Notifications,
+        Self::Encryption,
+        Self::Tags,
+    ];
+
+    /// The job that exists as long as a container has such a document.
+    pub fn job(self) -> Option<JobKind> {
+        match self {
+            Self::Lifecycle => Some(JobKind::Lifecycle),
+            Self::Notifications => Some(JobKind::Notifications),
+            _ => None,
+        }
+    }
+}

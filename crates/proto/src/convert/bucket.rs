@@ -1,0 +1,53 @@
+//! Access keys, claims of bucket names, and documents.
+
+use super::unknown;
+use crate::v1;
+use model::{AccessKey, Claim, DocumentKind, Documents, Error};
+
+/// A kind of document from a message.
+pub fn document_kind_from(number: i32) -> Result<DocumentKind, Error> {
+    let found = DocumentKind::ALL.into_iter().find(|kind| document_kind_to(*kind) == number);
+    found.ok_or_else(|| unknown("kind of document", number))
+}
+
+/// A kind of document for a message.
+pub fn document_kind_to(kind: DocumentKind) -> i32 {
+    kind as i32 + 1
+}
+
+/// Kinds of later releases are left out, so that applications can still use the container.
+pub(super) fn documents_from(list: Vec<v1::DocumentRevision>) -> Documents {
+    list.into_iter().filter_map(|m| Some((document_kind_from(m.kind).ok()?, m.revision))).collect()
+}
+
+pub(super) fn documents_to(documents: Documents) -> Vec<v1::DocumentRevision> {
+    let one = |(kind, revision)| v1::DocumentRevision { kind: document_kind_to(kind), revision };
+    documents.into_iter().map(one).collect()
+}
+
+impl TryFrom<v1::Claim> for Claim {
+    type Error = Error;
+    fn try_from(m: v1::Claim) -> Result<Self, Error> {
+        Ok(Self { account: m.account.parse()?, time: m.time })
+    }
+}
+
+impl From<Claim> for v1::Claim {
+    fn from(claim: Claim) -> Self {
+        Self { account: claim.account.to_string(), time: claim.time }
+    }
+}
+
+impl TryFrom<v1::AccessKey> for AccessKey {
+    type Error = Error;
+    fn try_from(m: v1::AccessKey) -> Result<Self, Error> {
+        let v1::AccessKey { id, user, created, enabled, policy } = m;
+        Ok(Self { id: id.parse()?, user: user.parse()?, created, enabled, policy })
+    }
+}
+
+impl From<AccessKey> for v1::AccessKey {
+    fn from(AccessKey { id, user, created, enabled, policy }: AccessKey) -> Self {
+        Self { id: id.to_string(), user: user.to_string(), created, enabled, policy }
+    }
+}

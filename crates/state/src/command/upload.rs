@@ -1,0 +1,159 @@
+//! Commands on uploads made of parts, from feature level 6 on.
+
+use super::{Command, CommitExtent, CommitMode, ImportBody, Reserved};
+use model::{
+    BlobId, Cause, Checksum, Condition, ContainerId, ContentId, Description, Hash, JobId, Lock,
+    ObjectName, PolicyName, Protection, Rules, UploadId, UserName,
+};
+use serde::{Deserialize, Serialize};
+
+/// Begins an upload.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CreateUpload {
+    /// The container.
+    pub container: ContainerId,
+    /// The job that makes a snapshot, if the container is its hidden target.
+    pub job: Option<JobId>,
+    /// The object's name.
+    pub object: ObjectName,
+    /// The end of the upload's id, behind the container's slot and log time.
+    pub random: [u8; 7],
+    /// The user who begins it.
+    pub initiator: Option<UserName>,
+    /// The policy that its parts are written with.
+    pub policy: PolicyName,
+    /// The description of the object. Its checksum may have an empty value.
+    pub description: Description,
+    /// Owner, access list and encryption of the object.
+    pub protection: Protection,
+    /// The lock of the object.
+    pub lock: Lock,
+    /// Always absent.
+    pub reserved: Option<Reserved>,
+}
+
+/// Adds a part to an open upload, in place of the one with its number.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StorePart {
+    /// The container.
+    pub container: ContainerId,
+    /// The job that makes a snapshot, if the container is its hidden target.
+    pub job: Option<JobId>,
+    /// The object's name.
+    pub object: ObjectName,
+    /// The upload.
+    pub upload: UploadId,
+    /// The part's number: 1 to [`model::MAX_PARTS`].
+    pub number: u32,
+    /// The blob that was prepared for it.
+    pub blob: BlobId,
+    /// Its chunks; none for an empty part.
+    pub extent: Option<CommitExtent>,
+    /// Its bytes.
+    pub size: u64,
+    /// BLAKE3 of the stored bytes.
+    pub hash: Hash,
+    /// Its MD5.
+    pub md5: [u8; 16],
+    /// The checksum that the writer gave.
+    pub checksum: Option<Checksum>,
+    /// As [`model::Part::salt`].
+    pub salt: Option<[u8; 12]>,
+    /// Always absent.
+    pub reserved: Option<Reserved>,
+}
+
+/// Makes a version of parts of an upload. Its other parts are removed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CompleteUpload {
+    /// The container.
+    pub container: ContainerId,
+    /// The object's name.
+    pub object: ObjectName,
+    /// The upload.
+    pub upload: UploadId,
+    /// The parts of the version.
+    pub parts: Selection,
+    /// Conditions on the current version.
+    pub conditions: Vec<Condition>,
+    /// Whose rules it follows.
+    pub rules: Rules,
+    /// Any mode but `Append`.
+    pub mode: CommitMode,
+    /// The content id that the writer chose. It must be new in the container.
+    pub content_id: Option<ContentId>,
+    /// The entity tag of the version.
+    pub etag: String,
+    /// The checksum of the version.
+    pub checksum: Option<Checksum>,
+    /// As [`StoreObject::delete_at`](crate::StoreObject::delete_at).
+    pub delete_at: Option<u64>,
+    /// The request, for the event (level 8).
+    pub cause: Option<Cause>,
+    /// How long the chunks of versions it replaces are kept, in microseconds.
+    pub delete_grace: u64,
+    /// Always absent.
+    pub reserved: Option<Reserved>,
+}
+
+/// Parts of an upload as a writer saw them, in a form that fits into a log entry.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Selection {
+    /// The first and the last of each run of consecutive numbers.
+    pub(crate) runs: Vec<(u32, u32)>,
+    /// BLAKE3 over number and blob of each part.
+    pub(crate) digest: Hash,
+}
+
+impl Selection {
+    /// Selects parts by number and blob. Commands are refused unless the numbers rise.
+    pub fn of(parts: impl IntoIterator<Item = (u32, BlobId)>) -> Self {
+        let (mut runs, mut hasher) = (Vec::<(u32, u32)>::new(), blake3::Hasher::new());
+        for (number, blob) in parts {
+            hasher.update(&number.to_be_bytes()).update(&blob.0);
+            match runs.last_mut() {
+                Some((_, last)) if last.checked_add(1) == Some(number) => *last = number,
+                _ => runs.push((number, number)),
+            }
+        }
+        Self { runs, digest: Hash(*hasher.finalize().as_bytes()) }
+    }
+}
+
+/// Ends an open upload and removes its parts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AbortUpload {
+    /// The container.
+    pub container: ContainerId,
+    /// The object's name.
+    pub object: ObjectName,
+    /// The upload.
+    pub upload: UploadId,
+    /// Always absent.
+    pub reserved: Option<Reserved>,
+}
+
+/// Removes parts that belong to neither a version nor an open upload, and queues their chunks for
+/// deletion, as far as the bounds of one command let it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RemoveParts {
+    /// Parts that were due before this log time are not looked for.
+    pub from: u64,
+    /// Parts that are due after this log time stay. It is ahead while the store is full.
+    pub upto: u64,
+}
+
+impl Command {
+    /// How many parts the command makes a version of. It reads a record for each.
+    pub fn assembled_parts(&self) -> u64 {
+        let parts = match self {
+            Self::CompleteUpload(command) => &command.parts,
+            Self::ImportObject(command) => match &command.body {
+                ImportBody::Parts { parts, .. } => parts,
+                ImportBody::Marker | ImportBody::Content { .. } => return 0,
+            },
+            _ => return 0,
+        };
+        parts.runs.iter().map(|(first, last)| u64::from(last.saturating_sub(*first)) + 1).sum()
+    }
+}

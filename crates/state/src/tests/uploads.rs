@@ -1,0 +1,194 @@
+//! Uploads made of parts: their commands with everything filled in, and their tests.
+
+mod lives;
+mod races;
+mod random;
+mod reads;
+mod repairs;
+
+use super::{
+    harness::{Machine, blob, extent, id},
+    objects::{container, object},
+};
+use crate::{
+    AbortUpload, Answer, Command, CommitMode, CompleteUpload, CreateSnapshot, CreateUpload,
+    ImportBody, ImportObject, RemoveParts, Selection, StorePart, kv::Kind, read,
+};
+use model::{
+    BlobId, ContentId, Description, Encryption, Grant, Grantee, Hash, JobId, KeyHolder, Lock,
+    Permission, Properties, Protection, Rules, Sealed, UploadId, Version, Versioning,
+};
+use std::collections::BTreeSet;
+
+/// The job that makes the snapshot `a/s`.
+pub(super) const JOB: JobId = JobId([5; 16]);
+
+pub(super) fn create() -> CreateUpload {
+    CreateUpload {
+        container: container(),
+        job: None,
+        object: object(),
+        random: [9; 7],
+        initiator: None,
+        policy: "EC22".parse().unwrap(),
+        description: Description::default(),
+        protection: Protection::default(),
+        lock: Lock::default(),
+        reserved: None,
+    }
+}
+
+pub(super) fn complete(upload: UploadId, parts: &[(u32, BlobId)]) -> CompleteUpload {
+    CompleteUpload {
+        container: container(),
+        object: object(),
+        upload,
+        parts: Selection::of(parts.iter().copied()),
+        conditions: Vec::new(),
+        rules: Rules::S3,
+        mode: CommitMode::Create,
+        content_id: None,
+        etag: format!("e-{}", parts.len()),
+        checksum: None,
+        delete_at: None,
+        cause: None,
+        delete_grace: 1000,
+        reserved: None,
+    }
+}
+
+pub(super) fn abort(upload: UploadId) -> AbortUpload {
+    AbortUpload { container: container(), object: object(), upload, reserved: None }
+}
+
+pub(super) fn protection(by: KeyHolder) -> Protection {
+    let grants = [
+        (Grantee::Account("b".parse().unwrap()), Permission::Read),
+        (Grantee::AllUsers, Permission::Write),
+        (Grantee::AuthenticatedUsers, Permission::ReadAcp),
+        (Grantee::LogDelivery, Permission::WriteAcp),
+        (Grantee::AllUsers, Permission::FullControl),
+    ];
+    Protection {
+        owner: Some("b".parse().unwrap()),
+        grants: Some(grants.map(|(grantee, permission)| Grant { grantee, permission }).into()),
+        encryption: Some(Encryption { by, key: Sealed(vec![4; 60]) }),
+    }
+}
+
+pub(super) fn create_snapshot() -> Command {
+    Command::CreateSnapshot(CreateSnapshot {
+        account: "a".parse().unwrap(),
+        container: "s".parse().unwrap(),
+        source: container(),
+        source_incarnation: 1,
+        job: JOB,
+        policy: None,
+        versioning: Versioning::Suspended,
+        quota: Some(1),
+        properties: Properties::new(),
+    })
+}
+
+pub(super) fn create_hidden() -> CreateUpload {
+    CreateUpload { container: id("a", "s"), job: Some(JOB), ..create() }
+}
+
+pub(super) fn import(part: &StorePart) -> Command {
+    let parts = Selection::of([(part.number, part.blob)]);
+    Command::ImportObject(Box::new(ImportObject {
+        container: part.container,
+        job: JOB,
+        object: object(),
+        version: Version(10),
+        id: None,
+        latest: true,
+        current_since: None,
+        current_until: None,
+        body: ImportBody::Parts { content: ContentId([8; 16]), upload: part.upload, parts },
+        created: 1,
+        modified: 2,
+        policy: "EC22".parse().unwrap(),
+        description: Description::default(),
+        delete_at: None,
+        protection: protection(KeyHolder::Cluster),
+    }))
+}
+
+impl Machine {
+    pub(super) fn begin(&mut self, command: CreateUpload) -> UploadId {
+        match self.run(command) {
+            Ok(Answer::UploadCreated { upload }) => upload,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    /// A part for an upload that was begun by this command.
+    pub(super) fn part_for(
+        &self,
+        of: CreateUpload,
+        upload: UploadId,
+        number: u32,
+        size: u64,
+    ) -> StorePart {
+        let blob = blob(&of.container, self.index as u32 + 1);
+        StorePart {
+            container: of.container,
+            job: of.job,
+            object: of.object,
+            upload,
+            number,
+            blob,
+            extent: (size > 0).then(|| extent(blob, size, 1, self.time).into()),
+            size,
+            hash: Hash([7; 32]),
+            md5: [3; 16],
+            checksum: None,
+            salt: None,
+            reserved: None,
+        }
+    }
+
+    pub(super) fn part(&self, upload: UploadId, number: u32, size: u64) -> StorePart {
+        self.part_for(create(), upload, number, size)
+    }
+
+    /// An upload with parts of these sizes, numbered from 1.
+    pub(super) fn open_upload(&mut self, sizes: &[u64]) -> (UploadId, Vec<(u32, BlobId)>) {
+        let upload = self.begin(create());
+        let parts = (1..).zip(sizes).map(|(number, size)| {
+            let part = self.part(upload, number, *size);
+            self.run(part.clone()).unwrap();
+            (number, part.blob)
+        });
+        (upload, parts.collect())
+    }
+
+    /// Removes all parts that are due, and tells how many commands that took.
+    fn clear_parts(&mut self) -> usize {
+        let (upto, mut commands) = (self.time, 0);
+        while let Some(from) =
+            read::first_leftover(&self.memory, 0).unwrap().filter(|due| *due <= upto)
+        {
+            self.run(RemoveParts { from, upto }).unwrap();
+            commands += 1;
+        }
+        commands
+    }
+
+    /// The blobs with chunks in the deletion queue.
+    fn doomed_blobs(&self) -> BTreeSet<BlobId> {
+        self.deletions().iter().flat_map(|due| &due.chunks).map(|(_, chunk)| chunk.blob).collect()
+    }
+
+    fn has_traces_of_uploads(&self) -> bool {
+        let kinds = [Kind::Upload, Kind::Part, Kind::Layout, Kind::Leftover].map(|kind| kind as u8);
+        self.memory.0.keys().any(|key| kinds.contains(&key[0]))
+    }
+
+    /// Bytes of versions, and of open uploads.
+    fn charged(&self) -> (u64, u64) {
+        let found = read::show_container(&self.memory, &container()).unwrap();
+        (found.bytes, found.uploading)
+    }
+}
