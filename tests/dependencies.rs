@@ -6,8 +6,8 @@ use std::{
     process::Command,
 };
 
-const PURE: [&str; 8] =
-    ["model", "checksum", "erasure", "layout", "recovery", "placement", "diagnosis", "state"];
+const PURE: [&str; 9] =
+    ["model", "checksum", "erasure", "layout", "recovery", "placement", "diagnosis", "s3", "state"];
 const RUNTIMES: [&str; 6] = ["tokio", "hyper", "tonic", "openraft", "disk", "transport"];
 
 /// Each crate of the workspace with what it depends on, tests and build scripts apart.

@@ -1,0 +1,154 @@
+//! The encoding `aws-chunked`, as a state machine that holds no data.
+//!
+//! ```text
+//! SIZE[;chunk-signature=HEX] CRLF DATA CRLF     for each chunk
+//! 0[;chunk-signature=HEX] CRLF
+//! [NAME:VALUE CRLF [x-amz-trailer-signature:HEX CRLF]] CRLF
+//! ```
+
+use crate::{Code, Error, Result, signature::Chain};
+use bytes::{Buf, Bytes};
+use sha2::{Digest, Sha256};
+
+const MAX_LINE_BYTES: usize = 1024;
+const MAX_TRAILER_BYTES: usize = 16 * 1024;
+
+/// A trailer's name in small letters, and its value.
+pub type Trailer = (String, String);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum At {
+    Size,
+    Data { left: u64 },
+    DataEnd,
+    Trailers,
+}
+
+/// A body in chunks.
+pub struct Chunks {
+    at: At,
+    /// The current line so far, or all that follows the last chunk.
+    text: Vec<u8>,
+    chain: Option<Box<Chain>>,
+    /// The current chunk's signature, and the hash of its data so far.
+    signature: String,
+    sha256: Sha256,
+}
+
+fn malformed(rule: &str) -> Error {
+    Code::IncompleteBody.because(format!("The body is not aws-chunked: {rule}."))
+}
+
+/// The refusal of trailers that break `rule`.
+pub fn bad_trailer(rule: &str) -> Error {
+    Code::MalformedTrailerError.because(format!("The body's trailer is malformed: {rule}."))
+}
+
+impl Chunks {
+    /// With a `chain`, every chunk and the trailer must be signed.
+    pub fn new(chain: Option<Box<Chain>>) -> Self {
+        Self {
+            at: At::Size,
+            text: Vec::new(),
+            chain,
+            signature: String::new(),
+            sha256: Sha256::new(),
+        }
+    }
+
+    /// Takes the next data out of `input`, as a slice of it. `None` once `input` is used up.
+    pub fn decode(&mut self, input: &mut Bytes) -> Result<Option<Bytes>> {
+        while !input.is_empty() {
+            match self.at {
+                At::Data { left } => return Ok(Some(self.data(input, left))),
+                At::Size | At::DataEnd => self.line(input)?,
+                At::Trailers if self.text.len() + input.len() > MAX_TRAILER_BYTES => {
+                    return Err(bad_trailer("it can have 16 KiB at most"));
+                }
+                At::Trailers => self.text.extend_from_slice(&std::mem::take(input)),
+            }
+        }
+        Ok(None)
+    }
+
+    fn data(&mut self, input: &mut Bytes, left: u64) -> Bytes {
+        let data = input.split_to(left.min(input.len() as u64) as usize);
+        if self.chain.is_some() {
+            self.sha256.update(&data);
+        }
+        self.at = match left - data.len() as u64 {
+            0 => At::DataEnd,
+            left => At::Data { left },
+        };
+        data
+    }
+
+    fn line(&mut self, input: &mut Bytes) -> Result<()> {
+        let end = input.iter().position(|byte| *byte == b'\n');
+        let taken = end.map_or(input.len(), |end| end + 1);
+        if self.text.len() + taken > MAX_LINE_BYTES {
+            return Err(malformed("the line of a size can have 1 KiB at most"));
+        }
+        self.text.extend_from_slice(&input[..taken]);
+        input.advance(taken);
+        if end.is_none() {
+            return Ok(());
+        }
+        self.at = match self.at {
+            At::DataEnd if self.text == b"\r\n" => At::Size,
+            At::DataEnd => return Err(malformed("a chunk must end where its size says")),
+            _ => self.begin_chunk()?,
+        };
+        self.text.clear();
+        match (&mut self.chain, self.at) {
+            (Some(chain), At::Size | At::Trailers) => {
+                chain.verify_chunk(&self.sha256.finalize_reset(), &self.signature)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn begin_chunk(&mut self) -> Result<At> {
+        let line = str::from_utf8(&self.text).ok().and_then(|line| line.strip_suffix("\r\n"));
+        let line = line.unwrap_or_default();
+        let (size, signature) = match self.chain {
+            Some(_) => (line.split_once(";chunk-signature="))
+                .ok_or_else(|| malformed("each chunk must have a signature"))?,
+            None => (line, ""),
+        };
+        signature.clone_into(&mut self.signature);
+        match u64::from_str_radix(size, 16).ok().filter(|_| !size.starts_with('+')) {
+            Some(0) => Ok(At::Trailers),
+            Some(left) => Ok(At::Data { left }),
+            None => Err(malformed("a chunk must begin with its size in hexadecimal")),
+        }
+    }
+
+    /// Ends the body, and gives its verified trailer.
+    pub fn end(self) -> Result<Option<Trailer>> {
+        if self.at != At::Trailers || !self.text.ends_with(b"\r\n") {
+            return Err(malformed("it must end with an empty chunk and an empty line"));
+        }
+        let text = str::from_utf8(&self.text).map_err(|_| bad_trailer("it must be text"))?;
+        let (mut trailer, mut signature) = (None, None);
+        // MinIO's clients end a trailer with a line feed, and send an empty line before its signature.
+        for line in text.lines().filter(|line| !line.is_empty()) {
+            let (name, value) =
+                line.split_once(':').ok_or_else(|| bad_trailer("it needs a colon"))?;
+            let (name, value) = (name.to_ascii_lowercase(), value.trim());
+            let repeated = match name == "x-amz-trailer-signature" && self.chain.is_some() {
+                true => signature.replace(value).is_some(),
+                false => trailer.replace((name, value.to_owned())).is_some(),
+            };
+            if repeated {
+                return Err(bad_trailer("there can be only one"));
+            }
+        }
+        if let Some(mut chain) = self.chain.filter(|_| trailer.is_some() || signature.is_some()) {
+            let signature = signature.ok_or_else(|| bad_trailer("it must be signed"))?;
+            let line = trailer.as_ref().map(|(name, value)| format!("{name}:{value}\n"));
+            chain.verify_trailer(&line.unwrap_or_default(), signature)?;
+        }
+        Ok(trailer)
+    }
+}

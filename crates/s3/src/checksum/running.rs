@@ -1,0 +1,90 @@
+//! Sums over bytes that come in pieces.
+
+use super::names::width;
+use crc_fast::CrcAlgorithm;
+use model::{Checksum, ChecksumAlgorithm};
+use sha2::Digest;
+use xxhash_rust::{xxh3::Xxh3Default, xxh64::Xxh64};
+
+/// A checksum of the bytes so far.
+pub struct Running {
+    algorithm: ChecksumAlgorithm,
+    state: State,
+}
+
+enum State {
+    Crc(Box<crc_fast::Digest>),
+    Sha1(sha1::Sha1),
+    Sha256(sha2::Sha256),
+    Sha512(Box<sha2::Sha512>),
+    Md5(md5::Md5),
+    XxHash64(Xxh64),
+    XxHash3(Box<Xxh3Default>),
+    XxHash128(Box<Xxh3Default>),
+}
+
+impl Running {
+    /// The sum of no bytes.
+    pub fn new(algorithm: ChecksumAlgorithm) -> Self {
+        use ChecksumAlgorithm::*;
+        let crc = |crc| State::Crc(Box::new(crc_fast::Digest::new(crc)));
+        let state = match algorithm {
+            Crc32 => crc(CrcAlgorithm::Crc32IsoHdlc),
+            Crc32c => crc(CrcAlgorithm::Crc32Iscsi),
+            Crc64Nvme => crc(CrcAlgorithm::Crc64Nvme),
+            Sha1 => State::Sha1(Digest::new()),
+            Sha256 => State::Sha256(Digest::new()),
+            Sha512 => State::Sha512(Box::default()),
+            Md5 => State::Md5(Digest::new()),
+            XxHash64 => State::XxHash64(Xxh64::new(0)),
+            XxHash3 => State::XxHash3(Box::default()),
+            XxHash128 => State::XxHash128(Box::default()),
+        };
+        Self { algorithm, state }
+    }
+
+    /// Its algorithm.
+    pub fn algorithm(&self) -> ChecksumAlgorithm {
+        self.algorithm
+    }
+
+    /// Adds bytes.
+    pub fn update(&mut self, bytes: &[u8]) {
+        match &mut self.state {
+            State::Crc(sum) => crc_fast::Digest::update(sum, bytes),
+            State::Sha1(sum) => sum.update(bytes),
+            State::Sha256(sum) => sum.update(bytes),
+            State::Sha512(sum) => sum.update(bytes),
+            State::Md5(sum) => sum.update(bytes),
+            State::XxHash64(sum) => sum.update(bytes),
+            State::XxHash3(sum) | State::XxHash128(sum) => sum.update(bytes),
+        }
+    }
+
+    /// The checksum of all bytes.
+    pub fn finish(self) -> Checksum {
+        let value = match self.state {
+            State::Crc(sum) => crc_bytes(self.algorithm, crc_fast::Digest::finalize(&sum)),
+            State::Sha1(sum) => sum.finalize().to_vec(),
+            State::Sha256(sum) => sum.finalize().to_vec(),
+            State::Sha512(sum) => sum.finalize().to_vec(),
+            State::Md5(sum) => sum.finalize().to_vec(),
+            State::XxHash64(sum) => sum.digest().to_be_bytes().to_vec(),
+            State::XxHash3(sum) => sum.digest().to_be_bytes().to_vec(),
+            State::XxHash128(sum) => sum.digest128().to_be_bytes().to_vec(),
+        };
+        Checksum { algorithm: self.algorithm, composite: false, value }
+    }
+}
+
+/// A CRC as the value of a checksum.
+pub(super) fn crc_bytes(algorithm: ChecksumAlgorithm, crc: u64) -> Vec<u8> {
+    crc.to_be_bytes()[8 - width(algorithm)..].to_vec()
+}
+
+/// The checksum of `bytes`.
+pub fn sum(algorithm: ChecksumAlgorithm, bytes: &[u8]) -> Checksum {
+    let mut running = Running::new(algorithm);
+    running.update(bytes);
+    running.finish()
+}

@@ -1,0 +1,107 @@
+//! Refusals, with the codes and statuses of AWS.
+
+use http::StatusCode;
+use std::{borrow::Cow, fmt};
+
+/// The outcome of a step that can refuse a request.
+pub type Result<T, E = Error> = std::result::Result<T, E>;
+
+macro_rules! codes {
+    ($($status:ident: $($code:ident)+;)+) => {
+        /// The code of a refusal.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+        #[allow(missing_docs, reason = "the names are those of AWS")]
+        pub enum Code { $($($code,)+)+ }
+
+        impl Code {
+            /// Its name in answers.
+            pub fn name(self) -> &'static str {
+                match self { $($(Self::$code => stringify!($code),)+)+ }
+            }
+
+            /// The status that goes with it.
+            pub fn status(self) -> StatusCode {
+                match self { $($(Self::$code)|+ => StatusCode::$status,)+ }
+            }
+        }
+    };
+}
+
+codes! {
+    BAD_REQUEST: AccessControlListNotSupported AuthorizationHeaderMalformed
+        AuthorizationQueryParametersError BadDigest BadRequest EntityTooLarge EntityTooSmall
+        IllegalLocationConstraintException IllegalVersioningConfigurationException IncompleteBody
+        IncorrectNumberOfFilesInPostRequest InvalidArgument InvalidBucketAclWithObjectOwnership
+        InvalidBucketAclWithBlockPublicAccessError
+        InvalidBucketName InvalidDigest InvalidEncryptionAlgorithmError InvalidLocationConstraint
+        InvalidPart InvalidPartOrder InvalidPolicyDocument InvalidRedirectLocation InvalidRequest
+        InvalidRetentionPeriod InvalidStorageClass InvalidTag InvalidToken InvalidURI
+        KeyTooLongError MalformedACLError MalformedPOSTRequest MalformedPolicy MalformedTrailerError
+        MalformedXML MaxMessageLengthExceeded MaxPostPreDataLengthExceededError MetadataTooLarge
+        MissingRequestBodyError MissingSecurityHeader RequestTimeout UnexpectedContent
+        UnresolvableGrantByEmailAddress XAmzContentSHA256Mismatch;
+    FORBIDDEN: AccessDenied AccessForbidden InvalidAccessKeyId InvalidObjectState QuotaExceeded
+        RequestTimeTooSkewed SignatureDoesNotMatch;
+    NOT_FOUND: NoSuchBucket NoSuchBucketPolicy NoSuchCORSConfiguration NoSuchConfiguration NoSuchKey
+        NoSuchLifecycleConfiguration NoSuchObjectLockConfiguration
+        NoSuchPublicAccessBlockConfiguration NoSuchTagSet NoSuchUpload NoSuchVersion
+        NoSuchWebsiteConfiguration ObjectLockConfigurationNotFoundError
+        OwnershipControlsNotFoundError ReplicationConfigurationNotFoundError
+        ServerSideEncryptionConfigurationNotFoundError;
+    METHOD_NOT_ALLOWED: MethodNotAllowed;
+    CONFLICT: BucketAlreadyExists BucketAlreadyOwnedByYou BucketNotEmpty ConditionalRequestConflict
+        InvalidBucketState OperationAborted;
+    LENGTH_REQUIRED: MissingContentLength;
+    PRECONDITION_FAILED: PreconditionFailed;
+    RANGE_NOT_SATISFIABLE: InvalidRange;
+    INTERNAL_SERVER_ERROR: InternalError;
+    NOT_IMPLEMENTED: NotImplemented;
+    SERVICE_UNAVAILABLE: ServiceUnavailable SlowDown;
+}
+
+/// A refusal.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Error {
+    /// The code, for programs.
+    pub code: Code,
+    /// The cause and the remedy, for people.
+    pub message: Cow<'static, str>,
+    /// More elements of the answer's XML.
+    pub details: Vec<(&'static str, String)>,
+    /// More headers of the answer.
+    pub headers: Vec<(&'static str, String)>,
+}
+
+impl Code {
+    /// A refusal with this code.
+    pub fn because(self, message: impl Into<Cow<'static, str>>) -> Error {
+        Error { code: self, message: message.into(), details: Vec::new(), headers: Vec::new() }
+    }
+}
+
+impl Error {
+    /// The refusal of a feature that Cairn does not have.
+    pub fn not_implemented(feature: &str) -> Self {
+        Code::NotImplemented.because(format!("Cairn does not implement {feature}."))
+    }
+
+    /// Adds an element to the answer's XML.
+    pub fn detail(mut self, element: &'static str, text: impl fmt::Display) -> Self {
+        self.details.push((element, text.to_string()));
+        self
+    }
+
+    /// Adds a header to the answer.
+    pub fn header(mut self, name: &'static str, text: impl fmt::Display) -> Self {
+        self.headers.push((name, text.to_string()));
+        self
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.code.name(), self.message)
+    }
+}
+
+impl std::error::Error for Error {}

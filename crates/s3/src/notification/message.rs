@@ -1,0 +1,83 @@
+//! The JSON that a webhook gets, in AWS's structure.
+
+use super::{configuration::Rule, name};
+use crate::{time, version};
+use hmac::{Hmac, KeyInit, Mac};
+use model::{AccountName, ContainerName, Event, EventKind};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::{Value, json};
+use sha2::Sha256;
+
+/// Keys are encoded as in a form, except for their slashes.
+const ESCAPED: &AsciiSet =
+    &NON_ALPHANUMERIC.remove(b'/').remove(b'-').remove(b'.').remove(b'_').remove(b' ');
+
+/// The bucket that messages are about.
+#[derive(Debug, Clone, Copy)]
+pub struct Source<'a> {
+    /// Its region.
+    pub region: &'a str,
+    /// Its account.
+    pub account: &'a AccountName,
+    /// Its name.
+    pub bucket: &'a ContainerName,
+}
+
+impl Source<'_> {
+    /// The message of an event. It is the same whenever it is sent.
+    pub fn message(&self, rule: &Rule, event: &Event) -> String {
+        let user = event.cause.user.as_ref().map(ToString::to_string);
+        let address = event.cause.address.map(|address| address.to_canonical().to_string());
+        let record = json!({
+            "eventVersion": "2.1",
+            "eventSource": "aws:s3",
+            "awsRegion": self.region,
+            "eventTime": time::iso(time::seconds(event.time)),
+            "eventName": name::of(event),
+            "userIdentity": { "principalId": user.unwrap_or_default() },
+            "requestParameters": { "sourceIPAddress": address.unwrap_or_default() },
+            // The store records no request ids, but parsers of these messages require the fields.
+            "responseElements": { "x-amz-request-id": "", "x-amz-id-2": "" },
+            "s3": {
+                "s3SchemaVersion": "1.0",
+                "configurationId": rule.id,
+                "bucket": {
+                    "name": self.bucket,
+                    "ownerIdentity": { "principalId": self.account },
+                    "arn": format!("arn:aws:s3:::{}", self.bucket),
+                },
+                "object": object(event),
+            },
+        });
+        json!({ "Records": [record] }).to_string()
+    }
+
+    /// The message that tests a webhook, at a time in seconds since 1970.
+    pub fn test_message(&self, now: u64) -> String {
+        let (time, bucket) = (time::iso(now), self.bucket);
+        json!({ "Service": "Amazon S3", "Event": "s3:TestEvent", "Time": time, "Bucket": bucket })
+            .to_string()
+    }
+}
+
+fn object(event: &Event) -> Value {
+    let key = utf8_percent_encode(event.object.as_str(), ESCAPED).to_string().replace(' ', "+");
+    let sequencer = format!("{:016X}{:04X}", event.id.sequence, event.id.number);
+    let mut object = json!({ "key": key, "sequencer": sequencer });
+    if matches!(event.kind, EventKind::Stored | EventKind::Completed) {
+        object["size"] = event.size.into();
+    }
+    if let Some(etag) = &event.etag {
+        object["eTag"] = etag.as_str().into();
+    }
+    if let Some(id) = event.version {
+        object["versionId"] = version::text(id).into();
+    }
+    object
+}
+
+/// The value of `X-Cairn-Signature`: the HMAC of a message under the webhook's secret.
+pub fn signature(secret: &str, message: &str) -> String {
+    let mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).expect("HMAC takes any key");
+    format!("sha256={}", hex::encode(mac.chain_update(message).finalize().into_bytes()))
+}

@@ -1,0 +1,58 @@
+//! AWS's names of events.
+
+use crate::{Code, Error, Result};
+use model::{Event, EventKind, Via};
+
+/// Families of AWS's events that the store does not record.
+const UNRECORDED: [&str; 7] = [
+    "s3:IntelligentTiering",
+    "s3:LifecycleTransition",
+    "s3:ObjectAcl",
+    "s3:ObjectRestore",
+    "s3:ObjectTagging",
+    "s3:ReducedRedundancyLostObject",
+    "s3:Replication",
+];
+
+/// The name of an event, without `s3:`.
+pub(super) fn of(event: &Event) -> &'static str {
+    name(event.kind, event.cause.via)
+}
+
+fn name(kind: EventKind, via: Via) -> &'static str {
+    match (kind, via) {
+        (EventKind::Stored, Via::Form) => "ObjectCreated:Post",
+        (EventKind::Stored | EventKind::Completed, Via::Copy) => "ObjectCreated:Copy",
+        (EventKind::Stored, _) => "ObjectCreated:Put",
+        (EventKind::Completed, _) => "ObjectCreated:CompleteMultipartUpload",
+        (EventKind::Removed, Via::Lifecycle) => "LifecycleExpiration:Delete",
+        (EventKind::Removed, _) => "ObjectRemoved:Delete",
+        (EventKind::Marked, Via::Lifecycle) => "LifecycleExpiration:DeleteMarkerCreated",
+        (EventKind::Marked, _) => "ObjectRemoved:DeleteMarkerCreated",
+    }
+}
+
+/// The names that events can have, some of them repeatedly.
+pub(super) fn all() -> impl Iterator<Item = &'static str> {
+    let kinds = [EventKind::Stored, EventKind::Completed, EventKind::Removed, EventKind::Marked];
+    let ways = [Via::Request, Via::Form, Via::Copy, Via::Lifecycle];
+    kinds.into_iter().flat_map(move |kind| ways.map(|via| name(kind, via)))
+}
+
+/// Whether a pattern such as `s3:ObjectCreated:*` includes a name.
+pub(super) fn includes(pattern: &str, name: &str) -> bool {
+    let Some(pattern) = pattern.strip_prefix("s3:") else { return false };
+    pattern == name || pattern.strip_suffix(":*") == name.split(':').next()
+}
+
+/// Refuses a pattern that no event would ever match.
+pub(super) fn check(pattern: &str) -> Result<()> {
+    if all().any(|name| includes(pattern, name)) {
+        return Ok(());
+    }
+    Err(match UNRECORDED.iter().find(|family| pattern.starts_with(**family)) {
+        Some(family) => Error::not_implemented(&format!("notifications of {family}")),
+        None => Code::InvalidArgument
+            .because(format!("\"{pattern:.80}\" is no event, as s3:ObjectCreated:* is.")),
+    })
+}

@@ -1,0 +1,92 @@
+//! Retention and legal hold of a version, in headers and documents.
+
+use super::header::{invalid, parsed};
+use crate::{
+    Code, Result,
+    settings::lock::{mode, mode_name},
+    time,
+    xml::{Element, Writer, malformed},
+};
+use http::HeaderMap;
+use model::{Container, Lock, LockMode, Retention};
+
+/// The header with the mode of a retention.
+pub const MODE: &str = "x-amz-object-lock-mode";
+/// The header with its end.
+pub const UNTIL: &str = "x-amz-object-lock-retain-until-date";
+/// The header with the status of a legal hold.
+pub const HOLD: &str = "x-amz-object-lock-legal-hold";
+
+/// Refuses a bucket without object lock.
+pub fn check_bucket(bucket: &Container) -> Result<()> {
+    let missing = || Code::InvalidRequest.because("Bucket is missing Object Lock Configuration");
+    bucket.lock.map(drop).ok_or_else(missing)
+}
+
+/// The status of a legal hold.
+pub fn hold_name(hold: bool) -> &'static str {
+    if hold { "ON" } else { "OFF" }
+}
+
+fn hold(status: &str) -> Option<bool> {
+    [true, false].into_iter().find(|hold| hold_name(*hold) == status)
+}
+
+fn retention(mode: LockMode, until: u64, now: u64) -> Result<Retention> {
+    if until <= now {
+        return Err(invalid("RetainUntilDate", "in the future"));
+    }
+    Ok(Retention { mode, until })
+}
+
+/// The lock that the headers of a request give a new version.
+pub fn from_headers(headers: &HeaderMap, bucket: &Container, now: u64) -> Result<Lock> {
+    let mode = parsed(headers, MODE, "GOVERNANCE or COMPLIANCE", mode)?;
+    let retention = match (mode, parsed(headers, UNTIL, "a time of ISO 8601", time::parse_iso)?) {
+        (Some(mode), Some(until)) => Some(retention(mode, until, now)?),
+        (None, None) => None,
+        _ => return Err(Code::InvalidArgument.because(format!("Send both {MODE} and {UNTIL}."))),
+    };
+    let lock = Lock { retention, hold: parsed(headers, HOLD, "ON or OFF", hold)? == Some(true) };
+    if !lock.is_empty() {
+        check_bucket(bucket)?;
+    }
+    Ok(lock)
+}
+
+/// The headers that show a retention.
+pub fn retention_headers(retention: Retention) -> [(&'static str, String); 2] {
+    [(MODE, mode_name(retention.mode).to_owned()), (UNTIL, time::iso(retention.until))]
+}
+
+/// Reads the body of PutObjectRetention. An empty `Retention` removes the retention.
+pub fn retention_from_xml(root: &Element, now: u64) -> Result<Option<Retention>> {
+    if root.named("Retention")?.only(&["Mode", "RetainUntilDate"])?.children.is_empty() {
+        return Ok(None);
+    }
+    let mode = mode(root.required_text("Mode")?.trim());
+    let mode = mode.ok_or_else(|| malformed("Mode must be GOVERNANCE or COMPLIANCE"))?;
+    let until = time::parse_iso(root.required_text("RetainUntilDate")?.trim());
+    let until = until.ok_or_else(|| malformed("RetainUntilDate must be a time of ISO 8601"))?;
+    retention(mode, until, now).map(Some)
+}
+
+/// The answer to GetObjectRetention.
+pub fn retention_to_xml(retention: Retention) -> String {
+    let mut xml = Writer::new("Retention");
+    xml.text("Mode", mode_name(retention.mode)).text("RetainUntilDate", time::iso(retention.until));
+    xml.finish()
+}
+
+/// Reads the body of PutObjectLegalHold.
+pub fn hold_from_xml(root: &Element) -> Result<bool> {
+    let status = root.named("LegalHold")?.only(&["Status"])?.required_text("Status")?;
+    hold(status.trim()).ok_or_else(|| malformed("Status must be ON or OFF"))
+}
+
+/// The answer to GetObjectLegalHold.
+pub fn hold_to_xml(hold: bool) -> String {
+    let mut xml = Writer::new("LegalHold");
+    xml.text("Status", hold_name(hold));
+    xml.finish()
+}

@@ -1,0 +1,9 @@
+//! The headers and documents of requests about objects and uploads.
+
+pub mod completion;
+pub mod condition;
+pub mod copy;
+pub mod deletion;
+pub mod encryption;
+mod header;
+pub mod lock;

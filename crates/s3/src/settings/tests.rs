@@ -1,0 +1,134 @@
+use super::*;
+use DocumentKind as Kind;
+
+/// A body for each kind, with every element.
+fn body(kind: Kind) -> &'static str {
+    match kind {
+        Kind::Acl => {
+            "<AccessControlPolicy><AccessControlList>
+            <Grant><Grantee><URI>http://acs.amazonaws.com/groups/global/AllUsers</URI></Grantee>
+            <Permission>READ</Permission></Grant>
+            <Grant><Grantee><ID>other</ID></Grantee><Permission>WRITE_ACP</Permission></Grant>
+            </AccessControlList></AccessControlPolicy>"
+        }
+        Kind::Policy => {
+            r#"{"Statement": {"Effect":"Deny","Principal":"*","Action":"*","Resource":"*"}}"#
+        }
+        Kind::PublicAccess => {
+            "<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls>
+            </PublicAccessBlockConfiguration>"
+        }
+        Kind::Ownership => {
+            "<OwnershipControls><Rule><ObjectOwnership>BucketOwnerPreferred</ObjectOwnership>
+            </Rule></OwnershipControls>"
+        }
+        Kind::Cors => {
+            "<CORSConfiguration><CORSRule><ID>i</ID><AllowedOrigin>*</AllowedOrigin>
+            <AllowedMethod>GET</AllowedMethod><AllowedHeader>a</AllowedHeader>
+            <ExposeHeader>e</ExposeHeader><MaxAgeSeconds>1</MaxAgeSeconds>
+            </CORSRule></CORSConfiguration>"
+        }
+        Kind::Lifecycle => {
+            "<LifecycleConfiguration><Rule><ID>a</ID><Status>Enabled</Status>
+            <Filter><And><Prefix>p</Prefix><Tag><Key>k</Key><Value>v</Value></Tag>
+            <ObjectSizeGreaterThan>1</ObjectSizeGreaterThan>
+            <ObjectSizeLessThan>9</ObjectSizeLessThan></And></Filter>
+            <Expiration><Days>2</Days></Expiration><NoncurrentVersionExpiration>
+            <NoncurrentDays>3</NoncurrentDays><NewerNoncurrentVersions>4</NewerNoncurrentVersions>
+            </NoncurrentVersionExpiration></Rule>
+            <Rule><ID>b</ID><Status>Disabled</Status><Prefix>q</Prefix>
+            <Expiration><Date>2030-01-01T00:00:00Z</Date></Expiration>
+            <AbortIncompleteMultipartUpload><DaysAfterInitiation>5</DaysAfterInitiation>
+            </AbortIncompleteMultipartUpload></Rule>
+            <Rule><ID>c</ID><Status>Enabled</Status><Filter/>
+            <Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>
+            </Rule></LifecycleConfiguration>"
+        }
+        Kind::Website => {
+            "<WebsiteConfiguration><IndexDocument><Suffix>i</Suffix></IndexDocument>
+            <ErrorDocument><Key>e</Key></ErrorDocument><RoutingRules><RoutingRule>
+            <Condition><KeyPrefixEquals>p</KeyPrefixEquals>
+            <HttpErrorCodeReturnedEquals>404</HttpErrorCodeReturnedEquals></Condition>
+            <Redirect><Protocol>https</Protocol><HostName>h.test</HostName>
+            <ReplaceKeyPrefixWith>q</ReplaceKeyPrefixWith><HttpRedirectCode>302</HttpRedirectCode>
+            </Redirect></RoutingRule></RoutingRules></WebsiteConfiguration>"
+        }
+        Kind::Notifications => {
+            "<NotificationConfiguration><QueueConfiguration><Id>i</Id>
+            <Queue>arn:cairn:sqs:::hook</Queue><Event>s3:ObjectCreated:*</Event><Filter><S3Key>
+            <FilterRule><Name>prefix</Name><Value>p</Value></FilterRule>
+            <FilterRule><Name>suffix</Name><Value>s</Value></FilterRule>
+            </S3Key></Filter></QueueConfiguration></NotificationConfiguration>"
+        }
+        Kind::Encryption => {
+            "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>
+            <SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault>
+            <BucketKeyEnabled>false</BucketKeyEnabled>
+            <BlockedEncryptionTypes><EncryptionType>SSE-C</EncryptionType></BlockedEncryptionTypes>
+            </Rule></ServerSideEncryptionConfiguration>"
+        }
+        Kind::Tags => "<Tagging><TagSet><Tag><Key>k</Key><Value>v</Value></Tag></TagSet></Tagging>",
+    }
+}
+
+fn owner() -> AccountName {
+    "main".parse().unwrap()
+}
+
+fn stored(kind: Kind, body: &str) -> Result<String> {
+    let bytes = Document::parse(kind, body.as_bytes(), &owner())?.stored(&owner())?;
+    Ok(String::from_utf8(bytes.unwrap()).unwrap())
+}
+
+/// Clusters hold these bytes. Never change `format1.jsonl`: add a format.
+#[test]
+fn the_stored_form_is_pinned() {
+    let mut lines = include_str!("format1.jsonl").lines();
+    for kind in Kind::ALL {
+        let pinned = format!("\x01{}", lines.next().unwrap());
+        assert_eq!(stored(kind, body(kind)).unwrap(), pinned);
+        let mut settings = Settings::default();
+        assert!(settings.load(kind, Some(pinned.as_bytes())));
+        assert_eq!(stored(kind, &settings.show(kind, &owner()).unwrap()).unwrap(), pinned);
+    }
+}
+
+#[test]
+fn an_unreadable_document_is_never_shown_as_absent() {
+    for kind in Kind::ALL {
+        let good = stored(kind, body(kind)).unwrap();
+        let mut settings = Settings::default();
+        let absent = settings.show(kind, &owner());
+        for bad in ["", &good[..good.len() - 1], &good.replace('\x01', "\x02")] {
+            assert!(!settings.load(kind, Some(bad.as_bytes())));
+            assert_eq!(settings.show(kind, &owner()).unwrap_err().code, Code::InternalError);
+        }
+        assert!(settings.load(kind, None));
+        assert_eq!(settings.show(kind, &owner()), absent);
+    }
+}
+
+#[test]
+fn an_unknown_element_is_refused_wherever_it_is() {
+    for kind in [Kind::Acl, Kind::PublicAccess, Kind::Ownership, Kind::Encryption, Kind::Tags] {
+        for (at, _) in body(kind).match_indices("</") {
+            let mut odd = body(kind).to_owned();
+            odd.insert_str(at, "<Odd>1</Odd>");
+            assert_eq!(
+                stored(kind, &odd).map_err(|it| it.code.status().as_u16()),
+                Err(400),
+                "{odd}"
+            );
+        }
+    }
+}
+
+#[test]
+fn tags_are_bounded() {
+    let tags = tags::from_header("a+b=%C3%A9&c").unwrap();
+    assert_eq!((&*tags["a b"], &*tags["c"]), ("é", ""));
+    let (key, value) = ("k".repeat(129), format!("k={}", "v".repeat(257)));
+    for bad in ["=v", "a&a", "aws:a", "a=%01", "a&b&c&d&e&f&g&h&i&j&k", &key, &value] {
+        assert_eq!(tags::from_header(bad).unwrap_err().code, Code::InvalidTag, "{bad}");
+    }
+}

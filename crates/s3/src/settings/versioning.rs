@@ -1,0 +1,39 @@
+//! The versioning of a bucket. S3's *Suspended* is the store's [`Versioning::Paused`].
+
+use crate::{
+    Code, Error, Result,
+    xml::{Element, Writer, malformed},
+};
+use model::{Container, Versioning};
+
+const ROOT: &str = "VersioningConfiguration";
+
+/// The versioning that a PUT gives a container. A number of versions to keep stays.
+pub fn from_xml(root: &Element, container: &Container) -> Result<Versioning> {
+    root.named(ROOT)?.only(&["Status", "MfaDelete", "MFADelete"])?;
+    match root.text_of("MfaDelete")?.or(root.text_of("MFADelete")?).map(str::trim) {
+        None | Some("Disabled") => {}
+        Some("Enabled") => return Err(Error::not_implemented("MFA delete")),
+        Some(_) => return Err(malformed("<MfaDelete> must be Enabled or Disabled")),
+    }
+    match (root.text_of("Status")?.map(str::trim), container.versioning) {
+        (Some("Enabled"), before) if before.keeps_versions() => Ok(before),
+        (Some("Enabled"), _) => Ok(Versioning::Unlimited),
+        (Some("Suspended"), _) if container.lock.is_some() => Err(Code::InvalidBucketState
+            .because("The bucket has object lock, so its versioning cannot be suspended.")),
+        (Some("Suspended"), Versioning::Disabled) => Err(Code::InvalidBucketState
+            .because("The container forbids overwrites, which suspended versioning would allow.")),
+        (Some("Suspended"), _) => Ok(Versioning::Paused),
+        (Some(_), _) => Err(malformed("<Status> must be Enabled or Suspended")),
+        (None, _) => Err(Code::IllegalVersioningConfigurationException
+            .because("The configuration needs a Status: Enabled or Suspended.")),
+    }
+}
+
+/// The answer to a GET.
+pub fn to_xml(versioning: Versioning) -> String {
+    let status = if versioning.keeps_versions() { "Enabled" } else { "Suspended" };
+    let mut xml = Writer::new(ROOT);
+    xml.optional("Status", versioning.has_ids().then_some(status));
+    xml.finish()
+}

@@ -1,0 +1,49 @@
+//! Points in time, as S3 writes them. They are whole seconds since 1970, so that a listing and a
+//! header never disagree.
+
+use jiff::Timestamp;
+use std::{
+    fmt::Display,
+    time::{Duration, UNIX_EPOCH},
+};
+
+/// The second that a log time lies in.
+pub fn seconds(micros: u64) -> u64 {
+    micros / 1_000_000
+}
+
+fn timestamp(seconds: u64) -> Timestamp {
+    let exact = i64::try_from(seconds).ok().and_then(|it| Timestamp::from_second(it).ok());
+    exact.unwrap_or(Timestamp::MAX)
+}
+
+/// As in XML: `2026-11-21T17:43:37.000Z`.
+pub fn iso(seconds: u64) -> String {
+    format!("{:.3}", timestamp(seconds))
+}
+
+/// As in `Last-Modified`: `Sat, 21 Nov 2026 17:43:37 GMT`.
+pub fn http(seconds: u64) -> impl Display {
+    let since = Duration::from_secs(timestamp(seconds).as_second().unsigned_abs());
+    httpdate::HttpDate::from(UNIX_EPOCH + since)
+}
+
+/// Reads a time of ISO 8601 with its offset. Fractions are cut off; times before 1970 are 0.
+pub fn parse_iso(text: &str) -> Option<u64> {
+    let time: Timestamp = text.trim().parse().ok()?;
+    Some(time.as_second().try_into().unwrap_or(0))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_are_written_and_read() {
+        assert_eq!(iso(1_795_283_017), "2026-11-21T17:43:37.000Z");
+        assert_eq!(http(1_795_283_017).to_string(), "Sat, 21 Nov 2026 17:43:37 GMT");
+        assert_eq!(parse_iso("2026-11-21T18:43:37.9+01:00"), Some(1_795_283_017));
+        assert_eq!(parse_iso("20261121"), None);
+        assert!(http(u64::MAX).to_string().contains("9999"));
+    }
+}
