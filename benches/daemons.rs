@@ -65,8 +65,9 @@ impl Cluster {
         secret.write(&secret_file)?;
         let config = directory.join("cairn.toml");
         std::fs::write(&config, CONFIG)?;
+        let program = std::env::var_os("CAIRN_BIN").unwrap_or(env!("CARGO_BIN_EXE_cairn").into());
         let daemon = |role: &str| {
-            let mut command = Command::new(env!("CARGO_BIN_EXE_cairn"));
+            let mut command = Command::new(&program);
             command.args([role, "--listen", "127.0.0.1:0", "--json", "--log", "error"]);
             command.arg("--config").arg(&config).arg("--secret").arg(&secret_file);
             command.arg("--data").arg(directory.join(role));

@@ -399,6 +399,7 @@ impl Bench {
 fn start_gateway(cluster: &Cluster, directory: &Path) -> anyhow::Result<Daemon> {
     let mut command = Command::new(env!("CARGO_BIN_EXE_cairn"));
     command.args(["gateway", "--listen", "127.0.0.1:0", "--cdn-listen", "none", "--json"]);
+    command.args(["--s3-listen", "127.0.0.1:0"]);
     command.args(["--admin-listen", "127.0.0.1:0", "--meta", &cluster.meta_address]);
     command.arg("--secret").arg(directory.join("secret"));
     Daemon::start(command.stderr(Stdio::null()))

@@ -26,6 +26,7 @@ mod losses;
 mod memory;
 mod operations;
 mod packages;
+mod parts;
 mod power;
 mod refusals;
 mod released;

@@ -23,6 +23,8 @@ PATIENCE = 120
 
 # The caller's settings could name a store of their own.
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("CAIRN_")}
+# No flag, because the first release has none for it.
+ENVIRONMENT["CAIRN_S3_LISTEN"] = "127.0.0.1:0"
 
 
 class Failed(Exception):
@@ -75,6 +77,10 @@ class Daemon:
 
     def ready(self) -> dict[str, Any]:
         return eventually(f"{self.name} serves", self.announced)
+
+    def cpu_seconds(self) -> float:
+        # Linux's id of a process's CPU clock, as clock_getcpuclockid(3) makes it. /proc counts only ticks of 10 ms.
+        return time.clock_gettime(~self.process.pid << 3 | 2)
 
     def replace(self, binary: str) -> None:
         self.stop()

@@ -1,7 +1,7 @@
 //! Writing the file that [`Credentials`] are read from.
 
 use anyhow::Context;
-use client::Credentials;
+use client::{AccessKeyId, Client, Credentials, SecretKey, UserName};
 use std::{fs::DirBuilder, os::unix::fs::DirBuilderExt, path::Path};
 
 /// Writes a new file, which only its owner can read, in a directory that is made for it if there
@@ -30,6 +30,36 @@ pub fn update(credentials: &Credentials, path: &Path) -> anyhow::Result<()> {
     }
     write(credentials, &new)?;
     std::fs::rename(&new, path).with_context(|| format!("cannot write {}", path.display()))
+}
+
+/// Both halves of a new access key.
+pub fn random_s3_key() -> (AccessKeyId, SecretKey) {
+    (AccessKeyId::generate(rand::random()), SecretKey::generate(rand::random()))
+}
+
+/// Creates an access key for the user of a file, and writes it there.
+pub async fn add_s3_key(client: &Client, user: &UserName, path: &Path) -> anyhow::Result<()> {
+    let (id, secret) = random_s3_key();
+    client.access_keys().create(user, &id, &secret, None).await.with_context(|| {
+        let path = path.display();
+        format!("no access key for S3 was made; `cairn key create {user} --save {path}` makes one")
+    })?;
+    save_s3_key(client, &id, &secret, path).await
+}
+
+/// Writes a new access key into the file. If that fails, the key is deleted: nobody has its secret.
+pub async fn save_s3_key(
+    client: &Client,
+    id: &AccessKeyId,
+    secret: &SecretKey,
+    path: &Path,
+) -> anyhow::Result<()> {
+    let read = Credentials::read(path).map_err(anyhow::Error::from);
+    let saved = read.and_then(|there| update(&there.with_s3_key(id, secret), path));
+    if saved.is_err() && client.access_keys().delete(id).await.is_err() {
+        return saved.context(format!("the new key is unused: run `cairn key delete {id}`"));
+    }
+    saved
 }
 
 #[cfg(test)]

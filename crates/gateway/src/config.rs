@@ -1,7 +1,8 @@
 //! Settings of a gateway.
 
-use crate::http::tls::Tls;
-use std::{num::NonZeroU32, time::Duration};
+use crate::http::{outbound::Outbound, tls::Tls};
+use client::AccountName;
+use std::{fmt, num::NonZeroU32, time::Duration};
 
 /// What an operator may want to be otherwise.
 #[derive(Debug, Clone)]
@@ -24,6 +25,68 @@ pub struct Config {
     pub tls: Option<Tls>,
     /// Where public containers are served and managed, if they are.
     pub cdn: Option<Cdn>,
+    /// The settings of S3's API.
+    pub s3: S3,
+}
+
+/// The settings of S3's API.
+#[derive(Debug, Clone)]
+pub struct S3 {
+    /// The URL under which clients reach it through a proxy. With `https` their requests count as
+    /// secured.
+    pub public_url: Option<String>,
+    /// The region of all buckets. Requests may be signed for any.
+    pub region: String,
+    /// Domains below which the name of a host is that of a bucket.
+    pub domains: Vec<String>,
+    /// The same for websites.
+    pub website_domains: Vec<String>,
+    /// Whether new buckets block public access and have no access lists, as at AWS since 2023.
+    pub private_buckets: bool,
+    /// The receivers that buckets can name for their notifications.
+    pub webhooks: Vec<Webhook>,
+    /// The network over which they are reached.
+    pub outbound: Outbound,
+    /// The length of a day in lifecycle rules. A shorter one is for trying rules out.
+    pub lifecycle_day: Duration,
+    /// The fewest bytes of every part but the last: 5 MiB, except in a simulation.
+    pub least_part_bytes: u64,
+}
+
+/// A receiver of notifications.
+#[derive(Clone)]
+pub struct Webhook {
+    /// Buckets name it as `arn:cairn:sqs:::NAME`.
+    pub name: String,
+    /// Events are posted there, by `http` or `https`.
+    pub url: http::Uri,
+    /// The key of the HMAC over each body.
+    pub secret: String,
+    /// The accounts whose buckets may name it.
+    pub accounts: Vec<AccountName>,
+}
+
+/// The URL may hold a token, so it is left out like the secret.
+impl fmt::Debug for Webhook {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Webhook").field("name", &self.name).finish_non_exhaustive()
+    }
+}
+
+impl Default for S3 {
+    fn default() -> Self {
+        Self {
+            public_url: None,
+            region: "us-east-1".to_owned(),
+            domains: Vec::new(),
+            website_domains: Vec::new(),
+            private_buckets: false,
+            webhooks: Vec::new(),
+            outbound: Outbound::default(),
+            lifecycle_day: Duration::from_secs(24 * 3600),
+            least_part_bytes: s3::object::completion::LEAST_PART_BYTES,
+        }
+    }
 }
 
 /// How fast may be written, each a second; as fast as it goes otherwise.
@@ -56,6 +119,7 @@ impl Default for Config {
             rates: Rates::default(),
             tls: None,
             cdn: None,
+            s3: S3::default(),
         }
     }
 }

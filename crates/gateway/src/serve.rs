@@ -8,7 +8,7 @@ use crate::{
         time,
     },
     objects::gateway::Gateway,
-    swift,
+    s3, swift,
 };
 use std::{future::Future, time::Duration};
 use transport::Listener;
@@ -20,6 +20,10 @@ pub enum Face {
     Swift,
     /// Public containers, and their settings.
     Cdn,
+    /// S3's API.
+    S3,
+    /// The websites of buckets.
+    Website,
 }
 
 /// Serves everyone who connects until `shutdown` is ready, as [`transport::accept`] does.
@@ -35,7 +39,11 @@ pub async fn serve(
         public_url: match face {
             Face::Swift => config.public_url.clone(),
             Face::Cdn => config.cdn.as_ref().and_then(|cdn| cdn.public_url.clone()),
+            Face::S3 => config.s3.public_url.clone(),
+            Face::Website => None,
         },
+        // boto3 would show the metadata `color` as `Color`.
+        title_case: matches!(face, Face::Swift | Face::Cdn),
         tls: config.tls.clone(),
         idle_timeout: config.idle_timeout,
         seams: gateway.seams.clone(),
@@ -45,7 +53,9 @@ pub async fn serve(
         async move {
             let mut response = match face {
                 Face::Swift => swift::route::answer(&gateway, &front, request).await,
-                Face::Cdn => swift::web::cdn::answer(&gateway, &front, request).await,
+                Face::Cdn => Box::pin(swift::web::cdn::answer(&gateway, &front, request)).await,
+                Face::S3 => Box::pin(s3::serve::answer(&gateway, &front, request)).await,
+                Face::Website => Box::pin(s3::site::answer(&gateway, &front, request)).await,
             };
             // Hyper would take the system's clock.
             let date = time::http_seconds(gateway.seams.now_seconds());

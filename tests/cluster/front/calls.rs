@@ -13,6 +13,8 @@ impl Front {
         let lines = metrics
             .lines()
             .filter_map(|line| line.strip_prefix("cairn_metadata_calls_total{call=\""));
+        // The gateway asks for jobs by itself, at any time.
+        let lines = lines.filter(|line| !line.starts_with("due_jobs"));
         let counters = lines.map(|line| line.rsplit_once(' ').unwrap());
         counters.map(|(labels, count)| (labels.to_owned(), count.parse().unwrap())).collect()
     }

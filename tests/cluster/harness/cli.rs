@@ -27,6 +27,7 @@ pub fn program(binary: &Path) -> Command {
         }
     }
     command.env_remove("RUST_LOG");
+    command.env("CAIRN_S3_LISTEN", "127.0.0.1:0");
     command
 }
 

@@ -1,6 +1,6 @@
 //! The cluster, its volumes, policies and secret.
 
-use super::Access;
+use super::{Access, UserAccess};
 use crate::config::{Bytes, Span};
 use clap::{Args, Subcommand};
 use std::path::PathBuf;
@@ -167,5 +167,33 @@ pub enum SecretAction {
     New {
         /// The file, which must not exist
         file: PathBuf,
+    },
+    /// Let a new secret open the master key, which seals access keys and encrypted objects
+    #[command(after_help = "Examples:
+  cairn secret change old.secret new.secret
+  cairn secret change --done")]
+    Change {
+        /// The file with the secret that opens the master key now
+        #[arg(required_unless_present = "done")]
+        old: Option<PathBuf>,
+        /// The file with the new secret
+        #[arg(required_unless_present = "done")]
+        new: Option<PathBuf>,
+        /// Drop the old secret, once every daemon runs with the new one
+        #[arg(long, conflicts_with_all = ["old", "new"])]
+        done: bool,
+        #[command(flatten)]
+        store: UserAccess,
+    },
+    /// Replace a master key whose secret is lost
+    #[command(after_help = "Example: cairn secret reset /etc/cairn/secret --lose-keys")]
+    Reset {
+        /// The file with the secret that the daemons run with
+        file: PathBuf,
+        /// Give up all access keys, and all objects that the cluster encrypted, for good
+        #[arg(long, required = true)]
+        lose_keys: bool,
+        #[command(flatten)]
+        store: UserAccess,
     },
 }

@@ -1,5 +1,6 @@
 //! What the daemons are told. Every flag may also stand in the environment or in the file.
 
+use super::S3Settings;
 use crate::config::{Bytes, Span, VolumeSpec};
 use clap::Args;
 use std::{num::NonZeroU32, path::PathBuf};
@@ -117,6 +118,8 @@ pub struct GatewaySettings {
     /// The key of the certificate, in PEM
     #[arg(long, value_name = "FILE", env = "CAIRN_TLS_KEY", hide_env_values = true)]
     pub tls_key: Option<PathBuf>,
+    #[command(flatten)]
+    pub s3: S3Settings,
 }
 
 /// `cairn server`.
@@ -160,6 +163,7 @@ pub struct ServerArgs {
 #[derive(Debug, Clone, Default, Args)]
 #[command(after_help = "\
 Any number of gateways serve a cluster; they keep nothing. Users are those of the cluster.
+--listen is the address of Swift, or `none`; S3 is at port 9000 of the same host.
 
 Example:
   cairn gateway --listen 0.0.0.0:8080 --meta meta1:7800,meta2:7800,meta3:7800 \\

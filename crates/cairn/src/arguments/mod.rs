@@ -3,8 +3,10 @@
 mod admin;
 mod daemon;
 mod data;
+mod key;
 mod lock;
 mod object;
+mod s3;
 mod transfer;
 mod user;
 
@@ -17,13 +19,15 @@ pub use data::{
     AccountAction, AccountCommand, Change, ContainerAction, ContainerChange, ContainerCommand,
     ContainerRemoval, ContainerSettings, InAccount, ListArgs, Removal, SnapshotArgs,
 };
+pub use key::{KeyAction, KeyChange, KeyCommand, NewKey};
 pub use lock::{ContainerLockArgs, LockArgs, RetentionMode, UnlockArgs, VersionLockArgs};
 pub use object::{
     DeleteArgs, LinkArgs, ObjectAction, ObjectArgs, ObjectCommand, ObjectListArgs, SeveralArgs,
     TrustLevel,
 };
+pub use s3::S3Settings;
 pub use transfer::{GetArgs, PutArgs, Range};
-pub use user::{GivenKey, UserAction, UserCommand, Who};
+pub use user::{GivenKey, UserAccess, UserAction, UserCommand, Who};
 
 use crate::config::Span;
 use clap::{Args, Parser, Subcommand, ValueEnum};
@@ -103,7 +107,7 @@ pub enum Command {
     Meta(MetaArgs),
     /// Run a chunk server of a cluster
     Chunk(ChunkArgs),
-    /// Run a gateway of a cluster: OpenStack Swift's API over HTTP
+    /// Run a gateway of a cluster: the APIs of S3 and OpenStack Swift
     Gateway(GatewayArgs),
     /// Create, show, change and delete accounts
     Account(AccountCommand),
@@ -119,7 +123,9 @@ pub enum Command {
     Policy(PolicyCommand),
     /// Create, show, change and delete users
     User(UserCommand),
-    /// Create the secret of a cluster
+    /// Create, list, change and delete access keys for S3
+    Key(KeyCommand),
+    /// Create or change the secret of a cluster
     Secret(SecretCommand),
     /// Print completions for a shell
     #[command(after_help = "Example: cairn completions bash > ~/.local/share/bash-completion/\

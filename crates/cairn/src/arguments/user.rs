@@ -8,6 +8,15 @@ use std::{ffi::OsString, path::PathBuf};
 #[derive(Debug, Args)]
 pub struct UserCommand {
     #[command(flatten)]
+    pub store: UserAccess,
+    #[command(subcommand)]
+    pub action: UserAction,
+}
+
+/// How the commands for users and their access keys reach the store.
+#[derive(Debug, Args)]
+pub struct UserAccess {
+    #[command(flatten)]
     pub access: Access,
     /// Ask as a daemon, by the cluster's secret: for the first operator of a cluster
     #[arg(long, global = true, help_heading = STORE, value_name = "FILE",
@@ -17,8 +26,6 @@ pub struct UserCommand {
     #[arg(long, global = true, help_heading = STORE, value_name = "HOST:PORT", env = "CAIRN_META",
           hide_env_values = true, value_delimiter = ',')]
     pub meta: Vec<String>,
-    #[command(subcommand)]
-    pub action: UserAction,
 }
 
 /// What can be done with users.
@@ -36,7 +43,7 @@ Examples:
   cairn user create --account acme --user bob --role reader --key-file bob.key
   pass show bob | cairn user create acme:bob --role reader --key-file -
 
-The first operator of a cluster, on a daemon's machine:
+The first operator of a cluster, on a daemon's machine; its file gets an access key for S3 too:
   cairn user create root --role operator --secret-file /etc/cairn/secret \\
       --meta meta1:7800,meta2:7800,meta3:7800 --out ~/.config/cairn/credentials.toml")]
     Create {

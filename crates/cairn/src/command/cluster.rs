@@ -1,6 +1,6 @@
 //! `cairn cluster`.
 
-use super::session;
+use super::{jobs::Jobs, session};
 use crate::{
     arguments::{ClusterAction, ClusterCommand},
     failure::Exit,
@@ -14,6 +14,9 @@ use std::time::{Duration, Instant};
 
 /// How often a cluster that is waited for is asked.
 const ASK_EVERY: Duration = Duration::from_millis(250);
+
+/// How long the status waits for the jobs: it matters most when the cluster is in trouble.
+const JOBS_PATIENCE: Duration = Duration::from_secs(3);
 
 /// A cluster as a whole.
 #[derive(Debug, Serialize)]
@@ -38,6 +41,8 @@ struct Status {
     deletions_queued: u64,
     repairs_queued: u64,
     repairs: Repairs,
+    /// Null while the directory's leader does not tell them.
+    jobs: Option<Jobs>,
 }
 
 /// The levels before and after an upgrade.
@@ -118,7 +123,7 @@ pub async fn run(command: ClusterCommand, output: Output) -> anyhow::Result<Exit
     };
     let patience = wait.map(|w| w.0).unwrap_or_default();
     let started = Instant::now();
-    let status = loop {
+    let mut status = loop {
         let status = ask(&client).await;
         let healthy = status.as_ref().is_ok_and(|s| s.healthy);
         let denied = status.as_ref().is_err_and(|e| !matches!(e, client::Error::Unavailable(_)));
@@ -127,6 +132,9 @@ pub async fn run(command: ClusterCommand, output: Output) -> anyhow::Result<Exit
         }
         tokio::time::sleep(ASK_EVERY).await;
     };
+    if status.partitions.first().is_some_and(|directory| directory.leader.is_some()) {
+        status.jobs = Jobs::of_cluster(&client.until(Instant::now() + JOBS_PATIENCE)).await.ok();
+    }
     output.show(&status, Status::text)?;
     let must_be_healthy = check || wait.is_some();
     Ok(if must_be_healthy && !status.healthy { Exit::Failure } else { Exit::Ok })
@@ -213,6 +221,7 @@ impl Status {
             deletions_queued: queued(|r| r.deletions_queued),
             repairs_queued: queued(|r| r.repairs_queued),
             repairs: Repairs::of(&leaders),
+            jobs: None,
             partitions: partitions(map, &leaders),
         }
     }
@@ -240,6 +249,7 @@ impl Status {
             "partitions  {with_leader} of {} have a leader\n",
             self.partitions.len()
         ));
+        text.extend(self.jobs.as_ref().map(Jobs::text));
         if let Some(Levels { current, known }) = self.levels
             && current < known
         {

@@ -6,7 +6,9 @@ mod cluster;
 mod container;
 mod each;
 mod given;
+mod jobs;
 mod kept;
+mod key;
 mod listing;
 mod locks;
 mod manual;
@@ -35,7 +37,8 @@ pub async fn run(command: Command, output: Output) -> anyhow::Result<Exit> {
         Command::Volume(command) => return volume::run(command, output).await,
         Command::Policy(command) => policy::run(command, output).await?,
         Command::User(command) => user::run(command, output).await?,
-        Command::Secret(command) => secret::run(command, output)?,
+        Command::Key(command) => key::run(command, output).await?,
+        Command::Secret(command) => secret::run(command, output).await?,
         Command::Completions { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "cairn", &mut script);

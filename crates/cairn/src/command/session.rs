@@ -3,7 +3,7 @@
 use super::given;
 use crate::output::{Output, printable};
 use crate::{
-    arguments::{Access, InAccount, UserCommand},
+    arguments::{Access, InAccount, UserAccess},
     failure::usage,
 };
 use client::{Client, Credentials};
@@ -161,9 +161,9 @@ pub async fn naming(
     anyhow::Error::new(model::Error::not_found(Subject::Container, why))
 }
 
-/// A client for who makes users, and the addresses of the metadata nodes: by credentials, or by
+/// A client for users and access keys, and the addresses of the metadata nodes: by credentials, or by
 /// the cluster's secret where there are none yet.
-pub fn open_for_users(command: &UserCommand) -> anyhow::Result<(Client, Vec<String>)> {
+pub fn open_for_users(command: &UserAccess) -> anyhow::Result<(Client, Vec<String>)> {
     let access = &command.access;
     let Some(secret) = &command.secret_file else {
         let credentials = credentials(access)?;

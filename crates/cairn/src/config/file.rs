@@ -1,6 +1,6 @@
 //! The file of settings. Unknown keys are refused: a misspelt setting must not be silent.
 
-use super::{Bytes, Span, VolumeSpec};
+use super::{Bytes, Span, VolumeSpec, s3::S3Section};
 use crate::{
     arguments::{Common, Founding, LogFormat},
     failure::usage,
@@ -21,6 +21,7 @@ pub struct File {
     pub meta: MetaSection,
     pub chunk: ChunkSection,
     pub gateway: GatewaySection,
+    pub s3: S3Section,
     pub metadata: MetadataSection,
     #[serde(rename = "policy")]
     pub policies: Vec<PolicySection>,
@@ -137,9 +138,16 @@ impl File {
 
     /// Reads settings; an error names `path`, the line and the key.
     pub fn parse(text: &str, path: &Path) -> anyhow::Result<Self> {
-        let file: Self = toml::from_str(text)
-            .map_err(|error| usage!("{}: {}", path.display(), error.to_string().trim_end()))?;
-        Ok(file)
+        toml::from_str(text).map_err(|error| {
+            // The usual message quotes the line, which may hold a webhook's secret.
+            let why = match error.span().and_then(|span| text.get(..span.start)) {
+                Some(before) if before.lines().any(names_webhook) => {
+                    format!("line {}: {}", before.split('\n').count(), error.message())
+                }
+                _ => error.to_string(),
+            };
+            usage!("{}: {}", path.display(), why.trim_end())
+        })
     }
 
     /// The operator's policies, checked.
@@ -159,6 +167,10 @@ impl File {
         }
         Ok(policies)
     }
+}
+
+fn names_webhook(line: &str) -> bool {
+    !line.starts_with('#') && line.contains("webhook")
 }
 
 /// Refuses a policy that is neither built in nor the operator's.

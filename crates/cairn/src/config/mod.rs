@@ -1,10 +1,13 @@
 //! What a daemon is to do: flags over environment over file over defaults, checked.
 
 mod file;
+mod listeners;
+mod s3;
 mod units;
 mod volume;
 
 pub use file::File;
+pub use listeners::Listeners;
 pub use units::{Bytes, Span};
 pub use volume::{Volume, VolumeSpec};
 
@@ -29,9 +32,6 @@ const DEFAULT_SWIFT_LISTEN: &str = "127.0.0.1:8080";
 
 /// Where a gateway shows its metrics, unless told otherwise.
 const DEFAULT_ADMIN_LISTEN: &str = "127.0.0.1:7820";
-
-/// What is said in place of an address where nothing is to be served.
-const NONE: &str = "none";
 
 /// Volumes of `cairn server`, unless told otherwise: as many as EC42 needs.
 const DEFAULT_VOLUMES: usize = 6;
@@ -129,10 +129,7 @@ pub struct Server {
     /// Bytes of the volumes' disks that stay free, if the operator says.
     pub reserve: Option<u64>,
     pub metadata: Metadata,
-    /// Where Swift is served, if it is.
-    pub swift: Option<Address>,
-    /// Where public containers are served, if they are.
-    pub cdn: Option<Address>,
+    pub listeners: Listeners,
     pub gateway: gateway::Config,
 }
 
@@ -154,39 +151,10 @@ impl Server {
         let reserve = metadata.founding.reserve.map(|bytes| bytes.0);
         let listen = args.swift_listen.or(section.swift_listen);
         let listen = listen.unwrap_or_else(|| DEFAULT_SWIFT_LISTEN.to_owned());
-        let swift = (listen != NONE).then(|| for_clients(Address { listen, advertise: None }));
-        let cdn = swift
-            .as_ref()
-            .and_then(|swift| cdn_address(&args.gateway, file.gateway.cdn_listen.clone(), swift));
+        let listeners = Listeners::new(Address { listen, advertise: None }, &args.gateway, &file);
         let gateway = gateway_settings(args.gateway, &file)?;
-        Ok(Self { data, address, volumes, reserve, metadata, swift, cdn, gateway })
+        Ok(Self { data, address, volumes, reserve, metadata, listeners, gateway })
     }
-}
-
-/// Where public containers are served: where the operator says, or at the port behind the one for
-/// Swift.
-fn cdn_address(flags: &GatewaySettings, file: Option<String>, swift: &Address) -> Option<Address> {
-    let listen = match flags.cdn_listen.clone().or(file) {
-        Some(listen) => listen,
-        None => {
-            let (host, port) = swift.listen.rsplit_once(':')?;
-            match port.parse::<u16>().ok()? {
-                0 => format!("{host}:0"),
-                port => format!("{host}:{}", port.checked_add(1)?),
-            }
-        }
-    };
-    (listen != NONE).then(|| for_clients(Address { listen, advertise: None }))
-}
-
-/// Clients are told the host they came to, so that an operator who listens everywhere need not say
-/// how this machine is called.
-fn for_clients(mut address: Address) -> Address {
-    let everywhere = ["0.0.0.0:", "[::]:"].iter().any(|any| address.listen.starts_with(any));
-    if address.advertise.is_none() && everywhere {
-        address.advertise = Some(format!("{}:0", volume::host_name()));
-    }
-    address
 }
 
 /// A URL that paths are put behind.
@@ -244,6 +212,7 @@ fn gateway_settings(flags: GatewaySettings, file: &File) -> anyhow::Result<gatew
             objects: flags.object_rate.or(section.object_rate),
         },
         tls,
+        s3: file.s3.under(flags.s3)?,
         // Its port is known when it listens.
         cdn: Some(gateway::Cdn { port: 0, public_url: url(flags.cdn_url, &section.cdn_url)? }),
     })
@@ -252,9 +221,7 @@ fn gateway_settings(flags: GatewaySettings, file: &File) -> anyhow::Result<gatew
 /// `cairn gateway`.
 #[derive(Debug, Clone)]
 pub struct Gateway {
-    pub address: Address,
-    /// Where public containers are served, if they are.
-    pub cdn: Option<Address>,
+    pub listeners: Listeners,
     pub admin: Address,
     pub meta: Vec<String>,
     pub secret: PathBuf,
@@ -265,7 +232,9 @@ impl Gateway {
     /// Settles the settings of a gateway.
     pub fn new(args: GatewayArgs, file: File) -> anyhow::Result<Self> {
         let gateway = gateway_settings(args.gateway.clone(), &file)?;
-        let said = file.gateway.cdn_listen.clone();
+        let said = (file.gateway.listen.clone(), file.gateway.advertise.clone());
+        let swift = Address::new(args.common, said, DEFAULT_SWIFT_LISTEN);
+        let listeners = Listeners::new(swift, &args.gateway, &file);
         let section = file.gateway;
         let meta = either(args.meta, section.meta);
         if meta.is_empty() {
@@ -274,13 +243,10 @@ impl Gateway {
             ));
         }
         let secret = args.secret.or(section.secret).ok_or_else(no_secret)?;
-        let file = (section.listen, section.advertise);
-        let address = for_clients(Address::new(args.common, file, DEFAULT_SWIFT_LISTEN));
-        let cdn = cdn_address(&args.gateway, said, &address);
         let admin = args.admin_listen.or(section.admin_listen);
         let listen = admin.unwrap_or_else(|| DEFAULT_ADMIN_LISTEN.to_owned());
         let admin = Address { listen, advertise: None };
-        Ok(Self { address, cdn, admin, meta, secret, gateway })
+        Ok(Self { listeners, admin, meta, secret, gateway })
     }
 }
 

@@ -141,6 +141,8 @@ fn the_documented_example_is_a_configuration() {
         all.metadata.reserve.is_some(),
         all.metadata.token_lifetime.is_some(),
         all.metadata.capability_lifetime.is_some(),
+        all.s3.listen.is_some(),
+        all.s3.website_listen.is_some(),
         all.log.filter.is_some(),
         all.log.format.is_some(),
         !all.policies.is_empty(),
@@ -176,7 +178,7 @@ fn settings_of_a_gateway_that_serve_nobody_are_refused() {
 
 #[test]
 fn public_containers_are_where_the_gateway_is() {
-    let cdn = |line: &str| server(line, "").unwrap().cdn;
+    let cdn = |line: &str| server(line, "").unwrap().listeners.cdn;
     let told = |listen: &str, advertise: Option<String>| {
         Some(Address { listen: listen.to_owned(), advertise })
     };
@@ -185,4 +187,47 @@ fn public_containers_are_where_the_gateway_is() {
     assert_eq!(cdn("cairn server --swift-listen 0.0.0.0:80"), told("0.0.0.0:81", everywhere));
     assert_eq!(cdn("cairn server --swift-listen 127.0.0.2:0"), told("127.0.0.2:0", None));
     assert_eq!(cdn("cairn server --cdn-listen none"), None);
+}
+
+#[test]
+fn s3_follows_swift_unless_it_is_named() {
+    for (flags, text, listen, named) in [
+        ("", "", Some("127.0.0.1:9000"), false),
+        ("--swift-listen 127.0.0.2:80", "", Some("127.0.0.2:9000"), false),
+        ("--swift-listen [::]:80", "", Some("[::]:9000"), false),
+        ("--swift-listen none", "", None, false),
+        ("--swift-listen none", "s3.listen = '127.0.0.1:9000'", Some("127.0.0.1:9000"), true),
+        ("--s3-listen none", "s3.listen = '127.0.0.1:9000'", None, true),
+    ] {
+        let at = server(&format!("cairn server {flags}"), text).unwrap().listeners;
+        assert_eq!(at.s3.as_ref().map(|s3| s3.listen.as_str()), listen, "{flags}");
+        assert_eq!((at.s3_named, at.website), (named, None), "{flags}");
+    }
+}
+
+#[test]
+fn settings_of_s3_are_checked() {
+    let hook = "[[s3.webhook]]\nname = 'a'\nurl = 'http://localhost/t0ken'\nsecret = 't0ken'\n\
+                accounts = ['acme']\n";
+    let text = format!("[s3]\nregion = 'a'\nprivate_buckets = true\ndomains = ['S3.test']\n{hook}");
+    let s3 = server("cairn server --s3-region b", &text).unwrap().gateway.s3;
+    assert_eq!((s3.region.as_str(), s3.private_buckets, s3.webhooks.len()), ("b", true, 1));
+    assert_eq!(s3.domains, ["s3.test"]);
+    for bad in [
+        "s3.region = 'a/b'",
+        "s3.domains = ['s3.test:9000']",
+        "s3.website_domains = ['*.test']",
+        "s3.public_url = 's3.test'",
+        "s3.lifecycle_day = 0",
+        "s3.lifecycle_day = '2d'",
+        &hook.repeat(2),
+        &hook.replace("http:", "ftp:"),
+        &hook.replace("//", "//me:t0ken@"),
+        &hook.replace("'acme'", ""),
+        &hook.replace("secret = 't0ken'", ""),
+        &hook.replace("secret", "secert"),
+    ] {
+        let error = server("cairn server", bad).unwrap_err();
+        assert!(!format!("{error:#}").contains("t0ken"), "{error:#}");
+    }
 }

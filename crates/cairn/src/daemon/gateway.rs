@@ -1,23 +1,20 @@
-//! `cairn gateway`, and the gateway inside `cairn server`.
+//! `cairn gateway`.
 
 use super::{
+    front::Front,
     listen,
     process::{self, Process},
-    stop::{DRAIN, Stop},
+    stop::Stop,
     welcome::Ready,
 };
-use crate::{
-    config::{Address, Gateway},
-    output::Output,
-};
+use crate::{config::Gateway, failure::usage, output::Output};
 use anyhow::Context;
 use client::Client;
-use gateway::{Face, Seams};
+use gateway::Seams;
 use model::ClusterMap;
 use parking_lot::Mutex;
 use std::{path::PathBuf, sync::Arc, time::Duration};
-use tokio::{net::TcpListener, task::JoinHandle};
-use transport::{App, Connect, Health, Keys, Secret, TcpConnector, Warnings};
+use transport::{App, Connect, Health, Secret, TcpConnector, Warnings};
 
 /// How long a gateway that serves waits for the metadata to answer, and until it asks again.
 const ASK_EVERY: Duration = Duration::from_secs(5);
@@ -25,76 +22,17 @@ const ASK_EVERY: Duration = Duration::from_secs(5);
 /// How often it is looked whether the cluster answers by now.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
-/// A gateway that is about to be served.
-pub struct Front {
-    listener: TcpListener,
-    cdn: Option<(TcpListener, u16)>,
-    /// Where clients reach it.
-    pub url: String,
-    /// Where public containers are, if they are served.
-    pub cdn_url: Option<String>,
-}
-
-impl Front {
-    /// Listens. `flag` is what says where.
-    pub async fn bind(
-        address: &Address,
-        flag: &str,
-        cdn: Option<&Address>,
-        settings: &gateway::Config,
-    ) -> anyhow::Result<Self> {
-        let (listener, address) =
-            listen::bind(address, flag).await.context("the gateway for Swift cannot start")?;
-        let scheme = if settings.tls.is_some() { "https" } else { "http" };
-        let url = settings.public_url.clone().unwrap_or_else(|| format!("{scheme}://{address}"));
-        let Some(cdn) = cdn else { return Ok(Self { listener, cdn: None, url, cdn_url: None }) };
-        let (cdn, cdn_address) = listen::bind(cdn, "--cdn-listen")
-            .await
-            .context("public containers cannot be served; --cdn-listen none serves none")?;
-        let port = cdn.local_addr().context("the listener has no address")?.port();
-        let told = settings.cdn.as_ref().and_then(|cdn| cdn.public_url.clone());
-        let cdn_url = Some(told.unwrap_or_else(|| format!("{scheme}://{cdn_address}")));
-        Ok(Self { listener, cdn: Some((cdn, port)), url, cdn_url })
-    }
-
-    /// The gateway for these listeners, with the clock of `seams`.
-    pub fn gateway(
-        &self,
-        mut settings: gateway::Config,
-        client: Client,
-        keys: &Keys,
-        seams: Seams,
-    ) -> gateway::Gateway {
-        let port = self.cdn.as_ref().map(|(_, port)| *port);
-        settings.cdn = settings.cdn.zip(port).map(|(cdn, port)| gateway::Cdn { port, ..cdn });
-        gateway::Gateway::new(settings, client, keys.gateway.clone(), seams)
-    }
-
-    /// Serves until told to stop. Ready when the last request is done.
-    pub fn start(self, gateway: &gateway::Gateway, stop: &Stop) -> JoinHandle<()> {
-        let serve = |face, listener| {
-            tokio::spawn(gateway::serve(gateway.clone(), face, listener, stop.wait(), DRAIN))
-        };
-        let swift = serve(Face::Swift, self.listener);
-        let cdn = self.cdn.map(|(listener, _)| serve(Face::Cdn, listener));
-        tokio::spawn(async move {
-            let _ = swift.await;
-            if let Some(cdn) = cdn {
-                let _ = cdn.await;
-            }
-        })
-    }
-}
-
 /// The cluster's map as the metadata nodes gave it when they were last asked, if they answered.
 type Seen = Mutex<Option<Arc<ClusterMap>>>;
 
 /// Serves a gateway until it is told to end.
 pub async fn run(config: Gateway, output: Output) -> anyhow::Result<()> {
     let keys = Secret::read(&config.secret)?.keys();
-    let front =
-        Front::bind(&config.address, "--listen", config.cdn.as_ref(), &config.gateway).await?;
     let (admin, admin_address) = listen::bind(&config.admin, "--admin-listen").await?;
+    let front = Front::bind(&config.listeners, "--listen", config.gateway).await?;
+    if front.is_off() {
+        return Err(usage!("the gateway would serve nothing: name --listen or --s3-listen"));
+    }
     let metrics = process::record_metrics()?;
     let connector: Arc<dyn Connect> = Arc::new(TcpConnector);
     let meta = config.meta.join(",");
@@ -105,7 +43,7 @@ pub async fn run(config: Gateway, output: Output) -> anyhow::Result<()> {
         .build()?;
 
     let seams = Seams::of_the_cluster(&client);
-    let gateway = front.gateway(config.gateway, client.clone(), &keys, seams);
+    let gateway = front.gateway(client.clone(), &keys, seams);
     let seen = Arc::new(Seen::default());
     let health: Health = {
         let (seen, gateway) = (seen.clone(), gateway.clone());
@@ -127,7 +65,7 @@ pub async fn run(config: Gateway, output: Output) -> anyhow::Result<()> {
         App::new(keys.daemon.clone(), routes, None, health, Some(metrics)).with_warnings(warnings);
     let stop = Stop::new();
     let mut process = Process::start(admin, app, stop.clone())?;
-    let (url, cdn_url) = (front.url.clone(), front.cdn_url.clone());
+    let endpoints = front.endpoints.clone();
     let serving = front.start(&gateway, &stop);
     let start = async {
         let map = loop {
@@ -147,8 +85,7 @@ pub async fn run(config: Gateway, output: Output) -> anyhow::Result<()> {
         *seen.lock() = Some(map);
         gateway.wait_for_level().await;
         let mut ready = Ready::new("gateway", admin_address, PathBuf::new());
-        ready.swift = Some(url);
-        ready.cdn = cdn_url;
+        ready.endpoints = endpoints;
         ready.say(output).context("standard output is gone")
     };
     let outcome = process.run(start, watch(&client, &seen)).await;

@@ -2,6 +2,7 @@
 
 mod chunk;
 mod data_dir;
+mod front;
 mod gateway;
 mod listen;
 mod logging;
@@ -41,7 +42,7 @@ fn settings(global: &Global, common: &Common, log: &str) -> anyhow::Result<File>
 pub async fn server(global: &Global, args: ServerArgs, output: Output) -> anyhow::Result<()> {
     let log = if crate::output::stderr_is_terminal() { QUIET_LOG } else { LOG };
     let file = settings(global, &args.common, log)?;
-    server::run(config::Server::new(args, file)?, output).await
+    Box::pin(server::run(config::Server::new(args, file)?, output)).await
 }
 
 /// `cairn meta`.

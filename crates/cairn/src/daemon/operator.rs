@@ -39,6 +39,19 @@ pub async fn settle(client: &Client, addresses: &[String], file: &Path) -> anyho
     Ok(true)
 }
 
+/// Gives the file an access key for S3 if it has none. Whether its key works.
+///
+/// A key that was deleted or disabled stays so. The store serves without one.
+pub async fn settle_s3_key(client: &Client, file: &Path) -> bool {
+    let Ok(there) = Credentials::read(file) else { return false };
+    if let Some((id, _)) = there.s3_key() {
+        let keys = client.access_keys().list(Some(there.user())).await;
+        return keys.is_ok_and(|keys| keys.iter().any(|key| key.id == *id && key.enabled));
+    }
+    let added = credentials::add_s3_key(client, there.user(), file).await;
+    added.inspect_err(|error| tracing::warn!("{}", chain(error))).is_ok()
+}
+
 async fn has_operator(client: &Client) -> Result<bool, Error> {
     Ok(client.users().list(None).await?.iter().any(|user| user.role == Role::Operator))
 }

@@ -2,7 +2,7 @@
 
 use super::{
     data_dir::DataDir,
-    gateway::Front,
+    front::Front,
     listen, meta, operator,
     process::{self, Process},
     raise,
@@ -32,13 +32,7 @@ pub async fn run(config: Server, output: Output) -> anyhow::Result<()> {
     let keys = data.secret()?.keys();
     let key = keys.daemon.clone();
     let (listener, address) = listen::bind(&config.address, "--listen").await?;
-    let swift = match &config.swift {
-        Some(address) => {
-            let cdn = config.cdn.as_ref();
-            Some(Front::bind(address, "--swift-listen", cdn, &config.gateway).await?)
-        }
-        None => None,
-    };
+    let front = Front::bind(&config.listeners, "--swift-listen", config.gateway).await?;
     let metrics = process::record_metrics()?;
 
     // Calls of this process to itself go through pipes, whichever of its addresses they name.
@@ -69,8 +63,7 @@ pub async fn run(config: Server, output: Output) -> anyhow::Result<()> {
     let directory = Arc::new(directory.leaving_out(move || volumes.left_out()));
     let client = Client::builder().seeds(addresses.clone()).access_key(key).connector(shared);
     let client = client.build()?;
-    let url = swift.as_ref().map(|front| front.url.clone());
-    let cdn_url = swift.as_ref().and_then(|front| front.cdn_url.clone());
+    let endpoints = front.endpoints.clone();
     let ready = meta::wait_until_ready(node.clone());
     let mut heartbeats = volumes::keep_known(&server, &directory, ready, &stop);
 
@@ -89,12 +82,13 @@ pub async fn run(config: Server, output: Output) -> anyhow::Result<()> {
         let has_file = operator::settle(&client, &addresses, &file).await?;
         // The clock of the only metadata node is this machine's.
         let seams = gateway::Seams::of_the_system();
-        if let Some(front) = swift {
-            let gateway = front.gateway(config.gateway, client.clone(), &keys, seams);
+        if !front.is_off() {
+            let gateway = front.gateway(client.clone(), &keys, seams);
             gateway.wait_for_level().await;
             *fronts.lock() = Some(front.start(&gateway, &stop));
         }
         let mut ready = Ready::new("server", address.clone(), data.path().to_path_buf());
+        ready.has_s3_key = endpoints.s3.is_some() && operator::settle_s3_key(&client, &file).await;
         ready.credentials = has_file.then_some(file);
         ready.volumes = paths(&server);
         if let Ok(map) = directory.map().await {
@@ -104,8 +98,7 @@ pub async fn run(config: Server, output: Output) -> anyhow::Result<()> {
             ready.default_policy = Some(map.default_policy.to_string());
         }
         ready.created = Some(created);
-        ready.swift = url;
-        ready.cdn = cdn_url;
+        ready.endpoints = endpoints;
         ready.say(output).context("standard output is gone")
     };
     let outcome = tokio::select! {

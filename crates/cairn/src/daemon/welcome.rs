@@ -1,5 +1,6 @@
 //! What a daemon says once it serves.
 
+use super::raise::quoted;
 use crate::output::Output;
 use serde::Serialize;
 use std::{
@@ -20,12 +21,12 @@ pub struct Ready {
     pub metrics: String,
     /// Whether it can do its work.
     pub health: String,
-    /// Where Swift is served.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub swift: Option<String>,
-    /// Where public containers are served.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub cdn: Option<String>,
+    /// Where its gateway serves clients.
+    #[serde(flatten)]
+    pub endpoints: Endpoints,
+    /// Whether the credentials have an access key that works.
+    #[serde(skip)]
+    pub has_s3_key: bool,
     /// Its data directory, if it keeps anything.
     #[serde(skip_serializing_if = "is_none")]
     pub data: PathBuf,
@@ -43,6 +44,26 @@ pub struct Ready {
     pub created: Option<bool>,
 }
 
+/// The URLs of a gateway.
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct Endpoints {
+    /// Where Swift is served.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub swift: Option<String>,
+    /// Where public containers are served.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cdn: Option<String>,
+    /// Where S3 is served.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub s3: Option<String>,
+    /// Where buckets are served as websites.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub website: Option<String>,
+    /// The region of S3.
+    #[serde(skip)]
+    pub region: String,
+}
+
 fn is_none(path: &Path) -> bool {
     path.as_os_str().is_empty()
 }
@@ -56,8 +77,8 @@ impl Ready {
             metrics: format!("http://{address}/metrics"),
             health: format!("http://{address}/health/ready"),
             address,
-            swift: None,
-            cdn: None,
+            endpoints: Endpoints::default(),
+            has_s3_key: false,
             data,
             credentials: None,
             volumes: Vec::new(),
@@ -68,21 +89,22 @@ impl Ready {
 
     /// Says it.
     pub fn say(&self, output: Output) -> io::Result<()> {
-        output.show(self, Self::text)
+        output.show(self, |ready| ready.text() + &ready.s3_examples())
     }
 
     fn text(&self) -> String {
+        let Endpoints { swift, cdn, s3, website, .. } = &self.endpoints;
         // A gateway's own address is for operators.
-        let address = match (&self.swift, self.role) {
-            (Some(swift), "gateway") => swift,
+        let address = match (swift.as_ref().or(s3.as_ref()), self.role) {
+            (Some(url), "gateway") => url,
             _ => &self.address,
         };
         let mut text = format!("cairn {} serves on {address}\n", self.role);
-        if let Some(swift) = &self.swift {
-            text.push_str(&format!("  swift        {swift}/auth/v1.0\n"));
-        }
-        if let Some(cdn) = &self.cdn {
-            text.push_str(&format!("  public       {cdn}\n"));
+        let login = swift.as_ref().map(|swift| format!("{swift}/auth/v1.0"));
+        for (name, url) in [("s3", s3), ("websites", website), ("swift", &login), ("public", cdn)] {
+            if let Some(url) = url {
+                text.push_str(&format!("  {name:<13}{url}\n"));
+            }
         }
         let Some(credentials) = &self.credentials else {
             text.push_str(&format!("  metrics      {}\n", self.metrics));
@@ -112,5 +134,27 @@ impl Ready {
             );
         }
         text
+    }
+
+    /// Commands for clients of S3. They read the secret from the file, since this text gets logged.
+    fn s3_examples(&self) -> String {
+        let Endpoints { s3: Some(url), region, .. } = &self.endpoints else { return String::new() };
+        let (source, [id, secret]) = match self.credentials.as_deref().map(quoted) {
+            Some(file) if self.has_s3_key => (
+                "the operator's access key and secret in credentials.toml",
+                ["access_key", "secret_key"]
+                    .map(|name| format!("$(grep {name} {file} | cut -d'\"' -f2)")),
+            ),
+            _ => ("a key from `cairn key create USER`", ["..."; 2].map(String::from)),
+        };
+        format!(
+            "\nS3, with {source}:\n  \
+             export AWS_ACCESS_KEY_ID={id}\n  \
+             export AWS_SECRET_ACCESS_KEY={secret}\n  \
+             aws --endpoint-url {url} --region {region} s3 mb s3://films\n  \
+             rclone lsd :s3: --s3-provider Other --s3-env-auth --s3-endpoint {url}\n  \
+             python3 -c 'import boto3; \
+             print(boto3.client(\"s3\", endpoint_url=\"{url}\").list_buckets())'\n"
+        )
     }
 }

@@ -2,9 +2,11 @@
 
 use crate::http::{front::Front, linger::RequestBody};
 use bytes::Bytes;
+use client::{AccessKeyId, AccountName, ContainerName};
 use http::{Method, Request, Response, StatusCode};
 use http_body::{Body as HttpBody, Frame, SizeHint};
 use http_body_util::BodyExt;
+use metrics::Label;
 use std::{
     net::IpAddr,
     pin::Pin,
@@ -12,6 +14,21 @@ use std::{
 };
 use tokio::time::Instant;
 use transport::{Body, BoxError};
+
+/// More about a request of S3, for the log and the metrics. Its answer carries it as an extension.
+#[derive(Debug, Clone, Default)]
+pub struct Details {
+    /// The operation, if the request names one.
+    pub operation: Option<&'static str>,
+    /// The bucket.
+    pub bucket: Option<ContainerName>,
+    /// The account of the bucket.
+    pub account: Option<AccountName>,
+    /// The key that signed it.
+    pub key: Option<AccessKeyId>,
+    /// The code of its refusal.
+    pub error: Option<&'static str>,
+}
 
 /// Answers a request by `answer`, and takes note of it.
 pub async fn noted<F>(
@@ -32,10 +49,12 @@ where
         first: None,
         bytes: 0,
         whole: false,
+        details: None,
     };
-    let (parts, body) = answer(front, request).await.into_parts();
+    let (mut parts, body) = answer(front, request).await.into_parts();
     // Nobody asks for a body that is not to be sent.
     note.whole = body.is_end_stream() || note.method == Method::HEAD;
+    note.details = parts.extensions.remove();
     note.status = parts.status;
     Response::from_parts(parts, Noted { body, note }.boxed_unsync())
 }
@@ -51,6 +70,7 @@ struct Note {
     first: Option<Instant>,
     bytes: u64,
     whole: bool,
+    details: Option<Details>,
 }
 
 impl Drop for Note {
@@ -61,11 +81,15 @@ impl Drop for Note {
         let known = ["GET", "HEAD", "PUT", "POST", "DELETE", "COPY", "OPTIONS"];
         let method =
             known.into_iter().find(|known| self.method.as_str() == *known).unwrap_or("other");
-        let status = self.status.as_u16().to_string();
-        metrics::counter!("cairn_gateway_requests_total", "method" => method, "status" => status)
-            .increment(1);
-        metrics::histogram!("cairn_gateway_request_seconds", "method" => method)
-            .record(total.as_secs_f64());
+        let mut labels = vec![Label::new("method", method)];
+        if let Some(details) = &self.details {
+            let operation = Label::new("operation", details.operation.unwrap_or("other"));
+            labels.extend([Label::new("protocol", "s3"), operation]);
+        }
+        let details = self.details.take().unwrap_or_default();
+        metrics::histogram!("cairn_gateway_request_seconds", labels.clone()).record(total);
+        labels.push(Label::new("status", self.status.as_str().to_owned()));
+        metrics::counter!("cairn_gateway_requests_total", labels).increment(1);
         metrics::counter!("cairn_gateway_sent_bytes_total").increment(self.bytes);
         tracing::info!(
             target: "access",
@@ -78,6 +102,11 @@ impl Drop for Note {
             first_us = first.as_micros() as u64,
             total_us = total.as_micros() as u64,
             whole = self.whole,
+            operation = details.operation,
+            bucket = details.bucket.as_ref().map(ContainerName::as_str),
+            account = details.account.as_ref().map(AccountName::as_str),
+            key = details.key.as_ref().map(AccessKeyId::as_str),
+            error = details.error,
         );
     }
 }

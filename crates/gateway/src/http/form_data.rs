@@ -96,7 +96,8 @@ impl Form {
                     Some(_) => return Err(Malformed::Form),
                 },
                 At::Head => {
-                    let Some(end) = find(&self.pending, b"\r\n\r\n") else {
+                    let allowed = &self.pending[..self.pending.len().min(HEAD_BYTES)];
+                    let Some(end) = find(allowed, b"\r\n\r\n") else {
                         return match self.pending.len() > HEAD_BYTES {
                             true => Err(Malformed::Form),
                             false => Ok(Event::More),
@@ -229,6 +230,12 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn long_headers_are_refused_also_if_they_come_at_once() {
+        let form = format!("--bound\r\na: {}\r\n\r\n\r\n--bound--", "b".repeat(HEAD_BYTES));
+        assert_eq!(read(form.as_bytes(), &[form.len()]), Err(Malformed::Form));
     }
 
     proptest! {

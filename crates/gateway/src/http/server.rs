@@ -57,6 +57,8 @@ impl Connection for TcpStream {
 pub struct Settings {
     /// The URL that clients are told to use; if there is none, the one that they used.
     pub public_url: Option<String>,
+    /// Whether the names of headers are sent as `Content-Type`, not in small letters.
+    pub title_case: bool,
     /// With what connections are secured, if they are.
     pub tls: Option<Tls>,
     /// How long a client may let us wait.
@@ -157,7 +159,7 @@ where
         .header_read_timeout(idle)
         .max_buf_size(BUFFER_BYTES)
         .max_headers(MOST_HEADERS)
-        .title_case_headers(true)
+        .title_case_headers(settings.title_case)
         // A client that has ended its own direction may still read the answer.
         .half_close(true)
         .serve_connection(TokioIo::new(stream), service);

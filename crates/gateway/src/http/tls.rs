@@ -1,4 +1,4 @@
-//! TLS: the certificate and the key of a gateway.
+//! TLS: the certificate and the key of a gateway, and the authorities that it trusts.
 
 use std::{
     fmt, io,
@@ -6,10 +6,10 @@ use std::{
     sync::Arc,
 };
 use tokio_rustls::{
-    TlsAcceptor,
+    TlsAcceptor, TlsConnector,
     rustls::{
-        self, ServerConfig,
-        crypto::ring,
+        self, ClientConfig, RootCertStore, ServerConfig,
+        crypto::{CryptoProvider, ring},
         pki_types::{
             CertificateDer, PrivateKeyDer,
             pem::{self, PemObject},
@@ -79,18 +79,38 @@ impl Tls {
             return Err(file(certificates, "certificate")(pem::Error::NoItemsFound));
         }
         let key = PrivateKeyDer::from_pem_file(key).map_err(file(key, "private key"))?;
-        #[expect(
-            deprecated,
-            reason = "no key exchange against quantum computers, but it builds without cmake"
-        )]
-        let provider = Arc::new(ring::default_provider());
-        let mut config = ServerConfig::builder_with_provider(provider)
+        let mut config = ServerConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()
             .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key))
             .map_err(TlsError::Pair)?;
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
         Ok(Self(TlsAcceptor::from(Arc::new(config))))
     }
+}
+
+#[expect(
+    deprecated,
+    reason = "no key exchange against quantum computers, but it builds without cmake"
+)]
+fn provider() -> Arc<CryptoProvider> {
+    Arc::new(ring::default_provider())
+}
+
+/// Secures connections to servers whose authority the system trusts, or `SSL_CERT_FILE` names.
+pub fn connector() -> io::Result<TlsConnector> {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    if roots.is_empty() {
+        let text =
+            "no certificate authority is known: install ca-certificates or set SSL_CERT_FILE";
+        return Err(io::Error::other(text));
+    }
+    let config = ClientConfig::builder_with_provider(provider())
+        .with_safe_default_protocol_versions()
+        .map_err(io::Error::other)?
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+    Ok(Arc::new(config).into())
 }
 
 /// Refuses a key that all may read. Those of a group of its own may: so hosts share keys.

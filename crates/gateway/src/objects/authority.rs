@@ -3,13 +3,15 @@
 use crate::objects::{
     error::Error,
     gateway::Gateway,
-    reader::Reader,
-    rights::{Action, Privileges, Rights},
+    place::Place,
+    reader::{Looked, Reader},
+    rights::{Action, NothingNamed, Privileges, Rights},
 };
 use client::{Client, Rules};
+use s3::{access::Request, settings::Settings};
 use std::sync::Arc;
 
-/// The store, for a caller who may do what it asked to do. Only [`Authority::check`] makes one.
+/// The store, for a caller who may do what it asked to do. Requests get one only by a check.
 #[derive(Clone)]
 pub struct Authority {
     /// Reads for the caller, also the objects that links and manifests name.
@@ -30,9 +32,47 @@ impl Authority {
         rules: Rules,
     ) -> Result<Self, Error> {
         let privileges = rights.permit(action).await?;
-        let reader =
-            Reader::new(gateway.client.with_rules(rules), Some(rights), gateway.seams.clone());
-        Ok(Self { reader, gateway: gateway.clone(), privileges })
+        Ok(Self::new(gateway, rights, rules, privileges))
+    }
+
+    fn new(
+        gateway: &Gateway,
+        rights: Arc<dyn Rights>,
+        rules: Rules,
+        privileges: Privileges,
+    ) -> Self {
+        let reader = Reader::of_gateway(gateway, rules, rights);
+        Self { reader, gateway: gateway.clone(), privileges }
+    }
+
+    /// Checks the right to an action of S3, in a bucket with these settings.
+    ///
+    /// # Errors
+    /// The caller lacks the right.
+    pub fn decide(
+        gateway: &Gateway,
+        request: &Request<'_>,
+        settings: &Settings,
+    ) -> s3::Result<Self> {
+        s3::access::decide(request, settings)?;
+        Ok(Self::of_gateway(gateway).for_caller(request))
+    }
+
+    /// The store with S3's rules, for the gateway's own jobs and for look-ups that a check needs.
+    pub fn of_gateway(gateway: &Gateway) -> Self {
+        let privileges = Privileges { owner: true, exceeds_quotas: true };
+        Self::new(gateway, Arc::new(NothingNamed), Rules::S3, privileges)
+    }
+
+    fn for_caller(self, request: &Request<'_>) -> Self {
+        let signer = request.context.caller.signer();
+        let exceeds_quotas = signer.is_some_and(|signer| !signer.role.is_of_account());
+        Self { privileges: Privileges { owner: false, exceeds_quotas }, ..self }
+    }
+
+    /// Gives the rights with which links and manifests are followed.
+    pub fn read_named_with(&mut self, rights: Arc<dyn Rights>) {
+        self.reader.rights = Some(rights);
     }
 
     /// Whether settings that are the owner's business may be seen and changed.
@@ -43,5 +83,30 @@ impl Authority {
     /// The store.
     pub fn client(&self) -> &Client {
         &self.reader.client
+    }
+}
+
+/// An object that was looked up because the rights to it depend on its owner, grants and tags. It
+/// shows nothing until they are decided.
+pub struct Undecided {
+    authority: Authority,
+    looked: Looked,
+}
+
+impl Undecided {
+    /// Looks an object up, and opens it if its `body` is wanted.
+    pub async fn look(gateway: &Gateway, place: Place<'_>, body: bool) -> Result<Self, Error> {
+        let authority = Authority::of_gateway(gateway);
+        Ok(Self { looked: authority.reader.look(place, body).await?, authority })
+    }
+
+    /// The store and the object, if the caller may do as requested with it.
+    pub fn decide(
+        self,
+        request: Request<'_>,
+        settings: &Settings,
+    ) -> s3::Result<(Authority, Looked)> {
+        s3::access::decide(&Request { facts: (&self.looked.0).into(), ..request }, settings)?;
+        Ok((self.authority.for_caller(&request), self.looked))
     }
 }

@@ -10,11 +10,12 @@ use crate::objects::{
     remembered::{FRESH, Seen},
 };
 use client::{
-    Account, AccountName, ClusterMap, Container, ContainerName, Error as StoreError, User, UserKey,
-    UserName,
+    AccessKeyId, AccessKeyInfo, Account, AccountName, ClusterMap, Container, ContainerName,
+    Error as StoreError, SecretKey, User, UserKey, UserName,
 };
 use std::sync::Arc;
 use tokio::time::Instant;
+use transport::SealingKey;
 
 /// The thing that was found, or `None` if there certainly is nothing.
 fn absent_is_none<T>(outcome: Result<T, StoreError>) -> Result<Option<T>, Error> {
@@ -49,13 +50,17 @@ impl Gateway {
         account: &AccountName,
         container: &ContainerName,
     ) -> Result<Option<Arc<Container>>, Error> {
+        let before = *self.memory.changes.lock();
         let found =
             absent_is_none(self.client.show_container(account, container).await)?.map(Arc::new);
         let key = (account.clone(), container.clone());
+        let changes = self.memory.changes.lock();
         match &found {
-            Some(_) => self.memory.containers.insert(key, Seen(Instant::now(), found.clone())),
+            Some(_) if *changes == before => {
+                self.memory.containers.insert(key, Seen(Instant::now(), found.clone()))
+            }
             // It may be made in a moment, by somebody else.
-            None => {
+            _ => {
                 self.memory.containers.remove(&key);
             }
         }
@@ -105,6 +110,32 @@ impl Gateway {
         Ok(found)
     }
 
+    /// The key that seals the secrets of access keys and the data keys of objects.
+    pub(crate) async fn master_key(&self) -> Result<&SealingKey, Error> {
+        let ask = async || self.client.access_keys().master_key(&self.tokens.sealing_key()).await;
+        match self.memory.master_key.get_or_try_init(|| Box::pin(ask())).await {
+            // The cluster's secret was replaced. That is no fault of the caller.
+            Err(StoreError::Conflict(why)) => Err(StoreError::Unavailable(why).into()),
+            key => Ok(key?),
+        }
+    }
+
+    /// An access key with its secret, as it was seconds ago. A new one is found at once.
+    pub(crate) async fn access_key(
+        &self,
+        id: &AccessKeyId,
+    ) -> Result<Option<Arc<(AccessKeyInfo, SecretKey)>>, Error> {
+        if let Some(found) = self.memory.access_keys.get(id).and_then(Seen::fresh) {
+            return Ok(found);
+        }
+        let master = self.master_key().await?;
+        let found = Box::pin(self.client.access_keys().open(id, master)).await?.map(Arc::new);
+        if found.is_some() {
+            self.memory.access_keys.insert(id.clone(), Seen(Instant::now(), found.clone()));
+        }
+        Ok(found)
+    }
+
     /// The user whose key this is.
     ///
     /// # Errors
@@ -120,6 +151,7 @@ impl Gateway {
 
     /// Forgets a container that was changed.
     pub fn forget_container(&self, account: &AccountName, container: &ContainerName) {
+        *self.memory.changes.lock() += 1;
         self.memory.containers.remove(&(account.clone(), container.clone()));
     }
 }

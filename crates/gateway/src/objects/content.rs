@@ -5,10 +5,28 @@ use crate::objects::error::Error;
 use bytes::Bytes;
 use client::{ByteRange, OpenObject};
 use futures::{StreamExt, TryStreamExt, stream::BoxStream};
-use std::ops::Range;
+use http_body::Frame;
+use http_body_util::{BodyExt, StreamBody};
+use std::{ops::Range, sync::Arc};
+use transport::{Body, BoxError};
 
 /// Bytes on their way, or why they end.
 pub type Flow = BoxStream<'static, Result<Bytes, Error>>;
+
+/// A body of bytes that are read on demand. An error before the first byte is a refusal. A later
+/// one breaks the connection, so that nobody takes a part for the whole.
+pub async fn flowing(mut flow: Flow) -> Result<Body, Error> {
+    let first = flow.next().await.transpose()?;
+    let first = futures::stream::iter(first.map(Ok));
+    let frames = first.chain(flow).map(|item| match item {
+        Ok(bytes) => Ok(Frame::data(bytes)),
+        Err(error) => {
+            tracing::warn!(%error, "an answer is broken off");
+            Err(BoxError::from(error))
+        }
+    });
+    Ok(StreamBody::new(frames).boxed_unsync())
+}
 
 /// Where the bytes come from.
 pub trait Origin: Send + Sync {
@@ -26,7 +44,8 @@ pub trait Origin: Send + Sync {
     }
 }
 
-impl Origin for OpenObject {
+/// The bytes as they are stored.
+impl Origin for Arc<OpenObject> {
     fn read(&self, range: Range<u64>) -> Result<Flow, Error> {
         let span = ByteRange::Span { first: range.start, last: range.end.saturating_sub(1) };
         // All of it is verified against its hash at the end; a range of all is all.

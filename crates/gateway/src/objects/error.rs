@@ -66,6 +66,12 @@ pub enum Error {
     /// The object does not expire when the request says.
     #[error("it expires at another time")]
     ExpiresOtherwise,
+    /// Only the customer has the key of the content.
+    #[error("it is encrypted with a customer's key: read it through S3, with that key")]
+    NeedsKey,
+    /// The data key of the content is not sealed under this cluster's master key.
+    #[error("the cluster's master key does not open its data key")]
+    WrongSeal,
 }
 
 impl Error {
@@ -75,7 +81,7 @@ impl Error {
             Self::Store(error) => error.kind(),
             Self::Absent | Self::Deleted(_) => ErrorKind::NotFound,
             Self::Unauthenticated(_) => ErrorKind::Unauthenticated,
-            Self::Denied => ErrorKind::Denied,
+            Self::Denied | Self::NeedsKey => ErrorKind::Denied,
             Self::Busy => ErrorKind::Conflict,
             Self::Target(_, error) | Self::Segment(_, error) | Self::Segments(_, error) => {
                 match error.kind() {
@@ -85,6 +91,7 @@ impl Error {
             }
             Self::Changed
             | Self::Unreadable(_)
+            | Self::WrongSeal
             | Self::TooDeep
             | Self::TooManyLinks(_)
             | Self::OtherTarget { .. } => ErrorKind::Corrupt,

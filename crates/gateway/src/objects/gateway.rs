@@ -3,7 +3,7 @@
 use crate::{
     config::Config,
     objects::{
-        level::{Level, NotReady},
+        level::{self, Level, NotReady},
         pace::Pace,
         remembered::{Md5s, Memory},
     },
@@ -11,7 +11,11 @@ use crate::{
 };
 use client::Client;
 use std::{ops::Deref, sync::Arc};
+use tokio::sync::Semaphore;
 use transport::TokenKey;
+
+/// Bytes of large XML bodies that are read at a time. Other requests with such a body wait.
+const DOCUMENT_BUDGET_BYTES: usize = 256 << 20;
 
 /// A gateway. Cheap to clone.
 #[derive(Clone)]
@@ -35,7 +39,10 @@ pub struct Inner {
     pub(crate) md5s: Md5s,
     /// Whose turn it is to write.
     pub(crate) pace: Pace,
+    /// A permit for each byte of the bodies that S3 reads whole.
+    pub(crate) document_budget: Arc<Semaphore>,
     level: Level,
+    s3_level: Level,
 }
 
 impl Gateway {
@@ -48,7 +55,9 @@ impl Gateway {
             memory: Memory::default(),
             md5s: Md5s::default(),
             pace: Pace::default(),
-            level: Level::default(),
+            document_budget: Arc::new(Semaphore::new(DOCUMENT_BUDGET_BYTES)),
+            level: Level::new(level::SWIFT),
+            s3_level: Level::new(level::S3),
         };
         Self { shared: Arc::new(shared), client }
     }
@@ -71,6 +80,11 @@ impl Gateway {
     /// Whether a request can be served now.
     pub(crate) async fn check_level(&self) -> Result<(), NotReady> {
         self.level.check(&self.client).await
+    }
+
+    /// Whether a request of S3 can be served now.
+    pub(crate) async fn check_s3_level(&self) -> Result<(), NotReady> {
+        self.s3_level.check(&self.client).await
     }
 
     /// The same gateway for one transaction, whose id the servers of the store log too.

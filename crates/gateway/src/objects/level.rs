@@ -6,7 +6,10 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
 /// The feature level from which the store decides about versions.
-const NEEDED: u32 = 2;
+pub const SWIFT: u32 = 2;
+
+/// The feature level from which it has access keys, uploads, documents and jobs.
+pub const S3: u32 = 8;
 
 /// The cluster is asked at most this often, however many requests come.
 const ASK_EVERY: Duration = Duration::from_millis(250);
@@ -20,28 +23,28 @@ pub enum NotReady {
     /// No metadata node has told the cluster's level.
     #[error("the metadata nodes do not answer")]
     Unanswered,
-    /// The cluster was not raised.
+    /// The cluster was not raised to this level.
     #[error(
-        "this gateway needs a cluster at level {NEEDED}: run `cairn cluster upgrade` once all \
+        "this gateway needs a cluster at level {0}: run `cairn cluster upgrade` once all \
          metadata nodes have this release"
     )]
-    NotRaised,
+    NotRaised(u32),
 }
 
 /// The gateway's knowledge of the cluster's level. A level never falls.
 pub struct Level {
+    needed: u32,
     known: Mutex<Result<(), NotReady>>,
     /// When the cluster was last asked. It is held while the cluster is asked.
     asked: tokio::sync::Mutex<Option<Instant>>,
 }
 
-impl Default for Level {
-    fn default() -> Self {
-        Self { known: Mutex::new(Err(NotReady::Unanswered)), asked: None.into() }
-    }
-}
-
 impl Level {
+    /// Of a protocol that needs this level.
+    pub fn new(needed: u32) -> Self {
+        Self { needed, known: Mutex::new(Err(NotReady::Unanswered)), asked: None.into() }
+    }
+
     /// Whether the level sufficed when the cluster was last asked.
     pub fn known(&self) -> Result<(), NotReady> {
         *self.known.lock()
@@ -58,13 +61,15 @@ impl Level {
             return before;
         }
         let now = match timeout(PATIENCE, Box::pin(ask(client))).await {
-            Ok(Some(NEEDED..)) => Ok(()),
-            Ok(Some(_)) => Err(NotReady::NotRaised),
+            Ok(Some(level)) if level >= self.needed => Ok(()),
+            Ok(Some(_)) => Err(NotReady::NotRaised(self.needed)),
             Ok(None) | Err(_) => Err(NotReady::Unanswered),
         };
         match (before, now) {
-            (Err(NotReady::Unanswered), Err(why @ NotReady::NotRaised)) => tracing::warn!("{why}"),
-            (Err(NotReady::NotRaised), Ok(())) => {
+            (Err(NotReady::Unanswered), Err(why @ NotReady::NotRaised(_))) => {
+                tracing::warn!("{why}")
+            }
+            (Err(NotReady::NotRaised(_)), Ok(())) => {
                 tracing::info!("the cluster was raised: the gateway serves")
             }
             _ => {}

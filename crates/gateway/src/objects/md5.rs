@@ -10,7 +10,7 @@ use crate::objects::{
     place::{Names, Place},
     remembered::Key,
 };
-use client::{ByteRange, ObjectEntry, Which};
+use client::{ObjectEntry, Which};
 use futures::TryStreamExt;
 use std::time::Duration;
 
@@ -63,7 +63,7 @@ async fn compute(authority: &Authority, names: &Names, key: Key) -> Result<[u8; 
     if object.entry.modified != modified {
         return Err(Error::Changed);
     }
-    let mut parts = opened.read(None::<ByteRange>)?;
+    let mut parts = authority.reader.origin(opened.into()).read(0..object.entry.size)?;
     let mut md5 = authority.client().hashers().md5();
     while let Some(part) = parts.try_next().await? {
         md5.update(part).await;

@@ -3,9 +3,11 @@
 use crate::{
     objects::{
         content::{Content, Origin},
+        encryption::{ClearText, Key},
         entry,
         error::Error,
         flat::Pointer,
+        gateway::Gateway,
         large::{
             dlo::{self, Manifest},
             link::{self, Link},
@@ -17,7 +19,7 @@ use crate::{
     seams::Seams,
 };
 use client::{
-    AccountName, Client, ContainerName, Object, ObjectEntry, OpenObject, VersionId, Which,
+    AccountName, Client, ContainerName, Object, ObjectEntry, OpenObject, Rules, VersionId, Which,
 };
 use http::Method;
 use std::sync::Arc;
@@ -29,8 +31,10 @@ pub struct Reader {
     pub(super) client: Client,
     /// The rights of whom a gateway reads for, which itself may read everything. None for a client
     /// that has the rights of its user: the store sees to those.
-    rights: Option<Arc<dyn Rights>>,
+    pub(super) rights: Option<Arc<dyn Rights>>,
     seams: Seams,
+    /// The gateway that decrypts. Without one, the client library refuses encrypted contents.
+    gateway: Option<Gateway>,
 }
 
 /// The way in which an object is read.
@@ -65,6 +69,9 @@ pub enum Kind {
     Dynamic,
 }
 
+/// An object itself, opened if its bytes are wanted.
+pub type Looked = (Object, Option<Arc<OpenObject>>);
+
 /// An object that was found.
 pub struct Found {
     /// Where, behind all links.
@@ -77,6 +84,8 @@ pub struct Found {
     pub content: Content,
     /// Whose content that is.
     pub kind: Kind,
+    /// The object with its parts, if the content is its own and its bytes are wanted.
+    pub opened: Option<Arc<OpenObject>>,
 }
 
 impl Found {
@@ -87,9 +96,26 @@ impl Found {
 }
 
 impl Reader {
-    /// A reader of a store, on behalf of somebody whose `rights` are not the client's.
-    pub(super) fn new(client: Client, rights: Option<Arc<dyn Rights>>, seams: Seams) -> Self {
-        Self { client, rights, seams }
+    /// A reader on behalf of somebody whose `rights` are not the gateway's.
+    pub(super) fn of_gateway(gateway: &Gateway, rules: Rules, rights: Arc<dyn Rights>) -> Self {
+        let (client, seams) = (gateway.client.with_rules(rules), gateway.seams.clone());
+        Self { client, rights: Some(rights), seams, gateway: Some(gateway.clone()) }
+    }
+
+    /// A reader with the rights of a client's user.
+    pub(super) fn of_client(client: &Client) -> Self {
+        let seams = Seams::of_the_cluster(client);
+        Self { client: client.clone(), rights: None, seams, gateway: None }
+    }
+
+    /// The clear text of an object. Reading it fails if that takes a key which the reader lacks.
+    pub(super) fn origin(&self, opened: Arc<OpenObject>) -> Box<dyn Origin> {
+        match (&self.gateway, opened.object().encryption.clone()) {
+            (Some(gateway), Some(sealed)) => {
+                Box::new(ClearText(opened, Key::Sealed(gateway.clone(), sealed)))
+            }
+            _ => Box::new(opened),
+        }
     }
 
     /// Whether objects of a container may be read.
@@ -104,16 +130,19 @@ impl Reader {
         self.may(account, container, true).await
     }
 
-    /// Whether a container may be listed.
+    /// Whether the names with a prefix may be listed.
     ///
     /// # Errors
-    /// It may not.
+    /// They may not.
     pub async fn may_list(
         &self,
         account: &AccountName,
         container: &ContainerName,
+        prefix: &str,
     ) -> Result<(), Error> {
-        self.may(account, container, false).await
+        self.may(account, container, false).await?;
+        let Some(rights) = &self.rights else { return Ok(()) };
+        rights.permit_prefix(account, container, prefix).await
     }
 
     async fn may(
@@ -135,17 +164,26 @@ impl Reader {
     /// There is nothing, manifests and links have objects that are not what they were, or the caller
     /// may not read what a link leads to.
     pub async fn find(&self, place: Place<'_>, how: How) -> Result<Found, Error> {
+        let looked = self.look_permitted(place, how.body).await?;
+        self.follow(place, looked, how).await
+    }
+
+    /// The same, of an object that was looked up already.
+    pub async fn follow(
+        &self,
+        place: Place<'_>,
+        mut looked: Looked,
+        how: How,
+    ) -> Result<Found, Error> {
         let mut names = place.names();
-        let mut which = place.which;
         // The entity tags that static links expect of their target.
         let (mut expected, mut followed) = (Vec::new(), 0);
-        let (object, opened) = loop {
+        let (object, mut opened) = loop {
             let told = |error| match followed {
                 0 => error,
                 _ => Error::Target(names.clone(), Box::new(error)),
             };
-            let place = Place { which: std::mem::take(&mut which), ..names.place() };
-            let (object, opened) = self.look(place, how.body).await.map_err(told)?;
+            let (object, opened) = looked;
             let link = Link::of(&object.properties)
                 .filter(|link| how.links && (how.dynamic_links || link.etag.is_some()));
             let Some(link) = link else {
@@ -164,14 +202,16 @@ impl Reader {
             }
             followed += 1;
             names = link.names(&names.account)?;
-            let may = self.may_read(&names.account, &names.container).await;
-            may.map_err(|error| Error::Target(names.clone(), Box::new(error)))?;
+            let of_target = |error| Error::Target(names.clone(), Box::new(error));
+            self.may_read(&names.account, &names.container).await.map_err(of_target)?;
+            looked = self.look_permitted(names.place(), how.body).await.map_err(of_target)?;
         };
         let large = Large::of(&object).filter(|_| how.manifests);
         let dynamic = Manifest::of(&object).filter(|_| how.manifests);
         let (kind, content) = match (large, dynamic) {
             (Some(large), _) => {
-                let content = slo::content(self, &names, &object, opened, large, how).await?;
+                let content =
+                    slo::content(self, &names, &object, opened.take(), large, how).await?;
                 (Kind::Static, content)
             }
             (None, Some(manifest)) => {
@@ -179,21 +219,29 @@ impl Reader {
                 (Kind::Dynamic, content)
             }
             (None, None) => {
-                (Kind::Plain, itself(&object, opened.map(|opened| Box::new(opened) as _)))
+                (Kind::Plain, itself(&object, opened.clone().map(|opened| self.origin(opened))))
             }
         };
-        Ok(Found { names, linked: followed > 0, object, content, kind })
+        let opened = opened.filter(|_| kind == Kind::Plain);
+        Ok(Found { names, linked: followed > 0, object, content, kind, opened })
     }
 
-    async fn look(
-        &self,
-        place: Place<'_>,
-        body: bool,
-    ) -> Result<(Object, Option<OpenObject>), Error> {
+    async fn look_permitted(&self, place: Place<'_>, body: bool) -> Result<Looked, Error> {
+        let looked = self.look(place, body).await;
+        let is_down =
+            looked.as_ref().is_err_and(|error| error.kind() == client::ErrorKind::Unavailable);
+        if let Some(rights) = self.rights.as_ref().filter(|_| !is_down) {
+            let found = looked.as_ref().ok().map(|(object, _)| object);
+            rights.permit_object(place, found).await?;
+        }
+        looked
+    }
+
+    pub(super) async fn look(&self, place: Place<'_>, body: bool) -> Result<Looked, Error> {
         Ok(match body {
             true => {
                 let (object, opened) = self.open(place).await?;
-                (object, Some(opened))
+                (object, Some(Arc::new(opened)))
             }
             false => (self.head(place).await?, None),
         })
@@ -225,8 +273,11 @@ impl Reader {
     ///
     /// # Errors
     /// There is none, or it has expired.
-    pub async fn open(&self, place: Place<'_>) -> Result<(Object, OpenObject), Error> {
-        let get = || self.client.get_object(place.account, place.container, place.object);
+    pub(super) async fn open(&self, place: Place<'_>) -> Result<(Object, OpenObject), Error> {
+        let get = || {
+            let get = self.client.get_object(place.account, place.container, place.object);
+            if self.gateway.is_some() { get.cipher_text() } else { get }
+        };
         let opened = match get().which(place.which).open().await {
             // A delete marker cannot be opened, and has an error of its own.
             Err(error @ client::Error::NoSuchObject(_)) if place.which != Which::Current => {

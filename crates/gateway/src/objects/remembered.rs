@@ -1,12 +1,18 @@
 //! Look-ups and MD5s that later requests use again.
 
 use client::{
-    Account, AccountName, ClusterMap, Container, ContainerName, ContentId, User, UserName, Version,
+    AccessKeyId, AccessKeyInfo, Account, AccountName, ClusterMap, Container, ContainerId,
+    ContainerName, ContentId, Documents, SecretKey, User, UserName, Version,
 };
 use parking_lot::Mutex;
 use quick_cache::sync::Cache;
+use s3::settings::Settings;
 use std::{sync::Arc, time::Duration};
-use tokio::{sync::Semaphore, time::Instant};
+use tokio::{
+    sync::{OnceCell, Semaphore},
+    time::Instant,
+};
+use transport::SealingKey;
 
 /// How long what was looked up is taken for what is.
 pub const FRESH: Duration = Duration::from_secs(5);
@@ -25,14 +31,33 @@ impl<T> Seen<T> {
     }
 }
 
+/// The documents of a container.
+#[derive(Default)]
+pub struct Parsed {
+    /// The revision of each.
+    pub revisions: Documents,
+    /// Their values.
+    pub settings: Arc<Settings>,
+}
+
 /// Things that were looked up.
 pub struct Memory {
     /// Accounts.
     pub accounts: Cache<AccountName, Seen<Account>>,
     /// Containers that there are.
     pub containers: Cache<(AccountName, ContainerName), Seen<Container>>,
+    /// Their documents, by id and incarnation.
+    pub documents: Cache<(ContainerId, u64), Arc<Parsed>>,
+    /// The accounts that have claimed names of buckets.
+    pub claims: Cache<ContainerName, Seen<AccountName>>,
     /// Users.
     pub users: Cache<UserName, Seen<User>>,
+    /// Counts changes of containers. A look-up that a change overtook is not remembered.
+    pub changes: Mutex<u64>,
+    /// Access keys that there are.
+    pub access_keys: Cache<AccessKeyId, Seen<(AccessKeyInfo, SecretKey)>>,
+    /// The master key, which never changes.
+    pub master_key: OnceCell<SealingKey>,
     /// The cluster's map.
     pub map: Mutex<Option<(Instant, Arc<ClusterMap>)>>,
 }
@@ -42,7 +67,12 @@ impl Default for Memory {
         Self {
             accounts: Cache::new(MOST),
             containers: Cache::new(MOST),
+            documents: Cache::new(MOST),
+            claims: Cache::new(MOST),
             users: Cache::new(MOST),
+            changes: Mutex::default(),
+            access_keys: Cache::new(MOST),
+            master_key: OnceCell::new(),
             map: Mutex::default(),
         }
     }

@@ -1,7 +1,7 @@
 //! The rights of a caller, as its protocol knows them.
 
-use crate::objects::error::Error;
-use client::{AccountName, ContainerName};
+use crate::objects::{error::Error, place::Place};
+use client::{AccountName, ContainerName, Object};
 use futures::future::BoxFuture;
 use http::Method;
 
@@ -31,4 +31,33 @@ pub struct Privileges {
 pub trait Rights: Send + Sync {
     /// Refuses an action that the caller has no right to.
     fn permit<'a>(&'a self, action: Action<'a>) -> BoxFuture<'a, Result<Privileges, Error>>;
+
+    /// Refuses an object that a link or a manifest names, or the news that it was not `found`. For
+    /// protocols whose rights differ among the objects of a container.
+    fn permit_object<'a>(
+        &'a self,
+        _place: Place<'a>,
+        _found: Option<&'a Object>,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Likewise, refuses the listing of the segments that have a prefix.
+    fn permit_prefix<'a>(
+        &'a self,
+        _account: &'a AccountName,
+        _container: &'a ContainerName,
+        _prefix: &'a str,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async { Ok(()) })
+    }
+}
+
+/// The rights of a caller who may read nothing through links and manifests.
+pub struct NothingNamed;
+
+impl Rights for NothingNamed {
+    fn permit<'a>(&'a self, _: Action<'a>) -> BoxFuture<'a, Result<Privileges, Error>> {
+        Box::pin(async { Err(Error::Denied) })
+    }
 }

@@ -3,17 +3,14 @@
 //!
 //! It is read with the rights of that client.
 
-use crate::{
-    objects::{
-        content::{Content, Origin},
-        error::Error,
-        flat::Pointer,
-        large::{dlo, link, slo},
-        place::Place,
-        properties,
-        reader::{Found, How, Reader},
-    },
-    seams::Seams,
+use crate::objects::{
+    content::{Content, Origin},
+    error::Error,
+    flat::Pointer,
+    large::{dlo, link, slo},
+    place::Place,
+    properties,
+    reader::{Found, How, Reader},
 };
 use bytes::Bytes;
 use client::{
@@ -147,7 +144,7 @@ impl Whole {
     ) -> Result<Self, Unreadable> {
         let place = Place { account, container, object, which: version.into() };
         let how = How { body: to_read, ..How::default() };
-        let reader = Reader::new(client.clone(), None, Seams::of_the_cluster(client));
+        let reader = Reader::of_client(client);
         let found = reader.find(place, how).await?;
         let is_plain = found.is_plain();
         let Found { object, content, .. } = found;
@@ -208,9 +205,9 @@ mod tests {
             notes: Notes::default(),
             checksum: None,
             lock: client::Lock::default(),
+            tags: None,
             owner: None,
             parts: None,
-            tags: None,
         };
         let kind = |entry: &ObjectEntry, name: &str| {
             Kind::of(entry, &Properties::from([(name.to_owned(), "c/o".to_owned())]))

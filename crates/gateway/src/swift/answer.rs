@@ -9,7 +9,7 @@ use crate::{
         time,
     },
     objects::{
-        content::{Content, Flow, Origin},
+        content::{Content, Flow, Origin, flowing},
         error::Error,
     },
     swift::{
@@ -20,10 +20,8 @@ use crate::{
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
-use http_body::Frame;
-use http_body_util::{BodyExt, StreamBody};
 use std::ops::Range;
-use transport::{Body, BoxError, full_body};
+use transport::{Body, full_body};
 
 /// An answer without a body.
 pub fn empty(status: StatusCode) -> Response<Body> {
@@ -155,21 +153,6 @@ fn by_number(call: &Call, number: &str, parts: &[u64]) -> Result<Asked, Refusal>
     let count = parts.len();
     let wrong = || Refusal::bad(format!("part-number must be an integer from 1 to {count}"));
     range::part(number, parts).ok_or_else(wrong)
-}
-
-/// A body of bytes that are read on demand. An error before the first byte is a refusal. A later
-/// one breaks the connection, so that nobody takes a part for the whole.
-async fn flowing(mut flow: Flow) -> Result<Body, Refusal> {
-    let first = flow.next().await.transpose()?;
-    let first = futures::stream::iter(first.map(Ok));
-    let frames = first.chain(flow).map(|item| match item {
-        Ok(bytes) => Ok(Frame::data(bytes)),
-        Err(error) => {
-            tracing::warn!(%error, "an answer is broken off");
-            Err(BoxError::from(error))
-        }
-    });
-    Ok(StreamBody::new(frames).boxed_unsync())
 }
 
 /// Several parts of a content in one body.

@@ -14,7 +14,7 @@ use crate::{
         large::{dlo::Manifest, link::Link, slo::Large},
         place::{Names, Place},
         reader::{Found, How},
-        write::{self, Upload},
+        write::{self, Draft, Upload},
     },
     swift::{
         bulk::report::{self, Report},
@@ -29,7 +29,7 @@ use crate::{
     },
 };
 use bytes::Bytes;
-use client::{Container, Description, Notes, Source};
+use client::{Container, Description, KeyHolder, Notes, Source};
 use http::{Method, StatusCode};
 use http_body_util::BodyExt;
 
@@ -167,6 +167,8 @@ fn description(call: &Call, source: &Found) -> Result<Description, Refusal> {
     if !source.is_plain() {
         Large::remove_from(&mut copy.properties);
         Manifest::remove_from(&mut copy.properties);
+    }
+    if !source.is_plain() || source.object.entry.parts.is_some() {
         copy.notes = Notes::default();
     }
     if Link::of(&copy.properties).is_some()
@@ -196,11 +198,15 @@ async fn store(
     };
     // Another policy is another way to keep the bytes: they are written anew.
     let same_policy = into.policy.is_none() || into.policy.as_ref() == Some(&entry.policy);
-    if let Some(md5) = entry.md5.filter(|_| found.is_plain() && part.is_none() && same_policy) {
+    let same_cipher = match &found.object.encryption {
+        Some(encryption) => encryption.by == KeyHolder::Cluster,
+        None => !call.gateway.settings(into).await?.encrypts_by_default(),
+    };
+    let same_bytes = found.is_plain() && part.is_none() && same_policy && same_cipher;
+    if let Some(md5) = entry.md5.filter(|_| same_bytes) {
+        let draft = Draft { description: description.clone(), delete_at, ..Draft::default() };
         let from = (&found.names, entry);
-        let linked =
-            write::link(authority, into, call.place()?, from, description.clone(), delete_at)
-                .await?;
+        let linked = write::link(authority, into, call.place()?, from, draft).await?;
         if let Some(linked) = linked {
             return Ok(store::stored_as(linked.id, linked.time, &hex::encode(md5)));
         }

@@ -252,7 +252,7 @@ fn object_members(entry: &ObjectEntry, account: &Account) -> Map<String, Value> 
     shown.insert("bytes".into(), entry.notes.bytes.unwrap_or(entry.size).into());
     shown.insert("content_type".into(), entry.media_type().into());
     shown.insert("last_modified".into(), time::iso(entry.modified).into());
-    if let Some(etag) = &entry.notes.etag {
+    if let Some(etag) = entry.notes.etag.as_ref().filter(|_| entry.parts.is_none()) {
         shown.insert("slo_etag".into(), format!("\"{etag}\"").into());
     }
     if let Some(link) = entry.properties.as_ref().and_then(Link::of) {

@@ -101,7 +101,8 @@ async fn get(call: &Call, authority: &Authority, named: Which) -> Outcome {
         ..How::default()
     };
     let mut found = authority.reader.find(place, how).await?;
-    if found.is_plain() && found.content.etag.is_none() {
+    // Objects made of parts are large and common: reading each of them twice would cost too much.
+    if found.is_plain() && found.content.etag.is_none() && found.object.entry.parts.is_none() {
         let reads_all = how.body && !call.headers.contains_key(header::RANGE);
         let md5 = authority.missing_md5(&found.names, &found.object.entry, reads_all).await;
         found.content.etag = md5;

@@ -10,7 +10,7 @@ use crate::{
         versions::NULL,
     },
 };
-use client::{Container, ListedName, Listing, ObjectEntry, Version, Which};
+use client::{Container, ListedName, Listing, ObjectEntry, Version};
 
 /// The entries of a container that are wanted.
 pub async fn rows(
@@ -30,7 +30,7 @@ pub async fn rows(
         return Err(Refusal::bad("version_marker param requires marker"));
     }
     let after = match after {
-        Some(NULL) => Some(null_marker(authority, &container, &wanted.marker).await?),
+        Some(NULL) => Some(authority.null_marker(&container, &wanted.marker).await?),
         Some(text) => {
             let micros = time::parse_swift(text);
             Some(Version(micros.ok_or_else(|| Refusal::bad("Invalid version_marker param"))?))
@@ -69,22 +69,6 @@ pub async fn rows(
         }
     }
     Ok(rows)
-}
-
-/// The number that `version_marker=null` stands for. If the null revision is gone, the listing goes on
-/// with the newest revision of the object.
-async fn null_marker(
-    authority: &Authority,
-    container: &Container,
-    name: &str,
-) -> Result<Version, Refusal> {
-    let above_all = Version(u64::MAX);
-    let Ok(object) = name.parse() else { return Ok(above_all) };
-    let show = authority.client().show_object(&container.account, &container.name, &object);
-    match show.which(Which::Null).await {
-        Err(client::Error::NoSuchObject(_)) => Ok(above_all),
-        shown => Ok(shown?.entry.version),
-    }
 }
 
 /// The entry of just this name, if there is one: below a path, the objects that stand for

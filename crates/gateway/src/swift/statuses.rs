@@ -92,7 +92,10 @@ impl From<error::Error> for Refusal {
                 _ => Self::new(StatusCode::CONFLICT),
             },
             Segments(_, error) => Self::from(*error),
-            Interrupted => Self::says(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),
+            NeedsKey => Self::says(StatusCode::FORBIDDEN, error.to_string()),
+            Interrupted | WrongSeal => {
+                Self::says(StatusCode::INTERNAL_SERVER_ERROR, error.to_string())
+            }
             QuotaExceeded => Self::says(StatusCode::PAYLOAD_TOO_LARGE, "Upload exceeds quota."),
             NoArchive => Self::new(StatusCode::PRECONDITION_FAILED),
             ExpiresOtherwise => {

@@ -3,7 +3,7 @@
 mod settings;
 mod upkeep;
 
-use super::{account::properties_text, each::Each, given, listing, locks, session};
+use super::{account::properties_text, each::Each, given, jobs::Jobs, listing, locks, session};
 use crate::{
     arguments::{ContainerAction, ContainerCommand, ListArgs},
     failure::{Exit, usage},
@@ -52,6 +52,8 @@ struct View<'a> {
     created: u64,
     modified: u64,
     properties: &'a Properties,
+    /// Null: it has neither lifecycle rules nor notifications.
+    jobs: Option<Jobs>,
 }
 
 pub async fn run(command: ContainerCommand, output: Output) -> anyhow::Result<Exit> {
@@ -130,7 +132,8 @@ async fn show(
     output: Output,
 ) -> anyhow::Result<()> {
     let found = client.show_container(account, container).await?;
-    Ok(output.show(&View::of(&found), View::text)?)
+    let jobs = Jobs::of_container(client, &found).await?;
+    Ok(output.show(&View::of(&found, jobs), View::text)?)
 }
 
 async fn list(
@@ -175,7 +178,7 @@ async fn list(
 }
 
 impl<'a> View<'a> {
-    fn of(container: &'a Container) -> Self {
+    fn of(container: &'a Container, jobs: Option<Jobs>) -> Self {
         Self {
             id: container.id.to_string(),
             account: container.account.as_str(),
@@ -202,6 +205,7 @@ impl<'a> View<'a> {
             created: container.created,
             modified: container.modified,
             properties: &container.properties,
+            jobs,
         }
     }
 
@@ -219,7 +223,7 @@ impl<'a> View<'a> {
              versioning  {versioning}\nlock        {lock}\nquota       {quota}\n\
              frozen      {}\nobjects     {}\n\
              bytes       {} ({})\nlive        {} ({})\n\
-             created     {}\nmodified    {}\n{}",
+             created     {}\nmodified    {}\n{}{}",
             printable(self.container),
             printable(self.account),
             self.id,
@@ -231,6 +235,7 @@ impl<'a> View<'a> {
             size::human(self.live_bytes),
             time::rfc3339(self.created),
             time::rfc3339(self.modified),
+            self.jobs.as_ref().map(Jobs::text).unwrap_or_default(),
             properties_text(self.properties),
         )
     }

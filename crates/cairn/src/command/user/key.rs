@@ -27,7 +27,8 @@ pub async fn read(given: GivenKey, user: &UserName) -> anyhow::Result<Option<Use
     Ok(Some(text.parse()?))
 }
 
-fn read_file(file: &Path) -> anyhow::Result<String> {
+/// The first line of a file, or of standard input for `-`.
+pub fn read_file(file: &Path) -> anyhow::Result<String> {
     if file == Path::new("-") {
         return first_line(std::io::stdin().lock()).context("cannot read the key");
     }

@@ -1,12 +1,12 @@
 //! `cairn user`.
 
-mod key;
+pub mod key;
 
 use super::{given, session};
 use crate::{
     arguments::{UserAction, UserCommand, Who},
     credentials,
-    failure::usage,
+    failure::{chain, usage},
     output::{Output, Table, printable, time},
 };
 use anyhow::Context;
@@ -58,7 +58,7 @@ struct Deleted<'a> {
 }
 
 pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
-    let (client, addresses) = session::open_for_users(&command)?;
+    let (client, addresses) = session::open_for_users(&command.store)?;
     let users = client.users();
     match command.action {
         UserAction::Create { who, role, key, out } => {
@@ -68,6 +68,12 @@ pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
             let key = given.clone().unwrap_or_else(|| UserKey::generate(rand::random()));
             if let Some(file) = &out {
                 create_with_file(&client, &addresses, (&name, role, &key), file).await?;
+                if role == Role::Operator
+                    && command.store.secret_file.is_some()
+                    && let Err(error) = credentials::add_s3_key(&client, &name, file).await
+                {
+                    output.note(&chain(&error));
+                }
             } else {
                 users.create(&name, role, &key).await?;
             }
@@ -126,7 +132,7 @@ async fn create_with_file(
 }
 
 /// The name, however it was given.
-fn name_of(who: &Who) -> anyhow::Result<UserName> {
+pub fn name_of(who: &Who) -> anyhow::Result<UserName> {
     let account = who.account.as_deref().map(given::account).transpose()?;
     let given = who.name.as_deref().or(who.user.as_deref());
     let given = given.ok_or_else(|| usage!("which user? write account:user, or user"))?;

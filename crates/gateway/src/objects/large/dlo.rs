@@ -64,7 +64,7 @@ pub async fn content(
     manifest: Manifest,
     how: How,
 ) -> Result<Content, Error> {
-    reader.may_list(account, &manifest.container).await?;
+    reader.may_list(account, &manifest.container, &manifest.prefix).await?;
     let container = manifest.container.clone();
     // Manifests among the segments are segments themselves.
     let inside = How { manifests: false, depth: how.depth + 1, ..How::default() };

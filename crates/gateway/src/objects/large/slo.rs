@@ -18,6 +18,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use client::{Object, OpenObject, Properties};
 use futures::TryStreamExt;
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 /// The gateway's own property that marks a manifest.
 pub const OWN: &str = "slo";
@@ -132,7 +133,7 @@ pub async fn content(
     reader: &Reader,
     named: &Names,
     object: &Object,
-    opened: Option<OpenObject>,
+    opened: Option<Arc<OpenObject>>,
     large: Large,
     how: How,
 ) -> Result<Content, Error> {
@@ -146,7 +147,7 @@ pub async fn content(
         origin: None,
     };
     if let Some(opened) = opened {
-        let entries = read(&itself(object, Some(Box::new(opened)))).await?;
+        let entries = read(&itself(object, Some(reader.origin(opened)))).await?;
         let segments = entries.iter().map(|entry| segment(entry, named));
         let how = How { depth: how.depth + 1, ..How::default() };
         let segments = Segments::new(reader.clone(), how, segments.collect::<Result<_, Error>>()?)?;

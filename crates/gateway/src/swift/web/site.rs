@@ -90,8 +90,8 @@ pub async fn answer(call: Call) -> Outcome {
     let found = call.gateway.container(call.account(), call.container()?).await?;
     let site = found.map(|found| Site::of(&found.properties)).unwrap_or_default();
     match call.target.object {
-        Some(_) => of_object(call, &site).await,
-        None => of_container(call, &site).await,
+        Some(_) => Box::pin(of_object(call, &site)).await,
+        None => Box::pin(of_container(call, &site)).await,
     }
 }
 

@@ -1,0 +1,8 @@
+//! Operations on buckets and their settings.
+
+mod claim;
+pub mod create;
+pub mod delete;
+pub mod head;
+pub mod list;
+pub mod settings;

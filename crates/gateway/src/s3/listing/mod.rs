@@ -1,0 +1,5 @@
+//! Listings of the objects and versions of a bucket.
+
+pub mod objects;
+mod page;
+pub mod versions;

@@ -1,0 +1,71 @@
+//! Fuzz targets for the parsers of requests to S3. `tests/fuzz/run` runs them.
+//!
+//! Each has a file in `seeds/` with one accepted input a line, where `\r\n` stands for CRLF. This file
+//! is also the gateway's test `fuzz`, which gives the targets their seeds.
+
+// The gateway sees the model through the client library.
+#[cfg(test)]
+extern crate client as model;
+
+mod chunks;
+mod form;
+mod head;
+mod policy;
+mod xml;
+
+// Two private files of the gateway, and the paths by which the second imports.
+#[path = "../../../crates/gateway/src/http/form_data.rs"]
+mod form_data;
+#[path = "../../../crates/gateway/src/s3/form/reader.rs"]
+mod form_reader;
+mod http {
+    pub mod form_data {
+        pub use crate::form_data::*;
+    }
+}
+mod s3 {
+    pub mod body {
+        pub type Frames = futures::stream::BoxStream<'static, s3::Result<bytes::Bytes>>;
+    }
+}
+
+/// Tells whether an input is accepted, and panics where a parser breaks a promise.
+pub type Target = fn(&[u8]) -> bool;
+
+/// Every target, by its name.
+pub const TARGETS: [(&str, Target); 5] = [
+    ("chunks", chunks::run),
+    ("form", form::run),
+    ("head", head::run),
+    ("policy", policy::run),
+    ("xml", xml::run),
+];
+
+/// The time of all requests: 20130524T000000Z.
+const NOW: u64 = 1_369_353_600;
+
+/// The value, unless the input is refused. No input may be taken for a fault of the server.
+fn accepted<T>(outcome: ::s3::Result<T>) -> Option<T> {
+    outcome.inspect_err(|error| assert_ne!(error.code.status(), 500, "{error}")).ok()
+}
+
+/// A constant from its text.
+fn known<T: std::str::FromStr<Err: std::fmt::Debug>>(text: &str) -> T {
+    text.parse().expect("the constant is valid")
+}
+
+/// An input as a network could deliver it: whole, or in pieces whose size follows from its length.
+fn pieces(input: &[u8], whole: bool) -> Vec<bytes::Bytes> {
+    let size = if whole { usize::MAX } else { 1 + input.len() % 23 + input.len() / 200 };
+    input.chunks(size).map(bytes::Bytes::copy_from_slice).collect()
+}
+
+#[test]
+fn every_seed_is_accepted() {
+    for (name, target) in TARGETS {
+        let path = format!("{}/../../tests/fuzz/seeds/{name}.txt", env!("CARGO_MANIFEST_DIR"));
+        let seeds = std::fs::read_to_string(path).unwrap();
+        let is_refused = |line: &&str| !target(line.replace(r"\r\n", "\r\n").as_bytes());
+        assert_eq!(seeds.lines().filter(is_refused).collect::<Vec<_>>(), [""; 0], "{name}");
+    }
+}
