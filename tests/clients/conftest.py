@@ -1,15 +1,11 @@
 """What the tests with real clients share: the server, its users, names nobody else uses, and patience."""
 
-import hashlib
-import itertools
 import json
 import os
-import random
-import time
-import uuid
 
 import pytest
 import swiftclient
+from basics import content, eventually, md5, unique  # noqa: F401
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 
@@ -41,31 +37,6 @@ def server():
     if not url:
         pytest.exit("which server? tests/clients/run starts one, or CAIRN_SWIFT=http://HOST:PORT", returncode=2)
     return Server(url)
-
-
-def eventually(check, seconds=30):
-    """Asks until the answer is what it shall be: counters may be late."""
-    deadline = time.monotonic() + seconds
-    for pause in itertools.chain([0.01, 0.05, 0.1], itertools.repeat(0.2)):
-        try:
-            return check()
-        except AssertionError:
-            if time.monotonic() > deadline:
-                raise
-        time.sleep(pause)
-
-
-def content(seed, size):
-    """Bytes that are the same for the same seed, and do not compress."""
-    return random.Random(seed).randbytes(size)
-
-
-def md5(data):
-    return hashlib.md5(data).hexdigest()
-
-
-def unique(kind):
-    return f"{kind}-{uuid.uuid4().hex[:12]}"
 
 
 def empty(connection, container):

@@ -1,0 +1,32 @@
+"""Contents, names and patience for the tests of both protocols."""
+
+import hashlib
+import itertools
+import random
+import time
+import uuid
+
+
+def eventually(check, seconds=30):
+    """Asks until the answer is what it shall be: counters may be late."""
+    deadline = time.monotonic() + seconds
+    for pause in itertools.chain([0.01, 0.05, 0.1], itertools.repeat(0.2)):
+        try:
+            return check()
+        except AssertionError:
+            if time.monotonic() > deadline:
+                raise
+        time.sleep(pause)
+
+
+def content(seed, size):
+    """Bytes that are the same for the same seed, and do not compress."""
+    return random.Random(seed).randbytes(size)
+
+
+def md5(data):
+    return hashlib.md5(data).hexdigest()
+
+
+def unique(kind):
+    return f"{kind}-{uuid.uuid4().hex[:12]}"

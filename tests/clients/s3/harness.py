@@ -1,0 +1,149 @@
+"""A store that serves S3, and its users with their clients."""
+
+import contextlib
+import functools
+import os
+import pathlib
+import shutil
+import subprocess
+from urllib.parse import urlsplit
+
+import boto3
+import botocore
+import pytest
+import swiftclient
+from basics import content, eventually, md5, unique  # noqa: F401
+from botocore.config import Config
+from botocore.exceptions import ClientError
+from daemon import Daemon, binary
+from wire import REGION, Request
+
+# Hosts directly below these name buckets.
+DOMAIN, WEBSITE_DOMAIN = "s3.test", "website.test"
+
+MIB = 1024 * 1024
+
+
+class Store(Daemon):
+    """A `cairn server` with S3 and websites. `settings` is the text of its configuration file."""
+
+    def __init__(self, *options, tls=False, settings=""):
+        super().__init__(binary(), ["--config", "cairn.toml", *options], in_memory())
+        self.environment |= {"CAIRN_WEBSITE_LISTEN": "127.0.0.1:0", "CAIRN_S3_DOMAINS": DOMAIN,
+                             "CAIRN_WEBSITE_DOMAINS": WEBSITE_DOMAIN, "CAIRN_PARTITIONS": "4"}
+        pathlib.Path(self.directory, "cairn.toml").write_text(settings)
+        self.users = {}
+        self.anonymous = User(self)
+        # The file with the certificate that clients must trust.
+        self.certificate = make_certificates(self.directory) if tls else None
+        if tls:
+            self.options += ["--tls-cert", "server.pem", "--tls-key", "server.key"]
+
+    @property
+    def url(self):
+        return self.ready["s3"]
+
+    @property
+    def port(self):
+        return urlsplit(self.url).port
+
+    def user(self, name="main:admin", role="admin"):
+        """The user `account:name` with an access key, created when it is first asked for."""
+        if name not in self.users:
+            password = self.json("user", "create", name, "--role", role)["key"]
+            self.users[name] = User(self, name, password).with_new_key()
+        return self.users[name]
+
+    def fetch(self, method, url, body=b"", headers=None):
+        """Sends a request without a signature to a whole URL, such as a presigned one."""
+        return Request(url, self.certificate, method, "/" + "".join(url.split("/", 3)[3:]), body, headers).send()
+
+    def website(self, bucket, target="/", method="GET", headers=None):
+        headers = {"host": f"{bucket}.{WEBSITE_DOMAIN}"} | (headers or {})
+        return self.fetch(method, self.ready["website"] + target, headers=headers)
+
+
+class User:
+    """A user with one access key, or without any: the anonymous one."""
+
+    def __init__(self, store, name="", password=None, access_key=None, secret_key=None):
+        self.store, self.name, self.password = store, name, password
+        self.account = name.rpartition(":")[0]
+        self.access_key, self.secret_key = access_key, secret_key
+
+    def with_new_key(self, *options, policy=None):
+        """The same user with another access key. `policy` is text in JSON."""
+        options += ("--policy", "-") if policy else ()
+        key = self.store.json("key", "create", self.name, *options, input=(policy or "").encode())
+        return User(self.store, self.name, self.password, key["access_key"], key["secret_key"])
+
+    def client(self, virtual=False, **config):
+        """A new client of boto3, which repeats no request. `config` is for botocore's Config."""
+        url, usual = self.store.url, {"retries": {"total_max_attempts": 1}}
+        if virtual:
+            url, usual["s3"] = url.replace("127.0.0.1", DOMAIN), {"addressing_style": "virtual"}
+        if not self.access_key:
+            usual["signature_version"] = botocore.UNSIGNED
+        return boto3.client("s3", endpoint_url=url, region_name=REGION, verify=self.store.certificate,
+                            aws_access_key_id=self.access_key, aws_secret_access_key=self.secret_key,
+                            config=Config(**usual | config))
+
+    @functools.cached_property
+    def s3(self):
+        return self.client()
+
+    @functools.cached_property
+    def swift(self):
+        return swiftclient.Connection(self.store.ready["swift"] + "/auth/v1.0", self.name, self.password, retries=0,
+                                      cacert=self.store.certificate)
+
+    def bucket(self, **more):
+        """Creates a bucket; its name."""
+        name = unique("bucket")
+        self.s3.create_bucket(Bucket=name, **more)
+        return name
+
+    def read(self, bucket, key, **more):
+        return self.s3.get_object(Bucket=bucket, Key=key, **more)["Body"].read()
+
+    def keys(self, bucket, **more):
+        """The keys of the first page of a listing."""
+        return [one["Key"] for one in self.s3.list_objects_v2(Bucket=bucket, **more).get("Contents", [])]
+
+    def request(self, method, target, body=b"", headers=None, **signing):
+        """A signed request that is not sent yet."""
+        request = Request(self.store.url, self.store.certificate, method, target, body, headers)
+        return request.sign(self.access_key, self.secret_key, **signing) if self.access_key else request
+
+    def send(self, *arguments, **more):
+        return self.request(*arguments, **more).send()
+
+
+@contextlib.contextmanager
+def refused(status, code=None):
+    """Expects boto3 to raise this error. Afterwards the dictionary holds boto3's response."""
+    response = {}
+    with pytest.raises(ClientError) as caught:
+        yield response
+    response.update(caught.value.response)
+    got = response["ResponseMetadata"]["HTTPStatusCode"], response["Error"].get("Code")
+    assert got == (status, code or got[1]), (got, response["Error"])
+
+
+def in_memory():
+    """A directory in memory, if there is one with room. On some disks the removal of a store takes ten seconds."""
+    path = "/dev/shm"
+    return path if os.access(path, os.W_OK) and shutil.disk_usage(path).free > 8192 * MIB else None
+
+
+def make_certificates(directory):
+    """Makes an authority and a server's certificate from it; the path of the authority's."""
+    def make(name, *more):
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                        "-subj", f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.pem", *more],
+                       cwd=directory, check=True, capture_output=True)
+
+    make("authority")
+    make("server", "-CA", "authority.pem", "-CAkey", "authority.key", "-addext", "basicConstraints=CA:FALSE", "-addext",
+         f"subjectAltName=IP:127.0.0.1,DNS:localhost,DNS:{DOMAIN},DNS:*.{DOMAIN},DNS:*.{WEBSITE_DOMAIN}")
+    return str(pathlib.Path(directory, "authority.pem"))
