@@ -1,4 +1,4 @@
-"""Loaded into pytest by `functional`: gives every worker accounts of its own, and writes down how each test went."""
+"""Loaded into pytest by `functional` and `s3-tests`: gives every worker its own accounts, and records the outcomes."""
 
 import json
 import os

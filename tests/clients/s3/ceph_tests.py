@@ -1,0 +1,123 @@
+"""Runs ceph/s3-tests against a `cairn server` of their own.
+
+  tests/clients/s3-tests                  the main selection
+  tests/clients/s3-tests -k multipart     some of it
+  tests/clients/s3-tests encryption       the tests of SSE-C and SSE-S3, over TLS
+  tests/clients/s3-tests lifecycle        those of lifecycle passes, with days of some seconds
+
+Every test must pass, except those in s3/known-SELECTION.txt, and those must not. CAIRN_BIN names the binary, or cargo
+builds it. S3_TESTS names a clone of ceph/s3-tests, or the commit is fetched. Several runs can go on at once.
+"""
+
+import argparse
+import configparser
+import fcntl
+import os
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import known
+from daemon import troubles
+from harness import Store
+from wire import REGION
+
+ORIGIN, COMMIT = "https://github.com/ceph/s3-tests", "8f0ae7b404a3a2fcf7038bf1e6bf29544fe9b6a3"
+
+# Marks of tests that never run: other services of AWS, extensions of Ceph's gateway and tests that it fails itself,
+# signatures of version 2 in headers, access logs and transitions.
+LEFT_OUT = " or ".join("""
+    auth_aws2 cloud_transition cloud_restore target_by_bucket iam_account iam_cross_account iam_role iam_tenant iam_user
+    group group_policy role_policy session_policy user_policy abac_test webidentity_test test_of_sts sns s3select
+    storage_class appendobject bucket_logging bucket_logging_cleanup fails_without_logging_rollover fails_on_rgw
+    lifecycle_transition s3website_routing_rules s3website_redirect_location""".split())
+ENCRYPTION = "encryption or sse_s3 or bucket_encryption"
+SELECTIONS = {"main": f"not ({ENCRYPTION} or lifecycle_expiration)", "encryption": ENCRYPTION,
+              "lifecycle": "lifecycle_expiration"}
+
+DAY_SECONDS = 10
+
+# Longer than the longest test takes on a busy machine.
+TEST_SECONDS = 300
+
+# The account behind each section of their configuration.
+ACCOUNTS = {"s3 main": "main", "s3 alt": "alt", "s3 tenant": "tenant", "iam": "main", "iam root": "main",
+            "iam alt root": "alt"}
+
+
+def source():
+    """The directory with the tests, unpacked at the first run."""
+    directory = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache"), "cairn-tests", f"s3-tests-{COMMIT[:7]}")
+    directory.mkdir(parents=True, exist_ok=True)
+    with open(directory / "lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (directory / "complete").exists():
+            git = ["git", "-C", os.environ.get("S3_TESTS", directory)]
+            if "S3_TESTS" not in os.environ:
+                subprocess.run([*git, "init", "--quiet"], check=True)
+                if subprocess.run([*git, "fetch", "--quiet", "--depth=1", ORIGIN, COMMIT]).returncode:
+                    sys.exit(f"cannot fetch {ORIGIN}: name a clone of it with S3_TESTS=DIRECTORY")
+            archive = subprocess.check_output([*git, "archive", COMMIT])
+            subprocess.run(["tar", "-x", "-C", directory], input=archive, check=True)
+            (directory / "complete").touch()
+    return directory
+
+
+def configure(store):
+    """Creates the users; the path of the tests' configuration."""
+    settings = configparser.RawConfigParser({"host": "127.0.0.1", "port": store.port, "ssl_verify": False,
+                                             "is_secure": bool(store.certificate)})
+    settings["fixtures"] = {"bucket prefix": "t-{random}-"}
+    for section, account in ACCOUNTS.items():
+        user = store.user(f"{account}:admin")
+        settings[section] = {"display_name": account, "user_id": account, "email": f"{account}@example.com",
+                             "access_key": user.access_key, "secret_key": user.secret_key, "tenant": "",
+                             "api_name": REGION, "lc_debug_interval": DAY_SECONDS}
+    path = os.path.join(store.directory, "s3-tests.conf")
+    with open(path, "w") as file:
+        settings.write(file)
+    return path
+
+
+def run(store, selection, only):
+    """Runs the tests; their outcomes."""
+    environment = dict(os.environ, S3TEST_CONF=configure(store), S3_USE_SIGV4="1", CAIRN_FUNCTIONAL=store.directory)
+    command = [sys.executable, "-m", "pytest", "-p", "loopback", "-p", "functional_plugin", "-p", "no:cacheprovider",
+               "-q", "-W", "ignore", "--tb=short", "--no-summary", f"--timeout={TEST_SECONDS}", "-k", only,
+               "-m", f"({SELECTIONS[selection]}) and not ({LEFT_OUT})",
+               "s3tests/functional/test_s3.py", "s3tests/functional/test_headers.py"]
+    code = subprocess.run(command, cwd=source(), env=environment, stdin=subprocess.DEVNULL).returncode
+    if code not in (0, 1):
+        sys.exit(f"pytest ended with {code}")
+    return known.read_outcomes(store.directory, "s3tests/functional/")
+
+
+def main():
+    parser = argparse.ArgumentParser(prog="tests/clients/s3-tests", description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("selection", nargs="?", default="main", choices=SELECTIONS)
+    parser.add_argument("-k", dest="only", default="", metavar="EXPRESSION", help="only these tests, as for pytest")
+    parser.add_argument("--outcomes", metavar="FILE", help="write a line for each test")
+    parser.add_argument("--log", metavar="FILE", type=Path, help="keep the server's log")
+    arguments = parser.parse_args()
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("ended"))
+
+    began, selection = time.monotonic(), arguments.selection
+    # Some tests wait two days for a rule of one. Rounding up to midnight can take all of that, so days are shorter.
+    options = ["--lifecycle-day", f"{DAY_SECONDS - 1}s"] if selection == "lifecycle" else []
+    with Store(*options, tls=selection == "encryption") as store:
+        outcomes = run(store, selection, arguments.only)
+    if arguments.outcomes:
+        known.write_outcomes(outcomes, arguments.outcomes)
+    if arguments.log:
+        arguments.log.write_text(store.said)
+    print(troubles(store.said), *store.faults(), sep="\n")
+    listed = Path(__file__).parent / f"known-{selection}.txt"
+    as_known = known.judge("s3-tests", outcomes, listed, not arguments.only, time.monotonic() - began)
+    sys.exit(0 if as_known and not store.faults() else 1)
+
+
+if __name__ == "__main__":
+    main()
