@@ -1,24 +1,22 @@
-"""Libcloud's example of many downloads at once with gevent. Usage: gevent_downloads.py URL ACCOUNT KEY DIRECTORY"""
+"""Libcloud's example of many downloads at once with gevent. Usage: gevent_downloads.py PROVIDER JSON DIRECTORY"""
 
 from gevent import monkey
 
 monkey.patch_all()
 
 import io  # noqa: E402
+import json  # noqa: E402
 import os  # noqa: E402
 import sys  # noqa: E402
 
 from gevent.pool import Pool  # noqa: E402
 from libcloud.storage.providers import get_driver  # noqa: E402
-from libcloud.storage.types import Provider  # noqa: E402
 
-url, account, key, directory = sys.argv[1:]
+provider, settings, directory = sys.argv[1:]
 
 
 def driver():
-    return get_driver(Provider.OPENSTACK_SWIFT)(
-        f"{account}:tester", key, secure=False, ex_force_auth_version="1.0", ex_force_auth_url=url + "/auth",
-        ex_force_base_url=f"{url}/v1/AUTH_{account}")
+    return get_driver(provider)(**json.loads(settings))
 
 
 def download(container, name):

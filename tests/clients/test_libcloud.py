@@ -3,6 +3,7 @@
 import gzip
 import hashlib
 import io
+import json
 import os
 import subprocess
 import sys
@@ -257,9 +258,12 @@ def test_a_backup_streamed_by_tar(driver, tmp_path):
 
 def test_downloads_at_once_with_gevent(server, tmp_path):
     # gevent replaces the sockets of its whole process: it has one of its own.
-    done = subprocess.run([sys.executable, os.path.join(HERE, "gevent_downloads.py"), server.url,
-                           f"{ACCOUNT}2", server.key(f"{ACCOUNT}2"), str(tmp_path)],
-                          capture_output=True, text=True, timeout=120)
+    account = f"{ACCOUNT}2"
+    settings = {"key": f"{account}:tester", "secret": server.key(account), "secure": False,
+                "ex_force_auth_version": "1.0", "ex_force_auth_url": server.url + "/auth",
+                "ex_force_base_url": server.storage(account)}
+    done = subprocess.run([sys.executable, os.path.join(HERE, "gevent_downloads.py"), "openstack_swift",
+                           json.dumps(settings), str(tmp_path)], capture_output=True, text=True, timeout=120)
     assert done.returncode == 0, done.stdout + done.stderr
     assert len(os.listdir(tmp_path)) == 60 and done.stdout == "60 downloaded\n"
 
