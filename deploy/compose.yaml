@@ -1,13 +1,15 @@
 # A small cluster on one machine: three metadata nodes, three chunk servers with three volumes
-# each, and a gateway for Swift at port 8080. To try it, from the top of the source:
+# each, and a gateway with S3 at port 9000 and Swift at 8080. To try it, from the top of the source:
 #
 #   docker compose --file deploy/compose.yaml up --build --detach --wait
 #   docker compose --file deploy/compose.yaml run --rm cli cluster status
 #   docker compose --file deploy/compose.yaml run --rm --volume "$PWD:/here:ro" cli \
 #       object put photos cat.jpg /here/cat.jpg
 #   docker compose --file deploy/compose.yaml run --rm cli user create demo:me --role admin
+#   docker compose --file deploy/compose.yaml run --rm cli key create demo:me
 #
-# The last makes a user for Swift: log in at http://localhost:8080/auth/v1.0 as demo:me.
+# The last two make a user, who logs in to Swift at http://localhost:8080/auth/v1.0, and its access
+# key for S3 at http://localhost:9000.
 # Stop one chunk server, and everything can still be read and written.
 name: cairn
 
@@ -121,6 +123,7 @@ services:
     environment:
       CAIRN_LISTEN: 0.0.0.0:8080
       CAIRN_CDN_LISTEN: 0.0.0.0:8081
+      CAIRN_S3_LISTEN: 0.0.0.0:9000
       CAIRN_ADMIN_LISTEN: 127.0.0.1:7800
       CAIRN_META: meta1:7800,meta2:7800,meta3:7800
       CAIRN_SECRET_FILE: /cluster/secret
@@ -128,7 +131,7 @@ services:
     healthcheck:
       <<: *health
       test: *ready
-    ports: ["127.0.0.1:8080:8080", "127.0.0.1:8081:8081"]
+    ports: ["127.0.0.1:8080:8080", "127.0.0.1:8081:8081", "127.0.0.1:9000:9000"]
     volumes: [cluster:/cluster:ro]
 
   # The command line: docker compose run --rm cli ...
