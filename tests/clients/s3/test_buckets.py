@@ -1,0 +1,146 @@
+"""Creating, listing and deleting buckets, and their settings."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from harness import refused, unique
+
+TAGS = [{"Key": "a", "Value": "<é>"}]
+
+
+def names(user, **more):
+    return [bucket["Name"] for bucket in user.s3.list_buckets(**more)["Buckets"]]
+
+
+def test_a_name_has_one_account_until_the_bucket_is_deleted(s3, other, bucket):
+    s3.create_bucket(Bucket=bucket)
+    with refused(409, "BucketAlreadyExists"):
+        other.s3.create_bucket(Bucket=bucket)
+    assert bucket not in names(other)
+    s3.put_bucket_acl(Bucket=bucket, ACL="public-read")
+    s3.delete_bucket(Bucket=bucket)
+    other.s3.create_bucket(Bucket=bucket)
+    with refused(403) as response:
+        s3.head_bucket(Bucket=bucket)
+    assert response["ResponseMetadata"]["HTTPHeaders"]["x-amz-bucket-region"] == "us-east-1"
+
+
+def test_one_of_two_accounts_wins_a_name(main, other):
+    name = unique("race")
+    with ThreadPoolExecutor() as pool:
+        statuses = list(pool.map(lambda user: user.send("PUT", f"/{name}").status, [main, other] * 2))
+    assert statuses in ([200, 409] * 2, [409, 200] * 2)
+
+
+def test_a_new_bucket_inherits_nothing_from_its_name(main, anonymous):
+    bucket = main.bucket(ACL="public-read")
+    assert anonymous.keys(bucket) == []
+    main.s3.delete_bucket(Bucket=bucket)
+    main.s3.create_bucket(Bucket=bucket)
+    with refused(403, "AccessDenied"):
+        anonymous.keys(bucket)
+
+
+def test_a_stranger_s_claim_takes_no_uploads_from_a_container(main, other):
+    name = unique("mine")
+    main.swift.put_container(name)
+    other.s3.create_bucket(Bucket=name, ACL="public-read-write")
+    main.s3.put_object(Bucket=name, Key="k")
+    assert (main.keys(name), other.keys(name)) == (["k"], [])
+
+
+def test_a_container_gets_its_name_when_it_is_shared(main, anonymous):
+    name = unique("shared")
+    main.swift.put_container(name, {"x-container-read": ".r:*,.rlistings"})
+    with refused(404, "NoSuchBucket"):
+        anonymous.keys(name)
+    main.s3.put_bucket_acl(Bucket=name, ACL="public-read")
+    assert anonymous.keys(name) == []
+
+
+def test_operators_have_the_account_default_and_reach_all_buckets(store, main, bucket):
+    operator = store.user("buckets-operator", "operator")
+    assert operator.s3.get_bucket_acl(Bucket=operator.bucket())["Owner"]["ID"] == "default"
+    operator.s3.put_object(Bucket=bucket, Key="k", Body=b"x")
+    assert main.read(bucket, "k") == b"x"
+
+
+def test_buckets_are_listed_in_pages(main, anonymous):
+    prefix = unique("page")
+    main.swift.put_container(prefix + "Not_S3")
+    for letter in "abc":
+        main.s3.create_bucket(Bucket=prefix + letter)
+    pages = main.s3.get_paginator("list_buckets").paginate(Prefix=prefix, MaxBuckets=2)
+    assert ["".join(one["Name"][-1] for one in page["Buckets"]) for page in pages] == ["ab", "c"]
+    assert names(main, BucketRegion="elsewhere") == names(anonymous) == []
+    assert main.send("GET", "/?max-buckets=0").error == (400, "InvalidArgument")
+
+
+def test_a_delete_marker_keeps_a_bucket(s3, bucket):
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    s3.delete_object(Bucket=bucket, Key="k")
+    with refused(409, "BucketNotEmpty"):
+        s3.delete_bucket(Bucket=bucket)
+
+
+@pytest.mark.parametrize(("more", "code"), [
+    ({"ACL": "open"}, "InvalidArgument"),
+    ({"GrantRead": "id=nobody"}, "InvalidArgument"),
+    ({"GrantRead": "id=main", "ACL": "private"}, "InvalidRequest"),
+    ({"ACL": "public-read", "ObjectOwnership": "BucketOwnerEnforced"}, "InvalidBucketAclWithObjectOwnership"),
+    ({"CreateBucketConfiguration": {"LocationConstraint": "eu-west-1"}}, "InvalidLocationConstraint"),
+])
+def test_a_refused_creation_leaves_the_name_free(s3, other, more, code):
+    name = unique("refused")
+    with refused(400, code):
+        s3.create_bucket(Bucket=name, **more)
+    other.s3.create_bucket(Bucket=name)
+
+
+def test_a_creation_ignores_no_setting(main):
+    bucket = main.bucket(CreateBucketConfiguration={"Tags": TAGS})
+    assert main.s3.get_bucket_tagging(Bucket=bucket)["TagSet"] == TAGS
+    with refused(409, "BucketAlreadyOwnedByYou"):
+        main.s3.create_bucket(Bucket=bucket, ObjectLockEnabledForBucket=True)
+
+
+def test_settings_that_were_never_set_read_as_at_aws(main, s3, bucket):
+    for setting, code in {
+        "policy": "NoSuchBucketPolicy", "cors": "NoSuchCORSConfiguration", "website": "NoSuchWebsiteConfiguration",
+        "lifecycle": "NoSuchLifecycleConfiguration", "tagging": "NoSuchTagSet", "metrics&id=a": "NoSuchConfiguration",
+        "encryption": "ServerSideEncryptionConfigurationNotFoundError",
+        "object-lock": "ObjectLockConfigurationNotFoundError", "ownershipControls": "OwnershipControlsNotFoundError",
+        "publicAccessBlock": "NoSuchPublicAccessBlockConfiguration",
+        "replication": "ReplicationConfigurationNotFoundError",
+    }.items():
+        assert main.send("GET", f"/{bucket}?{setting}").error == (404, code)
+    for setting in ["versioning", "logging", "accelerate_configuration", "notification_configuration"]:
+        assert list(getattr(s3, f"get_bucket_{setting}")(Bucket=bucket)) == ["ResponseMetadata"]
+    assert s3.get_bucket_request_payment(Bucket=bucket)["Payer"] == "BucketOwner"
+    assert s3.list_bucket_inventory_configurations(Bucket=bucket)["IsTruncated"] is False
+
+
+def test_settings_are_obeyed_or_refused(main, s3, bucket):
+    for setting in ["accelerate", "logging", "replication", "analytics&id=a", "inventory&id=a", "abac"]:
+        assert main.send("PUT", f"/{bucket}?{setting}", b"<a/>").error == (501, "NotImplemented")
+    with refused(501):
+        s3.put_bucket_request_payment(Bucket=bucket, RequestPaymentConfiguration={"Payer": "Requester"})
+    with refused(501):
+        s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled", "MFADelete": "Enabled"})
+    with refused(501):
+        rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms"}}
+        s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={"Rules": [rule]})
+    for setting in ["acl", "policy", "versioning", "tagging", "encryption", "publicAccessBlock", "ownershipControls"]:
+        for body in [b"", b"<a/>", b"\xff"]:
+            assert main.send("PUT", f"/{bucket}?{setting}", body).status == 400, (setting, body)
+
+
+def test_private_buckets_have_the_defaults_of_aws(start):
+    user = start("--private-buckets").user()
+    bucket = user.bucket(ACL="private")
+    assert all(user.s3.get_public_access_block(Bucket=bucket)["PublicAccessBlockConfiguration"].values())
+    user.s3.put_object(Bucket=bucket, Key="k", ACL="bucket-owner-full-control")
+    with refused(400, "AccessControlListNotSupported"):
+        user.s3.put_object(Bucket=bucket, Key="k", ACL="public-read")
+    with refused(400, "InvalidBucketAclWithBlockPublicAccessError"):
+        user.bucket(ACL="public-read", ObjectOwnership="ObjectWriter")

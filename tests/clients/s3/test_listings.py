@@ -1,0 +1,72 @@
+"""Listings of objects and versions, against a plain model and at the places where other stores fail."""
+
+import pytest
+from harness import refused
+
+KEYS = sorted(["a", "a/", "a/b", "a/b/c", "a//d", "a b+c", "a--b--c", "b%2F", "b/*=&<>", "c\x01\r", "é/ü"])
+
+
+@pytest.fixture(scope="module")
+def filled(http_store):
+    user = http_store.user()
+    bucket = user.bucket()
+    for key in KEYS:
+        user.s3.put_object(Bucket=bucket, Key=key)
+    return bucket
+
+
+@pytest.fixture
+def versioned(s3, bucket):
+    s3.put_object(Bucket=bucket, Key="k")
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    return bucket
+
+
+def expected(prefix, delimiter):
+    keys, prefixes = [], {}
+    for key in KEYS:
+        if key.startswith(prefix):
+            at = key.find(delimiter, len(prefix)) if delimiter else -1
+            if at < 0:
+                keys.append(key)
+            else:
+                prefixes[key[: at + len(delimiter)]] = None
+    return keys, list(prefixes)
+
+
+@pytest.mark.parametrize("operation", ["list_objects", "list_objects_v2", "list_object_versions"])
+@pytest.mark.parametrize("size", [1, 1000])
+def test_pages_name_each_key_and_prefix_once(s3, filled, operation, size):
+    for prefix, delimiter in [("", ""), ("", "/"), ("a/", "/"), ("a/b/", "/"), ("a", "--"), ("a b+", ""), ("", "é")]:
+        asked = {"Bucket": filled, "Prefix": prefix, "Delimiter": delimiter, "PaginationConfig": {"PageSize": size}}
+        whole = s3.get_paginator(operation).paginate(**asked).build_full_result()
+        keys = [entry["Key"] for entry in whole.get("Contents", whole.get("Versions", []))]
+        assert (keys, [entry["Prefix"] for entry in whole.get("CommonPrefixes", [])]) == expected(prefix, delimiter)
+
+
+def test_a_page_has_a_thousand_entries_at_most_and_markers_do_not_end_a_listing(s3, versioned):
+    s3.delete_objects(Bucket=versioned, Delete={"Objects": [{"Key": f"gone{n}"} for n in range(1000)], "Quiet": True})
+    page = s3.list_object_versions(Bucket=versioned, MaxKeys=5000)
+    assert (len(page["DeleteMarkers"]), "Versions" in page, page["IsTruncated"]) == (1000, False, True)
+    page = s3.list_objects_v2(Bucket=versioned, MaxKeys=2)
+    assert ([entry["Key"] for entry in page["Contents"]], page["IsTruncated"]) == (["k"], False)
+
+
+def test_versions_that_are_deleted_while_they_are_listed_are_all_met(s3, versioned):
+    made = [s3.put_object(Bucket=versioned, Key=key)["VersionId"] for key in "kkl"]
+    behind_null = s3.list_object_versions(Bucket=versioned, KeyMarker="k", VersionIdMarker="null")["Versions"]
+    assert [version["Key"] for version in behind_null] == ["l"]
+    met = []
+    for page in s3.get_paginator("list_object_versions").paginate(Bucket=versioned, PaginationConfig={"PageSize": 1}):
+        (version,) = page["Versions"]
+        met.append(version["VersionId"])
+        s3.delete_object(Bucket=versioned, Key=version["Key"], VersionId=version["VersionId"])
+    assert met == [made[1], made[0], "null", made[2]]
+
+
+def test_wrong_parameters_are_refused(s3, main, filled):
+    with refused(400, "InvalidArgument"):
+        s3.list_object_versions(Bucket=filled, VersionIdMarker="null")
+    for query in ["max-keys=-1", "encoding-type=hex", "list-type=2&continuation-token=%21"]:
+        answer = main.send("GET", f"/{filled}?{query}")
+        assert (answer.status, answer.text("Code")) == (400, "InvalidArgument")
