@@ -60,6 +60,10 @@ impl Tree {
         if self.root.is_some() {
             return Err(malformed("it has a second root"));
         }
+        let parent = self.open.last().filter(|parent| parent.children.is_empty());
+        if parent.is_some_and(|parent| !parent.text.trim_ascii().is_empty()) {
+            return Err(malformed("it has text before an element"));
+        }
         if self.open.len() == MOST_LEVELS || self.elements > MOST_ELEMENTS {
             return Err(malformed(format_args!(
                 "it has more than {MOST_LEVELS} levels or {MOST_ELEMENTS} elements"
@@ -126,6 +130,11 @@ mod tests {
         assert_eq!(root.required_text("C"), Ok(" a&<\r"));
         assert_eq!(root.value_of("D"), Ok(Some(true)));
         assert!(root.only(&["B", "C"]).unwrap_err().message.contains("<D> is not known in <A>"));
+    }
+
+    #[test]
+    fn text_before_an_element_is_not_ignored() {
+        assert!(Element::parse(b"<Filter>logs/<And/></Filter>").is_err());
     }
 
     #[test]
