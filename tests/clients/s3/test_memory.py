@@ -1,0 +1,98 @@
+"""Bodies flow through a gateway that is a process of its own, and are never held."""
+
+import contextlib
+import hashlib
+import os
+import pathlib
+import re
+import resource
+
+import pytest
+from daemon import Daemon
+from harness import MIB, content, eventually, md5
+from wire import Answer, Request, sha256
+
+LIMIT_MIB = 256
+
+# The chunks of an object with the default policy, EC42.
+CHUNKS = 6
+
+
+class Gateway(Daemon):
+    """A `cairn gateway` of a store."""
+
+    def __init__(self, store):
+        super().__init__(store.binary, ["--admin-listen", "127.0.0.1:0"])
+        self.command = ["gateway", "--meta", store.ready["address"], "--secret", f"{store.data}/secret"]
+        # Stacks count as memory, so their number must not depend on the machine.
+        self.environment["TOKIO_WORKER_THREADS"] = "2"
+
+    def put(self, user, target, headers):
+        return Request(self.ready["s3"], None, "PUT", target, headers=headers).sign(user.access_key, user.secret_key)
+
+    def peak_mib(self):
+        status = pathlib.Path(f"/proc/{self.process.pid}/status").read_text()
+        return int(re.search(r"VmHWM:\s*(\d+)", status)[1]) // 1024
+
+
+@pytest.fixture(scope="module")
+def store(start):
+    """No other test writes to its volumes."""
+    return start()
+
+
+@pytest.fixture
+def gateway(store):
+    with Gateway(store) as gateway:
+        yield gateway
+        print(f"the gateway's memory: {gateway.peak_mib()} MiB at most")
+        assert gateway.peak_mib() < LIMIT_MIB
+    assert not gateway.faults()
+
+
+def chunk_files(store):
+    """Those that are being written too."""
+    folders = [f"{volume}/{name}" for volume in store.ready["volumes"] for name in ("chunks", "tmp")]
+    return sum(len(files) for folder in folders for _, _, files in os.walk(folder))
+
+
+def test_half_of_64_uploads_break_off(store, gateway, main, bucket):
+    # Together they are more than the limit.
+    data, before = content("crowd", 5 * MIB), chunk_files(store)
+    headers = {"content-length": len(data), "x-amz-content-sha256": sha256(data)}
+    keys = [f"{number:02}" for number in range(64)]
+
+    def volumes_hold(objects):
+        assert chunk_files(store) - before == objects * CHUNKS
+
+    with contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(gateway.put(main, f"/{bucket}/{key}", headers).open()) for key in keys]
+        for at in range(0, len(data), MIB):
+            for connection in connections:
+                connection.sendall(data[at:min(at + MIB, len(data) - 1)])
+        eventually(lambda: volumes_hold(64))
+        for ending, broken in zip(connections[::2], connections[1::2], strict=True):
+            ending.sendall(data[-1:])
+            broken.close()
+        assert {Answer(connection).headers["etag"] for connection in connections[::2]} == {f'"{md5(data)}"'}
+    eventually(lambda: volumes_hold(32))
+    assert main.keys(bucket) == keys[::2]
+    assert main.read(bucket, keys[0]) == data
+
+
+def test_a_signed_chunk_of_a_gibibyte_passes_a_limited_gateway(gateway, main, bucket):
+    # The limit is on the heap and all stacks, used or not.
+    resource.prlimit(gateway.process.pid, resource.RLIMIT_DATA, (LIMIT_MIB * MIB, LIMIT_MIB * MIB))
+    pieces, size, digest = [content("chunk", MIB)] * 1024, 1024 * MIB, hashlib.sha256()
+    for piece in pieces:
+        digest.update(piece)
+    request = gateway.put(main, f"/{bucket}/k", {"x-amz-content-sha256": "STREAMING-AWS4-HMAC-SHA256-PAYLOAD",
+                                                 "x-amz-decoded-content-length": size, "x-amz-storage-class": "SINGLE"})
+    first = f"{size:x};chunk-signature={request.sign_chunk(digest.hexdigest())}\r\n".encode()
+    last = f"\r\n0;chunk-signature={request.sign_chunk(sha256(b''))}\r\n\r\n".encode()
+    request.headers["content-length"] = len(first) + size + len(last)
+    with request.open() as connection:
+        for piece in first, *pieces, last:
+            connection.sendall(piece)
+        assert Answer(connection).error == (200, None)
+    assert main.read(bucket, "k", Range=f"bytes={size - MIB}-") == pieces[-1]
