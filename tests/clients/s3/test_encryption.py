@@ -1,0 +1,106 @@
+"""Encryption with the cluster's key (SSE-S3) and with the keys of customers (SSE-C)."""
+
+import base64
+import itertools
+import json
+import pathlib
+
+import pytest
+from conftest import over_tls
+from harness import md5, refused, unique
+from objects import BY_CLUSTER, LARGE, Key, by_customer, encrypt_by_default, etag
+from swiftclient import ClientException
+
+
+@pytest.fixture
+def key(s3, bucket):
+    return Key(s3, bucket)
+
+
+def test_no_clear_text_and_no_key_reaches_the_disks(start):
+    store = start(tls=True)
+    user = store.user()
+    bucket, clear, secret = user.bucket(), unique("clear").encode(), unique("secret").encode()
+    Key(user.s3, bucket, "clear").put_object(Body=clear * 100)
+    Key(user.s3, bucket, "customer").put_object(Body=secret * 100, **by_customer("k"))
+    encrypt_by_default(user.s3, bucket)
+    Key(user.s3, bucket, "parts").upload(secret * 100).complete()
+    user.swift.put_object(bucket, "swift", secret * 100)
+    assert store.stop() == 0
+    wanted, found = [clear, secret, b"k" * 32, base64.b64encode(b"k" * 32)], set()
+    for path in filter(pathlib.Path.is_file, pathlib.Path(store.directory).rglob("*")):
+        found.update(filter(path.read_bytes().__contains__, wanted))
+    assert found == {clear}
+
+
+@over_tls
+def test_only_the_customers_key_reads(store, main, bucket, key):
+    stored = key.put_object(Body=b"abc", **by_customer("a"))
+    assert stored["ETag"] == f'"{md5(b"abc")}"' and stored["SSECustomerKeyMD5"]
+    assert key.read(**by_customer("a")) == b"abc"
+    for wrong in [{}, by_customer("b")]:
+        with refused(400, "InvalidRequest"):
+            key.read(**wrong)
+    with refused(400, "InvalidRequest"):
+        key.copy_object(Key="copy", CopySource=key.names)
+    with pytest.raises(ClientException, match="403"):
+        main.swift.get_object(bucket, "key")
+    with pytest.raises(ClientException, match="403"):
+        main.swift.copy_object(bucket, "key", f"/{bucket}/copy")
+    assert main.keys(bucket) == ["key"]
+
+
+def test_a_customers_key_needs_tls(key):
+    with refused(400, "InvalidArgument"):
+        key.put_object(**by_customer("a"))
+
+
+@over_tls
+def test_parts_are_decrypted_across_their_ends(store, key):
+    mine = by_customer("a")
+    upload = key.upload(LARGE, b"the end", **mine)
+    for wrong in [{}, by_customer("b")]:
+        with refused(400, "InvalidRequest"):
+            key.upload_part(UploadId=upload.id, PartNumber=3, **wrong)
+    assert upload.complete()["ETag"] == etag(LARGE, b"the end")
+    assert key.read(**mine) == LARGE + b"the end"
+    for count in [3, 7, 100]:
+        assert key.read(Range=f"bytes=-{count}", **mine) == (LARGE + b"the end")[-count:]
+
+
+@over_tls
+def test_copies_go_from_every_kind_of_encryption_to_every_other(store, s3, bucket, key):
+    sources = [({}, {}), (BY_CLUSTER, {}), (by_customer("a"), by_customer("a", "CopySource"))]
+    targets = [({}, {}), (BY_CLUSTER, {}), (by_customer("b"), by_customer("b"))]
+    copy = Key(s3, bucket, "copy")
+    for (stored, opened), (copied, read) in itertools.product(sources, targets):
+        key.put_object(Body=b"abc", **stored)
+        copy.copy_object(CopySource=key.names, **opened, **copied)
+        got = copy.get_object(**read)
+        assert (got["Body"].read(), "ServerSideEncryption" in got) == (b"abc", copied == BY_CLUSTER)
+
+
+def test_swift_obeys_the_default_of_the_bucket(main, s3, bucket):
+    swift = main.swift
+    swift.put_object(bucket, "before", b"abc")
+    encrypt_by_default(s3, bucket)
+    assert swift.put_object(bucket, "put", b"abc", etag=md5(b"abc")) == md5(b"abc")
+    with pytest.raises(ClientException, match="422"):
+        swift.put_object(bucket, "put", b"other", etag=md5(b"abc"))
+    swift.post_object(bucket, "put", {"x-object-meta-a": "b"})
+    swift.copy_object(bucket, "before", f"/{bucket}/written")
+    swift.copy_object(bucket, "put", f"/{bucket}/linked")
+    swift.put_object(bucket, "large", json.dumps([{"path": f"/{bucket}/put"}]), query_string="multipart-manifest=put")
+    Key(s3, bucket, "parts").upload(b"abc").complete()
+    for name in ["put", "written", "linked", "large", "parts"]:
+        assert s3.head_object(Bucket=bucket, Key=name)["ServerSideEncryption"] == "AES256"
+        assert swift.get_object(bucket, name)[1] == main.read(bucket, name) == b"abc"
+
+
+def test_a_policy_that_demands_encryption_lets_the_parts_of_an_encrypted_upload_pass(s3, bucket, key):
+    deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": f"arn:aws:s3:::{bucket}/*",
+            "Condition": {"StringNotEquals": {"s3:x-amz-server-side-encryption": "AES256"}}}
+    s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [deny]}))
+    with refused(403):
+        key.upload()
+    key.upload(b"abc", **BY_CLUSTER).complete()
