@@ -42,10 +42,6 @@ class Side:
         for container, headers in CONTAINERS.items():
             server.swift.ok("PUT", f"{ROOT}/{container}", self.token | headers)
 
-    def cpu_seconds(self) -> float:
-        # Linux's id of a process's CPU clock, as clock_getcpuclockid(3) makes it. /proc counts only ticks of 10 ms.
-        return time.clock_gettime(~self.server.daemon.process.pid << 3 | 2)
-
     def send(self, method: str, paths: list[str]) -> None:
         with self.server.swift.connect() as connection:
             for path in paths:
@@ -57,10 +53,10 @@ class Side:
                 )
 
     def measure(self, row: str, method: str, paths: list[str], at_once: int) -> None:
-        before = self.cpu_seconds()
+        before = self.server.daemon.cpu_seconds()
         with ThreadPoolExecutor(at_once) as pool:
             list(pool.map(lambda n: self.send(method, paths[n::at_once]), range(at_once)))
-        self.costs[row].append((self.cpu_seconds() - before) * 1000 / len(paths))
+        self.costs[row].append((self.server.daemon.cpu_seconds() - before) * 1000 / len(paths))
 
 
 def play_round(sides: list[Side], number: int, requests: int, at_once: int) -> None:
