@@ -1,5 +1,5 @@
 //! XML, as the body of each operation. An accepted setting can be stored, loaded, applied and shown,
-//! and the shown one means the same.
+//! and the shown one comes back unchanged.
 
 use crate::{NOW, accepted, known};
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
@@ -25,17 +25,18 @@ pub fn run(input: &[u8]) -> bool {
 }
 
 fn document(kind: DocumentKind, input: &[u8]) -> Option<()> {
+    let shown = put_and_get(kind, input)?;
+    assert_eq!(put_and_get(kind, shown.as_bytes()), Some(shown));
+    Some(())
+}
+
+fn put_and_get(kind: DocumentKind, body: &[u8]) -> Option<String> {
     let owner = known("main");
-    let store = |body: &[u8]| Document::parse(kind, body, &owner)?.stored(&owner);
-    let stored = accepted(store(input))??;
+    let stored = accepted(Document::parse(kind, body, &owner).and_then(|it| it.stored(&owner)))??;
     let mut settings = Settings::default();
     assert!(settings.load(kind, Some(&stored)), "the stored form cannot be read");
-    let shown = settings.show(kind, &owner).expect("the setting is there");
-    let again = store(shown.as_bytes()).expect("the shown setting is accepted");
-    // Grants are shown in another order.
-    assert!(kind == DocumentKind::Acl || again == Some(stored), "{shown}");
     apply(&settings);
-    Some(())
+    Some(settings.show(kind, &owner).expect("the setting is there"))
 }
 
 fn object_lock(root: &Element) -> Option<()> {
