@@ -208,7 +208,7 @@ def test_links_and_forms_where_versions_are_kept(server, container):
     assert links("POST", "up/a", data=b"", headers={"X-Object-Meta-Public-Colour": "red"}).status_code == 202
     answer = links("GET", "up/a")
     assert answer.headers["X-Object-Meta-Public-Colour"] == "red" and "X-Delete-At" not in answer.headers
-    # A quota holds for both, of all versions; what a form brings is not known before it is there.
+    # A quota holds for both, of all versions.
     connection.post_container(container, {"X-Container-Meta-Quota-Bytes": "18"})
     assert links("PUT", "up/b", data=b"xyz").status_code == 413
     connection.post_container(container, {"X-Container-Meta-Quota-Bytes": "15"})

@@ -1,7 +1,7 @@
 //! Points in time, as S3 writes them. They are whole seconds since 1970, so that a listing and a
 //! header never disagree.
 
-use jiff::Timestamp;
+use jiff::{Timestamp, fmt::temporal::Pieces};
 use std::{
     fmt::Display,
     time::{Duration, UNIX_EPOCH},
@@ -28,9 +28,14 @@ pub fn http(seconds: u64) -> impl Display {
     httpdate::HttpDate::from(UNIX_EPOCH + since)
 }
 
-/// Reads a time of ISO 8601 with its offset. Fractions are cut off; times before 1970 are 0.
+/// Reads a time of ISO 8601 with its offset. Fractions are cut off; times before 1970 are 0, and
+/// those of the last 26 hours of 9999 are the latest that can be written.
 pub fn parse_iso(text: &str) -> Option<u64> {
-    let time: Timestamp = text.trim().parse().ok()?;
+    let latest = || {
+        let pieces = Pieces::parse(text.trim()).ok()?;
+        (pieces.date().year() == 9999 && pieces.offset().is_some()).then_some(Timestamp::MAX)
+    };
+    let time = text.trim().parse().ok().or_else(latest)?;
     Some(time.as_second().try_into().unwrap_or(0))
 }
 

@@ -169,3 +169,21 @@ def test_a_locked_version_can_be_made_private(main, s3, anonymous):
     s3.put_object_acl(**place, ACL="private")
     with denied():
         anonymous.s3.get_object(**place)
+
+
+@pytest.mark.parametrize("header, good, bad", [("x-amz-server-side-encryption", "AES256", [None, ""]),
+                                               ("if-none-match", "*", [None, "", '"tag"'])])
+def test_a_header_that_a_policy_demands_must_have_its_effect(s3, bucket, writer, header, good, bad):
+    statement = {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": f"arn:aws:s3:::{bucket}/*",
+                 "Condition": {"Null": {f"s3:{header}": "true"}}}
+    s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": [statement]}))
+    for value in [*bad, good]:
+        assert writer.send("PUT", f"/{bucket}/k", "x", {header: value}).status == (200 if value == good else 403)
+
+
+def test_the_refusal_of_an_access_list_names_one_that_works(main):
+    bucket = main.bucket(ObjectOwnership="BucketOwnerEnforced")
+    with refused(400, "AccessControlListNotSupported") as response:
+        main.s3.put_object(Bucket=bucket, Key="k", ACL="private")
+    assert "--s3-acl bucket-owner-full-control" in response["Error"]["Message"]
+    main.s3.put_object(Bucket=bucket, Key="k", ACL="bucket-owner-full-control")

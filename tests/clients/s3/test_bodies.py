@@ -1,6 +1,7 @@
 """Framing, lengths and checksums of bodies. A body that is refused changes nothing."""
 
 import base64
+import contextlib
 import hashlib
 import socket
 import zlib
@@ -8,7 +9,7 @@ import zlib
 import pytest
 import xxhash
 from conftest import over_both
-from harness import content, md5
+from harness import MIB, content, md5
 from wire import Answer, sha256
 
 SIGNED = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
@@ -172,3 +173,14 @@ def test_a_setting_is_decoded_and_verified_too(main, s3, bucket):
     request.body = body.replace(b"1", b"2")
     assert request.send().error == (400, "XAmzContentSHA256Mismatch")
     assert s3.get_bucket_tagging(Bucket=bucket)["TagSet"] == [{"Key": "a", "Value": "1"}]
+
+
+def test_slow_documents_of_outsiders_do_not_hold_up_the_owner(main, anonymous, bucket):
+    headers = {"content-length": 2 * MIB, "content-md5": "A" * 22 + "=="}
+    with contextlib.ExitStack() as stack:
+        # Together they announce more than the 256 MiB for documents.
+        for _ in range(130):
+            request = anonymous.request("POST", f"/{bucket}?delete", "", headers)
+            stack.enter_context(request.open()).sendall(b" " * 66000)
+        objects = [{"Key": f"{n:01000}"} for n in range(70)]
+        assert len(main.s3.delete_objects(Bucket=bucket, Delete={"Objects": objects})["Deleted"]) == 70

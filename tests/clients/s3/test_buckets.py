@@ -1,5 +1,6 @@
 """Creating, listing and deleting buckets, and their settings."""
 
+import json
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -144,3 +145,20 @@ def test_private_buckets_have_the_defaults_of_aws(start):
         user.s3.put_object(Bucket=bucket, Key="k", ACL="public-read")
     with refused(400, "InvalidBucketAclWithBlockPublicAccessError"):
         user.bucket(ACL="public-read", ObjectOwnership="ObjectWriter")
+
+
+def test_a_container_whose_name_is_taken_cannot_be_shared(main, s3, other):
+    def allow(principal):
+        statement = {"Effect": "Allow", "Principal": {"AWS": principal}, "Action": "s3:GetObject",
+                     "Resource": f"arn:aws:s3:::{name}/*"}
+        s3.put_bucket_policy(Bucket=name, Policy=json.dumps({"Statement": [statement]}))
+
+    name = other.bucket()
+    main.swift.put_container(name)
+    website = {"IndexDocument": {"Suffix": "index.html"}}
+    for share in (lambda: allow("*"), lambda: allow("other"), lambda: s3.put_bucket_acl(Bucket=name, ACL="public-read"),
+                  lambda: s3.put_bucket_website(Bucket=name, WebsiteConfiguration=website)):
+        with refused(409, "InvalidBucketState"):
+            share()
+    allow("main")
+    s3.put_bucket_acl(Bucket=name, ACL="private")

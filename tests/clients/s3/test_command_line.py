@@ -138,6 +138,22 @@ def test_a_gateway_for_s3_alone(store, s3, bucket):
         assert store.fetch("GET", link.replace(store.url, ready["s3"])).body == b"shared"
 
 
+def test_a_policy_and_a_deleted_key_reach_a_second_gateway(store, main, s3, bucket):
+    def answers(*statuses):
+        assert tuple(store.fetch("GET", url).status for url in (link, link.partition("?")[0])) == statuses
+
+    user = main.with_new_key()
+    s3.put_object(Bucket=bucket, Key="key")
+    public = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": f"arn:aws:s3:::{bucket}/*"}
+    link = user.s3.generate_presigned_url("get_object", {"Bucket": bucket, "Key": "key"})
+    with gateway(store, "--listen=none", "--s3-listen=127.0.0.1:0") as process:
+        link = link.replace(store.url, json.loads(process.stdout.readline())["s3"])
+        answers(200, 403)
+        s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": [public]}))
+        store.cairn("key", "delete", user.access_key)
+        eventually(lambda: answers(403, 200), 15)
+
+
 def test_a_taken_port_stops_the_start_only_if_it_was_named(store):
     # An address of the loopback on which no other test listens.
     host = "127.0.90.1"

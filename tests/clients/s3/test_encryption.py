@@ -104,3 +104,14 @@ def test_a_policy_that_demands_encryption_lets_the_parts_of_an_encrypted_upload_
     with refused(403):
         key.upload()
     key.upload(b"abc", **BY_CLUSTER).complete()
+
+
+def test_the_command_line_stores_no_clear_text_in_an_encrypted_bucket(store, main, s3, bucket):
+    s3.put_object(Bucket=bucket, Key="clear", Body=b"x")
+    encrypt_by_default(s3, bucket)
+    put = "put", bucket, "clear", "-"
+    for line in put, (*put, "--append"), ("link", bucket, "clear", bucket, "new"):
+        assert b"through S3 or Swift" in store.cairn("object", *line, "--account", "main", input=b"y", code=2)
+    Key(s3, bucket, "parts").upload(b"z").complete()
+    store.cairn("container", "snapshot", bucket, copy := bucket + "-copy", "--account", "main")
+    assert [main.read(copy, name) for name in main.keys(copy)] == [b"x", b"z"]

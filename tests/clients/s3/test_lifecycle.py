@@ -137,3 +137,24 @@ def test_a_transition_is_refused_with_all_rules_beside_it(s3, bucket, ruled):
     assert "transitions" in response["Error"]["Message"]
     with refused(404, "NoSuchLifecycleConfiguration"):
         s3.get_bucket_lifecycle_configuration(Bucket=bucket)
+
+
+def test_nothing_expires_past_an_archive_of_swift(store, main, ruled):
+    ruled.rules(PAST)
+    main.swift.post_container(ruled.name, {"x-history-location": main.bucket()})
+    with refused(409, "InvalidBucketState"):
+        ruled.rules(EXPIRE)
+    kept = ruled.put("k")
+
+    def has_failed():
+        assert store.json("container", "show", ruled.name, "--account", "main")["jobs"]["lifecycle"]["failed"]
+
+    eventually(has_failed, 90)
+    ruled.comes_to([kept])
+
+
+def test_a_dynamic_large_object_matches_no_size(main, ruled):
+    main.swift.put_object(ruled.name, "large", b"", headers={"x-object-manifest": "segments/large"})
+    ruled.put("small")
+    ruled.rules(PAST | {"Filter": {"ObjectSizeLessThan": 10}})
+    ruled.comes_to([("large", "null")])

@@ -146,6 +146,8 @@ def test_events_wait_in_order_for_a_failing_webhook_and_hold_up_no_other_bucket(
     for key in "cba":
         s3.put_object(Bucket=bucket, Key=key)
     failing.fails_with(500)
+    assert main.store.json("cluster", "status")["jobs"]["notifications"]["undelivered"] >= 3
+    assert b" notifications undelivered" in main.store.cairn("cluster", "status")
     s3.put_object(Bucket=second, Key="k")
     working.comes_to("ObjectCreated:Put k")
     failing.fails_with(HANG_UP)

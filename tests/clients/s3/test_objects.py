@@ -136,3 +136,17 @@ def test_each_key_of_a_deletion_has_its_own_outcome(main, s3, bucket):
     done = s3.delete_objects(Bucket=bucket, Delete={"Objects": listed, "Quiet": True})
     assert [error["Code"] for error in done["Errors"]] == ["KeyTooLongError", "PreconditionFailed"]
     assert "Deleted" not in done and main.keys(bucket) == ["a"]
+
+
+@pytest.mark.parametrize("method, query, headers, status", [
+    ("PUT", "", {"content-range": "bytes 5-17/20"}, 501),
+    ("PUT", "", {"if-unmodified-since": "Mon, 01 Jan 2001 00:00:00 GMT"}, 501),
+    ("PUT", "", {"if-modified-since": "Mon, 01 Jan 2001 00:00:00 GMT"}, 501),
+    ("PUT", "?versionId=5", {}, 400),
+    ("PUT", "", {"x-amz-checksum-foo": "AA=="}, 400),
+    ("PUT", "", {"x-amz-decoded-content-length": 3, "x-amz-content-sha256": "UNSIGNED-PAYLOAD"}, 400),
+    ("POST", "?uploads", {"if-none-match": "*"}, 501),
+])
+def test_a_write_is_refused_rather_than_obeyed_in_part(main, bucket, method, query, headers, status):
+    assert main.send(method, f"/{bucket}/key{query}", "3\r\nabc\r\n0\r\n\r\n", headers).status == status
+    assert main.keys(bucket) == []

@@ -3,6 +3,7 @@
 import json
 
 import pytest
+import requests
 from harness import md5
 from objects import BY_CLUSTER, LARGE, Key, set_versioning
 from swiftclient import ClientException
@@ -110,3 +111,16 @@ def test_s3_keeps_the_archive_of_swift(main, bucket, key):
 def test_the_command_line_gives_no_cipher_text(key, cairn):
     key.put_object(Body=b"abc", **BY_CLUSTER)
     assert b"encrypted" in cairn("get", "-", code=2)
+
+
+def test_a_quota_of_swift_holds_for_unknown_lengths_and_parts(main, s3, bucket, key):
+    main.swift.post_container(bucket, {"x-container-meta-quota-bytes": "1000"})
+    upload = key.upload(b"x" * 900)
+    second = s3.create_multipart_upload(Bucket=bucket, Key="second")["UploadId"]
+    assert main.send("PUT", f"/{bucket}/second?uploadId={second}&partNumber=1", "x" * 101).error[1] == "QuotaExceeded"
+    form = s3.generate_presigned_post(bucket, "form")
+    assert "QuotaExceeded" in requests.post(form["url"], form["fields"], files={"file": b"x" * 101}).text
+    with pytest.raises(ClientException, match="413"):
+        main.swift.put_object(bucket, "chunked", iter([b"x" * 101]))
+    assert requests.post(form["url"], form["fields"], files={"file": b"x" * 100}).ok
+    upload.complete()

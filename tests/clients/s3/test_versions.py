@@ -49,3 +49,29 @@ def test_a_lock_holds_on_every_path_and_allows_new_versions(main, writer, write)
         assert errors[0]["Code"] == "AccessDenied"
     assert key.read(VersionId=version) == b"a"
     assert "Errors" not in main.s3.delete_objects(BypassGovernanceRetention=True, **deletion)
+
+
+def test_versioning_is_not_promised_while_only_the_newest_are_kept(store, s3, bucket):
+    change = "container", "set", bucket, "--account", "main"
+    store.cairn(*change, "--keep-newest", 2)
+    with refused(409, "InvalidBucketState"):
+        set_versioning(s3, bucket)
+    store.cairn(*change, "--versioning", "unlimited")
+    set_versioning(s3, bucket)
+
+
+def test_a_retention_can_last_until_the_year_9999(main, s3):
+    key = {"Bucket": main.bucket(ObjectLockEnabledForBucket=True), "Key": "k"}
+    s3.put_object(**key, **RETAINED | {"ObjectLockRetainUntilDate": "9999-12-31T23:59:59Z"})
+    assert s3.head_object(**key)["ObjectLockRetainUntilDate"].year == 9999
+
+
+@pytest.mark.parametrize("header", ["x-object-manifest", "x-symlink-target"])
+def test_an_object_with_its_content_in_others_is_not_locked(main, s3, header):
+    key = {"Bucket": main.bucket(ObjectLockEnabledForBucket=True), "Key": "k"}
+    main.swift.put_object(*key.values(), b"", headers={header: key["Bucket"] + "/content"})
+    with refused(501):
+        s3.put_object_retention(**key, Retention={"Mode": "GOVERNANCE", "RetainUntilDate": "2100-01-01"})
+    with refused(501):
+        s3.put_object_legal_hold(**key, LegalHold={"Status": "ON"})
+    s3.put_object_legal_hold(**key, LegalHold={"Status": "OFF"})

@@ -17,6 +17,10 @@ use transport::TokenKey;
 /// Bytes of large XML bodies that are read at a time. Other requests with such a body wait.
 const DOCUMENT_BUDGET_BYTES: usize = 256 << 20;
 
+/// The same for callers outside of a bucket's account. Rights can depend on the body, so anybody can
+/// use this budget up.
+const OUTSIDER_BUDGET_BYTES: usize = 32 << 20;
+
 /// A gateway. Cheap to clone.
 #[derive(Clone)]
 pub struct Gateway {
@@ -41,6 +45,8 @@ pub struct Inner {
     pub(crate) pace: Pace,
     /// A permit for each byte of the bodies that S3 reads whole.
     pub(crate) document_budget: Arc<Semaphore>,
+    /// The same for callers outside of a bucket's account.
+    pub(crate) outsider_budget: Arc<Semaphore>,
     level: Level,
     s3_level: Level,
 }
@@ -56,6 +62,7 @@ impl Gateway {
             md5s: Md5s::default(),
             pace: Pace::default(),
             document_budget: Arc::new(Semaphore::new(DOCUMENT_BUDGET_BYTES)),
+            outsider_budget: Arc::new(Semaphore::new(OUTSIDER_BUDGET_BYTES)),
             level: Level::new(level::SWIFT),
             s3_level: Level::new(level::S3),
         };

@@ -1,11 +1,11 @@
 //! The bytes of an object or a part on their way into the store: encrypted as they flow, and verified
 //! at their end.
 
-use crate::objects::encryption::Cipher;
+use crate::objects::{encryption::Cipher, error::Error::QuotaExceeded};
 use client::{Checksum, Ending, Error, Source, Uploaded};
 use md5::{Digest, Md5};
 use parking_lot::Mutex;
-use std::sync::Arc;
+use std::{io, sync::Arc};
 
 /// Gets the MD5 of the clear text after its last byte, and gives the checksum that is kept. After an
 /// error nothing is stored.
@@ -22,11 +22,13 @@ pub fn expecting(expected: Option<String>) -> Verify {
 }
 
 /// The source and the `at_end` for the client library. Without a cipher the library must compute the
-/// MD5; with one it is computed here, since the library sees only cipher text.
+/// MD5; with one it is computed here, since the library sees only cipher text. More bytes than
+/// the quotas have `room` for are refused.
 pub fn prepare(
     mut source: Source,
     cipher: Option<Cipher>,
     verify: Verify,
+    room: u64,
 ) -> (Source, impl FnOnce(&Uploaded) -> Result<Ending, Error> + Send + 'static) {
     let mut of_clear_text = None;
     if let Some(mut cipher) = cipher {
@@ -37,6 +39,9 @@ pub fn prepare(
         });
     }
     let at_end = move |uploaded: &Uploaded| {
+        if uploaded.size > room {
+            return Err(Error::Source(io::Error::other(QuotaExceeded)));
+        }
         let md5 = of_clear_text.map(|md5| md5.lock().finalize_reset().into()).or(uploaded.md5);
         Ok(Ending { checksum: verify(md5.unwrap_or_default())?, md5, ..Ending::default() })
     };

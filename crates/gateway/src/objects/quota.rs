@@ -14,37 +14,51 @@ fn limit(properties: &Properties, name: &str) -> Option<u64> {
     properties.get(name).and_then(|text| text.parse().ok())
 }
 
-/// Refuses what does not fit any more into a container or its account: an upload of `bytes`, as
-/// far as they are known.
+/// The most bytes and objects of a container or an account.
+struct Limits {
+    bytes: u64,
+    objects: u64,
+}
+
+impl Limits {
+    /// None without a quota. `count` names the property with the most objects.
+    fn of(properties: &Properties, count: &str) -> Option<Self> {
+        let (bytes, objects) = (limit(properties, BYTES), limit(properties, count));
+        bytes.or(objects)?;
+        Some(Self { bytes: bytes.unwrap_or(u64::MAX), objects: objects.unwrap_or(u64::MAX) })
+    }
+
+    /// The bytes that a further object can have.
+    fn room(&self, bytes: u64, objects: u64) -> Result<u64, Error> {
+        self.bytes.checked_sub(bytes).filter(|_| objects < self.objects).ok_or(Error::QuotaExceeded)
+    }
+}
+
+/// Refuses an upload of `bytes`, as far as they are known, that does not fit into a container or its
+/// account; tells how many bytes fit. The parts of the container's open uploads count.
 pub async fn check(
     authority: &Authority,
     account: &AccountName,
     container: &Container,
     bytes: Option<u64>,
-) -> Result<(), Error> {
-    let (gateway, bytes) = (&authority.gateway, bytes.unwrap_or(0));
-    let limited = |name| limit(&container.properties, name);
-    if limited(BYTES).or(limited(COUNT)).is_some() {
-        // Sums of some seconds ago would let too much in.
-        let now = gateway.container_now(account, &container.name).await?.ok_or(Error::Absent)?;
-        let too_large = limited(BYTES).is_some_and(|most| now.bytes.saturating_add(bytes) > most);
-        let too_many = limited(COUNT).is_some_and(|most| now.live_objects >= most);
-        if too_large || too_many {
-            return Err(Error::QuotaExceeded);
-        }
+) -> Result<u64, Error> {
+    let gateway = &authority.gateway;
+    let found = gateway.account(account).await?.filter(|_| !authority.privileges.exceeds_quotas);
+    let of_account = found.and_then(|found| Limits::of(&found.properties, ACCOUNT_COUNT));
+    let of_container = Limits::of(&container.properties, COUNT);
+    let mut room = u64::MAX;
+    if of_container.is_none() && of_account.is_none() {
+        return Ok(room);
     }
-    let found = gateway.account(account).await?;
-    let [most_bytes, most_objects] = [BYTES, ACCOUNT_COUNT]
-        .map(|key| found.as_ref().and_then(|found| limit(&found.properties, key)));
-    if !authority.privileges.exceeds_quotas && most_bytes.or(most_objects).is_some() {
-        let now = gateway.account_now(account).await?;
-        let exceeds = now.is_some_and(|now| {
-            most_bytes.is_some_and(|most| now.bytes.saturating_add(bytes) > most)
-                || most_objects.is_some_and(|most| now.live_objects >= most)
-        });
-        if exceeds {
-            return Err(Error::QuotaExceeded);
-        }
+    // Sums of some seconds ago would let too much in.
+    let now = gateway.container_now(account, &container.name).await?.ok_or(Error::Absent)?;
+    if let Some(limits) = of_container {
+        room = limits.room(now.bytes.saturating_add(now.uploading), now.live_objects)?;
     }
-    Ok(())
+    if let Some(limits) = of_account
+        && let Some(all) = gateway.account_now(account).await?
+    {
+        room = room.min(limits.room(all.bytes.saturating_add(now.uploading), all.live_objects)?);
+    }
+    if bytes.unwrap_or(0) > room { Err(Error::QuotaExceeded) } else { Ok(room) }
 }

@@ -83,10 +83,10 @@ pub async fn write(
     (source, bytes): (Source, Option<u64>),
     verify: Verify,
 ) -> Result<Stored, Error> {
-    quota::check(authority, place.account, container, bytes).await?;
+    let room = quota::check(authority, place.account, container, bytes).await?;
     let overwrite = Overwrite::begin(authority, container, place).await?;
     let cipher = draft.key.as_ref().map(|key| key.cipher(None, 0));
-    let (source, at_end) = inflow::prepare(source, cipher, verify);
+    let (source, at_end) = inflow::prepare(source, cipher, verify, room);
     let mut put = authority
         .client()
         .put_object(place.account, &container.name, place.object, source)

@@ -60,7 +60,12 @@ pub struct Document {
 impl Body {
     /// The body of a request whose head has announced this framing.
     pub fn new(gateway: &Gateway, payload: Payload, framing: Framing) -> Self {
-        Self { payload, framing, budget: gateway.document_budget.clone() }
+        Self { payload, framing, budget: gateway.outsider_budget.clone() }
+    }
+
+    /// Moves the body from the outsiders' budget to that for callers of the bucket's account.
+    pub fn trust(&mut self, gateway: &Gateway) {
+        self.budget = gateway.document_budget.clone();
     }
 
     /// The bytes as they are sent, neither decoded nor verified.

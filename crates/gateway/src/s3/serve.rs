@@ -124,5 +124,8 @@ async fn run(call: &mut Call, found: &mut Option<Bucket>) -> Outcome {
     let bucket = found.insert(buckets::existing(&call.gateway, &call.caller, &name).await?);
     call.expect_owner(bucket, "x-amz-expected-bucket-owner")?;
     rate_limit::wait(call, bucket).await?;
+    if call.caller.account_in(bucket.account()) == Some(bucket.account()) {
+        call.body.trust(&call.gateway);
+    }
     dispatch::handler(call, bucket).await
 }

@@ -1,14 +1,20 @@
 //! The `Metadata`, `Uploads` and `Buckets` services: each call of a caller with the right to it goes
 //! to its handler, each refusal becomes a status.
 
-use super::{Services, first_release::Doubt, refuse, rights::admit};
+use super::{
+    Services,
+    first_release::Doubt,
+    refuse,
+    rights::{admit, is_daemon},
+};
 use proto::v1::{
     self, buckets_server::Buckets, metadata_server::Metadata, uploads_server::Uploads,
 };
 use tonic::{Request, Response, Status};
 
+/// `with` names a function of the request, whose value the handler gets too.
 macro_rules! calls {
-    ($service:ident: $($name:ident: $request:ident => $response:ident;)*) => {
+    ($service:ident: $($name:ident: $request:ident => $response:ident $(with $fact:ident)?;)*) => {
         #[tonic::async_trait]
         impl $service for Services {
             $(
@@ -18,11 +24,12 @@ macro_rules! calls {
                 ) -> Result<Response<v1::$response>, Status> {
                     let started = tokio::time::Instant::now();
                     let doubt = Doubt::of(&request);
+                    $(let $fact = $fact(&request);)?
                     let message = admit(request).map_err(refuse)?;
                     if let Some(doubt) = doubt {
                         self.check_doubt(doubt).await.map_err(refuse)?;
                     }
-                    let result = Services::$name(self, message).await;
+                    let result = Services::$name(self, message $(, $fact)?).await;
                     let outcome = if result.is_ok() { "ok" } else { "refused" };
                     let call = stringify!($name);
                     metrics::histogram!("cairn_metadata_seconds", "call" => call)
@@ -60,7 +67,7 @@ calls! {
     flush_container: FlushContainerRequest => FlushResponse;
     refresh_container: RefreshContainerRequest => RefreshContainerResponse;
     set_frozen: SetFrozenRequest => Empty;
-    prepare: PrepareRequest => PrepareResponse;
+    prepare: PrepareRequest => PrepareResponse with is_daemon;
     stage_page: StagePageRequest => Empty;
     commit: CommitRequest => CommitResponse;
     abort: AbortRequest => Empty;

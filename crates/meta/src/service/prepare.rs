@@ -3,8 +3,8 @@
 use super::{Services, container_of, read_failed};
 use crate::partition::Refusal;
 use model::{
-    BlobId, ClusterMap, ContainerId, Error, ErrorKind, JobId, Method, ObjectName, Policy,
-    PolicyName, Subject, UploadId, VolumeId, WriteId,
+    BlobId, ClusterMap, ContainerId, DocumentKind, Error, ErrorKind, JobId, Method, ObjectName,
+    Policy, PolicyName, Subject, UploadId, VolumeId, WriteId,
 };
 use placement::Placement;
 use proto::v1;
@@ -23,6 +23,7 @@ impl Services {
     pub(crate) async fn prepare(
         &self,
         message: v1::PrepareRequest,
+        is_daemon: bool,
     ) -> Result<v1::PrepareResponse, Refusal> {
         let (_, _, id) = container_of(&message.account, &message.container)?;
         let partition = self.0.of_container(&id)?;
@@ -48,7 +49,9 @@ impl Services {
         };
         let container = container.map_err(read_failed)?;
         check_frozen(&container, log_time)?;
+        // Truncations and snapshots bring no new content.
         if !message.shrinks {
+            check_encryption(&container, is_daemon)?;
             let freed = match (&message.object, &message.part_of) {
                 (_, Some(upload)) if container.quota.is_some() => {
                     let upload = UploadId::try_from(&upload[..])?;
@@ -197,6 +200,18 @@ fn policy_of<'a>(
 /// A commit would be refused: better before the bytes are written than afterwards.
 fn check_frozen(container: &model::Container, now: u64) -> Result<(), Error> {
     container.frozen.refusal(&container.name, now).map_or(Ok(()), Err)
+}
+
+/// Only gateways encrypt, so any other writer would store clear text.
+fn check_encryption(container: &model::Container, is_daemon: bool) -> Result<(), Error> {
+    if is_daemon || !container.documents.contains_key(&DocumentKind::Encryption) {
+        return Ok(());
+    }
+    Err(Error::invalid(format!(
+        "container {} has an encryption setting, and only gateways encrypt: write through S3 or \
+         Swift, or remove the setting with DeleteBucketEncryption",
+        container.name
+    )))
 }
 
 fn check_quota(container: &model::Container, freed: u64, size: u64) -> Result<(), Error> {

@@ -4,7 +4,7 @@
 use model::{AccountName, Error, Right};
 use proto::v1;
 use tonic::Request;
-use transport::{Admitted, denied};
+use transport::{Admitted, Caller, denied};
 
 /// A request that names the account it is about, or is about none.
 pub(super) trait OfAccount {
@@ -137,6 +137,11 @@ impl OfAccount for v1::RecordJobRequest {}
 impl OfAccount for v1::DueJobsRequest {}
 impl OfAccount for v1::ListJobsRequest {}
 
+/// Whether the caller has the cluster's secret, as gateways do.
+pub(super) fn is_daemon<T>(request: &Request<T>) -> bool {
+    request.extensions().get::<Admitted>().is_some_and(|it| matches!(it.caller, Caller::Daemon))
+}
+
 /// The message of a caller who may send it. Nothing is looked up before this: a refusal says
 /// nothing of what exists.
 pub(super) fn admit<T: OfAccount>(request: Request<T>) -> Result<T, Error> {
@@ -159,7 +164,7 @@ mod tests {
     use super::*;
     use model::{ErrorKind, Role};
     use std::sync::Arc;
-    use transport::{Caller, Claims};
+    use transport::Claims;
 
     fn request<T>(caller: Option<Caller>, right: Right, message: T) -> Request<T> {
         let mut request = Request::new(message);

@@ -162,7 +162,7 @@ async fn a_container_can_be_frozen_for_a_while_and_thaws() {
             blobs: 1,
             ..Default::default()
         };
-        while let Err(refusal) = services.prepare(prepare()).await {
+        while let Err(refusal) = services.prepare(prepare(), false).await {
             let Refusal::Failed(error) = refusal else { panic!("{refusal:?}") };
             assert!(error.message.contains("is frozen"), "{error}");
             tokio::time::sleep(std::time::Duration::from_millis(20)).await;

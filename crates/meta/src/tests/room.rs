@@ -52,12 +52,15 @@ async fn a_disk_below_the_reserve_takes_only_deletes_and_in_the_last_of_it_nothi
         })
     };
     let prepare = || {
-        services.prepare(v1::PrepareRequest {
-            account: "a".into(),
-            container: "second".into(),
-            blobs: 1,
-            ..Default::default()
-        })
+        services.prepare(
+            v1::PrepareRequest {
+                account: "a".into(),
+                container: "second".into(),
+                blobs: 1,
+                ..Default::default()
+            },
+            false,
+        )
     };
     for container in ["first", "second"] {
         create(container).await.unwrap();

@@ -20,11 +20,11 @@ impl Length {
         allowed: RangeInclusive<u64>,
         too_large: Code,
     ) -> Result<Self> {
-        let announced = match framing {
-            Framing::Chunks { .. } => number(headers, "x-amz-decoded-content-length")?,
-            _ if headers.contains_key(TRANSFER_ENCODING) => None,
-            _ => number(headers, "content-length")?,
-        };
+        // It counts in any framing: chunks that were not announced must not pass for the content.
+        let mut announced = number(headers, "x-amz-decoded-content-length")?;
+        if !matches!(framing, Framing::Chunks { .. }) && !headers.contains_key(TRANSFER_ENCODING) {
+            announced = announced.or(number(headers, "content-length")?);
+        }
         let length = Self { announced, allowed, too_large, counted: 0 };
         length.check_most(announced.unwrap_or(0))?;
         Ok(length)

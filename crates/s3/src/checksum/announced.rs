@@ -67,8 +67,12 @@ fn several() -> Error {
 /// The value of the `x-amz-checksum-` header.
 ///
 /// # Errors
-/// There are several, or the value is no checksum.
+/// There are several, the algorithm is unknown, or the value is no checksum.
 pub fn in_headers(headers: &HeaderMap) -> Result<Option<Checksum>> {
+    let names = headers.keys().filter_map(|name| name.as_str().strip_prefix("x-amz-checksum-"));
+    for name in names.filter(|name| !["algorithm", "mode", "type"].contains(name)) {
+        algorithm(name)?;
+    }
     let mut all =
         headers.iter().filter_map(|(name, value)| Some((of_header(name.as_str())?, value)));
     match (all.next(), all.next()) {

@@ -51,7 +51,7 @@ impl Configuration {
     /// The value of `x-amz-expiration` for a current version.
     pub fn expiration(&self, key: &str, size: u64, tags: &Tags, modified: u64) -> Option<String> {
         let (date, id) =
-            in_headers(self.current_end(key, Some((size, tags)), modified, Day::REAL)?);
+            in_headers(self.current_end(key, Some((Some(size), tags)), modified, Day::REAL)?);
         Some(format!("expiry-date=\"{date}\", rule-id=\"{id}\""))
     }
 
@@ -69,7 +69,7 @@ impl Configuration {
     pub(super) fn current_end(
         &self,
         key: &str,
-        content: Option<(u64, &Tags)>,
+        content: Option<(Option<u64>, &Tags)>,
         modified: u64,
         day: Day,
     ) -> Option<(u64, &str)> {
@@ -84,7 +84,7 @@ impl Configuration {
     pub(super) fn earliest(
         &self,
         key: &str,
-        content: Option<(u64, &Tags)>,
+        content: Option<(Option<u64>, &Tags)>,
         end: impl Fn(&Rule) -> Option<u64>,
     ) -> Option<(u64, &str)> {
         let matching = self.enabled().filter(|rule| rule.filter.matches(key, content));
@@ -104,6 +104,11 @@ impl Configuration {
     /// Whether a rule asks for the tags of versions.
     pub fn needs_tags(&self) -> bool {
         self.enabled().any(|rule| rule.filter.has_tags())
+    }
+
+    /// Whether a rule asks for the sizes of versions.
+    pub fn needs_sizes(&self) -> bool {
+        self.enabled().any(|rule| rule.filter.has_sizes())
     }
 
     fn enabled(&self) -> impl Iterator<Item = &Rule> {

@@ -107,17 +107,21 @@ impl Filter {
         !self.tags.is_empty()
     }
 
+    pub fn has_sizes(&self) -> bool {
+        self.larger.is_some() || self.smaller.is_some()
+    }
+
     /// Whether it asks for tags or a size, which delete markers and open uploads lack.
     pub fn needs_content(&self) -> bool {
-        self.has_tags() || self.larger.is_some() || self.smaller.is_some()
+        self.has_tags() || self.has_sizes()
     }
 
     /// Whether it holds of a key with the size and tags of its version.
-    pub fn matches(&self, key: &str, content: Option<(u64, &Tags)>) -> bool {
+    pub fn matches(&self, key: &str, content: Option<(Option<u64>, &Tags)>) -> bool {
         key.starts_with(self.prefix())
             && content.map_or(!self.needs_content(), |(size, tags)| {
-                self.larger.is_none_or(|bound| size > bound)
-                    && self.smaller.is_none_or(|bound| size < bound)
+                self.larger.is_none_or(|bound| size.is_some_and(|size| size > bound))
+                    && self.smaller.is_none_or(|bound| size.is_some_and(|size| size < bound))
                     && self.tags.iter().all(|(key, value)| tags.get(key) == Some(value))
             })
     }

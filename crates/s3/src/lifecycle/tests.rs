@@ -30,7 +30,7 @@ fn revision(text: &str) -> Revision {
         key: text[..1].parse().unwrap(),
         version: Version(day),
         current: text.contains('*'),
-        content: (!text.contains('-')).then(|| (1, Tags::new())),
+        content: (!text.contains('-')).then(|| (Some(1), Tags::new())),
         created: day * DAY + DAY / 2,
         modified: day * DAY + DAY / 2,
         lock: Lock { retention: text.contains('r').then_some(retention), hold: text.contains('h') },

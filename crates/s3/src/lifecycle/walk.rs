@@ -11,7 +11,7 @@ pub struct Revision {
     pub(super) version: Version,
     pub(super) current: bool,
     /// Size and tags, unless it is a delete marker.
-    pub(super) content: Option<(u64, Tags)>,
+    pub(super) content: Option<(Option<u64>, Tags)>,
     pub(super) created: u64,
     pub(super) modified: u64,
     pub(super) lock: Lock,
@@ -24,7 +24,7 @@ impl From<ObjectEntry> for Revision {
             key: entry.name,
             version: entry.version,
             current: entry.latest,
-            content: (!entry.marker).then(|| (size, entry.tags.unwrap_or_default())),
+            content: (!entry.marker).then(|| (Some(size), entry.tags.unwrap_or_default())),
             created: entry.created,
             modified: entry.modified,
             lock: entry.lock,
@@ -33,7 +33,12 @@ impl From<ObjectEntry> for Revision {
 }
 
 impl Revision {
-    fn content(&self) -> Option<(u64, &Tags)> {
+    /// The same revision with an unknown size, which matches no filter on sizes.
+    pub fn without_size(self) -> Self {
+        Self { content: self.content.map(|(_, tags)| (None, tags)), ..self }
+    }
+
+    fn content(&self) -> Option<(Option<u64>, &Tags)> {
         self.content.as_ref().map(|(size, tags)| (*size, tags))
     }
 
@@ -121,6 +126,7 @@ impl<'a> Walk<'a> {
     fn noncurrent_expired(&self, revision: &Revision, now: u64) -> bool {
         // Swift can leave the newest revision noncurrent. Nothing tells since when, so it stays.
         let Some(above) = &self.above else { return false };
+        // The store keeps no trace of a time in which an older version was current again.
         let since = above.created.max(revision.modified);
         let end = self.rules.earliest(revision.key.as_str(), revision.content(), |rule| {
             let rule = rule.noncurrent.filter(|it| self.noncurrent >= it.newer.unwrap_or(0))?;

@@ -48,6 +48,9 @@ fn seconds(text: &str) -> Option<u64> {
 
 /// The conditions of PutObject, CopyObject and CompleteMultipartUpload.
 pub fn of_write(headers: &HeaderMap) -> Result<Vec<Condition>> {
+    if text(headers, "if-modified-since")?.or(text(headers, "if-unmodified-since")?).is_some() {
+        return Err(Error::not_implemented("If-Modified-Since and If-Unmodified-Since in changes"));
+    }
     let matching = text(headers, "if-match")?.map(if_match);
     matching.into_iter().chain(text(headers, "if-none-match")?.map(if_none_match)).collect()
 }

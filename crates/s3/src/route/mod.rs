@@ -153,6 +153,12 @@ fn on_object(method: &str, query: &Query, headers: &HeaderMap) -> Result<Option<
         ("PUT", None) if query.has("append") || has("x-amz-write-offset-bytes") => {
             return Err(Error::not_implemented("appending to objects through S3"));
         }
+        ("PUT", None) if query.has("versionId") => {
+            return Err(Code::InvalidArgument.because("A new object takes no versionId."));
+        }
+        ("PUT", None) if has("content-range") => {
+            return Err(Error::not_implemented("writing a range of an object with Content-Range"));
+        }
         ("PUT", None) if copies => CopyObject,
         ("PUT", None) => PutObject,
         ("DELETE", None) => DeleteObject,

@@ -13,7 +13,7 @@ use crate::{
     website,
     xml::Element,
 };
-use model::{AccountName, DocumentKind as Kind, Grant, MAX_DOCUMENT_BYTES, Tags};
+use model::{AccountName, DocumentKind as Kind, Grant, Grantee, MAX_DOCUMENT_BYTES, Tags};
 use serde::{Serialize, de::DeserializeOwned};
 
 const FORMAT: u8 = 1;
@@ -74,6 +74,17 @@ impl Document {
             Kind::Encryption => Self::Encryption(Encryption::from_xml(&xml()?)?),
             Kind::Tags => Self::Tags(tags::from_xml(&xml()?, tags::MOST_OF_BUCKET)?),
         })
+    }
+
+    /// Whether it offers a bucket of `owner` to callers outside of that account.
+    pub fn is_for_outsiders(&self, owner: &AccountName) -> bool {
+        match self {
+            Self::Acl(grants) => {
+                grants.iter().any(|it| it.grantee != Grantee::Account(owner.clone()))
+            }
+            Self::Policy(policy) => policy.allows_outsiders(owner),
+            other => matches!(other, Self::Website(_)),
+        }
     }
 
     /// The stored form; none if the document says the same as its absence.

@@ -84,7 +84,9 @@ impl Settings {
     pub fn admit_acl(&self, grants: &[Grant]) -> Result<()> {
         if !self.uses_acls() {
             return Err(Code::AccessControlListNotSupported.because(
-                "The bucket does not allow ACLs: its ownership is BucketOwnerEnforced. Use a policy.",
+                "The bucket does not allow ACLs: its ownership is BucketOwnerEnforced. Grant rights \
+                 with a policy, and upload without an ACL or with bucket-owner-full-control \
+                 (rclone: --s3-acl bucket-owner-full-control).",
             ));
         }
         if self.blocks().block_acls && acl::is_public(grants) {

@@ -8,7 +8,7 @@ use model::{Container, Versioning};
 
 const ROOT: &str = "VersioningConfiguration";
 
-/// The versioning that a PUT gives a container. A number of versions to keep stays.
+/// The versioning that a PUT gives a container. The number of versions that a purge keeps stays.
 pub fn from_xml(root: &Element, container: &Container) -> Result<Versioning> {
     root.named(ROOT)?.only(&["Status", "MfaDelete", "MFADelete"])?;
     match root.text_of("MfaDelete")?.or(root.text_of("MFADelete")?).map(str::trim) {
@@ -17,6 +17,13 @@ pub fn from_xml(root: &Element, container: &Container) -> Result<Versioning> {
         Some(_) => return Err(malformed("<MfaDelete> must be Enabled or Disabled")),
     }
     match (root.text_of("Status")?.map(str::trim), container.versioning) {
+        (Some("Enabled"), Versioning::Newest(count)) => {
+            Err(Code::InvalidBucketState.because(format!(
+                "The container keeps only the newest {count} versions of each object. To keep all, \
+                 run `cairn container set {} --versioning unlimited`.",
+                container.name
+            )))
+        }
         (Some("Enabled"), before) if before.keeps_versions() => Ok(before),
         (Some("Enabled"), _) => Ok(Versioning::Unlimited),
         (Some("Suspended"), _) if container.lock.is_some() => Err(Code::InvalidBucketState

@@ -104,12 +104,22 @@ async fn put_document(
     check(call, bucket, &document).await?;
     // These are meant for strangers, who find a container that S3 did not create only by its claim.
     if matches!(kind, Acl | Policy | Cors | Website)
-        && call.gateway.claimed(bucket.name()).await?.is_none()
+        && !secure_name(call, authority, bucket).await?
+        && document.is_for_outsiders(owner)
     {
-        claim(&call.gateway, authority, owner, bucket.name()).await?;
+        let message = "Another account has a bucket of this name, so only your own account can \
+                       reach this one. Share the objects from a bucket with another name.";
+        return Err(Code::InvalidBucketState.because(message).into());
     }
     authority.client().put_document(&bucket.container, kind, stored).await?;
     Ok(())
+}
+
+/// Claims the bucket's name if it is free; tells whether the name leads to this bucket.
+async fn secure_name(call: &Call, authority: &Authority, bucket: &Bucket) -> Result<bool> {
+    let (owner, name) = (bucket.account(), bucket.name());
+    Ok(call.gateway.claimed(name).await?.is_some_and(|it| it.account == *owner)
+        || claim(&call.gateway, authority, owner, name).await?)
 }
 
 /// Refuses a document that does not go with the bucket or with the gateway.
@@ -123,6 +133,7 @@ async fn check(call: &Call, bucket: &Bucket, document: &Document) -> Result<()> 
             policy.check_resources(bucket.name())?;
             bucket.settings.admit_policy(policy)?;
         }
+        Document::Lifecycle(it) if it.prefix_of_revisions().is_some() => check_no_archive(bucket)?,
         Document::Ownership(it) => {
             it.check_acl(bucket.settings.acl.as_deref(), bucket.account())?
         }
@@ -134,13 +145,17 @@ async fn check(call: &Call, bucket: &Bucket, document: &Document) -> Result<()> 
     Ok(())
 }
 
+fn check_no_archive(bucket: &Bucket) -> Result<()> {
+    let message = "Swift keeps this bucket's versions in another container. Turn that off first.";
+    match Archive::of(&bucket.container) {
+        Some(_) => Err(Code::InvalidBucketState.because(message).into()),
+        None => Ok(()),
+    }
+}
+
 async fn put_versioning(call: &mut Call, authority: &Authority, bucket: &Bucket) -> Result<()> {
     let versioning = versioning::from_xml(&call.xml().await?, &bucket.container)?;
-    if Archive::of(&bucket.container).is_some() {
-        let message =
-            "Swift keeps this bucket's versions in another container. Turn that off first.";
-        return Err(Code::InvalidBucketState.because(message).into());
-    }
+    check_no_archive(bucket)?;
     let update = authority.client().update_container(bucket.account(), bucket.name());
     Ok(update.versioning(versioning).await?)
 }

@@ -5,16 +5,20 @@
 //! no harm. The lease is renewed before each page of removals, so changed rules end the pass.
 
 use crate::{
-    objects::gateway::Gateway,
+    objects::{archive::Archive, gateway::Gateway, whole::Kind},
     s3::jobs::lease::{Interrupted, Lease},
 };
-use client::{Cause, Error, ErrorKind, Job, ListedName, Upload, UploadId, UploadsQuery, Via};
-use s3::lifecycle::{Configuration, Day, Expired, Walk};
+use client::{
+    Cause, Error, ErrorKind, Job, ListedName, ObjectEntry, Upload, UploadId, UploadsQuery, Via,
+};
+use s3::lifecycle::{Configuration, Day, Expired, Revision, Walk};
 use serde::{Deserialize, Serialize};
-use std::time::Duration;
+use std::{fmt::Display, time::Duration};
 
 /// Each abort is a command of its own, and a page must end well within the lease.
 const UPLOADS_PER_PAGE: u32 = 100;
+
+const ACTIONS: &str = "cairn_gateway_lifecycle_actions_total";
 
 /// The progress of a pass.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -65,6 +69,14 @@ pub async fn turn(gateway: &Gateway, lease: Lease) -> Result<(), Interrupted> {
     pass.lease.end(pause.min(longest)).await
 }
 
+/// Listings do not know the size of the content that a dynamic large object or a link stands for.
+fn revision(entry: ObjectEntry) -> Revision {
+    match (entry.properties.as_ref().and_then(Kind::of_version), entry.notes.bytes) {
+        (Some(_), None) => Revision::from(entry).without_size(),
+        _ => entry.into(),
+    }
+}
+
 impl Pass<'_> {
     /// Removes expired revisions, and tells whether it came to the end.
     async fn revisions(&mut self) -> Result<bool, Interrupted> {
@@ -79,11 +91,12 @@ impl Pass<'_> {
             }
             let Job { account, container, .. } = &self.lease.job;
             let list = self.lease.client.list_objects(account, container).versions(true);
-            let page = list.prefix(prefix).tags(self.rules.needs_tags()).resume(marker).await?;
+            let list = list.tags(self.rules.needs_tags()).properties(self.rules.needs_sizes());
+            let page = list.prefix(prefix).resume(marker).await?;
             let (mut due, now) = (Vec::new(), self.lease.passed());
             for entry in page.items.into_iter().filter_map(ListedName::entry) {
                 self.lease.counts.seen += 1;
-                walk.step(entry.into(), now, &mut due);
+                walk.step(revision(entry), now, &mut due);
             }
             next = page.next;
             if next.is_none() {
@@ -106,6 +119,12 @@ impl Pass<'_> {
         let (objects, conditions): (Vec<_>, Vec<_>) =
             due.into_iter().map(|it| ((it.key, it.which), it.conditions)).unzip();
         let Job { account, container, .. } = &self.lease.job;
+        // The archive may have been set after the rules.
+        if Archive::of(&self.lease.client.show_container(account, container).await?).is_some() {
+            let reason = "Swift archives this bucket's versions; turn that off or delete the rule";
+            self.fail(objects.len() as u64, reason);
+            return Ok(());
+        }
         let cause = Cause { via: Via::Lifecycle, ..Cause::default() };
         let remove = self.lease.client.remove_objects(account, container, objects);
         for outcome in remove.conditions(conditions).cause(cause).await? {
@@ -157,20 +176,23 @@ impl Pass<'_> {
 
     fn count(&mut self, outcome: Result<(), Error>) {
         use ErrorKind::{Denied, NotFound, Precondition};
-        let counts = &mut self.lease.counts;
-        let (count, label) = match outcome {
-            Ok(()) => (&mut counts.done, "done"),
-            // A client has locked, removed or replaced it since it was listed.
-            Err(error) if matches!(error.kind(), Denied | NotFound | Precondition) => return,
-            Err(error) => {
-                if counts.failed == 0 {
-                    tracing::warn!(%error, "a lifecycle rule cannot be applied");
-                }
-                (&mut counts.failed, "failed")
+        match outcome {
+            Ok(()) => {
+                self.lease.counts.done += 1;
+                metrics::counter!(ACTIONS, "outcome" => "done").increment(1);
             }
-        };
-        *count += 1;
-        metrics::counter!("cairn_gateway_lifecycle_actions_total", "outcome" => label).increment(1);
+            // A client has locked, removed or replaced it since it was listed.
+            Err(error) if matches!(error.kind(), Denied | NotFound | Precondition) => {}
+            Err(error) => self.fail(1, error),
+        }
+    }
+
+    fn fail(&mut self, actions: u64, error: impl Display) {
+        if self.lease.counts.failed == 0 {
+            tracing::warn!(%error, "a lifecycle rule cannot be applied");
+        }
+        self.lease.counts.failed += actions;
+        metrics::counter!(ACTIONS, "outcome" => "failed").increment(actions);
     }
 }
 

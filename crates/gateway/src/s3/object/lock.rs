@@ -1,7 +1,7 @@
 //! Retention and legal hold of a version. The store decides which changes they allow.
 
 use crate::{
-    objects::authority::Authority,
+    objects::{authority::Authority, whole::Kind},
     s3::{
         buckets::Bucket,
         call::Call,
@@ -59,6 +59,12 @@ async fn find(call: &Call, bucket: &Bucket, new: Option<Lock>) -> Result<(Author
         Request { which, lock: new, ..call.asking(bucket, call.action(), Some(key), None) };
     let (authority, object) = call.locate_for(bucket, key, request).await?;
     lock::check_bucket(&bucket.container)?;
+    // Its content is in other objects, which the lock would not protect.
+    if new.is_some_and(|lock| !lock.is_empty())
+        && let Some(kind) = Kind::of(&object.entry, &object.properties)
+    {
+        return Err(s3::Error::not_implemented(&format!("locking a {kind} of Swift")).into());
+    }
     Ok((authority, object.entry))
 }
 

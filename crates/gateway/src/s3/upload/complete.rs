@@ -95,7 +95,8 @@ async fn commit(
     let place = bucket.place(&upload.object, Which::Current);
     let mut overwrite = None;
     if !upload.completed {
-        quota::check(authority, place.account, &bucket.container, Some(completion.size)).await?;
+        // The bytes of the parts count already.
+        quota::check(authority, place.account, &bucket.container, Some(0)).await?;
         overwrite = Overwrite::begin(authority, &bucket.container, place).await?;
     }
     let mut complete = authority

@@ -6,13 +6,13 @@ use crate::{
     s3::{
         buckets::Bucket,
         call::Call,
-        object::{conditions, draft, keys, shown::set_checksum_type},
+        object::{draft, keys, shown::set_checksum_type},
         refusal::{Outcome, Result},
         reply,
         upload::shown::set_abort,
     },
 };
-use client::{Checksum, Description, Which};
+use client::{Checksum, Description};
 use s3::{Code, checksum, xml::Writer};
 
 /// Begins an upload.
@@ -21,8 +21,10 @@ pub async fn create(call: &mut Call, bucket: &Bucket) -> Outcome {
     let authority = call.permit_put(bucket, key)?;
     let Draft { description, lock, protection, policy, request, .. } =
         draft::of(call, bucket).await?;
-    // Some clients send their conditions with this request too, beside the completion.
-    conditions::check_early(&authority, bucket.place(key, Which::Current), &request).await?;
+    if !request.conditions.is_empty() {
+        let text = "An upload keeps no conditions. Send them with CompleteMultipartUpload.";
+        return Err(Code::NotImplemented.because(text).into());
+    }
     let kind = kind_of_checksum(call)?;
     let mut told = keys::shown(call, protection.encryption.as_ref());
     if let Some(kind) = &kind {

@@ -83,9 +83,9 @@ impl Slot {
 
     async fn fill(&self, intake: Intake) -> Result<Part> {
         let Self { authority, container, upload, number, key } = self;
-        quota::check(authority, &container.account, container, intake.length).await?;
+        let room = quota::check(authority, &container.account, container, intake.length).await?;
         let cipher = key.as_ref().map(|(key, salt)| key.cipher(Some(*salt), 0));
-        let (source, at_end) = inflow::prepare(intake.source, cipher, intake.verify);
+        let (source, at_end) = inflow::prepare(intake.source, cipher, intake.verify, room);
         let mut put = authority
             .client()
             .put_part(&container.account, &container.name, upload, *number, source)

@@ -25,7 +25,7 @@ const OF_NEW_OBJECTS: &str = "x-amz-acl x-amz-grant-read x-amz-grant-write x-amz
 
 /// The other headers that have one.
 const OF_REQUESTS: &str =
-    "if-match if-none-match x-amz-content-sha256 x-amz-metadata-directive x-amz-object-ownership";
+    "if-match x-amz-content-sha256 x-amz-metadata-directive x-amz-object-ownership";
 
 type Read = fn(&Request<'_>) -> Option<String>;
 
@@ -86,6 +86,8 @@ impl Key {
             }),
             "delimiter" => Self::Other(|it| of_listing(it, "delimiter", None)),
             "max-keys" => Self::Other(|it| of_listing(it, "max-keys", None)),
+            // An entity tag would pass a policy against overwrites, and overwrite.
+            "if-none-match" => Self::Other(|it| header(it, "if-none-match").filter(|it| it == "*")),
             "versionid" => Self::Other(version_id),
             "resourceaccount" => Self::global(name)?,
             "authtype" => Self::Other(|it| Some(auth_type(&it.context)?.into())),
@@ -150,8 +152,10 @@ fn listed(list: &'static str, name: &str) -> Option<&'static str> {
     list.split_whitespace().find(|listed| *listed == name)
 }
 
+/// An empty header has no effect on a request, so it counts as absent.
 fn header(request: &Request<'_>, name: &str) -> Option<String> {
-    Some(String::from_utf8_lossy(request.context.headers.get(name)?.as_bytes()).trim().to_owned())
+    let text = String::from_utf8_lossy(request.context.headers.get(name)?.as_bytes());
+    Some(text.trim().to_owned()).filter(|text| !text.is_empty())
 }
 
 fn or_anonymous(name: Option<impl ToString>) -> Option<String> {

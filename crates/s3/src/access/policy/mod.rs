@@ -15,7 +15,7 @@ mod tests;
 
 use crate::{Result, access::request::Request};
 use json::{Json, malformed};
-use model::ContainerName;
+use model::{AccountName, ContainerName};
 use pattern::Trial;
 use statement::{Dialect, Statement};
 
@@ -84,6 +84,11 @@ impl Policy {
     /// Whether it allows something to callers that it fixes neither by name nor by address.
     pub fn is_public(&self) -> bool {
         self.statements.iter().flatten().any(Statement::is_public)
+    }
+
+    /// Whether it allows something to callers outside of an account.
+    pub fn allows_outsiders(&self, owner: &AccountName) -> bool {
+        self.statements.iter().flatten().any(|it| it.allows_outsiders(owner))
     }
 
     /// Its verdict on a request. A policy that takes too many steps denies.

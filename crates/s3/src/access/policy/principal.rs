@@ -65,6 +65,15 @@ impl Principal {
         }
     }
 
+    /// Whether it stands only for users of an account.
+    pub fn is_within(&self, owner: &AccountName) -> bool {
+        match self {
+            Self::Everybody => false,
+            Self::Account(account) => account == owner,
+            Self::User(user) => user.account() == Some(owner),
+        }
+    }
+
     /// The verdict of an Allow for this principal.
     pub fn admits(&self, request: &Request<'_>) -> Verdict {
         match self {

@@ -10,6 +10,7 @@ use crate::{
     Result,
     access::{action, request::Request},
 };
+use model::AccountName;
 use std::sync::LazyLock;
 
 const ELEMENTS: [&str; 9] = [
@@ -107,6 +108,10 @@ impl Statement {
         self.allows
             && self.principals.listed.contains(&Principal::Everybody)
             && !self.conditions.iter().any(Condition::fixes_callers)
+    }
+
+    pub fn allows_outsiders(&self, owner: &AccountName) -> bool {
+        self.allows && !self.principals.listed.iter().all(|it| it.is_within(owner))
     }
 
     /// Its verdict on an `action`, given in small letters.
