@@ -46,6 +46,9 @@ const ODD: u32 = 0x10_ff00;
 
 /// A header of text that may not be ASCII, nor UTF-8.
 pub fn value(text: &str) -> Option<HeaderValue> {
+    if text.is_ascii() {
+        return HeaderValue::from_str(text).ok();
+    }
     let mut bytes = Vec::with_capacity(text.len());
     for c in text.chars() {
         match u32::from(c).checked_sub(ODD) {

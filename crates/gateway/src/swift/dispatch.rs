@@ -21,13 +21,13 @@ pub async fn answer_call(call: Call) -> Outcome {
         return match (&call.caller, &call.method) {
             // The signature is for one path, and not for the query that would name many.
             (Caller::Signed(_), _) => Err(call.denied(&call.target.account)),
-            (_, &Method::PUT) => extract::extract(call).await,
-            _ => delete::delete(call).await,
+            (_, &Method::PUT) => Box::pin(extract::extract(call)).await,
+            _ => Box::pin(delete::delete(call)).await,
         };
     }
     match (&call.target.container, &call.target.object) {
         (_, Some(_)) => object::answer(call).await,
-        (Some(_), None) => container::answer(call).await,
-        (None, None) => account::answer(call).await,
+        (Some(_), None) => Box::pin(container::answer(call)).await,
+        (None, None) => Box::pin(account::answer(call)).await,
     }
 }

@@ -52,9 +52,9 @@ pub async fn answer(mut call: Call) -> Outcome {
         }),
         "PUT" if named != Which::Current => put_version(&mut call, &authority, named).await,
         "PUT" if call.query.get("multipart-manifest") == Some("put") => {
-            slo::put(call, authority).await
+            Box::pin(slo::put(call, authority)).await
         }
-        "PUT" if symlink::is_put(&call) => symlink::put(&mut call, &authority).await,
+        "PUT" if symlink::is_put(&call) => Box::pin(symlink::put(&mut call, &authority)).await,
         "PUT" => put(&mut call, &authority).await,
         "POST" => post(&call, &authority).await,
         "DELETE" if call.query.get("multipart-manifest") == Some("delete") => {
