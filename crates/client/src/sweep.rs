@@ -1,7 +1,12 @@
 //! Purging and flushing containers: many versions go, a bounded number with each call.
 
-use crate::{Client, Error, changes::awaitable, container::Place, metadata::ask};
-use model::{AccountName, ContainerName, ListedName, ObjectName, Versioning, Which};
+use crate::{
+    Client, Error,
+    changes::{DEFAULT_LIMIT, awaitable},
+    container::Place,
+    metadata::ask,
+};
+use model::{AccountName, ContainerName, ListedName, ObjectName, UploadsQuery, Versioning, Which};
 use proto::v1::{self, metadata_client::MetadataClient};
 use serde::Serialize;
 use std::time::Duration;
@@ -186,7 +191,32 @@ impl FlushContainer {
                 }
             }
         }
-        refused.map_or(Ok(removed), Err)
+        if let Some(error) = refused {
+            return Err(error);
+        }
+        self.abort_uploads().await?;
+        Ok(removed)
+    }
+
+    /// Aborts the open uploads if they hold bytes, which they never do on older servers.
+    async fn abort_uploads(&self) -> Result<(), Error> {
+        let Place { account, container, .. } = &self.place;
+        let shown = self.client.show_container(account, container).await?;
+        let mut next = (shown.uploading > 0).then(Default::default);
+        while let Some((marker, marker_upload)) = next {
+            let query =
+                UploadsQuery { marker, marker_upload, limit: DEFAULT_LIMIT, ..Default::default() };
+            let page = self.client.list_uploads(account, container, query).await?;
+            next = page.next;
+            for upload in page.items.into_iter().filter_map(ListedName::entry) {
+                match self.client.abort_upload(account, container, &upload.object, upload.id).await
+                {
+                    Ok(()) | Err(Error::NoSuchUpload(_)) => {}
+                    Err(error) => return Err(error),
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Deletes objects by the client's rules; tells of each whether it was found.

@@ -138,3 +138,15 @@ async fn open_uploads_are_listed_and_counted_until_they_are_aborted() {
     wait_for("chunks of the aborted upload", || cluster.files() == 0).await;
     cluster.stop().await;
 }
+
+#[tokio::test]
+async fn a_flush_of_either_kind_aborts_open_uploads() {
+    let cluster = Cluster::start_forgetful().await;
+    for fast in [false, true] {
+        let open = Open::new(&cluster.client, "o", "TINY").await;
+        open.put(1, "stones").await.unwrap();
+        cluster.client.flush_container(&open.account, &open.container).fast(fast).await.unwrap();
+        assert!(matches!(open.list(0, 1).await, Err(Error::NoSuchUpload(_))));
+    }
+    cluster.stop().await;
+}

@@ -41,6 +41,8 @@ struct View<'a> {
     /// Null: object lock is off.
     lock: Option<ContainerLock>,
     quota: Option<u64>,
+    /// Bytes in the parts of open uploads. The quota counts them.
+    uploading: u64,
     objects: u64,
     bytes: u64,
     live_objects: u64,
@@ -192,6 +194,7 @@ impl<'a> View<'a> {
             },
             lock: container.lock,
             quota: container.quota,
+            uploading: container.uploading,
             objects: container.objects,
             bytes: container.bytes,
             live_objects: container.live_objects,
@@ -217,12 +220,16 @@ impl<'a> View<'a> {
             None if self.paused => "paused".to_owned(),
             None => self.versioning.clone(),
         };
+        let uploading = match self.uploading {
+            0 => String::new(),
+            bytes => format!("uploading   {} in open uploads\n", size::human(bytes)),
+        };
         let lock = self.lock.map_or("off".to_owned(), locks::container_text);
         format!(
             "container   {}\naccount     {}\nid          {}\npolicy      {policy}\n\
              versioning  {versioning}\nlock        {lock}\nquota       {quota}\n\
              frozen      {}\nobjects     {}\n\
-             bytes       {} ({})\nlive        {} ({})\n\
+             bytes       {} ({})\nlive        {} ({})\n{uploading}\
              created     {}\nmodified    {}\n{}{}",
             printable(self.container),
             printable(self.account),
