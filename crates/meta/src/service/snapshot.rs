@@ -181,6 +181,13 @@ fn import(
         ..Description::default()
     };
     description.set_flat_properties(properties);
+    if !matches!(body, ImportBody::Parts { .. }) {
+        // An older caller copies parts as extents, which would keep their tag through an append.
+        description
+            .notes
+            .etag
+            .take_if(|etag| etag.contains('-') && description.notes.bytes.is_none());
+    }
     Command::ImportObject(Box::new(ImportObject {
         container,
         job,
