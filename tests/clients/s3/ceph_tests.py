@@ -84,6 +84,8 @@ def configure(store):
 def run(store, selection, only):
     """Runs the tests; their outcomes."""
     environment = dict(os.environ, S3TEST_CONF=configure(store), S3_USE_SIGV4="1", CAIRN_FUNCTIONAL=store.directory)
+    # Some tests of forms verify the server's certificate in spite of `ssl_verify`.
+    environment["CAIRN_TEST_AUTHORITY"] = store.certificate or ""
     command = [sys.executable, "-m", "pytest", "-p", "loopback", "-p", "functional_plugin", "-p", "no:cacheprovider",
                "-q", "-W", "ignore", "--tb=short", "--no-summary", f"--timeout={TEST_SECONDS}", "-k", only,
                "-m", f"({SELECTIONS[selection]}) and not ({LEFT_OUT})",

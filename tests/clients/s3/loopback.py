@@ -14,6 +14,8 @@ def pytest_configure():
         if name.startswith("AWS_") or name.upper().endswith(("_PROXY", "_CA_BUNDLE")):
             del os.environ[name]
     os.environ.update(SETTINGS)
+    if authority := os.environ.get("CAIRN_TEST_AUTHORITY"):
+        os.environ["REQUESTS_CA_BUNDLE"] = authority
     resolve = socket.getaddrinfo
 
     def on_this_machine(host, *arguments, **more):
