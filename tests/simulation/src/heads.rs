@@ -1,11 +1,11 @@
 //! The heads of all containers, followed from log entry to log entry for the checkers of revisions.
 
 use crate::{
-    invariant::{Invariant, counters::entries, indexed, locked, null, numbered},
+    invariant::{Invariant, counters::entries, delivered, indexed, locked, null, numbered},
     versions::{self, ledger::Ledger, request::Request},
     workload::{ACCOUNT, containers},
 };
-use model::{Container, ContainerId, ListQuery, ObjectEntry, Versioning};
+use model::{Container, ContainerId, Event, ListQuery, ObjectEntry, Versioning};
 use state::{Failure, read};
 use std::collections::BTreeMap;
 use store::Read;
@@ -16,6 +16,10 @@ pub struct Heads {
     pub container: Container,
     /// By name, the newest first.
     pub revisions: Vec<ObjectEntry>,
+    /// The events that wait.
+    pub events: Vec<Event>,
+    /// Events that were dropped.
+    pub dropped: u64,
 }
 
 impl Heads {
@@ -23,7 +27,9 @@ impl Heads {
     pub fn read(view: &dyn Read, id: &ContainerId) -> Result<Option<Self>, Failure> {
         let Some(container) = read::find_container(view, id)? else { return Ok(None) };
         let page = |query| read::list_objects(view, id, &ListQuery { versions: true, ..query });
-        Ok(Some(Self { container, revisions: entries(page)? }))
+        let events = read::events(view, id, usize::MAX)?;
+        let dropped = read::jobs_of(view, id)?.iter().map(|job| job.dropped).sum();
+        Ok(Some(Self { container, revisions: entries(page)?, events, dropped }))
     }
 
     /// The revisions of each object.
@@ -70,7 +76,8 @@ impl Watch {
             };
             tell(Invariant::Null, null::check(view, &heads));
             tell(Invariant::Indexed, indexed::check(&heads, &read::expiry_entries(view)?));
-            if let Some(Heads { container, revisions }) = self.0.get(name) {
+            if let Some(last @ Heads { container, revisions, .. }) = self.0.get(name) {
+                tell(Invariant::Delivered, delivered::check(last, &heads, &ledger.delivered));
                 let now = read::status(view)?.log_time / 1_000_000;
                 for before in revisions {
                     let after = heads.revisions.iter().find(|it| it.version == before.version);

@@ -1,20 +1,23 @@
 //! The invariants of the design, a file for each: what is checked, and how.
 //!
-//! Seven of them are checked while the simulation runs, from what disks and state stores show;
+//! Eight of them are checked while the simulation runs, from what disks and state stores show;
 //! the others at its end, from what clients were told and what they then find.
 
 pub mod answers;
 pub mod applied;
 pub mod census;
+pub mod claimed;
 pub mod collected;
 pub mod converges;
 pub mod counters;
 pub mod deleted;
+pub mod delivered;
 pub mod indexed;
 pub mod locked;
 pub mod named;
 pub mod null;
 pub mod numbered;
+pub mod parts;
 pub mod readable;
 pub mod replicas;
 pub mod whole;
@@ -50,6 +53,12 @@ pub enum Invariant {
     Numbered = 12,
     /// 13: the expiry index and the counters of containers fit the heads.
     Indexed = 13,
+    /// 14: each stored part is named or deleted.
+    Parts = 14,
+    /// 15: a bucket name has one account.
+    Claimed = 15,
+    /// 16: each event is delivered or counted.
+    Delivered = 16,
 }
 
 impl fmt::Display for Invariant {

@@ -15,16 +15,19 @@
 //! | `workload`, `faults` | what clients do, and what goes wrong |
 //! | `history`, `contents`, `observer` | what was seen |
 //! | `naive` | what an object is, told simply: what was seen must fit it |
-//! | `versions` | clients of Swift and of locks: their requests, and the rules that answers must fit |
+//! | `versions` | clients of S3, Swift and locks: their requests, and the rules that answers must fit |
+//! | `buckets`, `exchange` | S3's signatures, bucket names and webhook; HTTP to a gateway |
 //! | `order`, `heads` | the search for an order of operations; the heads after each log entry |
 //! | `invariant` | the checkers, a file for each invariant |
 
 #[cfg(not(tokio_unstable))]
 compile_error!("build in tests/simulation, whose .cargo/config.toml sets what turmoil needs");
 
+pub mod buckets;
 pub mod cluster;
 pub mod contents;
 pub mod disk;
+pub mod exchange;
 pub mod faults;
 pub mod heads;
 pub mod history;

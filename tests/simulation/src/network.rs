@@ -24,6 +24,9 @@ use turmoil::net::{TcpListener, TcpStream};
 /// The port that every machine listens on.
 pub const PORT: u16 = 7000;
 
+/// The port at which gateways serve S3.
+pub const S3_PORT: u16 = 9000;
+
 /// How long a connection may take to come about, as over TCP.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -44,8 +47,8 @@ pub struct SimListener(TcpListener);
 
 impl SimListener {
     /// On the machine whose code runs.
-    pub async fn bind() -> io::Result<Self> {
-        TcpListener::bind(("0.0.0.0", PORT)).await.map(Self)
+    pub async fn bind(port: u16) -> io::Result<Self> {
+        TcpListener::bind(("0.0.0.0", port)).await.map(Self)
     }
 }
 
@@ -99,10 +102,11 @@ impl SimConnect {
 
 impl Connect for SimConnect {
     fn connect(&self, address: &str) -> BoxFuture<'static, io::Result<BoxIo>> {
-        let machine = address.split(':').next().unwrap_or_default().to_owned();
+        let (machine, port) = address.split_once(':').unwrap_or((address, ""));
+        let target = (machine.to_owned(), port.parse().unwrap_or(PORT));
         let flaky = self.flaky.clone();
         async move {
-            let connecting = TcpStream::connect((machine, PORT));
+            let connecting = TcpStream::connect(target);
             let stream = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await;
             let stream = stream.map_err(|_| io::Error::from(ErrorKind::TimedOut))??;
             let mut stream = SimStream { opened: Some(Instant::now()), ..SimStream::new(stream) };

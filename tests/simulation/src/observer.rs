@@ -45,6 +45,8 @@ struct State {
     volumes: Vec<VolumeSite>,
     replicas: Replicas,
     partitions: BTreeMap<String, BTreeSet<(VolumeId, ChunkName)>>,
+    /// Chunks that a part has named, and that were not removed since.
+    of_parts: BTreeSet<(VolumeId, ChunkName)>,
     ledger: Ledger,
     heads: Watch,
     /// The most microseconds that a server's clock has been behind and ahead.
@@ -186,6 +188,7 @@ impl Observer {
         let state = &mut *self.0.lock();
         let site = state.volumes.iter_mut().find(|v| v.disk == disk && v.root == root);
         let Some(volume) = site.and_then(VolumeSite::id) else { return };
+        state.of_parts.remove(&(volume, chunk));
         let named = state.partitions.values().any(|named| named.contains(&(volume, chunk)));
         if let Some(what) = Collected::check(volume, &chunk, named) {
             state.violate(Invariant::Collected, what);
@@ -230,6 +233,8 @@ impl Observer {
         let before = std::mem::replace(before, named);
         let new: Vec<_> = state.partitions[partition].difference(&before).copied().collect();
         for (volume, chunk) in new {
+            let owner = state::read::blob_owner(view, &chunk.blob).ok().flatten();
+            state.of_parts.extend(owner.and_then(|owner| owner.part).map(|_| (volume, chunk)));
             let site = state.volumes.iter_mut().find_map(|v| (v.id() == Some(volume)).then_some(v));
             let durable = site.is_some_and(|site| {
                 // It may have been there when it was acknowledged.
@@ -254,6 +259,11 @@ impl Observer {
     /// The chunks that committed versions name, with their volumes.
     pub fn named(&self) -> Vec<(VolumeId, ChunkName)> {
         self.0.lock().partitions.values().flatten().copied().collect()
+    }
+
+    /// The chunks that a part has named, and that were not removed since.
+    pub fn chunks_of_parts(&self) -> BTreeSet<(VolumeId, ChunkName)> {
+        self.0.lock().of_parts.clone()
     }
 
     /// The disk and the file of a chunk.

@@ -9,7 +9,7 @@ use crate::{
     invariant::{Invariant, Violation, answers, applied, deleted, readable},
     observer::Observer,
     random::Rng,
-    versions::places,
+    versions::{owner::Script, places},
     workload::Mischief,
 };
 use std::{collections::BTreeMap, panic::AssertUnwindSafe, sync::Arc, time::Duration};
@@ -30,6 +30,8 @@ pub struct Options {
     pub owners: u32,
     /// How many such requests each sends.
     pub requests: u32,
+    /// Requests that each sends before those.
+    pub script: Script,
     /// How large the cluster is; the seed decides otherwise.
     pub size: Option<Size>,
     /// What clients do wrong on purpose.
@@ -63,6 +65,7 @@ impl Default for Options {
             operations: 25,
             owners: 2,
             requests: 35,
+            script: &[],
             size: None,
             mischief: Mischief::default(),
             only: None,

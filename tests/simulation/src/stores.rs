@@ -9,8 +9,9 @@ use store::{Change, Error, MemoryStore, Read, Store};
 /// Key under which a replica writes how far it has applied its log.
 const APPLIED_KEY: &[u8] = &[0, 1];
 
-/// First bytes of the keys of containers, heads, pages of chunk tables, and the expiry index.
-const WATCHED: [u8; 4] = [0x20, 0x22, 0x24, 0x28];
+/// First bytes of the keys of containers, heads, pages of chunk tables, the expiry index, parts
+/// and events.
+const WATCHED: [u8; 6] = [0x20, 0x22, 0x24, 0x28, 0x2E, 0x71];
 
 /// What damages the batches of a replica on their way to its store, on purpose.
 pub type Tamper = Arc<dyn Fn(&str, &mut Vec<Change>) + Send + Sync>;

@@ -1,14 +1,16 @@
-//! Versions and locks: clients send Swift's requests to the gateways and native ones to the store,
-//! all about the same few objects.
+//! Versions and locks: clients send S3's and Swift's requests to the gateways and native ones to the
+//! store, all about the same few objects.
 //!
-//! `owner` chooses requests, `swift` and `native` send them, the `ledger` keeps them with their
-//! answers, and `rules` says which answers are right.
+//! `owner` chooses requests, `signed`, `swift` and `native` send them, the `ledger` keeps them with
+//! their answers, and `rules` says which answers are right.
 
 pub mod ledger;
+mod multipart;
 mod native;
 pub mod owner;
 pub mod request;
 pub mod rules;
+mod signed;
 mod swift;
 
 use crate::random::Rng;

@@ -1,9 +1,9 @@
 //! 8. Once faults stop, everything becomes whole and quiet.
 //!
 //! Within a bounded time after the last fault all replicas of a partition have applied the same
-//! and hash to the same; the queues of chunks to delete, of repairs and of news for accounts are
-//! empty, and every partition has been searched for the chunks of lost volumes. Then everything [counts what it holds](super::counters), and [what was lost is
-//! rebuilt](super::census).
+//! and hash to the same; the queues of chunks and parts to delete, of repairs, of events and of news
+//! for accounts are empty, and every partition has been searched for the chunks of lost volumes. Then
+//! the [counters](super::counters) are right, and [lost chunks are rebuilt](super::census).
 
 use crate::machine::{HORIZON_SECONDS, Machine};
 use model::VolumeId;
@@ -59,6 +59,13 @@ fn quiet(store: &MemoryStore, lost: &[VolumeId]) -> Option<String> {
         let (status, rebuilds) = (read::status(&*view)?, read::rebuilds(&*view, 1)?.len() as u64);
         if status.deletions + status.outbox + status.repairs + rebuilds > 0 {
             return Ok(Some(format!("still to do: {status:?}")));
+        }
+        if let Some(due) = read::first_leftover(&*view, 0)? {
+            return Ok(Some(format!("parts are still to be removed at {due}")));
+        }
+        if let Some(job) = read::jobs(&*view, None, usize::MAX)?.iter().find(|job| job.waiting > 0)
+        {
+            return Ok(Some(format!("events still wait: {job:?}")));
         }
         // Versions expire within moments, unless a default retention keeps them for a day.
         let horizon = HORIZON_SECONDS * 1_000_000;

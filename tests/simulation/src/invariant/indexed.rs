@@ -16,7 +16,7 @@ pub fn check(heads: &Heads, index: &[Due]) -> Option<String> {
 }
 
 /// The fault in a container's counters, if there is one.
-pub fn counters(Heads { container, revisions }: &Heads) -> Option<String> {
+pub fn counters(Heads { container, revisions, .. }: &Heads) -> Option<String> {
     let says = [container.objects, container.bytes, container.live_objects, container.live_bytes];
     let versions = revisions.iter().filter(|revision| !revision.marker);
     let holds = versions.fold([0; 4], |[objects, bytes, live_objects, live_bytes], it| {

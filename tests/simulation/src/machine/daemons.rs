@@ -2,7 +2,8 @@
 
 use super::{META_DIR, Machine, Role, Site, policies};
 use crate::{
-    network::{SimListener, address},
+    buckets::webhook,
+    network::{PORT, S3_PORT, SimListener, address},
     random::Rng,
     stores::SimStores,
     workload::{Part, connect},
@@ -31,7 +32,7 @@ impl Machine {
             match &self.0.role {
                 Role::Meta { stores } => self.serve_metadata(&site, stores, rng).await,
                 Role::Chunk { .. } => self.serve_chunks(&site, &self.volumes(), rng).await,
-                Role::Gateway => self.serve_swift(&site, rng).await,
+                Role::Gateway => self.serve_gateway(&site, rng).await,
             }
         };
         site.clone().live(name, process).await;
@@ -68,7 +69,7 @@ impl Machine {
             Arc::new(move || node.ready())
         };
         let app = App::new(node.gate(), Services::routes(node.clone()), None, health, None);
-        let listener = SimListener::bind().await.map_err(failed)?;
+        let listener = SimListener::bind(PORT).await.map_err(failed)?;
         let serving = transport::serve(listener, app, pending(), Duration::ZERO);
         let work = async {
             node.found().await.map_err(chain)?;
@@ -126,7 +127,7 @@ impl Machine {
         };
         let handler = Arc::new(server.http_handler(Site::keys().capabilities));
         let app = App::new(Site::key(), routes, Some(handler), health, None);
-        let listener = SimListener::bind().await.map_err(failed)?;
+        let listener = SimListener::bind(PORT).await.map_err(failed)?;
         let connector = site.connector.clone();
         let directory = Arc::new(Directory::new(connector, Site::key(), site.metas.clone()));
         tokio::select! {
@@ -135,16 +136,27 @@ impl Machine {
         }
     }
 
-    async fn serve_swift(&self, site: &Site, rng: Arc<Mutex<Rng>>) -> Result<(), Box<dyn Display>> {
+    async fn serve_gateway(
+        &self,
+        site: &Site,
+        rng: Arc<Mutex<Rng>>,
+    ) -> Result<(), Box<dyn Display>> {
         let client = connect(site, &rng.lock(), Part::Operator).map_err(chain)?;
+        let s3 = webhook::settings(&site.observer, rng.lock().fork("webhook"));
+        let config =
+            gateway::Config { s3: gateway::S3 { least_part_bytes: 1, ..s3 }, ..Default::default() };
         let (clock, cluster) = (self.0.clock.clone(), client.cluster());
         let seams = gateway::Seams {
             clock: Arc::new(move || cluster.time(clock.micros())),
             random: Arc::new(move |buffer| rng.lock().fill(buffer)),
         };
-        let gateway = Gateway::new(gateway::Config::default(), client, Site::keys().gateway, seams);
-        let listener = SimListener::bind().await.map_err(failed)?;
-        gateway::serve(gateway, Face::Swift, listener, pending(), Duration::ZERO).await;
+        let gateway = Gateway::new(config, client, Site::keys().gateway, seams);
+        let serve = |face, listener| {
+            gateway::serve(gateway.clone(), face, listener, pending(), Duration::ZERO)
+        };
+        let swift = serve(Face::Swift, SimListener::bind(PORT).await.map_err(failed)?);
+        let s3 = serve(Face::S3, SimListener::bind(S3_PORT).await.map_err(failed)?);
+        tokio::join!(swift, s3, gateway::run_jobs(gateway.clone()));
         Ok(())
     }
 }

@@ -5,7 +5,7 @@ use crate::{
     cluster::{Cluster, Size},
     faults::Schedule,
     history::History,
-    invariant::{Invariant, census, converges, counters},
+    invariant::{Invariant, census, claimed, converges, counters, parts},
     observer::Observer,
     random::Rng,
     versions::owner::Owner,
@@ -43,6 +43,10 @@ const SETTLE: Duration = Duration::from_secs(300);
 /// How often the stores are read to see whether all is quiet: a multiple of a tick.
 const LOOK_MILLIS: u128 = 50;
 
+/// One of so many seeds has notifications. They last longer: the lease of a gateway that crashed during
+/// a delivery must end first.
+const NOTIFYING: u64 = 4;
+
 /// Counts the clients that are done.
 type Flag = Arc<Mutex<u32>>;
 
@@ -62,7 +66,7 @@ pub(super) fn live(
     let mut cluster = Cluster::new(&size, &rng, observer);
     let mut life = Life { cluster: &mut cluster, options, history, rng: &rng, simulated };
     life.start(raise_after(seed).is_none())?;
-    life.work(raise_after(seed))?;
+    life.work(raise_after(seed), seed.is_multiple_of(NOTIFYING))?;
     life.finish()
 }
 
@@ -160,10 +164,12 @@ impl Life<'_, '_> {
     fn start(&mut self, raised: bool) -> Result<(), String> {
         let done = Flag::default();
         let volumes = self.cluster.volumes();
-        self.cluster.site.observer.ledger().raising = raised;
+        let observer = self.cluster.site.observer.clone();
+        observer.ledger().raising = raised;
         self.client(FOUNDER, &done, |worker| async move {
             if raised {
                 worker.raise().await;
+                worker.create_keys(&observer).await?;
             }
             worker.prepare(volumes).await
         })?;
@@ -173,12 +179,14 @@ impl Life<'_, '_> {
     }
 
     /// Clients work, and things go wrong.
-    fn work(&mut self, raise_after: Option<Duration>) -> Result<(), String> {
+    fn work(&mut self, raise_after: Option<Duration>, notifies: bool) -> Result<(), String> {
         let done = Flag::default();
-        let Options { mut clients, operations, requests, menu, .. } = *self.options;
+        let Options { mut clients, operations, requests, script, menu, .. } = *self.options;
         for n in 0..clients {
             let name = format!("client-{n}");
-            let owner = OptionFuture::from(self.owner(&name, n)?.map(|it| it.work(requests)));
+            let owner = OptionFuture::from(
+                self.owner(&name, n)?.map(|it| it.work(script, requests, notifies)),
+            );
             self.client(&name, &done, |worker| async move {
                 join(worker.work(operations), owner).await;
                 Ok(())
@@ -192,7 +200,7 @@ impl Life<'_, '_> {
                 observer.ledger().raising = true;
                 worker.raise().await;
                 observer.note(format_args!("the level is raised"));
-                Ok(())
+                worker.create_keys(&observer).await
             })?;
         }
         let now = self.cluster.elapsed();
@@ -238,9 +246,16 @@ impl Life<'_, '_> {
         if settled.is_ok() {
             self.meddle(Moment::Quiet);
             let (machines, observer) = (self.cluster.counting(), &self.cluster.site.observer);
-            let checked = [counters::check(&machines), census::check(&machines, observer)];
-            for what in checked.into_iter().flatten() {
-                observer.violated(Invariant::Converges, what);
+            let attempts = observer.ledger().attempts.clone();
+            for (invariant, fault) in [
+                (Invariant::Converges, counters::check(&machines)),
+                (Invariant::Converges, census::check(&machines, observer)),
+                (Invariant::Parts, parts::check(&machines, observer)),
+                (Invariant::Claimed, claimed::check(&machines, &attempts)),
+            ] {
+                if let Some(fault) = fault {
+                    observer.violated(invariant, fault);
+                }
             }
         }
         settled.map_err(|error| format!("{error}: {}", unquiet(self.cluster).unwrap_or_default()))

@@ -4,8 +4,9 @@ use super::{
     Place,
     request::{Answer, Request, Status, Via},
 };
+use crate::buckets::names::Attempt;
 use model::Version;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A request that was sent.
 #[derive(Debug, Clone)]
@@ -43,6 +44,12 @@ pub struct Ledger {
     events: u64,
     /// Whether the operator has begun to raise the cluster's level.
     pub raising: bool,
+    /// Whether the access keys exist.
+    pub signing: bool,
+    /// The requests about the contested bucket name.
+    pub attempts: Vec<Attempt>,
+    /// The sequencers of the events that the webhook has taken.
+    pub delivered: BTreeSet<String>,
 }
 
 impl Ledger {
@@ -95,12 +102,18 @@ impl Ledger {
     /// How many requests of each protocol and kind ended how.
     pub fn counts(&self) -> BTreeMap<String, BTreeMap<String, u64>> {
         let mut counts: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
+        let mut count = |kind: &str, status: Status| {
+            let statuses = counts.entry(kind.to_owned()).or_default();
+            *statuses.entry(format!("{status:?}")).or_default() += 1;
+        };
         for Call { via, request, answer, .. } in &self.calls {
-            for kind in [format!("{via:?} {}", request.name()), format!("{via:?}, in all")] {
-                let statuses = counts.entry(kind).or_default();
-                *statuses.entry(format!("{:?}", answer.status)).or_default() += 1;
-            }
+            count(&format!("{via:?} {}", request.name()), answer.status);
+            count(&format!("{via:?}, in all"), answer.status);
         }
+        for Attempt { creates, status, .. } in &self.attempts {
+            count(if *creates { "S3 create bucket" } else { "S3 delete bucket" }, *status);
+        }
+        self.delivered.iter().for_each(|_| count("Webhook", Status::Done));
         counts
     }
 }

@@ -71,7 +71,7 @@ async fn put(
     client: &Client,
     (account, container, object): (&AccountName, &ContainerName, &ObjectName),
     via: Via,
-    Put { size, ends, if_absent, lock }: Put,
+    Put { size, ends, if_absent, lock, .. }: Put,
 ) -> Result<Answer, Error> {
     let put = client.put_object(account, container, object, Source::from(content(size)));
     let put = if let Some(ends) = ends { put.delete_at(ends) } else { put };

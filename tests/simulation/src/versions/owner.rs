@@ -1,19 +1,26 @@
-//! The account's admin, who works with versions and locks through both protocols.
+//! The account's admin, who works with versions and locks through all protocols.
 
 use super::{
     CONTAINERS, LOCKED, NEWEST, OBJECTS, Place, TOGGLED, native, places,
     request::{Answer, Put, Request, Status, Via},
+    signed,
     swift::Swift,
 };
 use crate::{
+    buckets::{names, signer::Signer, webhook},
     machine::{EPOCH_SECONDS, Site},
     network::SimConnect,
     random::Rng,
     workload::{Mischief, Part, connect, within},
 };
-use client::{Client, Error, Lock, LockMode, Retention, Versioning, Which};
+use client::{Client, Error, Lock, LockMode, Retention, Version, Versioning, Which};
+use futures::future::join_all;
 use std::time::Duration;
 use tokio::time::sleep;
+
+/// Requests about one object in the container [`TOGGLED`]. Each is made from the numbers of the
+/// revisions so far, the newest first.
+pub type Script = &'static [fn(&[Version]) -> (Via, Request)];
 
 /// A client at work.
 pub struct Owner {
@@ -21,6 +28,7 @@ pub struct Owner {
     site: Site,
     client: Client,
     swift: Swift,
+    signer: Signer,
     rng: Rng,
     /// The container that most requests of this seed go to, so that histories get long.
     favourite: &'static str,
@@ -40,20 +48,37 @@ impl Owner {
             site: site.clone(),
             client: connect(site, &rng, Part::Owner)?,
             swift: Swift::new(SimConnect::flaky(site.flakiness.clone(), rng.fork("http"))),
+            signer: Signer::new(site, rng.fork("s3")),
             rng,
             favourite: favourites[seed.fork("favourite").below(favourites.len() as u64) as usize],
             mischief,
         })
     }
 
-    /// Sends so many requests.
-    pub async fn work(mut self, requests: u32) {
+    /// Sends the requests of a script, then so many random ones. If it `subscribes`, the events of the
+    /// favourite container go to the webhook.
+    pub async fn work(mut self, script: Script, requests: u32, mut subscribes: bool) {
+        for step in script {
+            let place = Place { container: TOGGLED, object: OBJECTS[0] };
+            let (via, request) = step(&self.site.observer.ledger().numbers(place));
+            self.send(place, via, request).await;
+        }
         for _ in 0..requests {
             sleep(Duration::from_millis(self.rng.below(200))).await;
+            let signs = self.site.observer.ledger().signing;
+            if signs && subscribes {
+                subscribes = !webhook::subscribe(&self.signer, self.favourite).await;
+            }
+            if signs && self.rng.one_in(20) {
+                join_all([(); 3].map(|()| names::attempt(&self.signer, &self.site.observer))).await;
+                continue;
+            }
             let any = CONTAINERS[self.rng.below(CONTAINERS.len() as u64) as usize].0;
             let container = if self.rng.one_in(5) { any } else { self.favourite };
             let place = Place { container, object: OBJECTS[usize::from(self.rng.one_in(5))] };
-            let (via, request) = self.choose(place);
+            let chosen = self.choose(place);
+            let (via, request) =
+                if signs && self.rng.below(5) < 2 { self.by_s3(chosen) } else { chosen };
             self.send(place, via, request).await;
         }
     }
@@ -88,6 +113,8 @@ impl Owner {
         let answered = if via == Via::Swift {
             let gateway = self.rng.pick(&self.site.gateways).cloned().unwrap_or_default();
             self.swift.send(&gateway, place, request).await
+        } else if via == Via::S3 {
+            signed::send(&self.signer, place, request).await
         } else {
             let answered = within(native::send(&self.client, place, via, request)).await;
             answered.map_err(|error| (native::status(&error), error.to_string()))
@@ -124,6 +151,22 @@ impl Owner {
             (57..71, _) => (either, Request::List),
             (71..73, _) => (Via::Native, self.sweep()),
             _ => (either, Request::Put(self.put())),
+        }
+    }
+
+    /// The same request by S3, if that has one like it.
+    fn by_s3(&mut self, (via, request): (Via, Request)) -> (Via, Request) {
+        match request {
+            _ if via == Via::FirstRelease => (via, request),
+            Request::Put(put) if put.ends.is_none() && put.lock.is_empty() => {
+                (Via::S3, Request::Put(Put { parts: self.rng.below(5).saturating_sub(1), ..put }))
+            }
+            Request::Get(_)
+            | Request::Head(_)
+            | Request::Delete(..)
+            | Request::List
+            | Request::Configure(Versioning::Unlimited | Versioning::Paused) => (Via::S3, request),
+            _ => (via, request),
         }
     }
 
@@ -180,7 +223,7 @@ impl Owner {
     fn put(&mut self) -> Put {
         // A large content has two metachunks.
         let size = self.unique() + if self.rng.one_in(40) { 140_000 } else { 8 };
-        Put { size, ends: self.end(), if_absent: self.rng.one_in(6), lock: Lock::default() }
+        Put { size, ends: self.end(), if_absent: self.rng.one_in(6), ..Put::default() }
     }
 
     fn sweep(&mut self) -> Request {

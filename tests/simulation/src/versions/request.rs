@@ -5,7 +5,9 @@ use model::{Lock, LockMode, Retention, Version, Versioning, Which};
 /// The protocol of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Via {
-    /// HTTP to a gateway.
+    /// S3's API at a gateway.
+    S3,
+    /// Swift's API at a gateway.
     Swift,
     /// The client library, by the rules of S3.
     Native,
@@ -25,6 +27,8 @@ pub struct Put {
     pub if_absent: bool,
     /// Its lock.
     pub lock: Lock,
+    /// The parts that S3 uploads it in, at most 3; 0 for a plain PUT.
+    pub parts: u64,
 }
 
 /// Whether a request asks to pass a governance retention.
@@ -75,6 +79,7 @@ impl Request {
     /// Its name in summaries.
     pub fn name(self) -> &'static str {
         match self {
+            Self::Put(Put { parts: 1.., .. }) => "multipart upload",
             Self::Put(Put { if_absent: true, .. }) => "put if absent",
             Self::Put(Put { ends: Some(_), .. }) => "put until",
             Self::Put(_) => "put",

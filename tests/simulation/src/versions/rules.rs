@@ -127,7 +127,7 @@ impl Object {
         let null_is_covered = self.revisions.iter().any(|it| it.null && !it.current);
         match request {
             Request::Put(put) => return self.put(via, put, now),
-            Request::Get(which) | Request::Head(which) => return self.read(which, now),
+            Request::Get(which) | Request::Head(which) => return self.read(via, which, now),
             Request::List => return Ok(self.list(via)),
             Request::Delete(Which::Current, _) => return Ok(self.delete(via, true, now)),
             Request::Delete(Which::Null, _) if via == Via::Swift && !null_is_covered => {
@@ -135,7 +135,8 @@ impl Object {
             }
             Request::Delete(which, bypass) => {
                 let at = self.find(which, now).filter(|at| self.revisions[*at].is_shown(via));
-                self.remove(self.unlocked(at.ok_or(Status::Missing)?, now, bypass)?, via);
+                let absent = if via == Via::S3 { Status::Done } else { Status::Missing };
+                self.remove(self.unlocked(at.ok_or(absent)?, now, bypass)?, via);
             }
             Request::Post(note, ends) => {
                 let at = self.unlocked(self.version(Which::Current, now)?, now, false)?;
@@ -190,6 +191,7 @@ impl Object {
     /// Leaves no version current. Swift's DELETE of `null` `marks` nothing even if versions are kept.
     fn delete(&mut self, via: Via, marks: bool, now: u64) -> Answer<usize> {
         let found = match via {
+            Via::S3 => true,
             Via::FirstRelease => self.versioning.has_ids() || !self.revisions.is_empty(),
             Via::Swift | Via::Native => self.version(Which::Current, now).is_ok(),
         };
@@ -202,10 +204,11 @@ impl Object {
         Answer::naming(status, marker.filter(|_| via != Via::FirstRelease))
     }
 
-    fn read(&self, which: Which, now: u64) -> Expected {
+    fn read(&self, via: Via, which: Which, now: u64) -> Expected {
         let at = self.version(which, now)?;
         let Revision { size, note, delete_at, until, .. } = self.revisions[at];
-        let ends = until.filter(|_| which == Which::Current).or(delete_at);
+        let ends =
+            until.filter(|_| which == Which::Current).or(delete_at).filter(|_| via == Via::Swift);
         let facts = Facts { size, note, ends, ..Facts::default() };
         Ok(Answer { status: Status::Done, revisions: vec![(at, facts)] })
     }
@@ -216,7 +219,7 @@ impl Object {
         let revisions = shown.map(|(at, it)| {
             let facts = Facts { size: it.size, current: it.current, ..Facts::default() };
             match via {
-                Via::Swift => (at, facts),
+                Via::S3 | Via::Swift => (at, facts),
                 _ => (at, Facts { ends: it.until.or(it.delete_at), lock: it.lock, ..facts }),
             }
         });

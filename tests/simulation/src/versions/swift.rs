@@ -1,32 +1,23 @@
-//! A client of Swift: each request goes to a gateway over a connection of its own.
+//! A client of Swift.
 
 use super::{
     Place, content,
     request::{Answer, Facts, Request, Status},
 };
 use crate::{
+    exchange::{Failure, exchange, failure, header},
     network::SimConnect,
     workload::{ACCOUNT, OWNER, user_key},
 };
 use bytes::Bytes;
 use http::{Method, Response, request::Builder};
-use http_body_util::{BodyExt, Full};
-use hyper_util::rt::TokioIo;
 use model::{Version, Which};
 use serde::Deserialize;
-use std::time::Duration;
-use transport::Connect;
-
-/// How long an answer is waited for. A gateway tries longer, so requests outlive their clients.
-const PATIENCE: Duration = Duration::from_secs(6);
 
 const ID: &str = "x-object-version-id";
 const ENDS: &str = "x-delete-at";
 const NOTE: &str = "x-object-meta-note";
 const TOKEN: &str = "x-auth-token";
-
-/// How a request ended that tells nothing of its object, and why.
-pub type Failure = (Status, String);
 
 /// The client.
 pub struct Swift {
@@ -50,11 +41,8 @@ impl Swift {
         let token = self.token(gateway).await.map_err(|why| (Status::Refused, why))?;
         let body = if let Request::Put(put) = request { content(put.size) } else { Bytes::new() };
         let head = head(place, request).header(TOKEN, token);
-        let response = self.exchange(gateway, head, body).await?;
-        let failure = |status| {
-            let text = String::from_utf8_lossy(response.body());
-            (status, format!("{gateway} answers {} {text:.200}", response.status()))
-        };
+        let response = exchange(&self.connector, gateway, head, body).await?;
+        let failure = |status| failure(status, &response);
         let status = match (response.status().as_u16(), request) {
             (200, Request::Get(_) | Request::Head(_) | Request::List)
             | (201, Request::Put(_) | Request::Restore(..))
@@ -77,49 +65,17 @@ impl Swift {
         if self.token.is_none() {
             let head = http::Request::get("/auth/v1.0").header("x-auth-user", OWNER);
             let head = head.header("x-auth-key", user_key().reveal());
-            let response = self.exchange(gateway, head, Bytes::new()).await;
+            let response = exchange(&self.connector, gateway, head, Bytes::new()).await;
             self.token = header(&response.map_err(|(_, why)| why)?, TOKEN).map(str::to_owned);
         }
         self.token.clone().ok_or_else(|| format!("{gateway} gives no token"))
-    }
-
-    async fn exchange(
-        &self,
-        gateway: &str,
-        head: Builder,
-        body: Bytes,
-    ) -> Result<Response<Bytes>, Failure> {
-        let failure = |status, why: &dyn std::fmt::Display| (status, format!("{gateway}: {why}"));
-        let head = head.header("host", gateway).header("content-length", body.len());
-        let request = head.body(Full::new(body)).map_err(|e| failure(Status::Nonsense, &e))?;
-        let stream = self.connector.connect(gateway).await;
-        let stream = TokioIo::new(stream.map_err(|e| failure(Status::Refused, &e))?);
-        let exchange = async {
-            let (mut sender, connection) = hyper::client::conn::http1::handshake(stream).await?;
-            let answer = async move {
-                let (head, body) = sender.send_request(request).await?.into_parts();
-                Ok::<_, hyper::Error>(Response::from_parts(head, body.collect().await?.to_bytes()))
-            };
-            // The connection ends when the sender is dropped, and its errors reach the answer.
-            futures::future::join(answer, connection).await.0
-        };
-        let answered = tokio::time::timeout(PATIENCE, exchange).await;
-        answered
-            .map_err(|e| failure(Status::Unknown, &e))?
-            .map_err(|e| failure(Status::Unknown, &e))
     }
 }
 
 fn head(Place { container, object }: Place, request: Request) -> Builder {
     let container = format!("/v1/AUTH_{ACCOUNT}/{container}");
     let to = |method, which, ends: Option<u64>| {
-        let query = match which {
-            Which::Current => String::new(),
-            Which::Null => "?version-id=null".to_owned(),
-            Which::Number(Version(micros)) => {
-                format!("?version-id={}.{:05}", micros / 1_000_000, micros % 1_000_000 / 10)
-            }
-        };
+        let query = show_id(which).map(|id| format!("?version-id={id}")).unwrap_or_default();
         let head = Builder::new().method::<Method>(method);
         let head = head.uri(format!("{container}/{object}{query}"));
         if let Some(ends) = ends { head.header(ENDS, ends) } else { head }
@@ -179,12 +135,19 @@ fn answer(request: Request, status: Status, response: &Response<Bytes>) -> Optio
     })
 }
 
-fn header<'a>(response: &'a Response<Bytes>, name: &str) -> Option<&'a str> {
-    response.headers().get(name)?.to_str().ok()
+/// The id by which a request names a revision.
+pub fn show_id(which: Which) -> Option<String> {
+    match which {
+        Which::Current => None,
+        Which::Null => Some("null".to_owned()),
+        Which::Number(Version(micros)) => {
+            Some(format!("{}.{:05}", micros / 1_000_000, micros % 1_000_000 / 10))
+        }
+    }
 }
 
 /// An id is `null`, or seconds with five decimals.
-fn parse_id(text: &str) -> Option<Option<Version>> {
+pub fn parse_id(text: &str) -> Option<Option<Version>> {
     match text {
         "null" => Some(None),
         text => Some(Some(Version(text.replace('.', "").parse::<u64>().ok()? * 10))),

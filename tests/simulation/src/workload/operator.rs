@@ -1,7 +1,11 @@
 //! The operator's work: founding a cluster, raising its level, and repairing it in the end.
 
-use super::{CONTAINERS, OWNER, USER, Worker, containers, user_key};
-use crate::versions;
+use super::{ACCOUNT, CONTAINERS, OWNER, USER, Worker, containers, user_key};
+use crate::{
+    buckets::{names::RIVALS, signer::SECRET},
+    observer::Observer,
+    versions,
+};
 use client::{Error, ListedName, PolicyName, Repaired, Role, VolumeId};
 use futures::future::try_join_all;
 use std::time::Duration;
@@ -20,6 +24,13 @@ async fn insist<T, F: IntoFuture<Output = Result<T, Error>>>(call: impl Fn() -> 
     }
 }
 
+/// Repeats a creation until it succeeds, or an earlier try has.
+async fn create<T>(call: impl AsyncFn() -> Result<T, Error>) {
+    while !matches!(call().await, Ok(_) | Err(Error::AlreadyExists(_))) {
+        sleep(PAUSE).await;
+    }
+}
+
 impl Worker {
     /// Waits until so many volumes are up, then creates the users and the containers.
     pub async fn prepare(&self, volumes: usize) -> Result<(), Error> {
@@ -32,10 +43,7 @@ impl Worker {
         }
         for (user, role) in [(USER, Role::Writer), (OWNER, Role::Admin)] {
             let (users, user) = (self.client.users(), user.parse()?);
-            let create = async || users.create(&user, role, &user_key()).await;
-            while !matches!(create().await, Ok(()) | Err(Error::AlreadyExists(_))) {
-                sleep(PAUSE).await;
-            }
+            create(async || users.create(&user, role, &user_key()).await).await;
         }
         for (name, policy, versioning) in CONTAINERS.into_iter().chain(versions::CONTAINERS) {
             let (name, policy): (_, PolicyName) = (name.parse()?, policy.parse()?);
@@ -49,6 +57,22 @@ impl Worker {
     pub async fn raise(&self) {
         let cluster = self.client.cluster();
         insist(|| cluster.raise(state::FEATURE_LEVEL)).await;
+    }
+
+    /// Gives each account an admin with an access key, and tells the ledger.
+    pub async fn create_keys(&self, observer: &Observer) -> Result<(), Error> {
+        let (users, keys) = (self.client.users(), self.client.access_keys());
+        let of_account = async |account: &str| {
+            let (user, id, secret) =
+                (format!("{account}:signer").parse()?, account.parse()?, SECRET.parse()?);
+            create(async || users.create(&user, Role::Admin, &user_key()).await).await;
+            create(async || keys.create(&user, &id, &secret, None).await).await;
+            Ok::<_, Error>(())
+        };
+        try_join_all(RIVALS.into_iter().chain([ACCOUNT]).map(|account| of_account(account)))
+            .await?;
+        observer.ledger().signing = true;
+        Ok(())
     }
 
     /// Gives up lost volumes, and has every chunk of every version looked at by its server.

@@ -30,7 +30,7 @@ fn fires(invariant: Invariant, options: Options) {
 }
 
 /// Runs seeds until the checker fires and says something, all others looking away.
-fn fires_saying(words: &str, invariant: Invariant, options: Options) {
+pub fn fires_saying(words: &str, invariant: Invariant, options: Options) {
     // Only the clients run whose work the checker looks at.
     let options = match invariant < Invariant::Answers {
         true => Options { owners: 0, ..options },
@@ -42,12 +42,12 @@ fn fires_saying(words: &str, invariant: Invariant, options: Options) {
     assert!(fired, "{invariant} is not seen to be violated");
 }
 
-fn peaceful(meddle: impl Fn(Moment, &mut Cluster<'_>) + Send + Sync + 'static) -> Options {
+pub fn peaceful(meddle: impl Fn(Moment, &mut Cluster<'_>) + Send + Sync + 'static) -> Options {
     Options { menu: Menu::NONE, meddle: Some(Arc::new(meddle)), ..Options::default() }
 }
 
 /// Damages the batches of all replicas, or of one, before they are written.
-fn tampered(only: Option<&'static str>, keep: fn(&Change) -> bool) -> Options {
+pub fn tampered(only: Option<&'static str>, keep: fn(&Change) -> bool) -> Options {
     peaceful(move |moment, cluster| {
         if moment != Moment::Up {
             return;
@@ -83,7 +83,7 @@ fn overwriting() -> Options {
     })
 }
 
-fn is(kind: u8, (key, _): &Change) -> bool {
+pub fn is(kind: u8, (key, _): &Change) -> bool {
     key.first() == Some(&kind)
 }
 

@@ -2,7 +2,9 @@
 //! of the code under test.
 
 mod answers;
+mod buckets;
 mod checkers;
 mod disk;
 mod orders;
+mod regressions;
 mod seeds;

@@ -1,17 +1,17 @@
 //! A handful of seeds violate nothing, and one seed is one history. Thousands are for
 //! `tests/simulate`.
 
+use parking_lot::Mutex;
 use simulation::run::{Options, run};
+use std::collections::BTreeSet;
 
 /// Seeds of every run of the tests.
 const SEEDS: std::ops::Range<u64> = 0..30;
 
-/// Seeds that found a fault. In 2300 a change of an expiry gave the null version a number.
-const REGRESSIONS: [u64; 1] = [2300];
-
 #[test]
 fn a_handful_of_seeds_violates_nothing() {
-    let seeds: Vec<u64> = SEEDS.chain(REGRESSIONS).collect();
+    let seeds: Vec<u64> = SEEDS.collect();
+    let done = &Mutex::new(BTreeSet::new());
     let threads = std::thread::available_parallelism().map_or(1, |n| n.get());
     std::thread::scope(|scope| {
         for share in seeds.chunks(seeds.len().div_ceil(threads)) {
@@ -25,10 +25,16 @@ fn a_handful_of_seeds_violates_nothing() {
                     assert!(definite > 50, "seed {seed} did little: {:?}", verdict.operations);
                     let swift = &verdict.requests["Swift, in all"];
                     assert!(swift.contains_key("Done"), "seed {seed}: Swift got {swift:?}");
+                    let succeeded =
+                        verdict.requests.into_iter().filter(|(_, it)| it.contains_key("Done"));
+                    done.lock().extend(succeeded.map(|(kind, _)| kind));
                 }
             });
         }
     });
+    for kind in ["S3 put", "S3 get", "S3 multipart upload", "S3 delete bucket", "Webhook"] {
+        assert!(done.lock().contains(kind), "{kind} succeeded in no seed");
+    }
 }
 
 /// In processes of their own, as it is told again: beside others in one process a history has

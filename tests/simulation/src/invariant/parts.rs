@@ -1,0 +1,31 @@
+//! 14. Each stored part is named or deleted.
+//!
+//! When all is quiet, each chunk that a part has ever named belongs to a version or an open upload,
+//! or was removed from its disk. Invariants 3 and 4 see to it that none is removed too early.
+
+use crate::{invariant::converges::partitions, machine::Machine, observer::Observer};
+use model::{ChunkName, MAX_PARTS};
+use state::{Failure, read};
+use store::{Read, Store};
+
+/// A chunk that was left behind, if there is one.
+pub fn check(machines: &[Machine], observer: &Observer) -> Option<String> {
+    let views: Vec<_> = partitions(machines).values().map(|it| it[0].1.snapshot()).collect();
+    let lost = observer.lost_volumes();
+    let (volume, chunk) = observer.chunks_of_parts().into_iter().find(|(volume, chunk)| {
+        !lost.contains(volume)
+            && !views.iter().any(|view| matches!(is_in_use(&**view, chunk), Ok(true)))
+            && observer.read_chunk(*volume, chunk).is_ok()
+    })?;
+    Some(format!("volume {volume} keeps chunk {chunk} of a part that no version or upload has"))
+}
+
+fn is_in_use(view: &dyn Read, chunk: &ChunkName) -> Result<bool, Failure> {
+    let Some(read::Owner { container, object, part: Some(part), .. }) =
+        read::blob_owner(view, &chunk.blob)?
+    else {
+        return Ok(false);
+    };
+    let listed = read::list_parts(view, &container, &object, &part.upload, 0, MAX_PARTS)?.parts;
+    Ok(listed.iter().any(|it| it.blob == chunk.blob) && read::find_chunk(view, chunk)?.is_some())
+}
