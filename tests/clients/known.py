@@ -59,5 +59,5 @@ def judge(name, outcomes, path, whole, seconds):
         print(one, end="\n\n")
     print(f"of {len(outcomes)} tests {count['passed']} passed, {count['failed'] + count['error']} failed and "
           f"{count['skipped']} were skipped, {len(wrong)} of them not as known, in {seconds:.0f} s")
-    print(f"{name}: {len(outcomes) - len(wrong)} passed, {len(wrong)} failed")
+    print(f"{name}: {len(outcomes) - len(wrong)} as expected, {len(wrong)} not")
     return bool(outcomes) and not wrong
