@@ -42,7 +42,12 @@ pub async fn create(call: &mut Call, name: &ContainerName) -> Outcome {
     let outcome =
         NewBucket { gateway: &call.gateway, authority, account, name }.create(&wanted).await;
     call.gateway.forget_bucket(account, name);
-    outcome?;
+    outcome.map_err(|refusal| match refusal.0.code {
+        Code::NoSuchBucket => {
+            Code::OperationAborted.because("The bucket was deleted meanwhile. Try again.")
+        }
+        _ => refusal.0,
+    })?;
     let mut response = reply::empty(StatusCode::OK);
     headers::set(response.headers_mut(), "location", &format!("/{name}"));
     Ok(response)
