@@ -69,8 +69,7 @@ impl Worker {
             create(async || keys.create(&user, &id, &secret, None).await).await;
             Ok::<_, Error>(())
         };
-        try_join_all(RIVALS.into_iter().chain([ACCOUNT]).map(|account| of_account(account)))
-            .await?;
+        try_join_all(RIVALS.into_iter().chain([ACCOUNT]).map(of_account)).await?;
         observer.ledger().signing = true;
         Ok(())
     }
