@@ -32,8 +32,6 @@ pub async fn attempt(signer: &Signer, observer: &Observer) {
         (Ok(200), true) | (Ok(204), false) => Status::Done,
         (Ok(409), true) => Status::Exists,
         (Ok(403 | 404), false) => Status::Missing,
-        // The bucket was deleted while a repeated creation looked at its settings.
-        (Ok(404), true) => Status::Refused,
         (Ok(_), _) => Status::Nonsense,
         (Err((status, _)), _) => status,
     };
