@@ -1,4 +1,4 @@
-//! Rights: roles, policies, access lists and ownership. [`decide`] weighs them all.
+//! Rights: roles, policies, access lists and ownership. [`decide()`] weighs them all.
 
 pub mod acl;
 mod action;

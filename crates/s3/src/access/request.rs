@@ -1,4 +1,4 @@
-//! A question for [`decide`](super::decide): may this caller do this?
+//! A question for [`decide`](super::decide()): may this caller do this?
 
 use crate::{access::caller::Caller, operation::Operation, query::Query};
 use http::HeaderMap;
