@@ -53,7 +53,7 @@ class Bench:
 
     def __init__(self, server: Server, at_once: int) -> None:
         self.server, self.at_once, self.turns = server, at_once, 0
-        expect(url := server.daemon.ready().get("s3"), f"{server.binary} does not serve S3")
+        expect(url := server.daemon.ready().get("s3", ""), f"{server.binary} does not serve S3")
         self.s3 = Http(url)
         server.cli("account", "create", "bench")
         server.cli("user", "create", USER, "--role", "admin", "--key", KEY)

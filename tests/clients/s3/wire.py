@@ -6,38 +6,39 @@ import hmac
 import http.client
 import socket
 import ssl
+from typing import Any, Self
 from urllib.parse import quote, unquote, urlsplit
 from xml.etree import ElementTree
 
 REGION = "us-east-1"
 
 
-def sha256(data):
+def sha256(data: bytes) -> str:
     return hashlib.sha256(data).hexdigest()
 
 
 class Answer:
     """The next final answer on a connection: `status`, `headers` (names in any case) and `body`."""
 
-    def __init__(self, connection, method="GET"):
+    def __init__(self, connection: socket.socket, method: str = "GET") -> None:
         with http.client.HTTPResponse(connection, method=method) as response:
             response.begin()
             self.status, self.headers, self.body = response.status, response.headers, response.read()
 
-    def texts(self, name):
+    def texts(self, name: str) -> list[str]:
         """The texts of all elements with this name."""
         return [element.text or "" for element in ElementTree.fromstring(self.body).iterfind(f".//{{*}}{name}")]
 
-    def text(self, name):
+    def text(self, name: str) -> str | None:
         return next(iter(self.texts(name)), None)
 
     @property
-    def error(self):
+    def error(self) -> tuple[int, str | None]:
         """The status and the code of the error, if the body has one."""
         return self.status, self.text("Code") if b"<Error" in self.body else None
 
-    def __repr__(self):
-        return f"Answer({self.status}, {self.body[:600]})"
+    def __repr__(self) -> str:
+        return f"Answer({self.status}, {self.body[:600]!r})"
 
 
 class Request:
@@ -46,13 +47,15 @@ class Request:
     The target is sent as it is given. A header with the value None is left out.
     """
 
-    def __init__(self, url, certificate, method, target, body=b"", headers=None):
+    def __init__(self, url: str, certificate: str | None, method: str, target: str, body: bytes | str = b"",
+                 headers: dict[str, Any] | None = None) -> None:
         self.url, self.certificate = urlsplit(url), certificate
         self.method, self.target = method, target
         self.body = body.encode() if isinstance(body, str) else body
-        self.headers = {"host": self.url.netloc} | {name.lower(): value for name, value in (headers or {}).items()}
+        self.headers: dict[str, Any] = {"host": self.url.netloc}
+        self.headers |= {name.lower(): value for name, value in (headers or {}).items()}
 
-    def sign(self, access_key, secret_key, at=None, region=REGION):
+    def sign(self, access_key: str, secret_key: str, at: datetime.datetime | None = None, region: str = REGION) -> Self:
         """Signs every header that it has now. `x-amz-content-sha256` is that of the body unless it is there."""
         self.time = (at or datetime.datetime.now(datetime.UTC)).strftime("%Y%m%dT%H%M%SZ")
         self.scope = f"{self.time[:8]}/{region}/s3/aws4_request"
@@ -72,22 +75,22 @@ class Request:
             f"Signature={self._signed('', sha256(canonical.encode()))}")
         return self
 
-    def _signed(self, kind, *lines):
+    def _signed(self, kind: str, *lines: str) -> str:
         text = "\n".join([f"AWS4-HMAC-SHA256{kind}", self.time, self.scope, *lines])
         self.signature = hmac.digest(self.key, text.encode(), "sha256").hex()
         return self.signature
 
-    def sign_chunk(self, digest):
+    def sign_chunk(self, digest: str) -> str:
         """The signature of the next chunk, given the SHA-256 of its data in hexadecimal."""
         return self._signed("-PAYLOAD", self.signature, sha256(b""), digest)
 
-    def sign_trailer(self, lines):
+    def sign_trailer(self, lines: bytes) -> str:
         """The signature of the trailers, each as `name:value` and a line feed."""
         return self._signed("-TRAILER", self.signature, sha256(lines))
 
-    def open(self):
+    def open(self) -> socket.socket:
         """Sends the head alone; the socket. `Answer(socket)` reads the answer."""
-        connection = socket.create_connection((self.url.hostname, self.url.port), timeout=120)
+        connection = socket.create_connection((self.url.hostname, self.url.port or 80), timeout=120)
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if self.url.scheme == "https":
             context = ssl.create_default_context(cafile=self.certificate)
@@ -97,7 +100,7 @@ class Request:
         connection.sendall(f"{self.method} {self.target} HTTP/1.1\r\n{''.join(lines)}\r\n".encode())
         return connection
 
-    def send(self):
+    def send(self) -> Answer:
         with self.open() as connection:
             try:
                 connection.sendall(self.body)
