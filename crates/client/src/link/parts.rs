@@ -50,14 +50,17 @@ impl LinkObject {
         target: &UploadRef,
     ) -> Result<(v1::CommitResponse, Vec<VolumeFailure>), Error> {
         let copy = PartsCopy { client: &self.client, source, target, job: None };
-        let (parts, failures) = self.copy(copy.run()).await?;
-        let mut completion = Completion::of(&parts);
+        let copied = self.copy(copy.run()).await?;
+        let mut completion = Completion::of(&copied.parts);
         let facts = [b"link", completion.etag.as_bytes()];
         let ids = RequestIds::new(&self.place, &self.object, self.options.this_try, &facts);
         completion.checksum = checksum;
         if let Some(etag) = &entry.notes.etag {
             completion.etag.clone_from(etag);
         }
-        Ok((completion.send(target, &self.options, &ids).await?, failures))
+        let mut answer = completion.send(target, &self.options, &ids).await?;
+        // A completion reads no chunk tables, so it cannot tell these.
+        (answer.tolerance, answer.dropped) = (copied.tolerance, copied.dropped);
+        Ok((answer, copied.failures))
     }
 }

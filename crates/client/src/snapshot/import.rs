@@ -61,7 +61,7 @@ impl Job {
         let create = CreateUpload::new(self.target.clone(), &entry.name, job);
         let id = create.policy(entry.policy.clone()).await?;
         let target = &UploadRef::new(self.target.clone(), &entry.name, id);
-        let (parts, _) = PartsCopy { client: &self.client, source, target, job }.run().await?;
+        let parts = PartsCopy { client: &self.client, source, target, job }.run().await?.parts;
         let (blob, parts) = (id.0.to_vec(), parts.iter().map(Into::into).collect());
         let request = v1::ImportVersionRequest { blob, parts, ..self.request_of(object) };
         self.send(self.target.metadata.clone(), request).await

@@ -92,6 +92,7 @@ async fn links_and_snapshots_have_the_same_parts_and_chunks_of_their_own() {
     let (acme, linked, frozen) = (&open.account, container("linked"), container("frozen"));
     let link = || stones.link_object(&o).to(acme, &linked, &o).condition(Condition::Absent);
     let first = link().delete_at(Some(tomorrow())).repeatable([1; 32], 1).await.unwrap();
+    assert_eq!((first.tolerance, first.dropped), (2, 0));
     assert_eq!(link().repeatable([1; 32], 2).await.unwrap().version, first.version);
     assert!(matches!(link().await, Err(Error::Precondition(_))));
     let query = UploadsQuery { limit: 9, ..UploadsQuery::default() };
