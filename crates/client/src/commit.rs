@@ -167,6 +167,7 @@ impl Commit<'_> {
     ) -> Result<Committed, Error> {
         let (place, blobs) = (self.place, self.blobs);
         let (ids, alone) = (self.request_ids(), self.options.this_try.is_none());
+        let repeats = self.options.this_try.is_some_and(|this| this.attempt > 1);
         let request = match new_extents(place, self.incarnation, extents).await {
             Ok(extents) if self.is_plain() => Request::Plain(Box::new(self.plain(extents))),
             Ok(extents) => Request::Full(Box::new(self.full(extents))),
@@ -182,7 +183,7 @@ impl Commit<'_> {
         };
         let is_own =
             |answer: &v1::CommitResponse| alone || blobs.iter().any(|blob| answer.blob == blob.0);
-        Committed::of(conclude_try(place, blobs, leftovers, send, is_own).await?)
+        Committed::of(conclude_try(place, blobs, leftovers, send, is_own, repeats).await?)
     }
 
     fn request_ids(&self) -> RequestIds {

@@ -26,17 +26,18 @@ pub(crate) async fn conclude<T, Fut>(
 where
     Fut: Future<Output = Result<T, Error>>,
 {
-    conclude_try(place, blobs, leftovers, send, |_| true).await
+    conclude_try(place, blobs, leftovers, send, |_| true, false).await
 }
 
 /// As [`conclude`], for a write that shares its request ids with other tries. `is_own` says whether an
-/// answer is about this try's blobs.
+/// answer is about this try's blobs, and `repeats` whether a try came before it.
 pub(crate) async fn conclude_try<T, Fut>(
     place: &Place,
     blobs: &[BlobId],
     leftovers: &Leftovers,
     send: impl Fn(Arc<Metadata>) -> Fut,
     is_own: impl Fn(&T) -> bool,
+    repeats: bool,
 ) -> Result<T, Error>
 where
     Fut: Future<Output = Result<T, Error>>,
@@ -67,7 +68,10 @@ where
     match abort(place, blobs).await {
         Ok(()) => {
             leftovers.restore(chunks);
-            Err(if late() && (outcome_open || error.kind() == ErrorKind::Unavailable) {
+            Err(if outcome_open && repeats {
+                // The abort bars no earlier try, and the lost answer may have been its success.
+                error
+            } else if late() && (outcome_open || error.kind() == ErrorKind::Unavailable) {
                 Error::DeadlineReached { stage: "the commit" }
             } else if outcome_open {
                 Error::unavailable(format!("the write was aborted; {error}"))
