@@ -181,7 +181,7 @@ fn import(
         ..Description::default()
     };
     description.set_flat_properties(properties);
-    if !matches!(body, ImportBody::Parts { .. }) {
+    if matches!(body, ImportBody::Content { extents: Some(_), .. }) {
         // An older caller copies parts as extents, which would keep their tag through an append.
         description
             .notes
