@@ -2,6 +2,7 @@
 
 import datetime
 import json
+import time
 
 import pytest
 from conftest import over_both
@@ -187,3 +188,14 @@ def test_the_refusal_of_an_access_list_names_one_that_works(main):
         main.s3.put_object(Bucket=bucket, Key="k", ACL="private")
     assert "--s3-acl bucket-owner-full-control" in response["Error"]["Message"]
     main.s3.put_object(Bucket=bucket, Key="k", ACL="bucket-owner-full-control")
+
+
+def test_bulk_deletions_by_a_policy_wait_for_their_turn(start):
+    owner = start("--object-rate", "2").user()
+    bucket = owner.bucket()
+    allowed = {"Effect": "Allow", "Action": "s3:DeleteObject", "Resource": f"arn:aws:s3:::{bucket}/*"}
+    s3 = owner.with_new_key(policy=json.dumps({"Version": "2012-10-17", "Statement": [allowed]})).s3
+    began = time.monotonic()
+    for _ in range(4):
+        assert s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": "k"}]})["Deleted"]
+    assert time.monotonic() - began >= 1.5

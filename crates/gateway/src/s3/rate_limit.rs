@@ -21,13 +21,17 @@ pub async fn wait(call: &Call, bucket: &Bucket) -> Result<()> {
     if operation == Operation::DeleteBucket {
         return wait_in_account(call).await;
     }
-    let writes = !call.method.is_safe() && (key.is_some() || operation == Operation::DeleteObjects);
-    match call.gateway.config.rates.objects {
-        Some(rate) if writes && call.may(bucket, call.action(), key, None) => {
-            turn(call, (bucket.account().clone(), Some(bucket.name().clone())), rate).await
-        }
-        _ => Ok(()),
+    let is_limited = call.gateway.config.rates.objects.is_some() && !call.method.is_safe();
+    if is_limited && key.is_some() && call.may(bucket, call.action(), key, None) {
+        wait_in_bucket(call, bucket).await?;
     }
+    Ok(())
+}
+
+/// Waits for the turn of a request that may write or delete objects.
+pub async fn wait_in_bucket(call: &Call, bucket: &Bucket) -> Result<()> {
+    let Some(rate) = call.gateway.config.rates.objects else { return Ok(()) };
+    turn(call, (bucket.account().clone(), Some(bucket.name().clone())), rate).await
 }
 
 async fn turn(call: &Call, key: Key, rate: NonZeroU32) -> Result<()> {

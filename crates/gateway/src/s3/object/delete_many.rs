@@ -6,6 +6,7 @@ use crate::{
         buckets::Bucket,
         call::Call,
         object::{delete, lock, request},
+        rate_limit,
         refusal::{Outcome, Result},
         reply,
     },
@@ -43,6 +44,7 @@ pub async fn delete_many(call: &mut Call, bucket: &Bucket) -> Outcome {
         tokio::task::coop::consume_budget().await;
     }
     if let Some(authority) = authority {
+        rate_limit::wait_in_bucket(call, bucket).await?;
         let (bypassing, others): (Vec<_>, _) = targets.into_iter().partition(|it| it.bypass);
         for batch in [bypassing, others] {
             let removals = remove(call, &authority, bucket, &batch).await?;
