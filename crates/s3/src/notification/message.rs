@@ -1,8 +1,8 @@
 //! The JSON that a webhook gets, in AWS's structure.
 
 use super::{configuration::Rule, name};
-use crate::{time, version};
-use hmac::{Hmac, KeyInit, Mac};
+use crate::{signature::scope::keyed, time, version};
+use hmac::{Hmac, Mac};
 use model::{AccountName, ContainerName, Event, EventKind};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
@@ -78,6 +78,6 @@ fn object(event: &Event) -> Value {
 
 /// The value of `X-Cairn-Signature`: the HMAC of a message under the webhook's secret.
 pub fn signature(secret: &str, message: &str) -> String {
-    let mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).expect("HMAC takes any key");
+    let mac = keyed::<Hmac<Sha256>>(secret.as_bytes());
     format!("sha256={}", hex::encode(mac.chain_update(message).finalize().into_bytes()))
 }

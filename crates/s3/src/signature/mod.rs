@@ -9,7 +9,7 @@ mod framing;
 mod header;
 mod link;
 mod proof;
-mod scope;
+pub(crate) mod scope;
 #[cfg(test)]
 pub(crate) mod tests;
 mod version2;

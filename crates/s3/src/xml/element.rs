@@ -10,8 +10,6 @@ pub struct Element {
     pub name: String,
     /// Its text, with the blanks around it: they can be part of a key.
     pub text: String,
-    /// The value of `xsi:type`, the only attribute that S3 gives a meaning.
-    pub kind: Option<String>,
     /// The elements in it.
     pub children: Vec<Element>,
 }

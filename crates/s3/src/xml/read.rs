@@ -72,14 +72,10 @@ impl Tree {
         if !(1..=MOST_NAME_BYTES).contains(&name.len()) {
             return Err(malformed(format_args!("names have 1 to {MOST_NAME_BYTES} bytes")));
         }
-        let mut element = Element { name: name.to_owned(), ..Element::default() };
         for attribute in start.attributes().with_checks(false) {
-            let attribute = attribute.map_err(shortened)?;
-            if attribute.key.local_name().into_inner() == "type" {
-                element.kind = Some(attribute.value.into_owned());
-            }
+            attribute.map_err(shortened)?;
         }
-        self.open.push(element);
+        self.open.push(Element { name: name.to_owned(), ..Element::default() });
         Ok(())
     }
 
@@ -126,7 +122,7 @@ mod tests {
         let text = "\u{feff}<?xml version='1.0'?>\r\n<s:A xmlns:s='x'>\r\n <!-- c --><B xsi:type='T'/>\
                     <C> a&amp;<![CDATA[<]]>&#13;</C> <D> TRUE </D></s:A>\r\n";
         let root = Element::parse(text.as_bytes()).unwrap();
-        assert_eq!(root.named("A").unwrap().required("B").unwrap().kind.as_deref(), Some("T"));
+        assert_eq!(root.named("A").unwrap().required_text("B"), Ok(""));
         assert_eq!(root.required_text("C"), Ok(" a&<\r"));
         assert_eq!(root.value_of("D"), Ok(Some(true)));
         assert!(root.only(&["B", "C"]).unwrap_err().message.contains("<D> is not known in <A>"));
