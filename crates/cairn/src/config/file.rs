@@ -141,7 +141,7 @@ impl File {
         toml::from_str(text).map_err(|error| {
             // The usual message quotes the line, which may hold a webhook's secret.
             let why = match error.span().and_then(|span| text.get(..span.start)) {
-                Some(before) if before.lines().any(names_webhook) => {
+                Some(before) if text.lines().any(names_webhook) => {
                     format!("line {}: {}", before.split('\n').count(), error.message())
                 }
                 _ => error.to_string(),

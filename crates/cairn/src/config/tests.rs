@@ -220,6 +220,7 @@ fn settings_of_s3_are_checked() {
         "s3.public_url = 's3.test'",
         "s3.lifecycle_day = 0",
         "s3.lifecycle_day = '2d'",
+        "s3.webhooks = [{ secret = 't0ken' }]",
         &hook.repeat(2),
         &hook.replace("http:", "ftp:"),
         &hook.replace("//", "//me:t0ken@"),
