@@ -42,7 +42,7 @@ pub async fn add_s3_key(client: &Client, user: &UserName, path: &Path) -> anyhow
     let (id, secret) = random_s3_key();
     client.access_keys().create(user, &id, &secret, None).await.with_context(|| {
         let path = path.display();
-        format!("no access key for S3 was made; `cairn key create {user} --save {path}` makes one")
+        format!("{path} got no access key for S3; `cairn key create {user} --save {path}` adds one")
     })?;
     save_s3_key(client, &id, &secret, path).await
 }
