@@ -58,6 +58,11 @@ pub struct Cluster {
     key: AccessKey,
 }
 
+/// The daemons' program: `CAIRN_BIN`, or the one that was built with the bench.
+pub fn program() -> std::ffi::OsString {
+    std::env::var_os("CAIRN_BIN").unwrap_or(env!("CARGO_BIN_EXE_cairn").into())
+}
+
 impl Cluster {
     pub fn start(directory: &Path) -> anyhow::Result<Self> {
         let secret = Secret::new(blake3::hash(directory.as_os_str().as_encoded_bytes()).into());
@@ -65,9 +70,8 @@ impl Cluster {
         secret.write(&secret_file)?;
         let config = directory.join("cairn.toml");
         std::fs::write(&config, CONFIG)?;
-        let program = std::env::var_os("CAIRN_BIN").unwrap_or(env!("CARGO_BIN_EXE_cairn").into());
         let daemon = |role: &str| {
-            let mut command = Command::new(&program);
+            let mut command = Command::new(program());
             command.args([role, "--listen", "127.0.0.1:0", "--json", "--log", "error"]);
             command.arg("--config").arg(&config).arg("--secret").arg(&secret_file);
             command.arg("--data").arg(directory.join(role));

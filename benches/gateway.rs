@@ -397,7 +397,7 @@ impl Bench {
 
 /// Starts a gateway that logs what it logs unless told otherwise.
 fn start_gateway(cluster: &Cluster, directory: &Path) -> anyhow::Result<Daemon> {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_cairn"));
+    let mut command = Command::new(daemons::program());
     command.args(["gateway", "--listen", "127.0.0.1:0", "--cdn-listen", "none", "--json"]);
     command.args(["--s3-listen", "127.0.0.1:0"]);
     command.args(["--admin-listen", "127.0.0.1:0", "--meta", &cluster.meta_address]);
