@@ -121,6 +121,7 @@ impl Client {
 
     /// Deletes a container without objects; [`Error::Conflict`] if it has any. Delete markers go
     /// with it, but under [`Client::with_rules`] those that the protocol shows count as objects.
+    /// Open uploads are aborted.
     pub async fn delete_container(
         &self,
         account: &AccountName,

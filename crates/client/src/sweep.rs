@@ -27,7 +27,8 @@ impl Client {
         }
     }
 
-    /// Deletes the objects of a container, and keeps the container. Locked versions stay.
+    /// Deletes the objects of a container, and keeps the container. Locked versions stay. If open
+    /// uploads hold bytes, they are aborted.
     pub fn flush_container(
         &self,
         account: &AccountName,

@@ -170,7 +170,8 @@ Examples:
     /// Delete everything in a container, and keep the container
     #[command(after_help = "\
 Without --fast each object is deleted by itself, which leaves delete markers where versions are
-kept; with it every version and every marker goes for good. Locked versions stay.
+kept; with it every version and every marker goes for good. Locked versions stay. Open multipart
+uploads that hold bytes are aborted.
 
 Example: cairn container flush photos --fast")]
     Flush {

@@ -11,7 +11,8 @@ use client::{Client, Rules};
 use s3::{access::Request, settings::Settings};
 use std::sync::Arc;
 
-/// The store, for a caller who may do what it asked to do. Requests get one only by a check.
+/// Access to the store. A handler gets it once the caller's rights are checked; the gateway's own
+/// jobs and look-ups get it from [`Authority::of_gateway`].
 #[derive(Clone)]
 pub struct Authority {
     /// Reads for the caller, also the objects that links and manifests name.
