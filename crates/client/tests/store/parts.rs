@@ -82,6 +82,17 @@ async fn a_reader_reports_lost_chunks_and_finds_rebuilt_ones() {
 }
 
 #[tokio::test]
+async fn a_link_tells_the_tolerance_of_its_parts() {
+    let cluster = Cluster::start().await;
+    let (stones, open) = (stones(&cluster.client), Open::new(&cluster.client, "o", "EC").await);
+    open.fill(&[1000, 0, 9]).await;
+    let link = stones.link_object(&object("o")).to(&open.account, &open.container, &object("p"));
+    let linked = link.await.unwrap();
+    assert_eq!((linked.tolerance, linked.dropped), (2, 0));
+    cluster.stop().await;
+}
+
+#[tokio::test]
 async fn links_and_snapshots_have_the_same_parts_and_chunks_of_their_own() {
     let cluster = Cluster::start_forgetful().await;
     let (client, o) = (&cluster.client, object("o"));
@@ -92,7 +103,6 @@ async fn links_and_snapshots_have_the_same_parts_and_chunks_of_their_own() {
     let (acme, linked, frozen) = (&open.account, container("linked"), container("frozen"));
     let link = || stones.link_object(&o).to(acme, &linked, &o).condition(Condition::Absent);
     let first = link().delete_at(Some(tomorrow())).repeatable([1; 32], 1).await.unwrap();
-    assert_eq!((first.tolerance, first.dropped), (2, 0));
     assert_eq!(link().repeatable([1; 32], 2).await.unwrap().version, first.version);
     assert!(matches!(link().await, Err(Error::Precondition(_))));
     let query = UploadsQuery { limit: 9, ..UploadsQuery::default() };
