@@ -75,6 +75,8 @@ impl Cluster {
             command.args([role, "--listen", "127.0.0.1:0", "--json", "--log", "error"]);
             command.arg("--config").arg(&config).arg("--secret").arg(&secret_file);
             command.arg("--data").arg(directory.join(role));
+            // These benches compare chunks with their floors, and remove their files between turns.
+            command.env("CAIRN_SMALL_BYTES", "0");
             command
         };
         let meta = Daemon::start(&mut daemon("meta"))?;

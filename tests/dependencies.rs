@@ -62,6 +62,8 @@ fn metadata_and_chunk_servers_know_nothing_of_each_other_and_nothing_knows_the_b
     let uses = |krate: &str, other: &str| all[krate].iter().any(|d| d == other);
     assert!(!uses("meta", "chunk") && !uses("chunk", "meta"));
     assert!(!uses("cairn-client", "chunk") && !uses("cairn-client", "meta"));
+    assert!(!uses("meta", "cairn-client") && !uses("packer", "chunk"));
+    assert!(all.keys().all(|krate| uses(krate, "packer") == (krate == "cairn")));
     assert!(all.values().flatten().all(|d| d != "cairn"));
     assert!(uses("cairn", "meta"), "the check sees dependencies at all");
 }

@@ -21,12 +21,14 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         // Bodies of raft messages and snapshots are passed on, not copied.
         .bytes(".cairn.v1.RaftMessage.payload")
         .bytes(".cairn.v1.SnapshotPart.data")
-        // Keys and tokens are never printed.
+        .bytes(".cairn.v1.SmallBytes.bytes")
+        // Keys, tokens and contents are never printed.
         .skip_debug([
             ".cairn.v1.CreateAccessKeyRequest",
             ".cairn.v1.LoginRequest",
             ".cairn.v1.LoginResponse",
             ".cairn.v1.PutUserRequest",
+            ".cairn.v1.SmallBytes",
         ])
         .compile_fds(descriptors)?;
     Ok(())

@@ -22,7 +22,7 @@ async fn put(client: &Client, name: &str, policy: &str, bytes: Vec<u8>) {
     let put = client.put_object(&account, &container, &object, Source::from(bytes));
     let stored = within(PATIENCE, name, put.policy(policy.parse().unwrap())).await.unwrap();
     assert_eq!((stored.size, stored.dropped), (size, 0), "{name}");
-    // What has no chunks loses none.
+    // An empty content has no chunks to lose.
     assert!(stored.tolerance == 3 || size == 0, "{name}: {}", stored.tolerance);
 }
 
@@ -49,7 +49,7 @@ fn check_large(store: &Store, large: &[u8]) {
 #[test]
 fn every_length_is_read_whole_and_with_any_three_volumes_lost() {
     let scene = Scene::new();
-    let mut cluster = Cluster::start(&scene, 3, &[3, 3, 3]);
+    let mut cluster = Cluster::without_packs(&scene, 3, &[3, 3, 3]);
     let client = cluster.store.client(Duration::from_secs(30));
     let mut shapes: Vec<(usize, &str)> =
         [0, 1, 1023, 65_535, 65_536, 65_537, STRIPE - 1, STRIPE, STRIPE + 1]

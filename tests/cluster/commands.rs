@@ -54,7 +54,7 @@ fn one_that_fails_does_not_stop_the_others() {
 fn what_is_missing_or_wrong_is_called_by_its_name() {
     let scene = Scene::new();
     let (_server, store) = server(&scene);
-    let file = scene.file("file", b"some bytes");
+    let file = scene.file("file", &content(1, 20_000));
     let f = file.to_str().unwrap();
     store.cli(&["object", "put", "c", "o", f]).ok();
     for line in
@@ -151,7 +151,7 @@ fn space_is_counted_once_and_a_reserve_holds_for_volumes() {
     };
     let mut full = chunk("full", "secret", &["--reserve", "1PiB"]);
     full.ready();
-    let file = scene.file("file", b"some bytes");
+    let file = scene.file("file", &content(1, 20_000));
     let put = ["object", "put", "c", "o", file.to_str().unwrap(), "--policy", "THREECOPIES"];
     eventually("the volume is known to be full", PATIENCE, || {
         let problems = cluster.store.status()["problems"].to_string();

@@ -53,7 +53,8 @@ fn every_data_command_prints_documents_with_the_keys_promised() {
     has(json("container show c"), &format!("{container} {shown}"));
 
     let object = "account container object";
-    let stored = "etag content version size total hash md5 policy tolerance dropped failures";
+    let stored =
+        "etag content version size total hash md5 policy tolerance dropped failures waiting";
     has(json(&format!("object put c o {f}")), &format!("{object} {stored}"));
     has(json(&format!("object put c o {f} --append --perfdata")), &format!("{object} perfdata"));
     let tree = "account container directory transferred transferred_bytes unchanged \
@@ -75,7 +76,7 @@ fn every_data_command_prints_documents_with_the_keys_promised() {
         assert!(got.get(key).is_some(), "{key} is not in {got}");
     }
     let located =
-        has(json("object locate c o --chunk-info"), &format!("{object} version size policy"));
+        has(json("object locate c o --chunk-info"), &format!("{object} version size policy small"));
     for chunk in located[0]["chunks"].as_array().unwrap() {
         let keys = "extent metachunk position chunk metachunk_length volume address location up \
                     state bytes footer";
@@ -107,6 +108,7 @@ fn every_data_command_prints_documents_with_the_keys_promised() {
     for (part, keys) in [
         (&status["nodes"][0], "id address version leads error"),
         (&status["partitions"][0], "id leader replicas term applied"),
+        (&status["waiting"], "contents bytes oldest_seconds trouble"),
         (&status["volumes"], "up down locked draining out"),
         (
             &status["repairs"],

@@ -185,7 +185,7 @@ fn a_request_is_found_in_the_logs_of_servers_by_its_trace_id() {
     let (account, container, object) = names("c", "o");
     let order = client.traced("order-7".parse().unwrap());
     scene.run(async {
-        let put = order.put_object(&account, &container, &object, "some bytes");
+        let put = order.put_object(&account, &container, &object, content(1, 20_000));
         put.policy("TWOCOPIES".parse().unwrap()).await.unwrap();
         client.get_object(&account, &container, &object).await.unwrap().bytes().await.unwrap();
         let none = "none".parse().unwrap();

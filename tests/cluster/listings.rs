@@ -69,7 +69,8 @@ fn files(volumes: &[PathBuf]) -> usize {
 #[test]
 fn objects_are_listed_counted_and_deleted_to_the_last_file() {
     let scene = Scene::new();
-    let arguments = server_arguments(&scene, &scene.path("data"));
+    let mut arguments = server_arguments(&scene, &scene.path("data"));
+    arguments.push("--small-bytes=0".to_owned());
     let mut server = scene.daemon("server", &arguments);
     let ready = server.ready();
     let store = Store { credentials: ready["credentials"].as_str().unwrap().into() };

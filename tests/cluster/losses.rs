@@ -99,7 +99,7 @@ fn an_upload_outlives_a_server_that_stops_or_dies_in_its_middle() {
 #[test]
 fn an_upload_that_loses_its_quorum_fails_and_leaves_what_was_there() {
     let scene = Scene::new();
-    let mut cluster = Cluster::start(&scene, 1, &[5, 4]);
+    let mut cluster = Cluster::without_packs(&scene, 1, &[5, 4]);
     let before = scene.file("before", b"what was there");
     let arguments = ["object", "put", "c", "o", before.to_str().unwrap(), "--policy", "EC63"];
     cluster.store.cli(&arguments).ok();

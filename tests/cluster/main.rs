@@ -33,6 +33,7 @@ mod released;
 mod repair;
 mod replicas;
 mod server;
+mod small;
 mod status;
 mod tables;
 mod trees;

@@ -7,7 +7,7 @@ use std::time::Instant;
 fn daemons_tell_of_themselves_and_end_when_told() {
     let scene = Scene::new();
     let mut cluster = Cluster::start(&scene, 3, &[2, 1]);
-    let bytes = scene.file("some", b"some bytes");
+    let bytes = scene.file("some", &[7; 20_000]);
     let some = bytes.to_str().unwrap();
     cluster.store.cli(&["object", "put", "c", "o", some, "--policy", "THREECOPIES"]).ok();
     for role in cluster.roles() {

@@ -40,6 +40,7 @@ const LAST_WORDS: Duration = Duration::from_millis(100);
 const LIFE: std::ops::Range<u64> = 300..4_000;
 
 /// Little room, and snapshots after little, so that logs are cut in the few seconds of a life.
+/// Packs are written and merged all the time.
 const CONFIG: &str = r#"
 [metadata]
 partitions = 4
@@ -47,6 +48,8 @@ delete_grace = "200ms"
 volume_silence = "3s"
 reserve = "16MiB"
 snapshot_log = "16KiB"
+pack_after = "300ms"
+pack_grace = 0
 "#;
 
 /// What clients did to a store that loses power, and what is known to be whole in it.
@@ -87,14 +90,15 @@ impl Past {
         let mut wrong = Vec::new();
         for (container, object) in self.mixed.places() {
             let (account, container, object) = names(&container, &object);
-            let located = match client.locate_object(&account, &container, &object).await {
-                Ok(located) => located,
+            let place = || client.place_of_object(&account, &container, &object);
+            let placed = match place().await {
+                Ok(placed) => placed,
                 Err(error) => {
                     wrong.push(format!("{container}/{object} cannot be located: {error}"));
                     continue;
                 }
             };
-            for LocatedChunk { name, volume, .. } in located.chunks {
+            for LocatedChunk { name, volume, .. } in placed.located.chunks {
                 let Some(volume) = volume else { continue };
                 if !self.verified.insert(name.to_string()) {
                     continue;
@@ -104,7 +108,10 @@ impl Past {
                 let request = VerifyChunkRequest { volume: volume.id.0, chunk: name.to_string() };
                 let answer = VolumesClient::new(channel.unwrap()).verify_chunk(request).await;
                 let answer = answer.unwrap().into_inner();
-                if answer.verdict() != Verdict::Whole {
+                // A pack may have been merged into another meanwhile.
+                if answer.verdict() != Verdict::Whole
+                    && place().await.unwrap().small == placed.small
+                {
                     let why = (answer.verdict(), &answer.reason);
                     wrong.push(format!("{container}/{object}: chunk {name} is {why:?}"));
                 }

@@ -10,8 +10,10 @@ use std::{path::Path, process::Command};
 const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released");
 
 /// A new store that is healthy, and the line that its server printed.
-fn server(scene: &Scene) -> (Daemon, Value) {
-    let mut server = scene.daemon("server", &server_arguments(scene, &scene.path("data")));
+fn server(scene: &Scene, flags: &[&str]) -> (Daemon, Value) {
+    let mut arguments = server_arguments(scene, &scene.path("data"));
+    arguments.extend(flags.iter().map(|&flag| flag.to_owned()));
+    let mut server = scene.daemon("server", &arguments);
     let ready = server.ready();
     Store { credentials: ready["credentials"].as_str().unwrap().into() }.wait_until_healthy();
     (server, ready)
@@ -31,13 +33,23 @@ fn a_store_of_the_first_release_opens_and_answers_as_before() {
     assert!(checked.status.success(), "{}", said.concat());
 }
 
+#[test]
+fn commands_print_every_field_that_those_of_the_first_release_printed() {
+    play(&["--small-bytes=0"], &[]);
+}
+
+#[test]
+fn small_contents_change_only_the_values_that_tell_of_chunks() {
+    play(&[], &["tolerance.", "dropped.", "failures.", "chunks.", "healthy.", "problems."]);
+}
+
 /// Plays `session.txt`, which was recorded with the first release: the line of the server, then
 /// commands (`$`), each with the JSON documents that it printed. There `"string"` and `"number"`
 /// stand for any such value, null for any value, and long lists are cut to their first entry.
-#[test]
-fn commands_print_every_field_that_those_of_the_first_release_printed() {
+/// The fields in `other_values` must be there, with any value.
+fn play(flags: &[&str], other_values: &[&str]) {
     let scene = Scene::new();
-    let (_server, ready) = server(&scene);
+    let (_server, ready) = server(&scene, flags);
     let binaries = Path::new(env!("CARGO_BIN_EXE_cairn")).parent().unwrap();
     let path = format!("{}:{}", binaries.display(), std::env::var("PATH").unwrap());
     let run = |command: &str| -> Vec<Value> {
@@ -54,7 +66,8 @@ fn commands_print_every_field_that_those_of_the_first_release_printed() {
             continue;
         }
         let now = printed.next().unwrap_or_default();
-        let lost = lost(&serde_json::from_str(line).unwrap(), &now);
+        let mut lost = lost(&serde_json::from_str(line).unwrap(), &now);
+        lost.retain(|lost| !other_values.iter().any(|field| lost.starts_with(field)));
         assert!(lost.is_empty(), "{command}: {lost:#?} in {now}");
     }
 }

@@ -250,7 +250,7 @@ fn a_rebuild_goes_on_whoever_is_killed() {
 #[test]
 fn rebuilds_race_with_writers_and_with_each_other() {
     let scene = Scene::new();
-    let mut cluster = Cluster::start(&scene, 1, &[5, 5, 1, 1]);
+    let mut cluster = Cluster::without_packs(&scene, 1, &[5, 5, 1, 1]);
     let objects = fill(&cluster, &scene, 24, &["EC63", "THREECOPIES"]);
     let client = cluster.store.client(Duration::from_secs(20));
     let load = Load::start(&scene, &client, 2, "THREECOPIES", 1);

@@ -70,6 +70,8 @@ class Cluster:
         for setting in ("--keep-newest 3", "--versioning paused", "--lock"):
             self.expect_refusal(f"container create early {setting} -a {ACCOUNT}", "cluster upgrade")
         self.expect_refusal(f"container show early -a {ACCOUNT}", "no container")
+        stored = self.new.cli("object", "put", "small", "o", "-", "-a", ACCOUNT, data=b"small")
+        expect(not stored["waiting"], "a cluster that is not raised takes small contents")
 
     def expect_waiting_gateway(self) -> None:
         gateway = self.gateways[1]
@@ -77,6 +79,13 @@ class Cluster:
         expect(not gateway.announced(), "the new gateway says that it serves")
         for reply in (self.new_health.ask("GET", "/health/ready"), self.new.swift.ask("GET", ROOT, self.token)):
             expect(reply.status == 503, f"the waiting gateway answers {reply}")
+
+    def expect_old_chunk_servers_to_keep_packs(self) -> None:
+        names = ["small", "o", "-a", ACCOUNT]
+        expect(self.new.cli("object", "put", *names, "-", data=b"packed")["waiting"], "a small content got chunks")
+        eventually("it is packed", lambda: self.new.cli("object", "locate", *names)["chunks"], pause=0.5)
+        for store in (self.new, self.old):
+            expect(store.swift.ok("GET", f"{ROOT}/small/o", self.token)[1] == b"packed", "a gateway misreads a pack")
 
     def fill_for_old_gateway(self) -> None:
         swift, token = self.old.swift, self.token
@@ -121,6 +130,7 @@ def upgrade(old: str, new: str, scratch: str) -> None:
         for count, meta in enumerate(cluster.metas, 1):
             cluster.expect_refusal("cluster upgrade", "older release")
             with under_load(writers):
+                meta.arguments += ("--pack-after=1s",)
                 cluster.replace(meta)
             cluster.expect_no_new_features()
             cluster.compare_hashes(f"{count} of 3 metadata nodes replaced")
@@ -136,6 +146,8 @@ def upgrade(old: str, new: str, scratch: str) -> None:
             gateways[:] = [cluster.new.swift]
             cluster.expect_old_gateway_to_spare_versions()
         print(f"raised to level {levels['to']}: the new gateway waited, the old one spares versions", flush=True)
+
+        cluster.expect_old_chunk_servers_to_keep_packs()
 
         with under_load(writers):
             cluster.replace(cluster.gateways[0])

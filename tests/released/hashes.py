@@ -1,6 +1,6 @@
 """Compares the state hashes of replicas.
 
-The first release tells them to no caller, so they are read from snapshot files (`crates/meta/src/raft/snapshot.rs`).
+The first release tells them to no caller, so they are read from snapshot files (`crates/meta/src/raft/snapshot/`).
 With `--snapshot-log 1` a node takes a snapshot of every changed partition each ten seconds.
 """
 
@@ -13,19 +13,41 @@ from processes import Failed, Store, eventually, expect
 DIGEST = b"\x02"
 
 
+def number(file: io.BytesIO, length: int = 4) -> int:
+    return int.from_bytes(file.read(length), "little")
+
+
+def decompress(block: bytes) -> bytes:
+    """The bytes of a block of LZ4 that begins with their length."""
+    file, out = io.BytesIO(block), bytearray()
+
+    def extended(length: int) -> int:
+        more = 255 if length == 15 else 0
+        while more == 255:
+            length += (more := number(file, 1))
+        return length
+
+    size = number(file)
+    while True:
+        token = number(file, 1)
+        out += file.read(extended(token >> 4))
+        if len(out) >= size:
+            return bytes(out)
+        distance = number(file, 2)
+        for _ in range(extended(token & 15) + 4):
+            out.append(out[-distance])
+
+
 def state_hash(snapshot: bytes) -> str:
     file = io.BytesIO(snapshot)
-
-    def number() -> int:
-        return int.from_bytes(file.read(4), "little")
-
-    expect(file.read(8) == b"CAIRNSP1", "a snapshot has an unknown format")
-    file.read(number())
-    while length := number():
-        _checksum = number()
-        end = file.tell() + length
-        while file.tell() < end:
-            key, value = file.read(number()), file.read(number())
+    magic = file.read(8)
+    expect(magic in (b"CAIRNSP1", b"CAIRNSP2"), "a snapshot has an unknown format")
+    file.read(number(file))
+    while length := number(file):
+        _checksum, block = number(file), file.read(length)
+        pairs = io.BytesIO(block if magic == b"CAIRNSP1" else decompress(block))
+        while key := pairs.read(number(pairs)):
+            value = pairs.read(number(pairs))
             if key == DIGEST:
                 return value.hex()
     raise Failed("a snapshot has no state hash")

@@ -10,11 +10,18 @@ from pathlib import Path
 
 import cluster
 import single
+import small
 from processes import Failed
 
 RELEASE = "9e4b56e"
 TREE = Path(__file__).resolve().parents[2]
-PARTS = {"cluster": cluster.upgrade, "unraised": single.unraised, "back": single.back, "kills": single.kills}
+PARTS = {
+    "cluster": cluster.upgrade,
+    "unraised": single.unraised,
+    "back": single.back,
+    "kills": single.kills,
+    "small": small.old_clients,
+}
 
 
 def build(source: Path, target: Path) -> Path:

@@ -53,10 +53,10 @@ fn main() -> ExitCode {
 async fn run(cli: Cli, output: Output) -> anyhow::Result<Exit> {
     let Cli { global, command, .. } = cli;
     match command {
-        Command::Server(args) => daemon::server(&global, args, output).await?,
+        Command::Server(args) => daemon::server(&global, *args, output).await?,
         Command::Meta(args) => daemon::meta(&global, args, output).await?,
         Command::Chunk(args) => daemon::chunk(&global, args, output).await?,
-        Command::Gateway(args) => Box::pin(daemon::gateway(&global, args, output)).await?,
+        Command::Gateway(args) => Box::pin(daemon::gateway(&global, *args, output)).await?,
         command => {
             // The command itself reports its errors; the log is for users who ask for it.
             daemon::start_logging(&global, &config::File::default(), "off")?;

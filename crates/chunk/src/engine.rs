@@ -23,6 +23,18 @@ pub trait Engine: Send + Sync + 'static {
     /// Opens a chunk. It stays readable through this handle when it is deleted meanwhile.
     async fn get(&self, name: &ChunkName) -> Result<Arc<dyn ChunkReader>, VolumeError>;
 
+    /// Reads `bytes`, at most [`READ_BYTES`], from `offset`, or fewer where the chunk ends; answers them
+    /// and the chunk's length. A chunk that was lost some seconds ago may still be read, a deleted one not.
+    async fn read_short(
+        &self,
+        name: &ChunkName,
+        offset: u64,
+        bytes: usize,
+    ) -> Result<(Bytes, u64), VolumeError>;
+
+    /// Frees the resources that short reads no longer use. Called every second; never waits.
+    fn tidy(&self);
+
     /// Gives a chunk's bytes a second, independent name; answers their number.
     async fn clone_chunk(&self, from: &ChunkName, to: &ChunkName) -> Result<u64, VolumeError>;
 

@@ -12,11 +12,13 @@
 
 mod changes;
 mod inventory;
+mod kept;
 mod paths;
 mod reader;
 mod temporary;
 mod writer;
 
+pub use kept::KeptCount;
 pub use paths::Paths;
 
 use crate::{
@@ -26,8 +28,10 @@ use crate::{
     health::Health,
 };
 use async_trait::async_trait;
+use bytes::Bytes;
 use disk::{Disk, Space, offload};
 use inventory::Inventory;
+use kept::Kept;
 use model::ChunkName;
 use parking_lot::RwLock;
 use reader::FileReader;
@@ -51,6 +55,7 @@ struct Shared {
     health: Arc<Health>,
     inventory: Inventory,
     buffers: Buffers,
+    kept: Kept,
     next_temporary: AtomicU64,
     /// Whether changes are still allowed. Held for the length of a change: what the inventory
     /// is closed with is complete.
@@ -66,6 +71,7 @@ impl FileEngine {
         paths: Paths,
         health: Arc<Health>,
         buffers: Buffers,
+        kept: KeptCount,
     ) -> io::Result<Self> {
         let disk = seams.disk.clone();
         let temporaries = paths.temporaries();
@@ -79,6 +85,7 @@ impl FileEngine {
             health,
             inventory,
             buffers,
+            kept: Kept::new(kept),
             next_temporary: AtomicU64::new(0),
             open: RwLock::new(true),
         });
@@ -122,6 +129,35 @@ impl Engine for FileEngine {
         let name = *name;
         let reader = self.run(move |shared| FileReader::open(shared, name)).await?;
         Ok(Arc::new(reader))
+    }
+
+    async fn read_short(
+        &self,
+        name: &ChunkName,
+        offset: u64,
+        bytes: usize,
+    ) -> Result<(Bytes, u64), VolumeError> {
+        let name = *name;
+        let kept = FileReader::kept(&self.shared, name);
+        if let Some(reader) = &kept
+            && let Some(read) = reader.read_cached(offset, bytes)
+        {
+            return Ok((read, reader.bytes()));
+        }
+        self.run(move |shared| {
+            let reader = kept.map_or_else(|| FileReader::open_and_keep(shared, name), Ok)?;
+            let read = reader.read_now(offset, bytes).inspect_err(|_| shared.kept.forget(&name))?;
+            Ok((read, reader.bytes()))
+        })
+        .await
+    }
+
+    fn tidy(&self) {
+        let expired = self.shared.kept.take_expired();
+        if !expired.is_empty() {
+            let disk = self.shared.disk.clone();
+            tokio::spawn(async move { offload(&*disk, move || drop(expired)).await });
+        }
     }
 
     async fn clone_chunk(&self, from: &ChunkName, to: &ChunkName) -> Result<u64, VolumeError> {
@@ -180,6 +216,7 @@ impl Engine for FileEngine {
         self.walk.abort();
         let shared = self.shared.clone();
         offload(&*self.shared.disk, move || {
+            shared.kept.clear();
             let mut open = shared.open.write();
             // Closed once: what an index is closed with must not change any more.
             if std::mem::replace(&mut *open, false) {

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `PUT /v1/volumes/{id}/chunks/{name}` | 201, `x-cairn-bytes` |
 //! | `GET` (one `Range: bytes=a-b`) | 200 or 206, the stored bytes |
+//! | the same with `x-cairn-short` | the same, as a [short read](transport::SHORT_READ) |
 //! | `HEAD` | 200, `content-length` |
 //! | `DELETE` | 204, or 404 |
 //! | `COPY` with `destination: {name}` | 201, `x-cairn-bytes` |
@@ -42,7 +43,7 @@ pub struct Handler {
 }
 
 impl HttpHandler for Handler {
-    fn handle(&self, request: Request<hyper::body::Incoming>) -> BoxFuture<'_, Response<Body>> {
+    fn handle(&self, request: Request<Body>) -> BoxFuture<'_, Response<Body>> {
         self.answer(request).boxed()
     }
 }

@@ -85,6 +85,7 @@ pub(crate) async fn open(config: &Config, seams: &Seams) -> Result<Outcome, Open
         cluster: None,
         format: config.format,
         reserve_bytes: config.reserve_bytes,
+        kept: Default::default(),
         buffers: Buffers::default(),
         under_way: Arc::default(),
     };

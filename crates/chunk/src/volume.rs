@@ -5,7 +5,7 @@ use crate::{
     buffers::Buffers,
     engine::Engine,
     error::is_full,
-    files::{FileEngine, Paths},
+    files::{FileEngine, KeptCount, Paths},
     health::Health,
     identity::{Identity, Memory, VOLUME_FORMAT},
     watch,
@@ -81,6 +81,12 @@ impl Volume {
         timeout(SPACE_WITHIN, asked).await.ok()?.ok().flatten()
     }
 
+    /// Looks whether its disk gets on, and closes files that were kept long enough; once a second.
+    pub(crate) fn look(&self) {
+        self.health.look();
+        self.engine.tidy();
+    }
+
     /// Chunks on it, as far as known.
     pub fn chunks(&self) -> u64 {
         self.engine.chunks()
@@ -137,6 +143,7 @@ pub(crate) struct Expected {
     pub(crate) format: bool,
     pub(crate) reserve_bytes: Option<u64>,
     pub(crate) buffers: Buffers,
+    pub(crate) kept: KeptCount,
     /// Counts the requests under way on all volumes.
     pub(crate) under_way: Arc<AtomicUsize>,
 }
@@ -224,12 +231,13 @@ impl Expected {
         let disk = watch::counted(self.seams.disk.clone(), health.calls());
         let seams = Seams { disk: disk.clone(), ..self.seams.clone() };
         let (path, buffers, shared) = (config.path.clone(), self.buffers.clone(), health.clone());
+        let kept = self.kept.clone();
         let (lock, engine) = offload(&*self.seams.disk, move || {
             let lock = seams.disk.lock(&paths.lock()).map_err(|source| match source.kind() {
                 io::ErrorKind::WouldBlock => OpenError::Locked { path: path.clone() },
                 _ => OpenError::Io { action: "lock", path: paths.lock(), source },
             })?;
-            let opened = FileEngine::open(&seams, paths, shared, buffers);
+            let opened = FileEngine::open(&seams, paths, shared, buffers, kept);
             let engine = opened.map_err(|source| OpenError::Io {
                 action: "open the volume",
                 path,

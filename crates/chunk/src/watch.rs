@@ -93,6 +93,11 @@ impl Calls {
         self.changes.look();
     }
 
+    /// Whether the last look found calls that made no progress.
+    fn stand_still(&self) -> bool {
+        self.reads.iter().chain([&self.changes]).any(|calls| calls.still.load(Relaxed) > 0)
+    }
+
     /// Whether the disk answers no reads.
     pub(crate) fn reads_hang(&self) -> bool {
         self.reads.iter().any(Progress::hangs)
@@ -108,7 +113,7 @@ impl Calls {
 pub(crate) async fn run(volumes: Arc<Volumes>) -> Infallible {
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
-        volumes.all().iter().for_each(|volume| volume.health().look());
+        volumes.all().iter().for_each(|volume| volume.look());
     }
 }
 
@@ -173,6 +178,9 @@ impl Disk for Watched {
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>> {
         self.change(|disk| disk.lock(path))
     }
+    fn descriptors(&self) -> u64 {
+        self.disk.descriptors()
+    }
     fn blocks(&self) -> bool {
         self.disk.blocks()
     }
@@ -187,6 +195,11 @@ struct WatchedFile {
 }
 
 impl File for WatchedFile {
+    /// Not counted: bytes from memory say nothing about the disk. A miss can start a read ahead, which
+    /// waits if the disk's queue is full, so a disk that stands still is not asked.
+    fn read_cached(&self, buf: &mut [u8], offset: u64) -> bool {
+        !self.calls.stand_still() && self.file.read_cached(buf, offset)
+    }
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
         self.calls.read(Read::Contents, || self.file.read_at(buf, offset))
     }

@@ -219,3 +219,55 @@ async fn nonsense_is_answered() {
         assert!(json["message"].as_str().unwrap().len() > 10);
     }
 }
+
+async fn short_read(fixture: &Fixture, name: &ChunkName, range: &str) -> support::Answer {
+    let get = request("GET", name).header("range", range).header(transport::SHORT_READ, "1");
+    fixture.send(get.body(Full::new(Bytes::new())).unwrap()).await
+}
+
+#[tokio::test]
+async fn a_short_read_is_answered_like_any_range() {
+    let mut fixture = Fixture::new().await;
+    support::make_volume(&fixture.dir.path().join("real/v1"), 1);
+    let config = support::config(&fixture.dir.path().join("real"), &["v1"]);
+    fixture.server =
+        chunk::ChunkServer::open(config, std::sync::Arc::new(disk::OsDisk)).await.unwrap();
+    let name = name(1);
+    fixture.put(&name, chunk(&name, name.blob, 200_000)).await;
+    let (all, last) = (format!("0-{}", u64::MAX), format!("{0}-{0}", u64::MAX));
+    for range in ["0-0", "7-4102", "9-131096", "199000-210000", "300000-300001", "-5", &all, &last]
+    {
+        let range = format!("bytes={range}");
+        let get = request("GET", &name).header("range", &range);
+        let usual = fixture.send(get.body(Full::new(Bytes::new())).unwrap()).await;
+        // The second one finds the file open.
+        for _ in 0..2 {
+            let short = short_read(&fixture, &name, &range).await;
+            assert_eq!((short.status, &short.headers), (usual.status, &usual.headers), "{range}");
+            assert!(short.body == usual.body, "{range}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_file_that_is_kept_open_hides_no_deletion_and_no_loss() {
+    let fixture = Fixture::new().await;
+    let status = async |n| short_read(&fixture, &name(n), "bytes=0-9").await.status;
+    for n in 1..=3 {
+        fixture.put(&name(n), chunk(&name(n), name(n).blob, 100)).await;
+    }
+    tokio::time::pause();
+    for n in 1..=3 {
+        assert_eq!(status(n).await, StatusCode::PARTIAL_CONTENT);
+    }
+    fixture.send(request("DELETE", &name(1)).body(Full::new(Bytes::new())).unwrap()).await;
+    assert_eq!(status(1).await, StatusCode::NOT_FOUND);
+    for n in 2..=3 {
+        std::fs::remove_file(fixture.paths().chunk(&name(n))).unwrap();
+        assert_eq!(status(n).await, StatusCode::PARTIAL_CONTENT);
+    }
+    assert_eq!(fixture.get(&name(2)).await.status, StatusCode::NOT_FOUND);
+    assert_eq!(status(2).await, StatusCode::NOT_FOUND);
+    tokio::time::advance(std::time::Duration::from_secs(5)).await;
+    assert_eq!(status(3).await, StatusCode::NOT_FOUND);
+}

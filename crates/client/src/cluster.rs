@@ -4,7 +4,9 @@ use crate::{
     Error,
     metadata::{MAX_MESSAGE_BYTES, Metadata, Route, ask},
 };
-use diagnosis::{DiskStatus, NodeStatus, Problem, RepairStatus, ReplicaStatus, SearchStatus};
+use diagnosis::{
+    DiskStatus, NodeStatus, Problem, RepairStatus, ReplicaStatus, SearchStatus, WaitingStatus,
+};
 use futures::{StreamExt, stream};
 use model::{
     AccountName, Administrative, ClusterMap, ContainerName, Node, NodeId, ObjectName, PartitionId,
@@ -249,7 +251,18 @@ fn replica_status(r: v1::node_status::Replica) -> ReplicaStatus {
         repairs: r.repairs.map(repair_status),
         searches: r.searches.into_iter().map(search).collect(),
         level: r.level,
+        waiting: r.waiting.map(waiting_status),
         policies: r.policies.iter().filter_map(|name| name.parse().ok()).collect(),
+    }
+}
+
+fn waiting_status(m: v1::node_status::Waiting) -> WaitingStatus {
+    let v1::node_status::Waiting { contents, bytes, oldest_seconds, trouble } = m;
+    WaitingStatus {
+        contents,
+        bytes,
+        oldest_seconds,
+        trouble: (!trouble.is_empty()).then_some(trouble),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Making a version of durable chunks: the end of uploads and of links.
 
 use crate::{
-    Changed, Error,
+    Changed, Error, VolumeFailure,
     commit_outcome::{abort, conclude_try},
     container::Place,
     leftovers::Leftovers,
@@ -96,7 +96,8 @@ fn is_flat(description: &Description) -> bool {
         && Notes::split(&description.flat_media_type()).1 == description.notes
 }
 
-/// A new version whose chunks are durable.
+/// A new version whose chunks are durable, or whose bytes are in memory.
+#[derive(Clone)]
 pub(crate) struct Commit<'a> {
     pub(crate) place: &'a Place,
     pub(crate) incarnation: u64,
@@ -108,7 +109,8 @@ pub(crate) struct Commit<'a> {
     pub(crate) size: u64,
     pub(crate) hash: Option<Hash>,
     pub(crate) md5: Option<[u8; 16]>,
-    pub(crate) policy: &'a PolicyName,
+    /// Only for a small content may the container choose it.
+    pub(crate) policy: Option<&'a PolicyName>,
 }
 
 /// The answer to a commit.
@@ -117,6 +119,15 @@ pub(crate) struct Committed {
     pub(crate) content: ContentId,
     pub(crate) tolerance: u32,
     pub(crate) dropped: u32,
+    /// Whether the bytes went into the metadata.
+    pub(crate) waiting: bool,
+}
+
+/// A commit, and the way in which its content was written.
+pub(crate) struct NewVersion {
+    pub(crate) committed: Committed,
+    pub(crate) policy: PolicyName,
+    pub(crate) failures: Vec<VolumeFailure>,
 }
 
 impl Committed {
@@ -125,6 +136,7 @@ impl Committed {
             content: ContentId::try_from(&answer.content[..])?,
             tolerance: answer.tolerance,
             dropped: answer.dropped,
+            waiting: answer.size > 0 && answer.blob == BlobId::NONE.0,
             changed: Changed::of(answer)?,
         })
     }
@@ -165,12 +177,30 @@ impl Commit<'_> {
         extents: Vec<Extent>,
         leftovers: &Leftovers,
     ) -> Result<Committed, Error> {
+        let ids = self.request_ids();
+        self.run_as(&ids, None, extents, leftovers).await
+    }
+
+    /// Commits under these ids. `open_since` is the log time of an unanswered try that sent the bytes
+    /// under them.
+    pub(crate) async fn run_as(
+        self,
+        ids: &RequestIds,
+        open_since: Option<u64>,
+        extents: Vec<Extent>,
+        leftovers: &Leftovers,
+    ) -> Result<Committed, Error> {
         let (place, blobs) = (self.place, self.blobs);
-        let (ids, alone) = (self.request_ids(), self.options.this_try.is_none());
+        let alone = self.options.this_try.is_none() && open_since.is_none();
         let repeats = self.options.this_try.is_some_and(|this| this.attempt > 1);
         let request = match new_extents(place, self.incarnation, extents).await {
-            Ok(extents) if self.is_plain() => Request::Plain(Box::new(self.plain(extents))),
-            Ok(extents) => Request::Full(Box::new(self.full(extents))),
+            Ok(extents) if alone && self.is_plain() => {
+                Request::Plain(Box::new(self.plain(extents)))
+            }
+            Ok(extents) => {
+                let first_sent = open_since.unwrap_or(0);
+                Request::Full(Box::new(v1::StoreObjectRequest { first_sent, ..self.full(extents) }))
+            }
             Err(error) => {
                 // No request names the chunks. Without the abort, staged pages stay until they expire.
                 abort(place, blobs).await.ok();
@@ -186,7 +216,7 @@ impl Commit<'_> {
         Committed::of(conclude_try(place, blobs, leftovers, send, is_own, repeats).await?)
     }
 
-    fn request_ids(&self) -> RequestIds {
+    pub(crate) fn request_ids(&self) -> RequestIds {
         // Each try of an encrypted content stores other bytes, but its MD5 is that of the clear text.
         let sum: &[u8] = match (&self.md5, &self.hash) {
             (Some(md5), _) => md5,
@@ -218,7 +248,7 @@ impl Commit<'_> {
             size: self.size,
             hash: self.hash.map(|hash| hash.0.to_vec()),
             md5: self.md5.map(|md5| md5.to_vec()),
-            policy: self.policy.to_string(),
+            policy: self.policy.map(ToString::to_string).unwrap_or_default(),
             content: options.content.map(|content| content.0.to_vec()),
             mode: options.mode.into(),
             delete_at: options.delete_at,
@@ -228,7 +258,7 @@ impl Commit<'_> {
         }
     }
 
-    fn full(self, extents: Vec<v1::NewExtent>) -> v1::StoreObjectRequest {
+    pub(crate) fn full(&self, extents: Vec<v1::NewExtent>) -> v1::StoreObjectRequest {
         let Self { place, options, .. } = self;
         v1::StoreObjectRequest {
             request_id: Vec::new(),
@@ -241,16 +271,17 @@ impl Commit<'_> {
             size: self.size,
             hash: self.hash.map(|hash| hash.0.to_vec()),
             md5: self.md5.map(|md5| md5.to_vec()),
-            policy: self.policy.to_string(),
+            policy: self.policy.map(ToString::to_string).unwrap_or_default(),
             content: options.content.map(|content| content.0.to_vec()),
             mode: options.mode.into(),
             delete_at: options.delete_at,
-            description: Some(self.description.into()),
+            description: Some(self.description.clone().into()),
             conditions: options.all_conditions(),
             rules: rules_to(place.rules),
             lock: lock_to(options.lock),
             protection: options.protection.clone().and_then(protection_to),
             cause: options.cause.clone().map(Into::into),
+            first_sent: 0,
         }
     }
 }

@@ -13,7 +13,6 @@ use crate::{
 use model::{BlobId, ErrorKind};
 use proto::v1::{self, metadata_client::MetadataClient};
 use std::{future::Future, sync::Arc};
-use tokio::time::Instant;
 
 /// Sends the command that names the chunks of `blobs`, and finds out what became of it. `send`
 /// sends the same request, with the same id, each time.
@@ -43,8 +42,7 @@ where
     Fut: Future<Output = Result<T, Error>>,
 {
     let metadata = &place.metadata;
-    let late = || metadata.end().is_some_and(|end| end <= Instant::now());
-    if late() {
+    if metadata.is_late() {
         return Err(Error::DeadlineReached { stage: "writing" });
     }
     // From here on the chunks may be part of a version.
@@ -71,7 +69,8 @@ where
             Err(if outcome_open && repeats {
                 // The abort bars no earlier try, and the lost answer may have been its success.
                 error
-            } else if late() && (outcome_open || error.kind() == ErrorKind::Unavailable) {
+            } else if metadata.is_late() && (outcome_open || error.kind() == ErrorKind::Unavailable)
+            {
                 Error::DeadlineReached { stage: "the commit" }
             } else if outcome_open {
                 Error::unavailable(format!("the write was aborted; {error}"))

@@ -1,14 +1,16 @@
 //! The bytes of an object on their way to the caller.
 
-use crate::{Damages, Error, memory::Room, timings::Stopwatch};
+use crate::{Damages, Error, locate::Found, memory::Room, timings::Stopwatch};
 use bytes::{Bytes, BytesMut};
-use futures::{Stream, StreamExt};
+use futures::{Stream, StreamExt, future::BoxFuture};
 use model::Object;
+use parking_lot::Mutex;
 use std::{
     fmt, io,
     ops::Range,
     pin::Pin,
-    task::{Context, Poll},
+    sync::Arc,
+    task::{Context, Poll, ready},
 };
 use tokio::{
     io::{AsyncRead, AsyncWrite, AsyncWriteExt},
@@ -23,26 +25,33 @@ pub(crate) enum Part {
     Failed(Error),
 }
 
+/// The origin of a download's bytes.
+enum Feed {
+    /// A task reads ahead.
+    Task { object: Box<Object>, parts: mpsc::Receiver<Part>, _task: AbortOnDropHandle<()> },
+    /// A small content is read whole when the stream is first polled. The mutex is never locked: it
+    /// keeps the download `Sync`.
+    Small { found: Arc<Found>, content: Mutex<BoxFuture<'static, Result<Bytes, Error>>> },
+}
+
 /// The content of an object as a stream of bytes, with what is known of the object.
 ///
 /// The stream gives exactly the bytes asked for or ends in an error; a whole content is checked
 /// against its hash before the stream ends. Dropping it cancels the read.
 pub struct Download {
-    object: Object,
+    feed: Feed,
     ranges: Vec<Range<u64>>,
     damages: Damages,
-    parts: mpsc::Receiver<Part>,
     /// What is next, and its room, which is given back when the caller asks for more.
     current: (std::vec::IntoIter<Bytes>, Option<Room>),
     over: bool,
     watch: Stopwatch,
-    _task: AbortOnDropHandle<()>,
 }
 
 impl fmt::Debug for Download {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Download")
-            .field("object", &self.object.entry.name)
+            .field("object", &self.object().entry.name)
             .field("ranges", &self.ranges)
             .finish_non_exhaustive()
     }
@@ -56,9 +65,23 @@ impl Download {
         parts: mpsc::Receiver<Part>,
         task: AbortOnDropHandle<()>,
     ) -> Self {
+        Self::of(Feed::Task { object: Box::new(object), parts, _task: task }, ranges, damages)
+    }
+
+    /// Ranges of a small content. `content` gives all its bytes, verified.
+    pub(crate) fn of_small(
+        found: Arc<Found>,
+        ranges: Vec<Range<u64>>,
+        damages: Damages,
+        content: BoxFuture<'static, Result<Bytes, Error>>,
+    ) -> Self {
+        Self::of(Feed::Small { found, content: Mutex::new(content) }, ranges, damages)
+    }
+
+    fn of(feed: Feed, ranges: Vec<Range<u64>>, damages: Damages) -> Self {
         let current = (Vec::new().into_iter(), None);
         let watch = Stopwatch::start(None);
-        Self { object, ranges, damages, parts, current, over: false, watch, _task: task }
+        Self { feed, ranges, damages, current, over: false, watch }
     }
 
     /// Measures when the first bytes and when the last come.
@@ -68,7 +91,10 @@ impl Download {
 
     /// The object, as [`OpenObject::object`](crate::OpenObject::object).
     pub fn object(&self) -> &Object {
-        &self.object
+        match &self.feed {
+            Feed::Task { object, .. } => object,
+            Feed::Small { found, .. } => &found.object,
+        }
     }
 
     /// The parts of the content that the stream gives, one after the other: as asked for,
@@ -144,7 +170,19 @@ impl Stream for Download {
                 return Poll::Ready(None);
             }
             this.current.1 = None;
-            match std::task::ready!(this.parts.poll_recv(cx)) {
+            let part = match &mut this.feed {
+                Feed::Task { parts, .. } => ready!(parts.poll_recv(cx)),
+                Feed::Small { content, .. } => match ready!(content.get_mut().as_mut().poll(cx)) {
+                    Ok(bytes) => {
+                        let cut = |r: &Range<u64>| bytes.slice(r.start as usize..r.end as usize);
+                        this.current.0 = Vec::from_iter(this.ranges.iter().map(cut)).into_iter();
+                        this.watch.split(|s| &mut s.ttfb);
+                        Some(Part::End)
+                    }
+                    Err(error) => Some(Part::Failed(error)),
+                },
+            };
+            match part {
                 Some(Part::Bytes(bytes, room)) => this.current = (bytes.into_iter(), Some(room)),
                 Some(Part::End) => {
                     this.over = true;

@@ -7,10 +7,12 @@ use crate::{
     changes::{awaitable, names_revision},
     client::Inner,
     container::Place,
-    locate::locate,
+    counters::Counters,
+    locate::{Found, Want, find},
     metadata::ask,
     parts::{Page, Parts, Wanted},
     reader::{self, Contents, ReadContext, Section, Whereabouts},
+    small::SmallRead,
     timings::{Stopwatch, Timings},
 };
 use futures::{
@@ -72,7 +74,8 @@ impl GetObject {
     /// As awaiting it.
     pub async fn open(mut self) -> Result<OpenObject, Error> {
         let watch = Stopwatch::start(self.timings.take());
-        let (object, volumes) = locate(&self.place, &self.object, self.which).await?;
+        let found = Arc::new(find(&self.place, &self.object, self.which, Want::Bytes).await?);
+        let object = &found.object;
         if object.entry.marker {
             return Err(Error::from(model::Error::not_found(
                 Subject::Object,
@@ -81,7 +84,7 @@ impl GetObject {
         }
         watch.split(|s| &mut s.resolve);
         let Self { client, place, cipher_text, .. } = self;
-        Ok(OpenObject { client, place, object, volumes, watch, cipher_text })
+        Ok(OpenObject { client, place, found, watch, cipher_text })
     }
 
     async fn run(mut self) -> Result<Download, Error> {
@@ -95,23 +98,22 @@ impl GetObject {
 pub struct OpenObject {
     client: Arc<Inner>,
     place: Place,
-    object: Object,
-    volumes: Vec<VolumeRef>,
+    found: Arc<Found>,
     watch: Stopwatch,
     cipher_text: bool,
 }
 
 impl OpenObject {
-    /// The object, with its properties. One that is made of parts has no extents here:
-    /// [`Client::locate_object`](crate::Client::locate_object) gives them.
+    /// The object, with its properties. One that is small or made of parts has no extents here:
+    /// [`Client::place_of_object`](crate::Client::place_of_object) gives its chunks.
     pub fn object(&self) -> &Object {
-        &self.object
+        &self.found.object
     }
 
     /// The parts that overlap a range, each with the offset of its first byte in the content. A version
     /// that was not completed from an upload has none.
     pub fn parts(&self, range: Range<u64>) -> BoxStream<'static, Result<(u64, Part), Error>> {
-        let entry = &self.object.entry;
+        let entry = &self.object().entry;
         let Some(parts) = Parts::of(&self.place, entry) else { return stream::empty().boxed() };
         let each = |page: Page| stream::iter(page.parts).map(|it| Ok((it.offset, it.part)));
         let pages = parts.without_tables().pages(range.start..range.end.min(entry.size));
@@ -124,7 +126,7 @@ impl OpenObject {
     /// [`Error::NoSuchObject`] if the version was removed and the deletion grace is over.
     pub async fn part(&self, n: u32) -> Result<Option<(u64, Part)>, Error> {
         let n = u64::from(n);
-        let parts = Parts::of(&self.place, &self.object.entry);
+        let parts = Parts::of(&self.place, &self.object().entry);
         let Some(parts) = parts.filter(|parts| (1..=parts.count).contains(&n)) else {
             return Ok(None);
         };
@@ -140,11 +142,11 @@ impl OpenObject {
         &self,
         ranges: impl IntoIterator<Item = impl Into<ByteRange>>,
     ) -> Result<Download, Error> {
-        if self.object.encryption.is_some() && !self.cipher_text {
-            let name = &self.object.entry.name;
+        if self.object().encryption.is_some() && !self.cipher_text {
+            let name = &self.object().entry.name;
             return Err(Error::invalid(format!("{name} is encrypted: read it through a gateway")));
         }
-        let size = self.object.entry.size;
+        let size = self.object().entry.size;
         let mut wanted = Vec::new();
         for range in ranges {
             wanted.push(range.into().resolve(size)?);
@@ -152,9 +154,26 @@ impl OpenObject {
         if wanted.is_empty() {
             wanted.push(0..size);
         }
-        let (place, volumes) = (self.place.clone(), self.volumes.clone());
-        let download = open(&self.client, place, self.object.clone(), volumes, wanted)?;
+        let Found { object, volumes, small } = &*self.found;
+        let download = match small {
+            Some(_) => self.read_small(wanted),
+            None => {
+                open(&self.client, self.place.clone(), object.clone(), volumes.clone(), wanted)?
+            }
+        };
         Ok(download.timed(self.watch.clone()))
+    }
+
+    fn read_small(&self, ranges: Vec<Range<u64>>) -> Download {
+        let Self { client, place, found, .. } = self.clone();
+        let damages = Damages::default();
+        let (noted, length) = (damages.clone(), ranges.iter().map(|r| r.end - r.start).sum());
+        let content = Box::pin(async move {
+            let bytes = SmallRead::new(&client, &place, &found).noting(noted).run().await?;
+            Counters::add(&client.counters.bytes_read, length);
+            Ok(bytes)
+        });
+        Download::of_small(self.found.clone(), ranges, damages, content)
     }
 }
 
@@ -166,7 +185,7 @@ pub(crate) fn open(
     volumes: Vec<VolumeRef>,
     ranges: Vec<Range<u64>>,
 ) -> Result<Download, Error> {
-    let (name, size) = (object.entry.name.clone(), object.entry.size);
+    let (name, size) = (&object.entry.name, object.entry.size);
     let stored: u64 = object.extents().iter().map(model::Extent::length).sum();
     let parts = Parts::of(&place, &object.entry);
     if parts.is_none() && stored != size {
@@ -175,7 +194,7 @@ pub(crate) fn open(
         )));
     }
     let damages = Damages::default();
-    let version = Arc::new(OfMetadata { place, object: name, version: object.entry.version });
+    let version = Arc::new(OfMetadata::new(place, &object));
     let context = ReadContext {
         servers: client.servers.clone(),
         memory: client.memory.clone(),
@@ -195,16 +214,28 @@ pub(crate) fn open(
 }
 
 /// A version, as the metadata servers know it.
-struct OfMetadata {
+#[derive(Clone)]
+pub(crate) struct OfMetadata {
     place: Place,
     object: ObjectName,
     version: Version,
 }
 
+impl OfMetadata {
+    pub(crate) fn new(place: Place, object: &Object) -> Self {
+        Self { place, object: object.entry.name.clone(), version: object.entry.version }
+    }
+
+    pub(crate) fn find(&self, want: Want) -> BoxFuture<'static, Result<Found, Error>> {
+        let Self { place, object, version } = self.clone();
+        Box::pin(async move { find(&place, &object, Which::Number(version), want).await })
+    }
+}
+
 impl Contents for OfMetadata {
     fn locate(&self) -> BoxFuture<'static, Result<(Object, Vec<VolumeRef>), Error>> {
-        let (place, object, version) = (self.place.clone(), self.object.clone(), self.version);
-        Box::pin(async move { locate(&place, &object, Which::Number(version)).await })
+        let found = self.find(Want::Chunks);
+        Box::pin(async move { found.await.map(|found| (found.object, found.volumes)) })
     }
 
     fn report(&self, damages: Vec<Damage>) -> BoxFuture<'static, Result<(), Error>> {

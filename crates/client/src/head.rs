@@ -5,7 +5,8 @@ use crate::{
     changes::{awaitable, names_revision},
     client::Inner,
     container::Place,
-    locate::{Tables, locate, show, tables},
+    locate::{Found, Tables, Want, find, show, tables},
+    small::{Small, rows},
 };
 use futures::{StreamExt, TryStreamExt, stream};
 use model::{AccountName, ChunkName, ContainerName, Extent, ObjectName, VolumeId, Which};
@@ -14,7 +15,8 @@ use std::{collections::BTreeMap, sync::Arc};
 /// Metachunks asked for at the same time, each at all its chunk servers.
 const METACHUNKS_AT_ONCE: usize = 8;
 
-/// What must be there for an object to count as present.
+/// What must be there for an object to count as present. For a packed content the chunks are those of
+/// its pack, and their servers verify them whole. A content that waits in the metadata needs none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum TrustLevel {
     /// Its metadata; its chunks are not looked at.
@@ -82,9 +84,13 @@ impl HeadObject {
         if self.trust == TrustLevel::Metadata {
             return Ok(!show(&self.place, &self.object, self.which, false).await?.entry.marker);
         }
-        let (object, volumes) = locate(&self.place, &self.object, self.which).await?;
+        let Found { object, volumes, small } =
+            find(&self.place, &self.object, self.which, Want::States).await?;
         if object.entry.marker {
             return Ok(false);
+        }
+        if let Some(small) = small {
+            return self.is_small_there(&small, object.entry.size);
         }
         let mut tables = tables(&self.place, &object, volumes);
         while let Some(some) = tables.try_next().await? {
@@ -93,6 +99,27 @@ impl HeadObject {
             }
         }
         Ok(true)
+    }
+
+    fn is_small_there(&self, small: &Small, size: u64) -> Result<bool, Error> {
+        let Some((pack, range)) = small.in_pack(size) else { return Ok(true) };
+        for (number, _) in rows(pack, range) {
+            let positions = 0..pack.method.width() as u8;
+            let states: Vec<_> = positions.filter_map(|at| small.state(number, at)).collect();
+            if !self.are_enough(&states, self.needed(pack), number)? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Chunks of each metachunk that must be there.
+    fn needed(&self, extent: &Extent) -> usize {
+        match self.trust {
+            TrustLevel::Metadata => 0,
+            TrustLevel::Readable => extent.method.data(),
+            TrustLevel::Complete => extent.method.width(),
+        }
     }
 
     async fn are_there(&self, (extents, volumes): Tables) -> Result<bool, Error> {
@@ -121,11 +148,7 @@ impl HeadObject {
         volumes: &BTreeMap<VolumeId, VolumeRef>,
     ) -> Result<bool, Error> {
         let Some(row) = extent.metachunks.get(number as usize) else { return Ok(false) };
-        let needed = match self.trust {
-            TrustLevel::Metadata => 0,
-            TrustLevel::Readable => extent.method.data(),
-            TrustLevel::Complete => row.volumes.len(),
-        };
+        let needed = self.needed(extent);
         let chunks: Vec<(&VolumeRef, ChunkName)> = (0u8..)
             .zip(&row.volumes)
             .filter_map(|(position, volume)| {
@@ -136,7 +159,10 @@ impl HeadObject {
             return Ok(false);
         }
         let asked = chunks.iter().map(|(volume, name)| self.client.servers.inspect(volume, name));
-        let states = futures::future::join_all(asked).await;
+        self.are_enough(&futures::future::join_all(asked).await, needed, number)
+    }
+
+    fn are_enough(&self, states: &[ChunkState], needed: usize, number: u32) -> Result<bool, Error> {
         let count = |is: fn(&ChunkState) -> bool| states.iter().filter(|s| is(s)).count();
         if count(|s| matches!(s, ChunkState::Present { .. })) >= needed {
             return Ok(true);

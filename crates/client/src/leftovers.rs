@@ -39,6 +39,11 @@ impl Leftovers {
         self.unnamed.lock().extend(chunks);
     }
 
+    /// The content goes on without a chunk that was written.
+    pub(crate) fn disown(&self, chunk: &ChunkName) {
+        self.leave_unnamed(self.chunks.lock().iter().filter(|(_, name)| name == chunk).cloned());
+    }
+
     /// The commit was done: what it does not name goes when this is dropped.
     pub(crate) fn restore_unnamed(&self) {
         let unnamed = std::mem::take(&mut *self.unnamed.lock());

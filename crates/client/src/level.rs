@@ -139,6 +139,7 @@ mod tests {
             deletions_queued: 0,
             repairs_queued: 0,
             repairs: None,
+            waiting: None,
             searches: Vec::new(),
             level: level.unwrap_or_default() + partition,
             policies: Vec::new(),

@@ -85,6 +85,14 @@
 //! # }
 //! ```
 //!
+//! # Small contents
+//!
+//! From feature level 9 on, a content up to the servers' `small_bytes` is stored with one call. It waits
+//! in the metadata ([`Stored::waiting`]) until the servers move it into a pack, and
+//! [`Client::place_of_object`] tells where it is. Every read verifies its whole hash, also for a range.
+//! Links and snapshots copy its bytes. An append, a truncation and [`Client::locate_object`] give it
+//! chunks of its own. While servers decline bytes, the library writes chunks.
+//!
 //! # Programs without async
 //!
 //! There is no second, blocking interface. A program keeps a runtime of tokio beside the client and
@@ -124,6 +132,7 @@
 //!   `steady`, `ending`, `table`, `commit`, `commit_outcome`, `leftovers`: how a content is written.
 //! - `reader`, `metachunk`, `blocks`, `decode`, `download`, `damage`, `health`: how it is read.
 //! - `upload`: uploads made of parts; `parts`: the chunk tables of their versions, by pages.
+//! - `small`: contents that travel in their command and are read from packs.
 //! - `repeat`: the request ids of changes that their caller repeats.
 //! - `copy`: the chunks of a link, copied where they are.
 //! - `servers`: one chunk, one request; `capabilities`: the proofs that it may be sent.
@@ -171,6 +180,8 @@ mod metachunk;
 mod metachunk_writer;
 mod metadata;
 mod object;
+#[doc(hidden)]
+pub mod pack;
 mod parts;
 mod plan;
 mod prepare;
@@ -186,6 +197,7 @@ mod resolve;
 mod revision;
 mod servers;
 mod session;
+mod small;
 mod snapshot;
 mod source;
 mod sparse;
@@ -212,7 +224,8 @@ pub use credentials::Credentials;
 pub use damage::{Damage, DamageKind, Damages};
 pub use delete::{DeleteObject, Deleted};
 pub use diagnosis::{
-    DiskStatus, Kind as ProblemKind, NodeStatus, Problem, RepairStatus, ReplicaStatus, SearchStatus,
+    DiskStatus, Kind as ProblemKind, NodeStatus, Problem, RepairStatus, ReplicaStatus,
+    SearchStatus, WaitingStatus,
 };
 pub use download::Download;
 pub use drain::DrainObject;
@@ -225,7 +238,7 @@ pub use job::Jobs;
 pub use level::Levels;
 pub use link::{Link, LinkObject, Linked};
 pub use list::ListObjects;
-pub use locate::{LocateObject, Located, LocatedChunk};
+pub use locate::{LocateObject, Located, LocatedChunk, PlaceOfObject, Placed};
 pub use lock::LockObject;
 pub use object::{ShowObject, UpdateObject};
 pub use put::{PutObject, Stored};
@@ -258,9 +271,9 @@ pub use model::{
     MAX_PARTS, Metachunk, Method, Node, NodeId, Notes, Object, ObjectEntry, ObjectName, Part,
     Partition, PartitionId, PartitionTable, PartsPage, Pass, Period, Permission, Policy,
     PolicyName, Precondition, Properties, Protection, Removal, Retention, Revision, Role, Rules,
-    Sealed, SecretKey, Slot, SmallObjects, Subject, Tags, TraceId, Upload, UploadId, UploadsPage,
-    UploadsQuery, User, UserKey, UserName, Version, VersionId, Versioning, Via, Volume, VolumeId,
-    Which, WriteId,
+    Sealed, SecretKey, Slot, SmallObjects, SmallPlace, Subject, Tags, TraceId, Upload, UploadId,
+    UploadsPage, UploadsQuery, User, UserKey, UserName, Version, VersionId, Versioning, Via,
+    Volume, VolumeId, Which, WriteId,
 };
 pub use transport::{
     AccessKey, BoxIo, Connect, LocalConnector, SealingKey, SecretError, TcpConnector,

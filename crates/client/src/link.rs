@@ -1,6 +1,7 @@
 //! Linking: an object whose chunks are copies, made where they are, of another's.
 
 mod parts;
+mod small;
 mod source;
 
 pub(crate) use source::Source;
@@ -13,7 +14,7 @@ use crate::{
     container::Place,
     copy::NewNames,
     leftovers::Leftovers,
-    locate::locate,
+    locate::{Found, Want, find},
     parts::Parts,
     prepare::prepare_names,
 };
@@ -28,7 +29,7 @@ use tokio::time::Instant;
 
 impl Client {
     /// Begins a link of an object: an object of its own, with the same bytes, that takes no
-    /// space for them. [`Link::to`] says where.
+    /// space for them, unless they are a small content: that is copied. [`Link::to`] says where.
     pub fn link_object(
         &self,
         account: &AccountName,
@@ -101,6 +102,9 @@ pub struct Linked {
     pub tolerance: u32,
     /// Chunks that are not durable and were queued for repair.
     pub dropped: u32,
+    /// As [`Stored::waiting`](crate::Stored::waiting).
+    #[serde(skip)]
+    pub waiting: bool,
     /// Volumes that failed on the way.
     pub failures: Vec<VolumeFailure>,
 }
@@ -200,25 +204,37 @@ impl LinkObject {
         if let Some(properties) = &self.properties {
             model::check_properties(properties)?;
         }
-        let (object, volumes) =
-            locate(&self.source, &self.source_object, self.source_which).await?;
+        let found = self.find_source(Want::Bytes).await?;
+        let Found { object, volumes, small } = &found;
         if object.entry.marker {
-            return Err(no_content(&object));
+            return Err(no_content(object));
         }
         let description = self.describe(&object.description);
         description.check()?;
-        self.protect(&object)?;
+        self.protect(object)?;
         let (committed, failures) = match Parts::of(&self.source, &object.entry) {
             Some(parts) => Box::pin(self.link_parts(&parts, &object.entry, description)).await?,
+            None if small.is_some() => Box::pin(self.copy_small(&found, description)).await?,
             None => {
-                let source = Source { place: &self.source, object: &object, volumes: &volumes };
+                let source = Source { place: &self.source, object, volumes };
                 self.link_extents(source, description).await?
             }
         };
-        let Committed { changed, content, tolerance, dropped } = committed;
+        let Committed { changed, content, tolerance, dropped, waiting } = committed;
         let Changed { version, id, time, size, .. } = changed;
         let source = object.entry.version;
-        Ok(Linked { content, version, id, time, size, source, tolerance, dropped, failures })
+        Ok(Linked {
+            content,
+            version,
+            id,
+            time,
+            size,
+            source,
+            tolerance,
+            dropped,
+            waiting,
+            failures,
+        })
     }
 
     /// Settles the protection of the link. Its bytes are those of the source, encrypted or not.
@@ -233,18 +249,8 @@ impl LinkObject {
         Ok(())
     }
 
-    /// Makes the first call to the link's container, which is created if that is allowed.
-    async fn in_container<T, Fut>(&self, call: impl Fn() -> Fut) -> Result<T, Error>
-    where
-        Fut: Future<Output = Result<T, Error>>,
-    {
-        match call().await {
-            Err(Error::NoSuchContainer(_) | Error::NoSuchAccount(_)) if self.autocreate => {
-                self.place.create_container().await?;
-                call().await
-            }
-            other => other,
-        }
+    async fn find_source(&self, want: Want) -> Result<Found, Error> {
+        find(&self.source, &self.source_object, self.source_which, want).await
     }
 
     async fn link_extents(
@@ -254,7 +260,7 @@ impl LinkObject {
     ) -> Result<(Committed, Vec<VolumeFailure>), Error> {
         let (count, size) = (source.object.extents().len().max(1), source.object.entry.size);
         let prepare = || prepare_names(&self.place, count, size, Some(&self.object), None);
-        let names = self.in_container(prepare).await?;
+        let names = self.place.with_container(self.autocreate, prepare).await?;
         let leftovers = Leftovers::new(self.client.servers.clone());
         let outcome = self.link(source, description, &names, &leftovers).await;
         if outcome.is_err() {
@@ -274,7 +280,7 @@ impl LinkObject {
         match copied {
             // The source is gone, and another version may have taken its place.
             Err(Error::NoSuchObject(_)) if self.source_which.number().is_none() => {
-                locate(&self.source, &self.source_object, self.source_which).await?;
+                self.find_source(Want::Place).await?;
                 Err(changed(&self.source_object))
             }
             outcome => outcome,
@@ -289,20 +295,25 @@ impl LinkObject {
         leftovers: &Leftovers,
     ) -> Result<(Committed, Vec<VolumeFailure>), Error> {
         let (extents, failures) = self.copy(source.copy(&self.client, names, leftovers)).await?;
-        let entry = &source.object.entry;
-        let commit = Commit {
+        let commit = self.commit(source.object, description);
+        let commit = Commit { incarnation: names.incarnation, blobs: &names.blobs, ..commit };
+        Ok((commit.run(extents, leftovers).await?, failures))
+    }
+
+    /// The commit, without incarnation and blobs.
+    fn commit<'a>(&'a self, source: &'a Object, description: Description) -> Commit<'a> {
+        Commit {
             place: &self.place,
-            incarnation: names.incarnation,
+            incarnation: 0,
             object: &self.object,
             options: &self.options,
             description,
-            blobs: &names.blobs,
-            size: entry.size,
-            hash: entry.hash,
-            md5: entry.md5,
-            policy: &entry.policy,
-        };
-        Ok((commit.run(extents, leftovers).await?, failures))
+            blobs: &[],
+            size: source.entry.size,
+            hash: source.entry.hash,
+            md5: source.entry.md5,
+            policy: Some(&source.entry.policy),
+        }
     }
 
     /// The description of the link, given that of its source.

@@ -1,32 +1,45 @@
 //! Where the chunks of objects are, and whether they are there.
 
+mod found;
+
+pub(crate) use found::{Found, Want, find, locate, show};
+
 use crate::{
     ChunkState, Client, Error, VolumeRef,
-    capabilities::volumes_with_capabilities,
     changes::{awaitable, names_revision},
     client::Inner,
     container::Place,
-    level::REVISIONS,
-    metadata::ask,
     parts::{Page, Parts},
+    small::rows,
 };
 use futures::{
     StreamExt, TryStreamExt,
     stream::{self, BoxStream},
 };
 use model::{
-    AccountName, Body, ChunkName, ContainerName, Extent, Object, ObjectName, VolumeId, Which,
-};
-use proto::{
-    convert::rules_to,
-    v1::{self, metadata_client::MetadataClient},
+    AccountName, Body, ChunkName, ContainerName, Extent, Object, ObjectName, SmallPlace, VolumeId,
+    Which,
 };
 use serde::Serialize;
-use std::{collections::BTreeMap, sync::Arc};
-use tokio::time::Instant;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 impl Client {
-    /// Where the chunks of an object are.
+    /// Where the content of an object is: in chunks of its own, in a pack, or in the metadata. The call
+    /// changes nothing.
+    pub fn place_of_object(
+        &self,
+        account: &AccountName,
+        container: &ContainerName,
+        object: &ObjectName,
+    ) -> PlaceOfObject {
+        PlaceOfObject {
+            locate: self.locate_object(account, container, object),
+            which: Which::Current,
+        }
+    }
+
+    /// Where the chunks of an object are. A small content is given chunks of its own first, and keeps
+    /// them; [`Self::place_of_object`] leaves it where it is.
     pub fn locate_object(
         &self,
         account: &AccountName,
@@ -41,60 +54,6 @@ impl Client {
             ask_servers: false,
         }
     }
-}
-
-fn request(place: &Place, object: &ObjectName, which: Which) -> v1::LocateRequest {
-    v1::LocateRequest {
-        account: place.account.to_string(),
-        container: place.container.to_string(),
-        object: object.to_string(),
-        version: which.number().map(|v| v.0),
-        null: which == Which::Null,
-        rules: rules_to(place.rules),
-        markers: false,
-        pages: true,
-        cipher_text: true,
-    }
-}
-
-/// A revision of an object without its chunk tables. With `markers`, a delete marker is found in
-/// place of the current version.
-pub(crate) async fn show(
-    place: &Place,
-    object: &ObjectName,
-    which: Which,
-    markers: bool,
-) -> Result<Object, Error> {
-    let request = v1::LocateRequest { markers, ..request(place, object, which) };
-    let (metadata, route) = (&place.metadata, place.route());
-    let answer = if request.null || markers {
-        ask!(metadata, route, Read, MetadataClient::show_revision, request, REVISIONS).await?
-    } else {
-        ask!(metadata, route, Read, MetadataClient::show_object, request).await?
-    };
-    Ok(answer.try_into()?)
-}
-
-/// A version of an object and where its volumes are reached. One that is made of parts comes without
-/// extents: [`tables`] and [`Parts`] have them.
-pub(crate) async fn locate(
-    place: &Place,
-    object: &ObjectName,
-    which: Which,
-) -> Result<(Object, Vec<VolumeRef>), Error> {
-    let request = request(place, object, which);
-    let (metadata, route, asked) = (&place.metadata, place.route(), Instant::now());
-    let answer = if request.null {
-        ask!(metadata, route, Read, MetadataClient::locate_revision, request, REVISIONS).await?
-    } else {
-        ask!(metadata, route, Read, MetadataClient::locate, request).await?
-    };
-    let object = answer
-        .object
-        .ok_or_else(|| Error::internal("an object was located without being described"))?;
-    let (given, seconds) = (answer.capabilities, answer.capability_seconds);
-    let volumes = volumes_with_capabilities(answer.volumes, given, seconds, asked);
-    Ok((object.try_into()?, volumes))
 }
 
 /// Extents that follow each other, and their volumes with the capabilities to read them.
@@ -150,6 +109,61 @@ pub struct LocateObject {
 awaitable!(LocateObject => Located);
 names_revision!(LocateObject);
 
+/// The place of a content.
+#[derive(Debug, Clone, Serialize)]
+pub struct Placed {
+    /// The place of a small content; `None` for one that is empty or has chunks of its own.
+    pub small: Option<SmallPlace>,
+    /// How long a waiting content has waited for a pack.
+    pub waited: Option<Duration>,
+    /// The object and its chunks. A waiting content has none. A packed one has those of the pack's
+    /// metachunks that hold it, and the object has no extents.
+    pub located: Located,
+}
+
+/// Tells the place of a content when awaited.
+#[must_use = "nothing happens until it is awaited"]
+pub struct PlaceOfObject {
+    locate: LocateObject,
+    which: Which,
+}
+
+awaitable!(PlaceOfObject => Placed);
+names_revision!(PlaceOfObject);
+
+impl PlaceOfObject {
+    /// As [`LocateObject::ask_servers`]. The chunks of a pack are verified whole, and come without
+    /// footers.
+    pub fn ask_servers(self, ask: bool) -> Self {
+        Self { locate: self.locate.ask_servers(ask), ..self }
+    }
+
+    async fn run(self) -> Result<Placed, Error> {
+        let locate = self.locate;
+        let want = if locate.ask_servers { Want::States } else { Want::Place };
+        let Found { object, volumes, small } =
+            find(&locate.place, &locate.object, self.which, want).await?;
+        let Some(small) = small else {
+            let located = locate.own_chunks(object, volumes).await?;
+            return Ok(Placed { small: None, waited: None, located });
+        };
+        let mut chunks = Vec::new();
+        if let Some((pack, range)) = small.in_pack(object.entry.size) {
+            let numbers: Vec<_> = rows(pack, range).map(|(number, _)| number).collect();
+            chunks = chunks_of(0, std::slice::from_ref(pack), volumes);
+            chunks.retain(|chunk| numbers.contains(&chunk.name.metachunk));
+        }
+        for chunk in &mut chunks {
+            chunk.state = small.state(chunk.name.metachunk, chunk.name.position);
+        }
+        Ok(Placed {
+            small: Some(small.place),
+            waited: small.waited,
+            located: Located { object, chunks },
+        })
+    }
+}
+
 /// Chunk servers asked at the same time.
 const ASKED_AT_ONCE: usize = 32;
 
@@ -162,7 +176,15 @@ impl LocateObject {
     }
 
     async fn run(self) -> Result<Located, Error> {
-        let (mut object, volumes) = locate(&self.place, &self.object, self.which).await?;
+        let (object, volumes) = locate(&self.place, &self.object, self.which).await?;
+        self.own_chunks(object, volumes).await
+    }
+
+    async fn own_chunks(
+        &self,
+        mut object: Object,
+        volumes: Vec<VolumeRef>,
+    ) -> Result<Located, Error> {
         let mut tables = tables(&self.place, &object, volumes);
         let (mut all, mut chunks) = (Vec::new(), Vec::new());
         while let Some((extents, volumes)) = tables.try_next().await? {
@@ -177,10 +199,9 @@ impl LocateObject {
 
     async fn with_states(&self, mut chunks: Vec<LocatedChunk>) -> Vec<LocatedChunk> {
         if self.ask_servers {
-            let servers = &self.client.servers;
             let asked = |mut chunk: LocatedChunk| async move {
                 if let Some(volume) = &chunk.volume {
-                    chunk.state = Some(servers.inspect(volume, &chunk.name).await);
+                    chunk.state = Some(self.client.servers.inspect(volume, &chunk.name).await);
                 }
                 chunk
             };

@@ -5,6 +5,7 @@
 //! a second may hang or be at work: the others are asked as well, and the first answer counts. A
 //! repeated mutation carries the same request id, so servers apply it once.
 
+mod intake;
 mod map;
 mod refusal;
 mod turns;
@@ -42,6 +43,15 @@ pub(crate) enum Route {
     Slot(Slot),
     /// This partition.
     Partition(PartitionId),
+}
+
+impl Route {
+    fn partition(self, map: &ClusterMap) -> PartitionId {
+        match self {
+            Self::Slot(slot) => map.slots.partition_of(slot),
+            Self::Partition(partition) => partition,
+        }
+    }
 }
 
 /// The leader of the directory.
@@ -88,20 +98,32 @@ pub(crate) fn with_level<T>(message: T) -> Request<T> {
 
 /// The metadata servers of a cluster, as a client sees them.
 pub(crate) struct Metadata {
-    connector: Arc<dyn Connect>,
-    session: Arc<Session>,
-    seeds: Arc<[String]>,
-    deadline: Duration,
+    shared: Arc<Shared>,
     /// The request of the application that all calls are for, if it was said.
     trace: Option<TraceId>,
     /// When every call must have ended, whatever the deadline of one of them.
     end: Option<Instant>,
+}
+
+impl std::ops::Deref for Metadata {
+    type Target = Shared;
+    fn deref(&self) -> &Shared {
+        &self.shared
+    }
+}
+
+/// The state that a client shares with those derived from it. A gateway derives one for each request.
+pub(crate) struct Shared {
+    connector: Arc<dyn Connect>,
+    session: Arc<Session>,
+    seeds: Arc<[String]>,
+    deadline: Duration,
     random: Random,
-    channels: Arc<Mutex<BTreeMap<String, transport::Channel>>>,
-    leaders: Arc<Mutex<BTreeMap<PartitionId, String>>>,
+    channels: Mutex<BTreeMap<String, transport::Channel>>,
+    leaders: Mutex<BTreeMap<PartitionId, String>>,
     /// Servers that left their last call unanswered for [`SILENCE`]. They are asked last.
-    silent: Arc<Mutex<BTreeSet<String>>>,
-    map: Arc<Mutex<CachedMap>>,
+    silent: Mutex<BTreeSet<String>>,
+    map: Mutex<CachedMap>,
     /// The cluster's time, as the maps told it.
     pub(crate) time: ClusterTime,
 }
@@ -114,20 +136,19 @@ impl Metadata {
         deadline: Duration,
         random: Random,
     ) -> Self {
-        Self {
+        let shared = Shared {
             connector,
             session,
             seeds: seeds.into(),
             deadline,
-            trace: None,
-            end: None,
             random,
-            channels: Arc::default(),
-            leaders: Arc::default(),
-            silent: Arc::default(),
-            map: Arc::default(),
+            channels: Mutex::default(),
+            leaders: Mutex::default(),
+            silent: Mutex::default(),
+            map: Mutex::default(),
             time: ClusterTime::default(),
-        }
+        };
+        Self { shared: Arc::new(shared), trace: None, end: None }
     }
 
     /// Every metadata node known, in turn by chance.
@@ -162,25 +183,22 @@ impl Metadata {
     }
 
     fn ending(&self, end: Option<Instant>) -> Self {
-        Self {
-            connector: self.connector.clone(),
-            session: self.session.clone(),
-            seeds: self.seeds.clone(),
-            deadline: self.deadline,
-            trace: self.trace.clone(),
-            end,
-            random: self.random.clone(),
-            channels: self.channels.clone(),
-            leaders: self.leaders.clone(),
-            silent: self.silent.clone(),
-            map: self.map.clone(),
-            time: self.time.clone(),
-        }
+        Self { shared: self.shared.clone(), trace: self.trace.clone(), end }
     }
 
     /// When its calls must have ended, if that was said.
     pub(crate) fn end(&self) -> Option<Instant> {
         self.end
+    }
+
+    /// Whether that time has passed.
+    pub(crate) fn is_late(&self) -> bool {
+        self.end.is_some_and(|end| end <= Instant::now())
+    }
+
+    /// The error for a refusal that came inside an answer.
+    pub(crate) fn refusal(&self, failure: proto::v1::Failure) -> Error {
+        Error::from(model::Error::from(failure)).traced(self.trace.as_ref())
     }
 
     /// When a call that begins now is given up.
@@ -233,10 +251,7 @@ impl Metadata {
         // The map may change while the call goes on.
         let place = || {
             let map = self.known_map().unwrap_or_else(|| first.clone());
-            let partition = match route {
-                Route::Slot(slot) => map.slots.partition_of(slot),
-                Route::Partition(partition) => partition,
-            };
+            let partition = route.partition(&map);
             (map, partition)
         };
         let start = self.random.below(1 << 16) as usize;

@@ -63,6 +63,12 @@ impl MetadataPlacer {
         }
     }
 
+    /// The first prepare of an object, within the deadline of its write.
+    pub(crate) async fn begin(&self, autocreate: bool) -> Result<Prepared, Error> {
+        let prepare = || self.prepare(first_count(self.size), Vec::new());
+        self.place.in_time("preparing", self.place.with_container(autocreate, prepare)).await
+    }
+
     pub(crate) async fn prepare(
         &self,
         count: u32,
@@ -162,7 +168,7 @@ impl Placer for MetadataPlacer {
 }
 
 impl Prepared {
-    fn new(m: v1::PrepareResponse, asked: Instant) -> Result<Self, Error> {
+    pub(crate) fn new(m: v1::PrepareResponse, asked: Instant) -> Result<Self, Error> {
         let policy: Policy = m
             .policy
             .ok_or_else(|| Error::internal("a prepare was answered without a policy"))?

@@ -1,23 +1,20 @@
-//! Storing an object: prepare, write, commit.
+//! Storing an object: the options and the result.
+
+mod upload;
 
 use crate::{
     Error, VolumeFailure,
     changes::{awaitable, of_a_request, takes_conditions, takes_properties},
     client::{Defaults, Inner},
-    commit::{Commit, Committed, Options},
+    commit::Options,
     container::Place,
-    counters::Counters,
-    ending::{AtEnd, Ending, Expected, Uploaded, complete},
-    leftovers::Leftovers,
-    prepare::{MetadataPlacer, Prepared, first_count},
+    ending::{AtEnd, Ending, Uploaded},
     source::Source,
-    timings::{Stopwatch, Timings},
-    writer::Written,
-    writing::Writing,
+    timings::Timings,
 };
 use model::{
-    ContentId, Description, Hash, Lock, ObjectName, Policy, PolicyName, Precondition, Properties,
-    Protection, Rules, Version, VersionId,
+    ContentId, Description, Hash, Lock, ObjectName, PolicyName, Precondition, Properties,
+    Protection, Version, VersionId,
 };
 use proto::v1::CommitMode;
 use serde::Serialize;
@@ -53,6 +50,10 @@ pub struct Stored {
     pub tolerance: u32,
     /// Chunks that are not durable and were queued for repair.
     pub dropped: u32,
+    /// Whether the content is small and waits in the metadata for a pack. Until then it is as durable
+    /// as the metadata, and `tolerance` is at most that of the metadata's replicas.
+    #[serde(skip)]
+    pub waiting: bool,
     /// Volumes that failed on the way.
     pub failures: Vec<VolumeFailure>,
 }
@@ -84,6 +85,7 @@ struct Upload {
     etag: Option<String>,
     md5: bool,
     autocreate: bool,
+    check_first: bool,
     timings: Option<Timings>,
 }
 
@@ -110,6 +112,7 @@ impl PutObject {
             etag: None,
             md5,
             autocreate,
+            check_first: false,
             timings: None,
         };
         Self { source, at_end: None, upload }
@@ -213,6 +216,13 @@ impl PutObject {
         self
     }
 
+    /// Asks whether the container takes the content before any byte of the source is read. Uploads do
+    /// so anyway, except those that are known to be small: for these it costs one more call.
+    pub fn check_first(mut self, check_first: bool) -> Self {
+        self.upload.check_first = check_first;
+        self
+    }
+
     /// The id of the content, which must be new in the container; of an append to an object that
     /// is there, it must be that object's. One is drawn otherwise.
     pub fn content(mut self, content: ContentId) -> Self {
@@ -239,151 +249,7 @@ impl PutObject {
         self
     }
 
-    async fn run(self) -> Result<Stored, Error> {
-        let Self { mut upload, at_end, source } = self;
-        upload.check(at_end.is_some())?;
-        let mut description = upload.options.describe(std::mem::take(&mut upload.properties));
-        description.check()?;
-        let expected = upload.etag.as_deref().map(Expected::parse).transpose()?;
-        let mut watch = Stopwatch::start(upload.timings.clone());
-        upload.place.metadata.map().await?;
-        watch.lap(|s| &mut s.resolve);
-        let source = upload.in_time("reading the source", upload.with_known_size(source)).await?;
-        let prepared = upload.in_time("preparing", upload.prepare(source.size)).await?;
-        watch.lap(|s| &mut s.prepare);
-        let leftovers = Arc::new(Leftovers::new(upload.client.servers.clone()));
-        let md5 = upload.md5 || matches!(expected, Some(Expected::Md5(_)));
-        let outcome = async {
-            let writing = Writing {
-                client: &upload.client,
-                place: &upload.place,
-                object: &upload.object,
-                prepared: &prepared,
-                content: prepared.blob,
-                leftovers: &leftovers,
-                shrinks: false,
-            };
-            let mut written = upload.in_time("writing", writing.run(source, md5)).await?;
-            watch.lap(|s| &mut s.upload);
-            if let Some(expected) = &expected {
-                expected.check(&written)?;
-            }
-            if let Some(at_end) = at_end {
-                complete(at_end, &mut written, &mut description)?;
-            }
-            let stored = upload.commit(&prepared, written, description, &leftovers).await;
-            watch.lap(|s| &mut s.commit);
-            stored
-        }
-        .await;
-        if outcome.is_err() {
-            leftovers.tidy().await;
-        }
-        outcome
-    }
-}
-
-impl Upload {
-    /// Refuses options that the commit could not honour.
-    fn check(&self, at_end: bool) -> Result<(), Error> {
-        let plain = self.options.are_plain() && !at_end && self.place.rules != Some(Rules::Swift);
-        if self.options.mode == CommitMode::Append && !plain {
-            return Err(Error::invalid(
-                "an append takes no description, condition, lock, protection, cause or `at_end`, is not \
-                 repeatable, and does not follow Swift's rules: use a precondition, and describe or \
-                 lock the object afterwards",
-            ));
-        }
-        self.options.check()
-    }
-
-    async fn commit(
-        &self,
-        prepared: &Prepared,
-        written: Written,
-        description: Description,
-        leftovers: &Leftovers,
-    ) -> Result<Stored, Error> {
-        let Written { metachunks, size, hash, md5, failures } = written;
-        let commit = Commit {
-            place: &self.place,
-            incarnation: prepared.incarnation,
-            object: &self.object,
-            options: &self.options,
-            description,
-            blobs: &[prepared.blob],
-            size,
-            hash: Some(hash),
-            md5,
-            policy: &prepared.policy.name,
-        };
-        let extents = Vec::from_iter((size > 0).then(|| prepared.extent(metachunks)));
-        let Committed { changed, content, tolerance, dropped } =
-            commit.run(extents, leftovers).await?;
-        Counters::add(&self.client.counters.bytes_written, size);
-        Ok(Stored {
-            content,
-            version: changed.version,
-            id: changed.id,
-            time: changed.time,
-            size,
-            total: changed.size,
-            hash,
-            md5: md5.map(hex::encode),
-            policy: prepared.policy.name.clone(),
-            tolerance,
-            dropped,
-            failures,
-        })
-    }
-
-    /// Does a part of the upload, unless its deadline passes meanwhile.
-    async fn in_time<T>(
-        &self,
-        stage: &'static str,
-        work: impl Future<Output = Result<T, Error>>,
-    ) -> Result<T, Error> {
-        let Some(end) = self.place.metadata.end() else { return work.await };
-        let late = || Error::DeadlineReached { stage };
-        match tokio::time::timeout_at(end, work).await {
-            Ok(Err(Error::Unavailable(_))) if Instant::now() >= end => Err(late()),
-            Ok(outcome) => outcome,
-            Err(_) => Err(late()),
-        }
-    }
-
-    /// Where a policy treats small objects apart, reads ahead until the size is known to be
-    /// small or not.
-    async fn with_known_size(&self, source: Source) -> Result<Source, Error> {
-        if source.size.is_some() {
-            return Ok(source);
-        }
-        let map = self.place.metadata.map().await?;
-        let may_be = |policy: &&Policy| self.policy.as_ref().is_none_or(|p| *p == policy.name);
-        let small = map.policies.iter().filter(may_be).filter_map(|p| p.small.as_ref());
-        let threshold = small.map(|s| s.bytes).max();
-        match threshold {
-            Some(threshold) => source.read_ahead(threshold).await.map_err(Error::Source),
-            None => Ok(source),
-        }
-    }
-
-    async fn prepare(&self, size: Option<u64>) -> Result<Prepared, Error> {
-        let appends = self.options.mode == CommitMode::Append;
-        let placer = MetadataPlacer {
-            policy: self.policy.clone(),
-            size,
-            object: (!appends).then(|| self.object.clone()),
-            append_to: appends.then(|| self.object.clone()),
-            ..MetadataPlacer::first(&self.place)
-        };
-        let count = first_count(size);
-        match placer.prepare(count, Vec::new()).await {
-            Err(Error::NoSuchContainer(_) | Error::NoSuchAccount(_)) if self.autocreate => {
-                self.place.create_container().await?;
-                placer.prepare(count, Vec::new()).await
-            }
-            other => other,
-        }
+    fn run(self) -> impl Future<Output = Result<Stored, Error>> {
+        self.upload.run(self.source, self.at_end)
     }
 }

@@ -15,7 +15,7 @@ use futures::{
     future::BoxFuture,
     stream::{self, BoxStream},
 };
-use model::{BlobId, Extent, Hash, Metachunk, Method, Object, VolumeId};
+use model::{BlobId, Extent, Hash, Metachunk, Method, Object, ObjectName, VolumeId};
 use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
@@ -300,11 +300,12 @@ impl Sink {
         let Some(hasher) = &self.hasher else { return Ok(()) };
         let actual = *hasher.finalize().as_bytes();
         if expected.is_some_and(|expected| expected.0 != actual) {
-            return Err(Error::corrupt(format!(
-                "the content of {} does not have the hash it was stored with",
-                object.entry.name
-            )));
+            return Err(wrong_hash(&object.entry.name));
         }
         Ok(())
     }
+}
+
+pub(crate) fn wrong_hash(object: &ObjectName) -> Error {
+    Error::corrupt(format!("the content of {object} does not have the hash it was stored with"))
 }

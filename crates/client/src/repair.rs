@@ -46,7 +46,7 @@ impl Repaired {
 
 impl Client {
     /// Has every chunk of an object verified on its disk, and those that are missing or damaged
-    /// made anew.
+    /// rebuilt. For a packed content these are the chunks of its pack; a waiting one has none.
     pub fn repair_object(
         &self,
         account: &AccountName,

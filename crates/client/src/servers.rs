@@ -57,7 +57,7 @@ impl From<proto::v1::VolumeRef> for VolumeRef {
 pub enum ChunkState {
     /// It has it.
     Present {
-        /// Bytes of the chunk, footer included.
+        /// Bytes of the chunk, footer included. Of a pack's chunk only the blocks are counted.
         bytes: u64,
         /// The chunk's footer, if it was read.
         #[serde(flatten, skip_serializing_if = "Option::is_none")]
@@ -279,6 +279,37 @@ impl ChunkServers {
             }
             _ => Err(Loss::Unreachable(explain(response).await)),
         }
+    }
+
+    /// A few bytes of a chunk, unverified. All failures count alike.
+    pub(crate) async fn fetch(
+        &self,
+        volume: &VolumeRef,
+        chunk: &ChunkName,
+        range: &Range<u64>,
+    ) -> Result<Bytes, Loss> {
+        let failed = |error: &dyn std::error::Error| Loss::Unreachable(chain(error));
+        let request = request(Method::GET, volume, chunk)
+            .header(header::RANGE, format!("bytes={}-{}", range.start, range.end.saturating_sub(1)))
+            .body(())
+            .map_err(|error| failed(&error))?;
+        let response =
+            self.pool.fetch(&volume.address, request).await.map_err(|error| failed(&error))?;
+        if response.status() != StatusCode::PARTIAL_CONTENT {
+            return Err(Loss::Unreachable(response.status().to_string()));
+        }
+        let (mut body, wanted) = (response.into_body(), (range.end - range.start) as usize);
+        let mut bytes = Vec::new();
+        while bytes.len() < wanted
+            && let Some(frame) = body.frame().await
+        {
+            let frame = frame.map_err(|error| Loss::Unreachable(error.to_string()))?;
+            match frame.into_data().unwrap_or_default() {
+                all if all.len() == wanted => return Ok(all),
+                some => bytes.extend_from_slice(&some),
+            }
+        }
+        Ok(bytes.into())
     }
 
     /// The state of a chunk as its server reports it, with the chunk's footer.

@@ -82,7 +82,7 @@ impl Session {
         }
         let number = before.map_or(1, |token| token.number + 1);
         let asked = Instant::now();
-        match (log_in(metadata, user, key, end).await, good) {
+        match (Box::pin(log_in(metadata, user, key, end)).await, good) {
             (Ok(answer), _) => {
                 self.take(answer, number, asked);
                 Ok(number)

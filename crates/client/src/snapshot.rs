@@ -37,8 +37,8 @@ const WALKS: usize = 3;
 
 impl Client {
     /// Makes a container that holds what another holds now, with its versions, properties and
-    /// settings, and is frozen for good. Its chunks are copies that take no space. Locks, owners,
-    /// access lists and open uploads are not copied.
+    /// settings, and is frozen for good. Its chunks are copies that take no space; small contents are
+    /// stored again. Locks, owners, access lists and open uploads are not copied.
     ///
     /// The source takes no writes meanwhile. A snapshot that was broken off is neither seen nor
     /// in the way: asking for it again goes on with it, once the lease of the one before is over.

@@ -1,9 +1,13 @@
 //! Where the bytes of an upload come from.
 
-use crate::{Error, steady::SteadyFile};
+use crate::{
+    Error,
+    small::hash_of,
+    steady::{self, SteadyFile},
+};
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
-use model::ObjectName;
+use model::{Hash, ObjectName};
 use std::{
     fmt,
     fs::{File, Metadata},
@@ -107,13 +111,32 @@ impl Source {
     }
 
     /// Reads up to `most` bytes ahead; if the source ends there, its size is known.
-    pub(crate) async fn read_ahead(mut self, most: u64) -> io::Result<Self> {
-        let mut head = Vec::new();
-        (&mut self.reader).take(most.saturating_add(1)).read_to_end(&mut head).await?;
+    pub(crate) async fn read_ahead(mut self, most: u64) -> Result<Self, Error> {
+        let head = self.read_beyond(most, Vec::new()).await?;
         if head.len() as u64 <= most {
             return Ok(head.into());
         }
         Ok(Self { reader: Box::pin(io::Cursor::new(head).chain(self.reader)), ..self })
+    }
+
+    /// All bytes of a small source, which must be as many as `expected`, and their hash.
+    pub(crate) async fn gather(mut self, expected: u64) -> Result<(Bytes, Hash), Error> {
+        let bytes = self.read_beyond(expected, Vec::with_capacity(expected as usize + 1)).await?;
+        let (actual, hash) = (bytes.len() as u64, hash_of(&bytes));
+        match self.steady {
+            Some(_) if actual < expected => return Err(Error::Source(steady::rewritten())),
+            _ if actual != expected => return Err(Error::LengthMismatch { expected, actual }),
+            Some(file) => Box::pin(file.prove(hash)).await.map_err(Error::Source)?,
+            None => {}
+        }
+        Ok((bytes.into(), hash))
+    }
+
+    /// Reads until the source ends or has given one byte more than `most`.
+    async fn read_beyond(&mut self, most: u64, mut bytes: Vec<u8>) -> Result<Vec<u8>, Error> {
+        let mut reader = (&mut self.reader).take(most.saturating_add(1));
+        while reader.read_buf(&mut bytes).await.map_err(Error::Source)? > 0 {}
+        Ok(bytes)
     }
 }
 

@@ -102,6 +102,8 @@ pub(crate) struct Encoder {
     method: Method,
     codec: Option<Codec>,
     hash: Box<blake3::Hasher>,
+    /// Whether the content is hashed.
+    pub(crate) hashes: bool,
 }
 
 /// What changes with each metachunk.
@@ -127,7 +129,7 @@ impl Encoder {
                     .map_err(|error| Error::internal(error.to_string()))?,
             ),
         };
-        Ok(Self { method, codec, hash: Box::new(blake3::Hasher::new()) })
+        Ok(Self { method, codec, hash: Box::new(blake3::Hasher::new()), hashes: true })
     }
 
     /// BLAKE3 of what was encoded so far.
@@ -154,7 +156,9 @@ impl Encoder {
         let mut crcs = [0; MAX_WIDTH];
         for (j, fragment) in area.chunks(PITCH).take(self.method.data()).enumerate() {
             let data = &fragment[..stripe.fragment(j).len()];
-            self.hash.update(data);
+            if self.hashes {
+                self.hash.update(data);
+            }
             crcs[j] = sum.push(data);
         }
         let stripe_crc = sum.finish();

@@ -8,7 +8,7 @@ use crate::{
     container::Place,
     get,
     leftovers::Leftovers,
-    locate::locate,
+    locate::{Found, Want, find},
     metadata::{Metadata, ask},
     prepare::{MetadataPlacer, Prepared},
     table::new_extents,
@@ -123,7 +123,14 @@ impl TruncateObject {
     }
 
     async fn attempt(&self) -> Result<Truncated, Error> {
-        let (object, volumes) = locate(&self.place, &self.object, self.version.into()).await?;
+        let locate = |want| find(&self.place, &self.object, self.version.into(), want);
+        let mut found = locate(Want::Place).await?;
+        // Only a cut that will be made is worth giving a small content chunks of its own.
+        let cuts = self.size < found.object.entry.size && found.object.encryption.is_none();
+        if found.small.is_some() && cuts {
+            found = locate(Want::Chunks).await?;
+        }
+        let Found { object, volumes, .. } = found;
         let (entry, size) = (&object.entry, self.size);
         if entry.marker {
             let message = format!("version {} of {} is a delete marker", entry.version, entry.name);

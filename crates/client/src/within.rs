@@ -2,9 +2,9 @@
 
 use crate::{
     Client, CreateContainer, DeleteObject, Deleted, DescribeObject, DrainObject, Error, GetObject,
-    HeadObject, Link, ListObjects, LocateObject, LockObject, MakeCurrent, PutObject, RemoveObject,
-    RemoveObjects, RepairObject, ShowObject, Source, TouchObject, TruncateObject, UpdateContainer,
-    UpdateObject,
+    HeadObject, Link, ListObjects, LocateObject, LockObject, MakeCurrent, PlaceOfObject, PutObject,
+    RemoveObject, RemoveObjects, RepairObject, ShowObject, Source, TouchObject, TruncateObject,
+    UpdateContainer, UpdateObject,
 };
 use model::{
     AccountName, Container, ContainerLock, ContainerName, DescriptionChanges, ObjectName, Version,
@@ -58,6 +58,7 @@ calls! {
     truncate_object(object: &ObjectName, bytes: u64) -> TruncateObject;
     drain_object(object: &ObjectName) -> DrainObject;
     locate_object(object: &ObjectName) -> LocateObject;
+    place_of_object(object: &ObjectName) -> PlaceOfObject;
     repair_object(object: &ObjectName) -> RepairObject;
     link_object(object: &ObjectName) -> Link;
     delete_object(object: &ObjectName) -> DeleteObject;

@@ -158,6 +158,12 @@ impl Writer {
         Ok(self.done)
     }
 
+    /// As [`Self::write`], for bytes in memory whose hash is not needed.
+    pub(crate) async fn write_unhashed(mut self, source: Source) -> Result<Vec<Metachunk>, Error> {
+        self.encoder.hashes = false;
+        Ok(self.write(source).await?.metachunks)
+    }
+
     async fn write_all(
         &mut self,
         source: &mut (impl AsyncRead + Unpin + ?Sized),

@@ -39,6 +39,7 @@ pub fn problems(map: &ClusterMap, reports: &[Report<'_>]) -> Vec<Problem> {
     examination.left_out();
     examination.policies();
     examination.contents();
+    examination.found.extend(crate::waiting::problem(&examination.leaders));
     examination.found
 }
 

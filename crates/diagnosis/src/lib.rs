@@ -6,6 +6,7 @@
 //! - `status`: the report of a metadata node.
 //! - `problem`: the kinds of problems, each with its name in JSON and in metrics.
 //! - `rebuild`: how much of a volume that is out still has to be rebuilt elsewhere.
+//! - `waiting`: the rule for small contents that no pack takes.
 //! - `examine`: the rules. A new kind of problem is a line in `problem` and a rule here.
 #![forbid(unsafe_code)]
 
@@ -13,6 +14,7 @@ mod examine;
 mod problem;
 mod rebuild;
 mod status;
+mod waiting;
 
 #[cfg(test)]
 mod tests;
@@ -21,5 +23,6 @@ pub use examine::{Report, problems, write_problems};
 pub use problem::{Kind, Problem};
 pub use rebuild::Rebuild;
 pub use status::{
-    DiskStatus, Leaders, NodeStatus, RepairStatus, ReplicaStatus, SearchStatus, leaders,
+    DiskStatus, Leaders, NodeStatus, RepairStatus, ReplicaStatus, SearchStatus, WaitingStatus,
+    leaders,
 };

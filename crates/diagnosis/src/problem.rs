@@ -62,6 +62,8 @@ kinds! {
     Searching = "searching",
     /// Nothing is repaired while too many volumes are down.
     RepairsPaused = "repairs_paused",
+    /// A small content has waited for a pack for ten minutes.
+    PackingStalled = "packing_stalled",
 }
 
 impl Serialize for Kind {

@@ -67,6 +67,34 @@ pub struct ReplicaStatus {
     pub level: u32,
     /// Of a leader: the policies that its containers name, as far as it has looked.
     pub policies: Vec<PolicyName>,
+    /// The small contents that wait for a pack, if any do.
+    pub waiting: Option<WaitingStatus>,
+}
+
+/// The small contents that wait in the metadata of a partition for a pack.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct WaitingStatus {
+    /// Their number.
+    pub contents: u64,
+    /// Their bytes.
+    pub bytes: u64,
+    /// How long the oldest has waited.
+    pub oldest_seconds: u64,
+    /// Of a leader: why the last pack failed, if it did.
+    pub trouble: Option<String>,
+}
+
+impl WaitingStatus {
+    /// The sum over the replicas of different partitions.
+    pub fn sum<'a>(replicas: impl IntoIterator<Item = &'a ReplicaStatus>) -> Self {
+        let all = replicas.into_iter().filter_map(|replica| replica.waiting.as_ref());
+        all.fold(Self::default(), |sum, one| Self {
+            contents: sum.contents + one.contents,
+            bytes: sum.bytes + one.bytes,
+            oldest_seconds: sum.oldest_seconds.max(one.oldest_seconds),
+            trouble: sum.trouble.or_else(|| one.trouble.clone()),
+        })
+    }
 }
 
 /// Repairs by the leader of a partition since it leads.

@@ -61,6 +61,7 @@ fn nodes() -> Vec<NodeStatus> {
         searches: Vec::new(),
         level: 1,
         policies: Vec::new(),
+        waiting: None,
     };
     let node = |node| NodeStatus {
         id: NodeId(node),
@@ -94,6 +95,24 @@ fn a_whole_cluster_has_no_problems_in_the_eyes_of_all_and_of_each_node() {
     assert_eq!(kinds(&map(), &nodes()), []);
     for node in nodes() {
         assert_eq!(kinds(&map(), &[node]), [], "a node alone knows of leaders elsewhere");
+    }
+}
+
+#[test]
+fn small_contents_are_a_problem_once_one_has_waited_for_ten_minutes() {
+    let mut nodes = nodes();
+    let waiting = |oldest_seconds, trouble: Option<&str>| {
+        let trouble = trouble.map(str::to_owned);
+        Some(WaitingStatus { contents: 2, bytes: 100, oldest_seconds, trouble })
+    };
+    nodes[0].replicas[1].waiting = waiting(599, None);
+    nodes[1].replicas[1].waiting = waiting(900, None);
+    assert_eq!(kinds(&map(), &nodes), [], "a follower may lag");
+    nodes[0].replicas[2].waiting = waiting(600, Some("volume 3 is full"));
+    let found = problems(&map(), &reports(&nodes));
+    assert_eq!((found.len(), found[0].kind), (1, PackingStalled));
+    for part in ["4 small contents", "10 minutes", "volume 3 is full"] {
+        assert!(found[0].text.contains(part), "{found:?}");
     }
 }
 

@@ -50,6 +50,11 @@ pub struct Entry {
 pub trait File: Send + Sync {
     /// Reads until `buf` is full or the file ends; returns the bytes read.
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize>;
+    /// Fills `buf` if the system has these bytes in memory, and says whether it did. It does not wait
+    /// for the disk, so it needs no [`offload`]. Only [`File::read_at`] reports errors.
+    fn read_cached(&self, _buf: &mut [u8], _offset: u64) -> bool {
+        false
+    }
     /// Writes all of the slices, one after the other, from `offset` on.
     fn write_all_at(&self, bufs: &[io::IoSlice<'_>], offset: u64) -> io::Result<()>;
     /// Makes the content, and the size if it changed, survive a loss of power (fdatasync).
@@ -100,6 +105,10 @@ pub trait Disk: Send + Sync + 'static {
     /// Takes the exclusive lock of an existing or new file; held until the guard is dropped.
     /// `WouldBlock` if another process has it.
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>>;
+    /// How many files and connections the process may have open.
+    fn descriptors(&self) -> u64 {
+        1024
+    }
     /// Whether calls block a thread (a real disk) or answer at once (a simulated one).
     fn blocks(&self) -> bool;
     /// How long the next piece of work takes on a simulated disk, which answers at once; a real

@@ -34,6 +34,20 @@ impl File for OsFile {
         Ok(done)
     }
 
+    fn read_cached(&self, buf: &mut [u8], offset: u64) -> bool {
+        use rustix::io::{Errno, ReadWriteFlags, pread, preadv2};
+        let read =
+            preadv2(&self.0, &mut [io::IoSliceMut::new(buf)], offset, ReadWriteFlags::NOWAIT);
+        let read = match read {
+            // tmpfs refuses the flag although it has no disk. Only files in memory have seals.
+            Err(Errno::OPNOTSUPP) if rustix::fs::fcntl_get_seals(&self.0).is_ok() => {
+                pread(&self.0, &mut *buf, offset)
+            }
+            read => read,
+        };
+        read == Ok(buf.len())
+    }
+
     fn write_all_at(&self, bufs: &[io::IoSlice<'_>], mut offset: u64) -> io::Result<()> {
         for group in bufs.chunks(MAX_SLICES) {
             let total: usize = group.iter().map(|b| b.len()).sum();
@@ -212,6 +226,10 @@ impl Disk for OsDisk {
         }
     }
 
+    fn descriptors(&self) -> u64 {
+        rustix::process::getrlimit(rustix::process::Resource::Nofile).current.unwrap_or(u64::MAX)
+    }
+
     fn blocks(&self) -> bool {
         true
     }
@@ -221,6 +239,21 @@ impl Disk for OsDisk {
 mod tests {
     use super::*;
     use crate::{read_file, replace_file};
+
+    #[test]
+    fn a_cached_read_gives_all_bytes_or_none() {
+        for (parent, in_memory) in [(std::env::temp_dir(), false), ("/dev/shm".into(), true)] {
+            let dir = tempfile::tempdir_in(parent).unwrap();
+            let file = OsDisk.open(&dir.path().join("f"), Mode::CreateNew).unwrap();
+            file.write_all_at(&[io::IoSlice::new(b"granite")], 0).unwrap();
+            let mut buf = [0; 4];
+            // Some file systems never read without waiting.
+            if file.read_cached(&mut buf, 3) || in_memory {
+                assert_eq!(&buf, b"nite");
+            }
+            assert!(!file.read_cached(&mut buf, 4));
+        }
+    }
 
     #[test]
     fn written_slices_read_back_whole() {

@@ -52,7 +52,7 @@ pub async fn serve(
         let gateway = gateway.traced(&front.transaction);
         async move {
             let mut response = match face {
-                Face::Swift => swift::route::answer(&gateway, &front, request).await,
+                Face::Swift => Box::pin(swift::route::answer(&gateway, &front, request)).await,
                 Face::Cdn => Box::pin(swift::web::cdn::answer(&gateway, &front, request)).await,
                 Face::S3 => Box::pin(s3::serve::answer(&gateway, &front, request)).await,
                 Face::Website => Box::pin(s3::site::answer(&gateway, &front, request)).await,

@@ -22,6 +22,9 @@ pub struct Config {
     pub default_policy: PolicyName,
     /// How long deleted chunks stay for readers that are still at them.
     pub delete_grace: Duration,
+    /// How long a pack stays after its contents were moved out, for backups of the metadata that
+    /// still name it. At most [`Self::MAX_PACK_GRACE`], and never less than `delete_grace`.
+    pub pack_grace: Duration,
     /// How long a volume may be silent before it counts as down.
     pub volume_silence: Duration,
     /// How long a volume may be down before its chunks count as lost and are made anew elsewhere.
@@ -32,7 +35,7 @@ pub struct Config {
     pub cache_bytes: u64,
     /// Log written since a partition's last snapshot that calls for the next one, in bytes.
     pub snapshot_log_bytes: u64,
-    /// Bytes that a segment of the log is preallocated to; 1 KiB to 1 GiB.
+    /// Most bytes that a segment of the log is preallocated to; 1 KiB to 1 GiB.
     pub log_segment_bytes: u64,
     /// How long a token is good, and with it a user who was deleted or whose key was changed.
     pub token_lifetime: Duration,
@@ -40,12 +43,23 @@ pub struct Config {
     pub capability_lifetime: Duration,
     /// Free bytes of the data directory's file system below which only deletes are taken.
     pub reserve_bytes: u64,
+    /// The largest content that travels in the command that stores it, at most
+    /// [`model::MAX_SMALL_BYTES`]. With 0, all new contents are written as chunks.
+    pub small_bytes: u64,
 }
 
 impl Config {
     /// The number of partitions of a new cluster, unless the operator says otherwise: enough
     /// to spread over the nodes of a middling cluster, few enough to cost a laptop nothing.
     pub const DEFAULT_PARTITIONS: u32 = 16;
+
+    /// The default of [`Self::small_bytes`]. Every metadata node writes a small content several
+    /// times, so larger ones pay only on fast disks.
+    pub const DEFAULT_SMALL_BYTES: u64 = 16 * 1024;
+
+    /// The default and the bound of [`Self::pack_grace`]. The chunks must be gone while the pack's id
+    /// is still barred, which lasts three days.
+    pub const MAX_PACK_GRACE: Duration = Duration::from_secs(2 * 24 * 3600);
 
     /// Defaults for a node with this data directory, reached at `address`, alone.
     pub fn new(data_dir: PathBuf, address: String, default_policy: PolicyName) -> Self {
@@ -57,6 +71,7 @@ impl Config {
             policies: Vec::new(),
             default_policy,
             delete_grace: Duration::from_secs(15 * 60),
+            pack_grace: Self::MAX_PACK_GRACE,
             volume_silence: Duration::from_secs(5),
             // Longer than a machine takes to start again, and short beside what a second loss costs.
             volume_grace: Duration::from_secs(15 * 60),
@@ -67,7 +82,13 @@ impl Config {
             token_lifetime: Duration::from_secs(15 * 60),
             capability_lifetime: Duration::from_secs(60 * 60),
             reserve_bytes: 256 * 1024 * 1024,
+            small_bytes: Self::DEFAULT_SMALL_BYTES,
         }
+    }
+
+    /// [`Self::pack_grace`] within its bounds.
+    pub(crate) fn bounded_pack_grace(&self) -> Duration {
+        self.pack_grace.min(Self::MAX_PACK_GRACE).max(self.delete_grace)
     }
 
     /// The policies of a new cluster: the built-in ones and the operator's.

@@ -17,6 +17,7 @@
 //! | `admission`, `standing`, `witness` | that a node put back to an older state takes no part |
 //! | `place` | that a node started at another address, or twice, takes no part |
 //! | `clocks` | whether this node's clock is as its peers' |
+//! | [`packs`] | the door for the packer of small contents |
 //! | `partition` | proposing commands and reading state |
 //! | `policies` | which policies the containers name, for status |
 //! | `proposals` | putting commands into the log, in batches |
@@ -31,6 +32,7 @@
 #![forbid(unsafe_code)]
 
 mod admission;
+mod backlog;
 mod clocks;
 mod config;
 mod earlier;
@@ -41,6 +43,7 @@ mod identity;
 mod keys;
 mod logtime;
 mod node;
+pub mod packs;
 mod partition;
 mod peers;
 mod place;

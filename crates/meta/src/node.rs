@@ -2,8 +2,10 @@
 
 use crate::{
     Config, Error,
+    backlog::Backlog,
     identity::Identity,
     keys::KeyChecker,
+    packs::Packs,
     partition::{Partition, Replica},
     peers::Peers,
     policies::PoliciesInUse,
@@ -87,7 +89,9 @@ pub(crate) struct Inner {
     pub(crate) registry: Registry,
     pub(crate) keys: Keys,
     pub(crate) key_checker: KeyChecker,
+    pub(crate) packs: Packs,
     pub(crate) repairs: Repairs,
+    pub(crate) backlog: Backlog,
     pub(crate) policies: PoliciesInUse,
     /// For each partition, a log time before which no job is due.
     pub(crate) first_due: Mutex<BTreeMap<PartitionId, u64>>,
@@ -165,8 +169,10 @@ impl Node {
             identity: Mutex::new(identity),
             key_checker: KeyChecker::new(seams.bytes()),
             keys,
+            packs: Packs::default(),
             repairs: Repairs::new(config.repairs_at_once),
             policies: PoliciesInUse::default(),
+            backlog: Backlog::default(),
             first_due: Mutex::default(),
             config,
             seams,

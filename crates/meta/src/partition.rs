@@ -1,8 +1,8 @@
 //! A replica of one partition: how the rest of the crate proposes commands and reads state.
 
 use crate::{
-    proposals::{Pending, propose_batches},
-    raft::{EncodedEntry, LogId, MAX_BATCH, Raft},
+    proposals::{Entrance, Lanes, Pending, propose_batches},
+    raft::{EncodedEntry, LogId, Raft},
     reached::Reached,
     room::Room,
     standing::Standing,
@@ -21,9 +21,6 @@ use tokio::sync::{
     oneshot, watch,
 };
 use tokio::time::timeout;
-
-/// Commands that wait for the batch before them; more wait at the sender.
-const QUEUE: usize = 4 * MAX_BATCH;
 
 /// How long a command may wait for its quorum, and a read for its round.
 pub const DEADLINE: Duration = Duration::from_secs(10);
@@ -79,7 +76,7 @@ struct Inner {
     replica: Replica,
     standing: Arc<Standing>,
     room: Arc<Room>,
-    proposals: mpsc::Sender<Pending>,
+    proposals: Entrance,
     /// Readers that wait for the next read-index round.
     readers: mpsc::UnboundedSender<oneshot::Sender<Result<(), Refusal>>>,
     /// Held by whoever works on the outbox or deletions of this partition, one at a time.
@@ -106,7 +103,7 @@ impl Partition {
         standing: Arc<Standing>,
         room: Arc<Room>,
     ) -> Self {
-        let (proposals, queue) = mpsc::channel(QUEUE);
+        let (proposals, queue) = Lanes::new();
         let (readers, waiting) = mpsc::unbounded_channel();
         tokio::spawn(propose_batches(
             replica.raft.clone(),
@@ -202,14 +199,14 @@ impl Partition {
         }
         let reached = &self.0.replica.reached;
         let (time, level) = (reached.time.next(clock), reached.level());
-        let parts = command.assembled_parts();
+        let (parts, has_content) = (command.assembled_parts(), command.content_bytes() > 0);
         let depends_on_expiry = level < state::VERSIONS_LEVEL && command.depends_on_expiry();
         let entry =
             state::Entry { index: 0, time, ahead: time.saturating_sub(clock), request, command };
         let entry = EncodedEntry(Bytes::from(entry.encode(level)?));
         let (answer, answered) = oneshot::channel();
-        let pending = Pending { entry, time, level, depends_on_expiry, parts, answer };
-        match self.0.proposals.send_timeout(pending, DEADLINE).await {
+        let pending = Pending { entry, time, level, depends_on_expiry, has_content, parts, answer };
+        match self.0.proposals.send(pending, DEADLINE).await {
             Ok(()) => {}
             Err(SendTimeoutError::Closed(_)) => return Err(stopped()),
             Err(SendTimeoutError::Timeout(_)) => {

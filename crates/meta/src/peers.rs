@@ -1,9 +1,11 @@
 //! Connections to the other metadata nodes, one per address.
 
+use crate::raft::MESSAGE_BYTES;
 use model::Error;
 use parking_lot::Mutex;
 use proto::v1::{peer_client::PeerClient, volumes_client::VolumesClient};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::service::interceptor::InterceptedService;
 use transport::{AccessKey, Authenticated, Channel, Connect};
 
@@ -27,12 +29,21 @@ pub struct Peers {
     key: AccessKey,
     /// By address, and by how long a call may take.
     channels: Mutex<BTreeMap<(String, Duration), PeerConnection>>,
+    /// By address: the bytes of log entries that may still set out for it.
+    windows: Mutex<BTreeMap<String, Arc<Semaphore>>>,
 }
 
 impl Peers {
     /// No connection yet.
     pub fn new(connector: Arc<dyn Connect>, key: AccessKey) -> Self {
-        Self { connector, key, channels: Mutex::default() }
+        Self { connector, key, channels: Mutex::default(), windows: Mutex::default() }
+    }
+
+    /// Waits until so many bytes of log entries may travel to a peer. Partitions take turns.
+    pub async fn reserve(&self, address: &str, bytes: usize) -> Option<OwnedSemaphorePermit> {
+        let open = || Arc::new(Semaphore::new(MESSAGE_BYTES));
+        let window = self.windows.lock().entry(address.to_owned()).or_insert_with(open).clone();
+        window.acquire_many_owned(bytes.min(MESSAGE_BYTES) as u32).await.ok()
     }
 
     fn connection(&self, address: &str, deadline: Duration) -> Result<PeerConnection, Error> {

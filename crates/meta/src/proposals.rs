@@ -1,24 +1,36 @@
 //! Puts the commands of a partition into its log, in batches.
 
+mod lanes;
+
+pub use lanes::{Entrance, Lanes};
+
 use crate::{
     partition::{DEADLINE, Refusal, unknown},
-    raft::{Batch, EncodedEntry, MAX_BATCH, MESSAGE_BYTES, Raft, Replies, sequence},
+    raft::{Batch, EncodedEntry, MESSAGE_BYTES, Raft, Replies, sequence},
     standing::Standing,
 };
 use model::Error;
 use openraft::error::{ClientWriteError, ForwardToLeader};
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 use store::Store;
 use tokio::{
-    sync::{mpsc, oneshot},
-    time::timeout,
+    sync::{OwnedSemaphorePermit, Semaphore, oneshot},
+    time::{Instant, timeout},
 };
 
 /// Batches a partition has under way: the next one travels while the one before it is synced.
-const BATCHES_AHEAD: usize = 2;
+/// A single voter sends nothing, so it has one under way and the next grows meanwhile.
+const BATCHES_AHEAD: u32 = 2;
 
-/// Parts that the completions of one batch read at most, so that it is applied before callers give up.
-const BATCH_PARTS: u64 = 50_000;
+/// Bytes of a batch of a single voter. Others keep to [`MESSAGE_BYTES`].
+const ALONE_BYTES: usize = 512 * 1024;
+
+/// How long after a batch a single voter waits for the next commands of its callers. A batch costs
+/// as much processor time as several commands.
+const LINGER: Duration = Duration::from_millis(2);
+
+/// With fewer callers at once, nothing is waited for.
+const LINGER_CALLERS: usize = 3;
 
 /// A command that waits to be put into the log.
 pub struct Pending {
@@ -30,6 +42,8 @@ pub struct Pending {
     pub level: u32,
     /// Whether it does something else where an object has expired.
     pub depends_on_expiry: bool,
+    /// Whether it carries a small content.
+    pub has_content: bool,
     /// The parts that it makes a version of.
     pub parts: u64,
     /// Takes its answer.
@@ -42,35 +56,26 @@ pub async fn propose_batches(
     raft: Raft,
     store: Arc<dyn Store>,
     standing: Arc<Standing>,
-    mut queue: mpsc::Receiver<Pending>,
+    mut lanes: Lanes,
 ) {
     // The latest time that a command carried.
     let mut log_time = 0;
-    let ahead = Arc::new(tokio::sync::Semaphore::new(BATCHES_AHEAD));
-    let mut next = None;
+    let ahead = Arc::new(Semaphore::new(BATCHES_AHEAD as usize));
+    let mut answered = 0;
     loop {
-        let Some(first) = (match next.take() {
-            Some(first) => Some(first),
-            None => queue.recv().await,
-        }) else {
+        let alone = raft.metrics().borrow().membership_config.voter_ids().count() == 1;
+        let (permits, bytes) =
+            if alone { (BATCHES_AHEAD, ALONE_BYTES) } else { (1, MESSAGE_BYTES) };
+        let Ok(permit) = ahead.clone().acquire_many_owned(permits).await else { return };
+        let callers = answered + lanes.waiting();
+        let expected = if alone && callers >= LINGER_CALLERS { callers } else { 1 };
+        if !lanes.gather(expected, Instant::now() + LINGER).await {
             return;
-        };
-        let Ok(permit) = ahead.clone().acquire_owned().await else { return };
-        // Nobody waits for it any more, and it is not in the log: it need not come to be.
-        if first.answer.is_closed() {
-            continue;
         }
-        let (mut bytes, mut parts) = (first.entry.0.len(), first.parts);
-        let mut batch = vec![first];
-        while batch.len() < MAX_BATCH {
-            let Ok(pending) = queue.try_recv() else { break };
-            bytes += pending.entry.0.len();
-            parts += pending.parts;
-            if bytes > MESSAGE_BYTES || parts > BATCH_PARTS {
-                next = Some(pending);
-                break;
-            }
-            batch.push(pending);
+        let mut batch = lanes.take(bytes);
+        answered = batch.len();
+        if batch.is_empty() {
+            continue;
         }
         log_time = batch.iter().map(|pending| pending.time).fold(log_time, u64::max);
         let clock = standing.now();
@@ -83,25 +88,30 @@ pub async fn propose_batches(
             }
             continue;
         }
-        let (entries, answers): (Vec<_>, Vec<_>) =
-            batch.into_iter().map(|p| (p.entry, p.answer)).unzip();
-        // The library keeps the order in which batches are handed over.
-        match raft.client_write_ff(Batch(entries)).await {
-            Ok(answered) => {
-                tokio::spawn(async move {
-                    // The library never answers for an entry that a snapshot from another
-                    // leader has covered; others must not wait for that.
-                    let result = timeout(DEADLINE, answered).await;
-                    drop(permit);
-                    let Ok(result) = result else { return };
-                    give_answers(result.map(|r| r.map(|w| w.data)).ok(), answers);
-                });
-            }
-            Err(fatal) => {
-                let error = Error::unavailable(format!("the partition has stopped: {fatal}"));
-                for answer in answers {
-                    let _ = answer.send(Err(error.clone().into()));
-                }
+        write(&raft, batch, permit).await;
+    }
+}
+
+/// Hands a batch to consensus. A task gives its answers, and holds the permit until then.
+async fn write(raft: &Raft, batch: Vec<Pending>, permit: OwnedSemaphorePermit) {
+    let (entries, answers): (Vec<_>, Vec<_>) =
+        batch.into_iter().map(|p| (p.entry, p.answer)).unzip();
+    // The library keeps the order in which batches are handed over.
+    match raft.client_write_ff(Batch(entries)).await {
+        Ok(answered) => {
+            tokio::spawn(async move {
+                // The library never answers for an entry that a snapshot from another
+                // leader has covered; others must not wait for that.
+                let result = timeout(DEADLINE, answered).await;
+                drop(permit);
+                let Ok(result) = result else { return };
+                give_answers(result.map(|r| r.map(|w| w.data)).ok(), answers);
+            });
+        }
+        Err(fatal) => {
+            let error = Error::unavailable(format!("the partition has stopped: {fatal}"));
+            for answer in answers {
+                let _ = answer.send(Err(error.clone().into()));
             }
         }
     }

@@ -19,9 +19,9 @@ const FRESH: Duration = Duration::from_millis(10);
 /// How long a command waits for a look.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// Free bytes below which no command is taken: as many as all state stores together hold in memory
-/// and write out at once. Less than chunk servers leave free on a disk that they share with the
-/// node.
+/// Free bytes below which no command is taken: as many as all state stores together gather of
+/// records and write out at once. Small contents have stopped at the reserve. Less than chunk servers
+/// leave free on a disk that they share with the node.
 pub const LAST_BYTES: u64 = 32 << 20;
 
 /// The part of a small reserve that takes the place of [`LAST_BYTES`].
@@ -125,6 +125,15 @@ impl Room {
                     .exhausted("nearly full: it takes only deletes until there is room again in"))
             }
             _ => Ok(()),
+        }
+    }
+
+    /// Whether twice the reserve would stay free after `bytes` more. Small contents need that much:
+    /// they have another way, and must leave room for the metadata that has none.
+    pub async fn has_ample(&self, bytes: u64) -> bool {
+        match timeout(PATIENCE, self.look_within(FRESH)).await {
+            Ok(Ok(room)) => room.free >= self.reserve_bytes.saturating_mul(2).saturating_add(bytes),
+            _ => true,
         }
     }
 

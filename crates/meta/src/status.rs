@@ -3,6 +3,7 @@
 use crate::{node::Node, partition::Partition};
 use diagnosis::{
     DiskStatus, NodeStatus, Problem, RepairStatus, ReplicaStatus, Report, SearchStatus,
+    WaitingStatus,
 };
 use model::{ClusterMap, Error, NodeId, PartitionId, PartitionTable, PolicyName};
 use state::{
@@ -59,7 +60,27 @@ impl Node {
             searches: self.search_statuses(partition)?,
             level: queues.feature_level,
             policies: self.policies_in_use(partition)?,
+            waiting: self.waiting_status(partition, &queues.small)?,
         })
+    }
+
+    fn waiting_status(
+        &self,
+        partition: &Partition,
+        small: &read::SmallCounters,
+    ) -> Result<Option<WaitingStatus>, Error> {
+        if small.waiting == 0 {
+            return Ok(None);
+        }
+        let oldest = read::oldest_waiting(&*partition.local()).map_err(failed)?;
+        let failure = self.pack_failures().pop().filter(|_| partition.leads());
+        Ok(oldest.map(|since| WaitingStatus {
+            contents: small.waiting,
+            bytes: small.waiting_bytes,
+            oldest_seconds: partition.time(self.now()).saturating_sub(since) / 1_000_000,
+            trouble: failure
+                .map(|(policy, why)| format!("a pack of policy {policy} failed: {why}")),
+        }))
     }
 
     fn policies_in_use(&self, partition: &Partition) -> Result<Vec<PolicyName>, Error> {
@@ -117,12 +138,12 @@ pub(crate) fn known_problems(status: &NodeStatus, map: &ClusterMap) -> Vec<Probl
 }
 
 /// How far a search is, in thousandths: containers are spread over the slots evenly, and the
-/// search goes through them in their order. The parts of uploads are the last thousandth.
+/// search goes through them in their order. Parts of uploads and packs are the last thousandth.
 fn permille(scan: &VolumeScan, slots: &PartitionTable, partition: PartitionId) -> u32 {
     if scan.finished.is_some() {
         return 1000;
     }
-    if scan.parts.is_some() {
+    if scan.parts.is_some() || scan.packs.is_some() {
         return 999;
     }
     let Some(at) = scan.cursor.as_ref().map(|cursor| cursor.container.slot()) else { return 0 };

@@ -11,5 +11,6 @@ mod places;
 mod released;
 mod restarts;
 mod room;
+mod small;
 mod snapshots;
 mod times;

@@ -15,6 +15,9 @@ const DELETE: Duration = Duration::from_secs(60);
 /// How much longer than its own deadline the answer to a rebuild may take.
 const ANSWER: Duration = Duration::from_secs(10);
 
+/// The reason in [`Found::Lost`] for a chunk that is not there.
+pub const MISSING: &str = "missing";
+
 /// What is known of a chunk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Found {
@@ -40,7 +43,7 @@ impl Node {
                 let answer = answer.into_inner();
                 match answer.verdict() {
                     Verdict::Whole => Found::Whole,
-                    Verdict::Missing => Found::Lost("missing".to_owned()),
+                    Verdict::Missing => Found::Lost(MISSING.to_owned()),
                     Verdict::Damaged => Found::Lost(answer.reason),
                     Verdict::Unspecified => Found::Unknown("the answer is not understood".into()),
                 }

@@ -22,6 +22,7 @@ mod object;
 mod policy;
 mod protection;
 mod revision;
+mod small;
 mod trace;
 mod upload;
 mod user;
@@ -54,6 +55,7 @@ pub use policy::{
 };
 pub use protection::{Encryption, Grant, Grantee, KeyHolder, MAX_GRANTS, Permission, Protection};
 pub use revision::{Condition, Lookup, MAX_CONDITIONS, Removal, Revision, Rules, VersionId, Which};
+pub use small::{MAX_SMALL_BYTES, PACKS_ACCOUNT, PACKS_CONTAINER, SmallBytes, SmallPlace};
 pub use trace::TraceId;
 pub use upload::{Assembly, MAX_PARTS, Part, PartsPage, Upload, UploadsPage, UploadsQuery};
 pub use user::{KeyHash, Right, Role, User, UserKey, UserName};

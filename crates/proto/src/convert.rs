@@ -9,6 +9,7 @@ mod lock;
 mod object;
 mod protection;
 mod revision;
+mod small;
 #[cfg(test)]
 mod tests;
 mod upload;

@@ -27,19 +27,19 @@ where
 }
 
 /// The value of a record that had no reserved option: it stays in format 1 without the new field.
-pub(crate) fn encode<T: Serialize + PartialEq>(
+pub(crate) fn encode<T: Serialize + Default + PartialEq>(
     record: &impl Serialize,
-    field: Option<T>,
+    field: T,
 ) -> postcard::Result<Vec<u8>> {
-    match field {
-        Some(_) => postcard::to_extend(&(record, Added(field)), vec![2]),
-        None => postcard::to_extend(record, vec![1]),
+    match field == T::default() {
+        false => postcard::to_extend(&(record, Added(field)), vec![2]),
+        true => postcard::to_extend(record, vec![1]),
     }
 }
 
 /// Reads the field that [`encode`] wrote, and gives the bytes behind it.
-pub(crate) fn read_rest<'a, T: Deserialize<'a> + PartialEq>(
-    field: &mut Option<T>,
+pub(crate) fn read_rest<'a, T: Deserialize<'a> + Default + PartialEq>(
+    field: &mut T,
     format: u8,
     bytes: &'a [u8],
 ) -> postcard::Result<&'a [u8]> {

@@ -139,6 +139,13 @@ pub enum Answer {
     },
     /// Of [`RecordJob`](crate::Command::RecordJob): the job after the step.
     Job(Box<Job>),
+    /// Of [`StorePack`](crate::Command::StorePack).
+    Moved {
+        /// Contents that this command moved.
+        contents: u32,
+        /// Their bytes.
+        bytes: u64,
+    },
 }
 
 /// A version that was stored or changed.
@@ -152,7 +159,7 @@ pub struct Stored {
     pub time: u64,
     /// The MD5 of its content, else the BLAKE3, in hexadecimal; or the tag of its completion.
     pub etag: Option<String>,
-    /// The blob that it was made with.
+    /// The blob that it was made with; [`BlobId::NONE`] if the content came in its command.
     pub blob: BlobId,
     /// The id of its content.
     pub content: ContentId,

@@ -7,6 +7,7 @@ mod directory;
 mod level;
 mod lock;
 mod object;
+mod pack;
 mod queue;
 mod revision;
 mod snapshot;
@@ -28,9 +29,12 @@ pub use object::{
     Commit, CommitExtent, CommitMode, DeleteObject, Drain, Expire, MAX_EXPIRED, MAX_EXTENTS,
     MAX_INLINE_ROWS, MAX_ROWS, PAGE_ROWS, Rows, StagePage, Truncate, UpdateObject,
 };
+pub use pack::{
+    MAX_MOVES, MAX_PACK_CONTENTS, MAX_PACK_ROWS, Move, SmallVersion, StorePack, Unpack,
+};
 pub use queue::{
-    Damage, DeletionKey, MAX_LOST, PartCursor, PartId, Postponed, Rebuilding, RecordScan,
-    RepairKey, ScanCursor, ScanStep, Swap, Whole,
+    Damage, DeletionKey, MAX_LOST, PackCursor, PartCursor, PartId, Postponed, Rebuilding,
+    RecordScan, RepairKey, ScanCursor, ScanStep, Swap, Whole,
 };
 pub use revision::{
     Content, DescribeObject, Extras, ImportObject, MakeCurrent, RemoveObject, Reserved, StoreObject,
@@ -305,6 +309,10 @@ pub enum Command {
     },
     /// Takes a job, or records its progress or its end. Answers `Job`.
     RecordJob(Box<RecordJob>),
+    /// Moves small contents into a pack. Answers `Moved`.
+    StorePack(Box<StorePack>),
+    /// Gives a small content chunks of its own. Answers `Done`.
+    Unpack(Box<Unpack>),
 }
 
 /// Changes of properties: first cleared if asked, then removed, then set.

@@ -1,11 +1,14 @@
 //! Log entries and their encoding.
 
-use crate::{Command, FEATURE_LEVEL, Fatal, VERSIONS_LEVEL};
+use crate::{Command, Content, FEATURE_LEVEL, Fatal, ImportBody, VERSIONS_LEVEL};
 use model::{Error, ErrorKind, RequestId, Subject};
 use serde::{Deserialize, Serialize};
 
 /// The largest encoded entry.
 pub const MAX_ENTRY_BYTES: usize = 256 * 1024;
+
+/// Most entries have fewer bytes beside their content, and are encoded without a second allocation.
+const USUAL_BYTES: usize = 768;
 
 /// A command with what was decided when it was proposed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,6 +34,23 @@ struct Encoded<C> {
     command: C,
 }
 
+impl Command {
+    /// The bytes of the small content that it carries, or 0.
+    pub fn content_bytes(&self) -> usize {
+        match self {
+            Self::StoreObject(command) => match &command.content {
+                Content::Bytes { bytes, .. } => bytes.len(),
+                Content::Chunks { .. } => 0,
+            },
+            Self::ImportObject(command) => match &command.body {
+                ImportBody::Bytes { bytes, .. } => bytes.len(),
+                _ => 0,
+            },
+            _ => 0,
+        }
+    }
+}
+
 impl Entry {
     /// The bytes that go to the log of a partition at a feature level; the index is not among
     /// them. *Unavailable* if the command belongs to a higher level, *exhausted* if the bytes are
@@ -52,9 +72,10 @@ impl Entry {
             return Err(Error::invalid(message));
         }
         let encoded = Encoded { time: self.time, request: self.request, command: &self.command };
+        let buffer = Vec::with_capacity(USUAL_BYTES + self.command.content_bytes());
         let bytes = match level >= VERSIONS_LEVEL {
-            true => postcard::to_extend(&(self.ahead, encoded), vec![2]),
-            false => postcard::to_extend(&encoded, vec![1]),
+            true => postcard::to_io(&(2u8, self.ahead, encoded), buffer),
+            false => postcard::to_io(&(1u8, encoded), buffer),
         };
         let bytes =
             bytes.map_err(|e| Error::internal(format!("a command cannot be encoded: {e}")))?;

@@ -26,17 +26,20 @@ pub(crate) mod leftover;
 pub(crate) mod listed;
 pub(crate) mod outbox;
 pub(crate) mod owner;
+pub(crate) mod pack;
 pub(crate) mod part;
 pub(crate) mod partition;
 pub(crate) mod properties;
 pub(crate) mod rebuild;
 pub(crate) mod repair;
 pub(crate) mod request;
+pub(crate) mod roster;
 pub(crate) mod scan;
 pub(crate) mod staged;
 pub(crate) mod upload;
 pub(crate) mod user;
 pub(crate) mod volume;
+pub(crate) mod waiting;
 
 use crate::{Fatal, txn::Txn};
 use key::Key;
@@ -98,9 +101,8 @@ kinds! {
     BarredExpiry = 0x27,
     /// Versions by the time they go by themselves.
     Expiry = 0x28,
-    /// Reserved: small contents.
-    #[allow(dead_code, reason = "its number is taken")]
-    Inline = 0x29,
+    /// A small content that is in no pack yet.
+    Waiting = 0x29,
     /// The version that has a content id.
     Content = 0x2A,
     /// What is known of the chunk table of a blob that is staged and not committed yet.
@@ -114,6 +116,10 @@ kinds! {
     /// States of containers on their way to their accounts.
     Outbox = 0x30,
     OutboxPointer = 0x31,
+    Pack = 0x32,
+    PackUse = 0x33,
+    /// Versions whose contents were moved into a pack.
+    Roster = 0x34,
     Deletion = 0x40,
     Repair = 0x41,
     RepairPointer = 0x42,
@@ -123,6 +129,8 @@ kinds! {
     Rebuild = 0x44,
     /// Uploads by the time from which parts of them are removed.
     Leftover = 0x45,
+    /// Packs that may be worth emptying.
+    Worn = 0x47,
     Request = 0x50,
     RequestExpiry = 0x51,
     Cluster = 0x60,
@@ -171,6 +179,11 @@ pub(crate) fn get<R: Record>(view: &dyn Read, key: &[u8]) -> Result<Option<R>, F
     view.get(key)?.map(|value| decode(key, &value)).transpose()
 }
 
+/// Reads a record that another one names.
+pub(crate) fn required<R: Record>(view: &dyn Read, key: &Key) -> Result<R, Fatal> {
+    get(view, key.as_bytes())?.ok_or_else(|| missing(key))
+}
+
 /// Writes a record.
 pub(crate) fn put<R: Record>(txn: &mut Txn, key: Key, record: &R) -> Result<(), Fatal> {
     let key = key.into_bytes();
@@ -202,6 +215,11 @@ pub(crate) fn decode<R: Record>(key: &[u8], value: &[u8]) -> Result<R, Fatal> {
 pub(crate) fn unreadable(key: &[u8], reason: String) -> Fatal {
     let hex = key.iter().map(|b| format!("{b:02x}")).collect();
     Fatal::Record { kind: Kind::name(key.first().copied().unwrap_or(0)), key: hex, reason }
+}
+
+/// A record that must exist and does not.
+pub(crate) fn missing(key: &Key) -> Fatal {
+    unreadable(key.as_bytes(), "it is missing".into())
 }
 
 /// A key whose parts cannot be told.

@@ -39,11 +39,12 @@ pub use command::{
     CreateUpload, Damage, DatedState, DeleteObject, DeletionKey, DescribeObject, DiscardSnapshot,
     Drain, DropImported, Expire, Extras, Flush, FlushUnlocked, ImportBody, ImportObject,
     ImportVersion, InitCluster, LockContainer, LockObject, MAX_EVENTS_AT_ONCE, MAX_EXPIRED,
-    MAX_EXTENTS, MAX_INLINE_ROWS, MAX_LOST, MAX_REMOVED, MAX_ROWS, MakeCurrent, NamedKey,
-    PAGE_ROWS, PartCursor, PartId, Postponed, PropertyChanges, PublishSnapshot, Purge, PurgeCursor,
-    PutAccessKey, PutDocument, PutMasterKey, PutUser, Rebuilding, RecordJob, RecordScan,
-    RegisterVolume, RemoveObject, RemoveParts, RepairKey, Reserved, Rows, ScanCursor, ScanStep,
-    SeenJob, Selection, SetFrozen, StagePage, StoreObject, StorePart, Swap, Truncate,
+    MAX_EXTENTS, MAX_INLINE_ROWS, MAX_LOST, MAX_MOVES, MAX_PACK_CONTENTS, MAX_PACK_ROWS,
+    MAX_REMOVED, MAX_ROWS, MakeCurrent, Move, NamedKey, PAGE_ROWS, PackCursor, PartCursor, PartId,
+    Postponed, PropertyChanges, PublishSnapshot, Purge, PurgeCursor, PutAccessKey, PutDocument,
+    PutMasterKey, PutUser, Rebuilding, RecordJob, RecordScan, RegisterVolume, RemoveObject,
+    RemoveParts, RepairKey, Reserved, Rows, ScanCursor, ScanStep, SeenJob, Selection, SetFrozen,
+    SmallVersion, StagePage, StoreObject, StorePack, StorePart, Swap, Truncate, Unpack,
     UpdateContainer, UpdateObject, Whole,
 };
 pub use digest::StateHash;
@@ -52,6 +53,6 @@ pub use error::{Failure, Fatal};
 pub use kv::{
     DRIVER_PREFIX, FEATURE_LEVEL, VERSIONS_LEVEL,
     first_release::{VERSIONS_ENABLED, pointed_version},
-    partition::{DOCUMENTS_LEVEL, EVENTS_LEVEL, KEYS_LEVEL, UPLOADS_LEVEL},
+    partition::{DOCUMENTS_LEVEL, EVENTS_LEVEL, KEYS_LEVEL, SMALL_LEVEL, UPLOADS_LEVEL},
 };
 pub use machine::{Applied, apply};

@@ -23,6 +23,7 @@ pub(crate) mod leftover;
 mod lock;
 mod object;
 mod outbox;
+mod pack;
 mod purge;
 mod rebuild;
 mod refresh;
@@ -31,6 +32,7 @@ mod repair;
 pub(crate) mod request;
 mod revisions;
 mod scan;
+mod small;
 mod snapshot;
 pub(crate) mod stage;
 mod truncate;
@@ -39,13 +41,9 @@ mod user;
 mod volume;
 
 use crate::{
-    Answer, Command, Entry, FEATURE_LEVEL, Failure, Fatal, Reply, VERSIONS_LEVEL,
-    kv::{
-        self,
-        partition::{self, Partition},
-    },
-    read,
-    txn::Txn,
+    Answer, Batch, Command, Entry, FEATURE_LEVEL, Failure, Fatal, Reply, VERSIONS_LEVEL,
+    kv::partition::Partition,
+    txn::{Changes, Txn},
 };
 use store::{Change, Read};
 
@@ -96,6 +94,13 @@ impl Context<'_> {
 /// A refused command changes only log time, the records that expire with it, and its recorded
 /// answer. A repeated request is given its first answer and changes no more than that.
 pub fn apply(view: &dyn Read, entry: &Entry) -> Result<Applied, Fatal> {
+    let mut batch = Batch::new(view);
+    let reply = batch.apply(entry)?;
+    Ok(Applied { changes: batch.into_changes()?, reply })
+}
+
+/// As [`apply`], but the hash of the state is left as it is.
+pub(crate) fn run(view: &dyn Read, entry: &Entry) -> Result<(Changes, Reply), Fatal> {
     let mut partition = Partition::read(view)?;
     let (needed, level) = (entry.command.level(), partition.feature_level);
     if needed > level {
@@ -117,7 +122,7 @@ pub fn apply(view: &dyn Read, entry: &Entry) -> Result<Applied, Fatal> {
     blob::expire(&mut cx)?;
     stage::expire(&mut cx)?;
     cx.partition.write(&mut cx.txn)?;
-    Ok(Applied { changes: changes(cx.txn)?, reply })
+    Ok((cx.txn.into_changes(), reply))
 }
 
 /// Executes a command; takes back what a refused one did.
@@ -219,6 +224,8 @@ fn execute(cx: &mut Context, command: &Command) -> Result<Answer, Failure> {
         Command::PutDocument(command) => document::put(cx, command),
         Command::EventsDone { container, through } => job::events_done(cx, container, *through),
         Command::RecordJob(command) => job::record(cx, command),
+        Command::StorePack(command) => pack::store(cx, command),
+        Command::Unpack(command) => small::unpack(cx, command),
     }
 }
 
@@ -229,35 +236,4 @@ fn raise_feature_level(cx: &mut Context, level: u32) -> Result<Answer, Failure> 
     }
     cx.partition.feature_level = cx.partition.feature_level.max(level);
     Ok(Answer::Done)
-}
-
-/// The changes that change something, and that of the hash.
-fn changes(txn: Txn) -> Result<Vec<Change>, Fatal> {
-    let view = txn.view();
-    let mut hash = match read::state_hash(view) {
-        Ok(hash) => hash,
-        Err(Failure::Fatal(fatal)) => return Err(fatal),
-        Err(Failure::Refused(error)) => return Err(Fatal::Entry { reason: error.message }),
-    };
-    let mut changes = Vec::new();
-    for (key, value) in txn.into_changes() {
-        let before = view.get(&key)?;
-        if before == value {
-            continue;
-        }
-        if let Some(before) = before {
-            hash.remove(&key, &before);
-        }
-        if let Some(value) = &value {
-            hash.add(&key, value);
-        }
-        changes.push((key, value));
-    }
-    if !changes.is_empty() {
-        let mut digest = Txn::new(view);
-        kv::put(&mut digest, partition::digest_key(), &hash)?;
-        changes.extend(digest.into_changes());
-        changes.sort();
-    }
-    Ok(changes)
 }

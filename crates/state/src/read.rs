@@ -3,6 +3,7 @@
 
 mod access_key;
 mod account;
+mod audit;
 mod bucket;
 mod cluster;
 mod container;
@@ -13,19 +14,24 @@ mod list;
 mod lost;
 mod named;
 mod object;
+mod pack;
 mod parts;
 mod queue;
 mod recount;
 mod revisions;
 mod scan;
+mod small;
 mod status;
 mod upload;
 mod user;
 
-pub use crate::kv::{owner::Owner, repair::Repair, scan::VolumeScan};
+pub use crate::kv::{
+    owner::Owner, pack::PackUse, partition::SmallCounters, repair::Repair, scan::VolumeScan,
+};
 pub use access_key::{find_access_key, list_access_keys, master_key};
 pub(crate) use account::existing as existing_account;
 pub use account::{list_accounts, list_containers, show_account};
+pub use audit::{audit_small, small_contents};
 pub use bucket::{claim, document};
 pub use cluster::{cluster_map, volume_by_identity};
 pub use container::{
@@ -40,10 +46,11 @@ pub use lost::{
 };
 pub use named::named_chunks;
 pub use object::{
-    ExtentOutline, Outline, blob_owner, find_chunk, is_barred, locate, locate_plain, outline,
-    resolve_content, rows, show_object,
+    ExtentOutline, Outline, blob_owner, find_chunk, is_barred, locate, locate_any, locate_plain,
+    outline, resolve_content, rows, show_object,
 };
 pub(crate) use object::{drained as drained_object, missing as missing_object};
+pub use pack::{StoredPack, find_pack, pack_contents, packs, worn_packs};
 pub use parts::{LocatedPart, WantedParts, locate_parts};
 pub use queue::{
     DueDeletion, OutboxBatch, QueuedRepair, due_deletions, first_leftover, inbound_mark, outbox,
@@ -51,7 +58,11 @@ pub use queue::{
 };
 pub use recount::Recount;
 pub use revisions::replaced_bytes;
-pub use scan::{ScanPage, scan_parts, scan_volume, volume_scan, volume_scans};
+pub use scan::{ScanPage, scan_packs, scan_parts, scan_volume, volume_scan, volume_scans};
+pub use small::{
+    SmallContent, SmallSource, WaitingContent, oldest_waiting, small_content, small_source,
+    waiting, waiting_content,
+};
 pub use status::{Status, compute_state_hash, recorded_reply, state_hash, status};
 pub use upload::{list_parts, list_uploads, replaced_part_bytes};
 pub use user::{find_user, list_users};

@@ -26,6 +26,7 @@ mod random;
 mod requests;
 mod revisions;
 mod samples;
+mod small;
 mod snapshots;
 mod staged;
 mod truncates;

@@ -3,20 +3,18 @@
 use std::{collections::BTreeMap, iter::Peekable, ops::Bound};
 use store::{Error, Pair, Pairs, Read};
 
+/// New values by key; `None` where a key is removed.
+pub(crate) type Changes = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
+
 /// A view with changes laid over it. Reads see the changes.
 pub(crate) struct Txn<'a> {
     view: &'a dyn Read,
-    changes: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
+    changes: Changes,
 }
 
 impl<'a> Txn<'a> {
     pub(crate) fn new(view: &'a dyn Read) -> Self {
         Self { view, changes: BTreeMap::new() }
-    }
-
-    /// What is under the changes.
-    pub(crate) fn view(&self) -> &'a dyn Read {
-        self.view
     }
 
     pub(crate) fn put(&mut self, key: Vec<u8>, value: Vec<u8>) {
@@ -33,7 +31,7 @@ impl<'a> Txn<'a> {
     }
 
     /// The changes, in the order of their keys.
-    pub(crate) fn into_changes(self) -> BTreeMap<Vec<u8>, Option<Vec<u8>>> {
+    pub(crate) fn into_changes(self) -> Changes {
         self.changes
     }
 }
@@ -47,24 +45,33 @@ impl Read for Txn<'_> {
     }
 
     fn range<'a>(&'a self, from: Bound<&[u8]>, to: Bound<&[u8]>, descending: bool) -> Pairs<'a> {
-        let under = self.view.range(from, to, descending).peekable();
-        // A map panics on bounds that exclude each other; a store gives nothing.
-        let over = match (from, to) {
-            (Bound::Included(a), Bound::Included(b)) if a > b => None,
-            (Bound::Included(a) | Bound::Excluded(a), Bound::Included(b) | Bound::Excluded(b))
-                if a >= b && (from, to) != (Bound::Included(a), Bound::Included(b)) =>
-            {
-                None
-            }
-            _ => Some(self.changes.range::<[u8], _>((from, to))),
-        };
-        match (over, descending) {
-            (None, _) => Box::new(under),
-            (Some(over), false) => Box::new(Merge { under, over: over.peekable(), descending }),
-            (Some(over), true) => {
-                Box::new(Merge { under, over: over.rev().peekable(), descending })
-            }
+        overlay(self.view, &self.changes, (from, to), descending)
+    }
+}
+
+/// The pairs of a range of a view, with changes laid over them.
+pub(crate) fn overlay<'a>(
+    view: &'a dyn Read,
+    changes: &'a Changes,
+    (from, to): (Bound<&[u8]>, Bound<&[u8]>),
+    descending: bool,
+) -> Pairs<'a> {
+    let under = view.range(from, to, descending);
+    // A map panics on bounds that exclude each other; a store gives nothing.
+    let over = match (from, to) {
+        (Bound::Included(a), Bound::Included(b)) if a > b => None,
+        (Bound::Included(a) | Bound::Excluded(a), Bound::Included(b) | Bound::Excluded(b))
+            if a >= b && (from, to) != (Bound::Included(a), Bound::Included(b)) =>
+        {
+            None
         }
+        _ => Some(changes.range::<[u8], _>((from, to))),
+    };
+    let Some(over) = over.filter(|over| over.clone().next().is_some()) else { return under };
+    let under = under.peekable();
+    match descending {
+        false => Box::new(Merge { under, over: over.peekable(), descending }),
+        true => Box::new(Merge { under, over: over.rev().peekable(), descending }),
     }
 }
 

@@ -23,13 +23,13 @@ pub enum Error {
     /// blamed.
     #[error("the state store failed to {action}")]
     Engine {
-        /// What was tried: `open`, `read`, `write`, `sync`, `clear`.
+        /// What was tried: `open`, `read`, `write`, `sync`, `compact`, `clear`.
         action: &'static str,
         /// The engine's reason.
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
     },
-    /// A key is empty or longer than [`MAX_KEY_BYTES`](crate::MAX_KEY_BYTES).
+    /// A key is empty, reserved, or longer than [`MAX_KEY_BYTES`](crate::MAX_KEY_BYTES).
     #[error("a key of {bytes} bytes cannot be stored")]
     Key {
         /// Length of the key.

@@ -1,13 +1,20 @@
 //! Stores on disk, in one log-structured database per process.
 
+mod budget;
+mod buffer;
 mod damage;
+mod flush;
 mod opening;
 mod partition;
+#[cfg(test)]
+mod tests;
+mod view;
 
 use crate::{Error, Store};
 use ::fjall::compaction::Leveled;
 use ::fjall::config::CompressionPolicy;
 use ::fjall::{CompressionType, Database, Keyspace, KeyspaceCreateOptions, PersistMode};
+use budget::Budget;
 use parking_lot::Mutex;
 use partition::Partition;
 use std::collections::BTreeMap;
@@ -24,14 +31,17 @@ const MAX_NAME_BYTES: usize = 200;
 /// for seconds.
 const TABLE_BYTES: u64 = 16 << 20;
 
+/// The journal grows by this much at most before the engine considers a new one.
+const JOURNAL_STEP_BYTES: u64 = 16 << 20;
+
 /// How much memory the database may take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Config {
     /// Blocks of tables kept in memory, for all partitions together.
     pub cache_bytes: u64,
-    /// What all partitions together gather in memory before it is written out as tables: one
-    /// that is busy alone up to a third of it, and none less than a 24th. Some more may queue for
-    /// the disk before writes wait.
+    /// Bytes of changes that all partitions together gather in memory before they ask for a sync:
+    /// one that is busy alone up to a third of it, and none less than a 24th. Large values and the
+    /// engine's memtables have budgets of their own, which follow this one (`DECISIONS.md`).
     pub memtables_bytes: u64,
 }
 
@@ -55,13 +65,14 @@ pub struct FjallDatabase {
 struct Shared {
     database: Database,
     directory: PathBuf,
-    memtables_bytes: u64,
-    /// What partitions gather, all together.
-    gathered: AtomicU64,
-    /// Batches written since the database was opened.
-    written: AtomicU64,
-    /// How many of those are known to be durable. Held during a sync.
-    synced: Mutex<u64>,
+    /// For the buffers, without their large values.
+    records: Arc<Budget>,
+    /// For the large values in the buffers.
+    large: Arc<Budget>,
+    /// For the engine's memtables.
+    memtables: Arc<Budget>,
+    /// Bytes of the buffers that went to the journal.
+    journaled: AtomicU64,
 }
 
 impl FjallDatabase {
@@ -72,16 +83,17 @@ impl FjallDatabase {
     /// in a row the database counts as damaged.
     pub fn open(directory: &Path, config: Config) -> Result<Self, Error> {
         let database = opening::open(directory, config)?;
+        // The batches that recovery found in the journal may not have reached the disk.
+        database.persist(PersistMode::SyncData).map_err(|error| Error::engine("sync", error))?;
+        let third = config.memtables_bytes / 3;
         let shared = Shared {
             database,
             directory: directory.to_owned(),
-            memtables_bytes: config.memtables_bytes,
-            gathered: AtomicU64::new(0),
-            written: AtomicU64::new(0),
-            // What recovery found in the journal may not have reached the disk.
-            synced: Mutex::new(0),
+            records: Budget::new(3 * third, third),
+            large: Budget::new(4 * third, 4 * third),
+            memtables: Budget::new(2 * third, third),
+            journaled: AtomicU64::new(0),
         };
-        shared.persist()?;
         Ok(Self { shared: Arc::new(shared), partitions: Arc::default() })
     }
 
@@ -112,7 +124,7 @@ impl Shared {
     fn create(&self, name: &str) -> Result<Keyspace, ::fjall::Error> {
         let keyspace = self.database.keyspace(name, || {
             KeyspaceCreateOptions::default()
-                // We do that (`Partition::rotate`). The engine asks its worker once per write
+                // We do that (`Flusher::write_journal`). The engine asks its worker once per write
                 // to a full memtable, through a queue into which the worker itself writes: full
                 // of such requests, it stops the worker for good.
                 .max_memtable_size(u64::MAX)
@@ -126,23 +138,17 @@ impl Shared {
         Ok(keyspace)
     }
 
-    /// Makes what was written before this call durable. One sync of the journal serves all
-    /// partitions that wait for it.
-    fn sync(&self) -> Result<(), Error> {
-        let wanted = self.written.load(Ordering::Acquire);
-        let mut synced = self.synced.lock();
-        if *synced >= wanted {
-            return Ok(());
-        }
-        let reached = self.written.load(Ordering::Acquire);
-        self.persist()?;
-        *synced = reached;
-        Ok(())
+    /// No snapshot sees a version that was replaced before this sequence number.
+    fn unseen(&self) -> u64 {
+        self.database.supervisor.snapshot_tracker.get_seqno_safe_to_gc()
     }
 
-    fn persist(&self) -> Result<(), Error> {
-        let persisted = self.database.persist(PersistMode::SyncData);
-        persisted.map_err(|error| Error::engine("sync", error))
+    /// Counts a buffer that went to the journal. Whether the engine should look at the journal's
+    /// length again.
+    fn journal_is_due(&self, buffer: buffer::Size) -> bool {
+        let bytes = buffer.records + buffer.large;
+        let before = self.journaled.fetch_add(bytes, Ordering::Relaxed);
+        before % JOURNAL_STEP_BYTES + bytes >= JOURNAL_STEP_BYTES
     }
 }
 

@@ -28,6 +28,9 @@ pub const MAX_KEY_BYTES: usize = 65_535;
 /// Longest value, in bytes. A store is for small records: this is a bound, not an invitation.
 pub const MAX_VALUE_BYTES: usize = 64 << 20;
 
+/// The one key that callers cannot use: the store on disk marks its newest table with it.
+pub const RESERVED_KEY: &[u8] = b"\0\xffthe newest table";
+
 /// A key and its value.
 pub type Pair = (Vec<u8>, Vec<u8>);
 
@@ -64,6 +67,18 @@ pub trait Store: Send + Sync + 'static {
     /// Makes all batches written so far survive a loss of power.
     fn sync(&self) -> Result<(), Error>;
 
+    /// Whether many changes wait in memory. The caller should then call [`Store::sync`] where it
+    /// may block. Otherwise one of the next writes does so.
+    fn wants_sync(&self) -> bool {
+        false
+    }
+
+    /// As [`Store::sync`], and gives the space of removed values back if that is worth rewriting
+    /// the store. It may take seconds; reads and writes go on meanwhile.
+    fn compact(&self) -> Result<(), Error> {
+        self.sync()
+    }
+
     /// Removes every key, durably: what is left opens as an empty store. Snapshots taken before
     /// keep what they saw.
     fn clear(&self) -> Result<(), Error>;
@@ -76,7 +91,7 @@ pub trait Store: Send + Sync + 'static {
 /// simulation passes on disk.
 fn check(batch: &[Change]) -> Result<(), Error> {
     for (key, value) in batch {
-        if key.is_empty() || key.len() > MAX_KEY_BYTES {
+        if key.is_empty() || key.len() > MAX_KEY_BYTES || key == RESERVED_KEY {
             return Err(Error::Key { bytes: key.len() });
         }
         let bytes = value.as_ref().map_or(0, Vec::len);

@@ -26,11 +26,20 @@ pub fn full_body(bytes: impl Into<Bytes>) -> Body {
     Full::new(bytes.into()).map_err(|never: Infallible| match never {}).boxed_unsync()
 }
 
+/// Any body as a [`Body`].
+pub(crate) fn boxed<B>(body: B) -> Body
+where
+    B: hyper::body::Body<Data = Bytes> + Send + 'static,
+    B::Error: std::error::Error + Send + Sync + 'static,
+{
+    body.map_err(Into::into).boxed_unsync()
+}
+
 /// Serves plain HTTP requests. The sender of a request is among its extensions, as a
 /// [`Caller`](crate::Caller); the handler decides about its rights.
 pub trait HttpHandler: Send + Sync + 'static {
     /// Answers a request.
-    fn handle(&self, request: Request<Incoming>) -> BoxFuture<'_, Response<Body>>;
+    fn handle(&self, request: Request<Body>) -> BoxFuture<'_, Response<Body>>;
 }
 
 /// Whether a daemon can do its work: `Err` says why not.
@@ -102,7 +111,7 @@ impl App {
             .initial_connection_window_size(4 << 20)
             .max_frame_size(256 * 1024)
             .max_concurrent_streams(1024);
-        let service = hyper::service::service_fn(move |request| {
+        let service = hyper::service::service_fn(move |request: Request<Incoming>| {
             let app = self.clone();
             async move { Ok::<_, Infallible>(app.answer_traced(request).await) }
         });
@@ -124,7 +133,11 @@ impl App {
         std::iter::once("ready\n".to_owned()).chain(lines).collect()
     }
 
-    async fn answer(&self, mut request: Request<Incoming>) -> Response<Body> {
+    async fn answer<B>(&self, mut request: Request<B>) -> Response<Body>
+    where
+        B: hyper::body::Body<Data = Bytes> + Send + 'static,
+        B::Error: std::error::Error + Send + Sync + 'static,
+    {
         match request.uri().path() {
             "/health/live" => return text(StatusCode::OK, "live\n"),
             "/health/ready" => {
@@ -150,7 +163,7 @@ impl App {
             };
             let mut routes = self.0.grpc.clone();
             let Ok(response) = routes.call(request).await;
-            return response.map(|body| body.map_err(Into::into).boxed_unsync());
+            return response.map(boxed);
         }
         match &self.0.http {
             Some(handler) => {
@@ -160,25 +173,30 @@ impl App {
                         return text(StatusCode::UNAUTHORIZED, format!("{error}\n"));
                     }
                 };
-                handler.handle(request).await
+                handler.handle(request.map(boxed)).await
             }
             None => text(StatusCode::NOT_FOUND, "this server has no chunks\n"),
         }
     }
 
     /// Answers a request. If it shows a trace id, all that is logged meanwhile has it.
-    async fn answer_traced(&self, request: Request<Incoming>) -> Response<Body> {
+    pub(crate) async fn answer_traced<B>(self, request: Request<B>) -> Response<Body>
+    where
+        B: hyper::body::Body<Data = Bytes> + Send + 'static,
+        B::Error: std::error::Error + Send + Sync + 'static,
+    {
         let Some(trace) = trace::shown(request.headers()) else {
             return self.answer(request).await;
         };
         // Of this level, it is there for whatever line the log's filter lets through.
         let span = tracing::error_span!("request", %trace);
-        let (method, path) = (request.method().clone(), request.uri().path().to_owned());
+        let (method, uri) = (request.method().clone(), request.uri().clone());
         let answered = async {
             let response = self.answer(request).await;
-            let refused = response.headers().get("grpc-status").and_then(|code| code.to_str().ok());
+            let refused =
+                || response.headers().get("grpc-status").and_then(|code| code.to_str().ok());
             let status = response.status().as_u16();
-            tracing::debug!(%method, path, status, grpc_status = refused, "answered");
+            tracing::debug!(%method, path = uri.path(), status, grpc_status = refused(), "answered");
             response
         };
         answered.instrument(span).await
@@ -188,10 +206,10 @@ impl App {
 /// Tells the caller of a method that it is not let in.
 fn refuse_call(error: &model::Error) -> Response<Body> {
     let response: Response<tonic::body::Body> = proto::to_status(error).into_http();
-    response.map(|body| body.map_err(Into::into).boxed_unsync())
+    response.map(boxed)
 }
 
-fn text(status: StatusCode, body: impl Into<Bytes>) -> Response<Body> {
+pub(crate) fn text(status: StatusCode, body: impl Into<Bytes>) -> Response<Body> {
     let mut response = Response::new(full_body(body));
     *response.status_mut() = status;
     let plain = header::HeaderValue::from_static("text/plain; charset=utf-8");

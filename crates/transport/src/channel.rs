@@ -2,9 +2,9 @@
 //!
 //! The library's own channel puts every call through a queue to a task that hands it to the
 //! connection's task. A third of what a small call costs its sender went into those hand-overs,
-//! so that calls go to the connection directly here.
+//! so that calls go to the connection directly here. Calls to an app of the same process need none.
 
-use crate::Connect;
+use crate::{Connect, local};
 use futures::future::BoxFuture;
 use http::{
     HeaderMap, Request, Response, Uri,
@@ -17,7 +17,10 @@ use hyper::{
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use parking_lot::Mutex;
 use std::{
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     task::{Context, Poll},
     time::Duration,
 };
@@ -43,6 +46,8 @@ struct Inner {
     connection: Mutex<Option<SendRequest<Body>>>,
     /// Held by whoever connects, so that one connection comes of many calls.
     connecting: tokio::sync::Mutex<()>,
+    /// Whether a call was handed to an app of this process.
+    called_locally: AtomicBool,
 }
 
 impl Channel {
@@ -52,20 +57,27 @@ impl Channel {
         authority: Authority,
         deadline: Duration,
     ) -> Self {
-        let (connection, connecting) = Default::default();
-        Self(Arc::new(Inner { connector, authority, deadline, connection, connecting }))
+        let (connection, connecting, called_locally) = Default::default();
+        Self(Arc::new(Inner {
+            connector,
+            authority,
+            deadline,
+            connection,
+            connecting,
+            called_locally,
+        }))
     }
 
-    /// Whether a connection has ever come about: before that, no call has left this process.
+    /// Whether the server has ever been reached: before that, it has seen no call.
     pub fn has_connected(&self) -> bool {
-        self.0.connection.lock().is_some()
+        self.0.called_locally.load(Ordering::SeqCst) || self.0.connection.lock().is_some()
     }
 }
 
 impl Service<Request<Body>> for Channel {
-    type Response = Response<Incoming>;
+    type Response = Response<Body>;
     type Error = BoxError;
-    type Future = BoxFuture<'static, Result<Response<Incoming>, BoxError>>;
+    type Future = BoxFuture<'static, Result<Response<Body>, BoxError>>;
 
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), BoxError>> {
         Poll::Ready(Ok(()))
@@ -75,7 +87,7 @@ impl Service<Request<Body>> for Channel {
         let inner = self.0.clone();
         Box::pin(async move {
             let deadline = asked_for(request.headers()).unwrap_or(inner.deadline);
-            match tokio::time::timeout(deadline, inner.send(request)).await {
+            match tokio::time::timeout(deadline, inner.answer(request)).await {
                 Ok(answered) => answered,
                 Err(_) => Err(Status::cancelled("no answer came in time").into()),
             }
@@ -84,6 +96,17 @@ impl Service<Request<Body>> for Channel {
 }
 
 impl Inner {
+    async fn answer(&self, request: Request<Body>) -> Result<Response<Body>, BoxError> {
+        let Some(app) = self.connector.local(self.authority.as_str()) else {
+            return Ok(Box::pin(self.send(request)).await?.map(Body::new));
+        };
+        self.called_locally.store(true, Ordering::SeqCst);
+        match local::answer(app, request).await {
+            Some(response) => Ok(response.map(Body::new)),
+            None => Err(Status::cancelled("the server broke the call off").into()),
+        }
+    }
+
     async fn send(&self, request: Request<Body>) -> Result<Response<Incoming>, BoxError> {
         let mut request = self.addressed(request)?;
         // A connection may end while a call is on its way to it. Such a call was not sent, and

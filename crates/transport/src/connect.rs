@@ -22,6 +22,12 @@ pub type BoxIo = Box<dyn Io>;
 pub trait Connect: Send + Sync + 'static {
     /// Connects.
     fn connect(&self, address: &str) -> BoxFuture<'static, io::Result<BoxIo>>;
+
+    /// The app of this process that serves an address. gRPC calls and short reads reach it without a
+    /// connection.
+    fn local(&self, _address: &str) -> Option<App> {
+        None
+    }
 }
 
 /// How long a connection may take to come about.
@@ -47,8 +53,8 @@ impl Connect for TcpConnector {
     }
 }
 
-/// Reaches the apps of this process through pipes, and everything else through another
-/// connector: chunk traffic inside a process does not cross a socket.
+/// Reaches the apps of this process directly or through pipes, and everything else through another
+/// connector: traffic inside a process does not cross a socket.
 pub struct LocalConnector {
     local: parking_lot::RwLock<BTreeMap<String, App>>,
     remote: Arc<dyn Connect>,
@@ -70,8 +76,12 @@ impl LocalConnector {
 }
 
 impl Connect for LocalConnector {
+    fn local(&self, address: &str) -> Option<App> {
+        self.local.read().get(address).cloned()
+    }
+
     fn connect(&self, address: &str) -> BoxFuture<'static, io::Result<BoxIo>> {
-        let Some(app) = self.local.read().get(address).cloned() else {
+        let Some(app) = self.local(address) else {
             return self.remote.connect(address);
         };
         let (near, far) = tokio::io::duplex(PIPE_BYTES);

@@ -4,7 +4,7 @@
 //! One listener serves everything a process does: gRPC over HTTP/2, bodies of chunks over
 //! HTTP/1.1, `/health/live`, `/health/ready` and `/metrics`. Servers take any [`Listener`] and
 //! a shutdown future, clients take any [`Connect`]: in production these are TCP, in one process
-//! they are pipes ([`LocalConnector`]), in a simulation they are simulated.
+//! they are direct calls and pipes ([`LocalConnector`]), in a simulation they are simulated.
 //!
 //! The crate knows no service: what is served comes in as an [`App`].
 #![forbid(unsafe_code)]
@@ -17,6 +17,7 @@ mod connect;
 mod gate;
 mod greeting;
 mod listen;
+mod local;
 mod pool;
 mod seal;
 mod time;
@@ -32,7 +33,7 @@ pub use channel::Channel;
 pub use connect::{Authenticated, BoxIo, Connect, Io, LocalConnector, TcpConnector, channel};
 pub use gate::{Admitted, Bearer, Caller, Gate, Seconds, denied};
 pub use listen::{Listener, MAX_CONNECTIONS, accept, serve};
-pub use pool::{HttpPool, PoolError};
+pub use pool::{HttpPool, PoolError, SHORT_READ, SHORT_READ_BYTES};
 pub use seal::SealingKey;
 pub use time::ClusterTime;
 pub use token::{Claims, TokenKey};

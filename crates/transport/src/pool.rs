@@ -1,8 +1,12 @@
 //! HTTP/1.1 connections to chunk servers, kept open between requests.
 
-use crate::{Bearer, BoxIo, Connect, app::HEAD_TIMEOUT};
-use futures::future::BoxFuture;
-use http::{Request, Response, Uri, header};
+use crate::{
+    Bearer, BoxIo, Connect,
+    app::{self, HEAD_TIMEOUT},
+    local,
+};
+use futures::{FutureExt, future::BoxFuture};
+use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, StatusCode, Uri, header};
 use hyper::body::Incoming;
 use hyper_util::{
     client::legacy::{
@@ -41,12 +45,24 @@ const _: () = assert!(IDLE_TIMEOUT.as_secs() + 10 <= HEAD_TIMEOUT.as_secs());
 /// Bytes a connection reads ahead.
 const BUFFER_BYTES: usize = 128 * 1024;
 
+/// The header of a *short read*: a GET of a range that a chunk server may answer from a file which it
+/// opened some seconds ago. So the answer does not prove that the chunk is still on the disk.
+pub const SHORT_READ: HeaderName = HeaderName::from_static("x-cairn-short");
+
+/// The longest range of a short read: two blocks and a little. Longer ones are read as usual.
+pub const SHORT_READ_BYTES: usize = 129 * 1024;
+
 /// A pool of HTTP/1.1 connections. Cheap to clone.
 #[derive(Clone)]
 pub struct HttpPool {
+    shared: Arc<Shared>,
+    trace: Option<TraceId>,
+}
+
+struct Shared {
     client: Client<Connector, crate::Body>,
+    connector: Arc<dyn Connect>,
     bearer: Bearer,
-    trace: Option<http::HeaderValue>,
 }
 
 impl HttpPool {
@@ -56,13 +72,13 @@ impl HttpPool {
             .pool_idle_timeout(IDLE_TIMEOUT)
             .pool_timer(TokioTimer::new())
             .http1_max_buf_size(BUFFER_BYTES)
-            .build(Connector(connector));
-        Self { client, bearer: bearer.into(), trace: None }
+            .build(Connector(connector.clone()));
+        Self { shared: Arc::new(Shared { client, connector, bearer: bearer.into() }), trace: None }
     }
 
     /// The same connections; every request shows `trace`.
     pub fn traced(&self, trace: &TraceId) -> Self {
-        Self { trace: http::HeaderValue::from_str(trace.as_str()).ok(), ..self.clone() }
+        Self { shared: self.shared.clone(), trace: Some(trace.clone()) }
     }
 
     /// Sends a request to `address` (`host:port`); the request's URI has only a path.
@@ -75,17 +91,39 @@ impl HttpPool {
         if let Ok(uri) = format!("http://{address}{path}").parse::<Uri>() {
             *request.uri_mut() = uri;
         }
-        if let Some(shown) = self.bearer.header() {
-            request.headers_mut().insert(header::AUTHORIZATION, shown);
-        }
-        if let Some(trace) = &self.trace {
-            request.headers_mut().insert(crate::trace::HEADER, trace.clone());
-        }
-        self.client.request(request).await.map_err(|source| PoolError {
+        self.identify(request.headers_mut());
+        self.shared.client.request(request).await.map_err(|source| PoolError {
             address: address.to_owned(),
             unsent: source.is_connect(),
             source,
         })
+    }
+
+    /// Sends a request without a body as a [short read](SHORT_READ). It reaches an app of this process
+    /// without a connection.
+    pub async fn fetch(
+        &self,
+        address: &str,
+        mut request: Request<()>,
+    ) -> Result<Response<crate::Body>, PoolError> {
+        request.headers_mut().insert(SHORT_READ, HeaderValue::from_static("1"));
+        let Some(app) = self.shared.connector.local(address) else {
+            let sent = self.send(address, request.map(|()| app::full_body(""))).boxed();
+            return Ok(sent.await?.map(app::boxed));
+        };
+        self.identify(request.headers_mut());
+        let answer = local::answer(app, request.map(|()| tonic::body::Body::empty())).await;
+        let broken = || app::text(StatusCode::INTERNAL_SERVER_ERROR, "the read was broken off\n");
+        Ok(answer.unwrap_or_else(broken))
+    }
+
+    fn identify(&self, headers: &mut HeaderMap) {
+        if let Some(shown) = self.shared.bearer.header() {
+            headers.insert(header::AUTHORIZATION, shown);
+        }
+        if let Some(trace) = self.trace.as_ref().and_then(|trace| trace.as_str().parse().ok()) {
+            headers.insert(crate::trace::HEADER, trace);
+        }
     }
 }
 

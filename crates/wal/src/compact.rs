@@ -6,7 +6,7 @@ use crate::image::Location;
 use crate::record::{Kind, Record};
 use crate::storage::{Held, Storage};
 
-/// A sealed segment is emptied when its live entries take less than 1/4 of a full segment:
+/// A sealed segment is emptied when its live entries take less than 1/4 of its size:
 /// rewriting one byte then frees at least four.
 const LIVE_SHARE: u64 = 4;
 /// One batch moves about this much (or one larger entry), so that callers do not wait long.
@@ -16,9 +16,12 @@ const MOVE_BYTES: u64 = 1 << 20;
 type Origin = (u32, u64, Location);
 
 impl Storage {
-    /// Whether a segment is being emptied or should be, or waits to be freed.
+    /// Whether a segment is being emptied or should be, or waits to be freed or sealed.
     pub(crate) fn busy(&self) -> bool {
-        self.moving.is_some() || !self.dead().is_empty() || self.victim().is_some()
+        self.moving.is_some()
+            || !self.dead().is_empty()
+            || self.victim().is_some()
+            || self.is_oversized(self.active())
     }
 
     /// The next entries to write again, with their payloads.
@@ -63,13 +66,15 @@ impl Storage {
         (id, entries)
     }
 
-    /// The oldest segment worth emptying. The newest sealed segment is left alone: its entries
-    /// are likely to be purged by themselves soon.
+    /// The oldest segment worth emptying. The newest sealed segment is left alone unless it is
+    /// oversized: its entries are likely to be purged by themselves soon.
     fn victim(&self) -> Option<u64> {
-        let limit = self.config.segment_bytes / LIVE_SHARE;
-        let newest_sealed = self.segments.range(..self.active()).next_back().map(|(id, _)| *id)?;
-        let mut old = self.segments.range(..newest_sealed);
-        let worth = |held: &Held, live| !held.damaged && (1..limit).contains(&live);
-        old.find(|(id, held)| worth(held, self.image.live_bytes(**id))).map(|(id, _)| *id)
+        let mut sealed = self.segments.range(..self.active());
+        let newest = sealed.next_back().filter(|(id, _)| self.is_oversized(**id));
+        let worth = |held: &Held, live| {
+            !held.damaged && (1..self.bounded(held.bytes) / LIVE_SHARE).contains(&live)
+        };
+        let mut candidates = sealed.chain(newest);
+        candidates.find(|(id, held)| worth(held, self.image.live_bytes(**id))).map(|(id, _)| *id)
     }
 }

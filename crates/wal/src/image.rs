@@ -110,6 +110,11 @@ impl Image {
         self.live.get(&segment).copied().unwrap_or(0)
     }
 
+    /// Bytes of all live entries.
+    pub(crate) fn all_live_bytes(&self) -> u64 {
+        self.live.values().sum()
+    }
+
     /// The live entries of a segment.
     pub(crate) fn live_entries(&self, segment: u64) -> Vec<(u32, u64)> {
         let groups = self.groups.iter();

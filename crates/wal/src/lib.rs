@@ -28,6 +28,7 @@ mod record;
 mod recover;
 mod segment;
 mod shared;
+mod size;
 mod storage;
 mod view;
 mod wal;

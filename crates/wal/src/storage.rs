@@ -57,6 +57,8 @@ pub(crate) struct Held {
     pub segment: Arc<Segment>,
     /// Length of the file.
     pub bytes: u64,
+    /// Bytes of its checkpoint, if this process wrote it.
+    pub head: u64,
     /// Sequence of its last frame known to be synced; of the active segment 0.
     synced: u64,
     /// A synced frame says that it is not needed.
@@ -84,7 +86,7 @@ struct Written {
 
 impl Held {
     fn new(segment: Segment, bytes: u64, synced: u64) -> Held {
-        Held { segment: Arc::new(segment), bytes, synced, freed: false, damaged: false }
+        Held { segment: Arc::new(segment), bytes, head: 0, synced, freed: false, damaged: false }
     }
 }
 
@@ -141,12 +143,13 @@ impl Storage {
         let (mut own, origins) = self.next_moves()?;
         let dead = self.dead();
         own.extend(dead.iter().map(|id| Record::free(*id)));
-        if records.is_empty() && own.is_empty() {
+        let anew = self.is_oversized(self.active);
+        if records.is_empty() && own.is_empty() && !anew {
             return Ok(Committed { places: Vec::new(), moved: Vec::new(), opened: Vec::new() });
         }
         let only_marks = records.iter().all(|record| record.kind == Kind::Mark);
-        let written = self.write(&own, records, false)?;
-        self.settled = only_marks && own.is_empty();
+        let written = self.write(&own, records, anew)?;
+        self.settled = only_marks && own.is_empty() && !anew;
         for id in dead {
             self.segments.entry(id).and_modify(|held| held.freed = true);
         }
@@ -221,7 +224,10 @@ impl Storage {
             let head: u64 = opening.iter().chain(&ready).map(Record::bytes).sum();
             old = Some((self.active, self.at));
             // A large checkpoint must not leave so little room that tidying never ends.
+            // Only allocating the largest size tells in time that a quota is nearly used up.
             self.create(head + bytes, head + bytes.max(self.config.segment_bytes))?;
+            self.trim(self.active, head + bytes.max(self.next_segment_bytes()))?;
+            self.segments.entry(self.active).and_modify(|held| held.head = head);
         }
         // In a new segment what is moved is part of the preamble, which counts only as a whole:
         // entries that only it holds are not promised by a checkpoint without them.
@@ -307,9 +313,10 @@ impl Storage {
         Ok(())
     }
 
-    /// Gives back what a sealed segment has not used. Not synced: zeros end a segment as well.
+    /// Gives back the bytes of a segment behind `end`. Not synced: zeros end a segment as well.
     fn trim(&mut self, id: u64, end: u64) -> Result<(), Error> {
-        let Some(held) = self.segments.get_mut(&id) else { return Ok(()) };
+        let longer = self.segments.get_mut(&id).filter(|held| held.bytes > end);
+        let Some(held) = longer else { return Ok(()) };
         held.segment.file.set_len(end).map_err(Error::io("trim", &held.segment.path))?;
         held.bytes = end;
         Ok(())

@@ -126,7 +126,7 @@ async fn segments_leave_the_reserve_free() {
         disk.world().free = free;
         let wal = open(&disk, config()).await.unwrap();
         let longest = disk.segments().into_iter().map(|(_, bytes)| bytes.len()).max();
-        assert_eq!(longest.unwrap() >= 16 << 20, whole, "{free} bytes are free");
+        assert_eq!(longest.unwrap() >= 2 << 20, whole, "{free} bytes are free");
         wal.close().await.unwrap();
     }
 }

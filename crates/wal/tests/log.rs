@@ -242,3 +242,26 @@ async fn it_works_on_a_real_file_system() {
     assert_eq!(observe(&wal).await.unwrap(), before);
     wal.close().await.unwrap();
 }
+
+#[tokio::test(start_paused = true)]
+async fn segments_grow_with_the_log_and_shrink_after_a_purge() {
+    const MIB: u64 = 1 << 20;
+    let disk = FaultDisk::default();
+    disk.world().free = 1 << 40;
+    let config = || Config { segment_bytes: 16 * MIB, ..small() };
+    let wal = open(&disk, config()).await.unwrap();
+    assert!(wal.stats().bytes < 3 * MIB);
+    for index in 0..9 {
+        wal.append_synced(1, entries(index, 1, 3 << 19)).await.unwrap();
+        // An idle group has an entry in every segment.
+        wal.append_synced(2, entries(index, 1, 100)).await.unwrap();
+    }
+    assert!(wal.stats().segments <= 5, "{:?}", wal.stats());
+    wal.purge(1, 8, Bytes::new()).await.unwrap();
+    // Paused time passes only when the writer has nothing left to do.
+    tokio::time::sleep(std::time::Duration::from_secs(5)).await;
+    assert!(wal.stats().bytes < 4 * MIB, "{:?}", wal.stats());
+    wal.close().await.unwrap();
+    let wal = open(&disk, config()).await.unwrap();
+    assert_eq!(wal.entries(2, 0..9, usize::MAX).await.unwrap(), entries(0, 9, 100));
+}

@@ -3,7 +3,7 @@
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from harness import md5, refused
+from harness import eventually, md5, refused
 from objects import Key, crc32, set_versioning
 from wire import Answer
 
@@ -78,6 +78,17 @@ def test_one_of_many_creations_wins(main, bucket, key, versions):
                                  range(8)))
     assert sorted(statuses) == [200] + [412] * 7
     assert int(key.read()) == statuses.index(200)
+
+
+def test_a_small_upload_to_a_frozen_bucket_is_refused_before_the_body(store, main, bucket):
+    store.cairn("container", "freeze", bucket, "--account", "main")
+
+    def is_refused():
+        with main.request("PUT", f"/{bucket}/key", b"x", {"expect": "100-continue"}).open() as socket:
+            assert socket.recv(12) == b"HTTP/1.1 409"
+
+    # The gateway may remember the bucket as it was.
+    eventually(is_refused)
 
 
 def test_a_condition_is_refused_before_the_body(main, bucket, key):

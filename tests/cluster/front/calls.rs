@@ -55,13 +55,15 @@ fn requests_make_the_same_calls_with_versions_as_without() {
     front.enable("paused", false);
     for container in ["c", "enabled", "paused"] {
         let path = format!("{container}/o");
+        let large = ("PUT", &*path, "", &[7; 20_000][..]);
+        assert_eq!(front.calls(large, 201), ["prepare", "store_object"]);
         for (method, headers, status, expected) in [
-            ("PUT", "", 201, &["prepare", "store_object"][..]),
+            ("PUT", "", 201, &["store_small"][..]),
             ("DELETE", "", 204, &["remove_object"]),
             ("DELETE", "", 404, &["remove_object"]),
-            ("PUT", "", 201, &["prepare", "store_object"]),
+            ("PUT", "", 201, &["store_small"]),
             ("POST", ENDS, 202, &["describe_object", "show_object"]),
-            ("PUT", ENDS, 201, &["prepare", "store_object"]),
+            ("PUT", ENDS, 201, &["store_small"]),
             ("GET", "", 200, &["locate"]),
             ("HEAD", "", 200, &["show_object"]),
             ("DELETE", "x-if-delete-at: 9000000001\r\n", 412, &["remove_object"]),

@@ -164,7 +164,10 @@ fn what_was_acknowledged_outlives_a_crash_and_what_was_not_is_whole_or_absent(
     }
     assert!((acknowledged.len()..=acknowledged.len() + WRITERS).contains(&found));
     let begun = |volume: &std::path::PathBuf| volume.join("tmp").read_dir().unwrap().count();
-    assert_eq!(front.volumes.iter().map(begun).sum::<usize>(), 0);
+    // The packer may be writing.
+    eventually("no chunk is half written", PATIENCE, || {
+        front.volumes.iter().all(|volume| begun(volume) == 0).then_some(())
+    });
     front.still_serves();
 }
 

@@ -96,9 +96,15 @@ fn requests_are_logged_and_counted(front: &Front) {
     let transaction = reply.header("x-trans-id").unwrap();
     assert!(transaction.ends_with("-mine"), "{transaction}");
     assert_eq!(front.ask("GET", "c/counted", "", b"").body, b"bytes");
-    let log = front.server.log();
+    // Lines that follow each other closely are written in batches.
+    const BURST: usize = 40;
+    (0..BURST).for_each(|_| assert_eq!(front.look("c/burst"), 404));
+    let log = eventually("each request has its line", PATIENCE, || {
+        Some(front.server.log()).filter(|log| log.matches("/c/burst status=404 ").count() == BURST)
+    });
     let line = log.lines().find(|line| line.contains(transaction)).unwrap();
     for part in [
+        "Z  INFO access: transaction=tx",
         "method=PUT",
         "path=/v1/AUTH_front/c/counted",
         "status=201",

@@ -66,6 +66,16 @@ impl Store {
         self.cli(&["cluster", "status", "--json"]).json()
     }
 
+    /// Waits until no small content waits for a pack.
+    #[track_caller]
+    pub fn wait_until_packed(&self) {
+        eventually("all small contents are packed", HEALTHY, || {
+            let status = self.status();
+            let led = status["partitions"].as_array()?.iter().all(|p| p["leader"].is_string());
+            (led && status["waiting"]["contents"] == 0).then_some(())
+        });
+    }
+
     /// Waits until every node, partition and volume works.
     #[track_caller]
     pub fn wait_until_healthy(&self) {
@@ -118,6 +128,13 @@ impl<'a> Cluster<'a> {
     #[track_caller]
     pub fn start(scene: &'a Scene, metas: usize, volumes: &[usize]) -> Self {
         Self::start_in(scene, &scene.path(""), CONFIG, metas, volumes)
+    }
+
+    /// The same, where the smallest content has chunks of its own.
+    #[track_caller]
+    pub fn without_packs(scene: &'a Scene, metas: usize, volumes: &[usize]) -> Self {
+        let config = CONFIG.replace("[metadata]", "[metadata]\nsmall_bytes = 0");
+        Self::start_in(scene, &scene.path(""), &config, metas, volumes)
     }
 
     /// The same, with the daemons' data in another directory, and another configuration.

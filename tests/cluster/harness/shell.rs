@@ -13,7 +13,14 @@ pub struct Shell<'a> {
 impl<'a> Shell<'a> {
     /// Starts a server, and returns it with its operator's command line.
     pub fn start(scene: &'a Scene) -> (Daemon, Self) {
-        let mut server = scene.daemon("server", &server_arguments(scene, &scene.path("data")));
+        Self::start_with(scene, &[])
+    }
+
+    /// The same, with flags for the server.
+    pub fn start_with(scene: &'a Scene, flags: &[&str]) -> (Daemon, Self) {
+        let mut arguments = server_arguments(scene, &scene.path("data"));
+        arguments.extend(flags.iter().map(|&flag| flag.to_owned()));
+        let mut server = scene.daemon("server", &arguments);
         let store = Store { credentials: server.ready()["credentials"].as_str().unwrap().into() };
         (server, Self { scene, store })
     }

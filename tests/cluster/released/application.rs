@@ -19,7 +19,7 @@ use tokio::time::Instant;
 #[test]
 fn a_program_that_uses_every_function_of_the_first_release_still_works() {
     let scene = Scene::new();
-    let (_server, ready) = server(&scene);
+    let (_server, ready) = server(&scene, &[]);
     let credentials = Path::new(ready["credentials"].as_str().unwrap());
     scene.run(async {
         let client = connect(credentials).await.unwrap();

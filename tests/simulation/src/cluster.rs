@@ -5,12 +5,16 @@ use crate::{
     network::{Flakiness, SimConnect, address},
     observer::Observer,
     random::Rng,
+    small::{settings::Settings, stragglers::Stragglers},
 };
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use turmoil::Sim;
 
 /// Simulated time between two looks at the world; no message is faster.
-pub const TICK: Duration = Duration::from_millis(5);
+const TICK: Duration = Duration::from_millis(5);
+
+/// The same in the dense scenario.
+pub const LONG_TICK: Duration = Duration::from_millis(10);
 
 /// The slowest message.
 const SLOWEST: Duration = Duration::from_millis(30);
@@ -47,12 +51,12 @@ pub struct Size {
 
 impl Cluster<'_> {
     /// A cluster whose machines have just been switched on for the first time.
-    pub fn new(size: &Size, rng: &Rng, observer: &Observer) -> Self {
+    pub fn new(size: &Size, dense: bool, rng: &Rng, observer: &Observer) -> Self {
         let mut sim = turmoil::Builder::new()
             .rng_seed(rng.fork("network").next())
             .epoch(std::time::UNIX_EPOCH + Duration::from_secs(EPOCH_SECONDS))
             .simulation_duration(FOREVER)
-            .tick_duration(TICK)
+            .tick_duration(if dense { LONG_TICK } else { TICK })
             .min_message_latency(Duration::from_millis(1))
             .max_message_latency(SLOWEST)
             .tcp_capacity(1024)
@@ -69,6 +73,9 @@ impl Cluster<'_> {
             observer: observer.clone(),
             connector: Arc::new(SimConnect::default()),
             flakiness: Flakiness::default(),
+            dense,
+            small: Settings::new(rng.fork("small"), dense),
+            stragglers: Stragglers::default(),
             metas: metas.iter().map(|meta| address(meta)).collect(),
             gateways: gateways.iter().map(|gateway| address(gateway)).collect(),
             ended: Arc::default(),
@@ -110,6 +117,7 @@ impl Cluster<'_> {
     /// A client ended with an error.
     pub fn step(&mut self) -> turmoil::Result<()> {
         self.site.observer.set_now(self.sim.elapsed().as_micros() as u64);
+        self.site.observer.verify_packs();
         self.sim.step().map(drop)
     }
 
@@ -120,6 +128,21 @@ impl Cluster<'_> {
     pub fn machine(&self, name: &str) -> &Machine {
         let found = self.machines.iter().find(|m| m.name() == name);
         found.unwrap_or_else(|| panic!("there is no machine {name}"))
+    }
+
+    /// The metadata nodes.
+    pub fn metas(&self) -> Vec<Machine> {
+        self.machines.iter().filter(|it| it.stores().is_some()).cloned().collect()
+    }
+
+    /// The chunk servers.
+    pub fn chunk_servers(&self) -> Vec<Machine> {
+        self.machines.iter().filter(|it| !it.volumes().is_empty()).cloned().collect()
+    }
+
+    /// Sets all clocks forward. Timers do not notice.
+    pub fn advance_clocks(&self, by: Duration) {
+        self.machines.iter().for_each(|machine| machine.clock().advance(by));
     }
 
     /// The machines that count: all but those that were refused.

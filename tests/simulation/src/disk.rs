@@ -7,7 +7,7 @@
 mod inode;
 mod names;
 
-use crate::{observer::Observer, random::Rng};
+use crate::{observer::Observer, random::Rng, small::Stage};
 use disk::{Disk, Entry, File, Mode, Space};
 use inode::{Change, Inode};
 use names::{Names, Node};
@@ -49,6 +49,9 @@ struct World {
     names: Names,
     locks: BTreeSet<PathBuf>,
     faults: Faults,
+    /// The disk stops before a log syncs these bytes.
+    fatal: Option<&'static [u8]>,
+    stopped: bool,
     observer: Observer,
 }
 
@@ -74,6 +77,8 @@ impl Platter {
             names: Names::default(),
             locks: BTreeSet::new(),
             faults: Faults::default(),
+            fatal: None,
+            stopped: false,
             observer,
         })))
     }
@@ -94,6 +99,7 @@ impl Platter {
         let mut world = self.0.lock();
         world.boot += 1;
         world.locks.clear();
+        world.stopped = false;
     }
 
     /// The power goes: of what was not synced, any part is lost.
@@ -104,6 +110,7 @@ impl Platter {
             inode.lose_power(&mut world.rng);
         }
         world.names.lose_power(&mut world.rng);
+        world.observer.disk_damaged();
         let named = world.names.inodes();
         world.inodes.retain(|id, _| named.contains(id));
     }
@@ -111,6 +118,17 @@ impl Platter {
     /// Sets what goes wrong from now on.
     pub fn set_faults(&self, faults: Faults) {
         self.0.lock().faults = faults;
+    }
+
+    /// Stops the disk when a log is about to sync these bytes. Machines crash only between ticks, and a
+    /// write and its sync are within one.
+    pub fn stop_before_sync_of(&self, mark: Option<&'static [u8]>) {
+        self.0.lock().fatal = mark;
+    }
+
+    /// Whether it has stopped before a sync, and its process has not crashed yet.
+    pub fn has_stopped(&self) -> bool {
+        self.0.lock().stopped
     }
 
     /// The present faults.
@@ -131,6 +149,7 @@ impl Platter {
     pub fn flip(&self, path: &Path) -> bool {
         let world = &mut *self.0.lock();
         let Some(Node::File(id)) = world.names.find(path) else { return false };
+        world.observer.disk_damaged();
         let bit = world.rng.next();
         world.inodes.get_mut(&id).is_some_and(|inode| inode.flip(bit))
     }
@@ -150,7 +169,9 @@ impl Platter {
 
     /// A part of the disk is gone for good, with all that was in it.
     pub fn lose(&self, dir: &Path) {
-        self.0.lock().names.lose(dir);
+        let mut world = self.0.lock();
+        world.names.lose(dir);
+        world.observer.disk_damaged();
     }
 
     /// Copies what is on the disk.
@@ -184,7 +205,7 @@ pub struct SimDisk {
 impl SimDisk {
     fn world(&self) -> io::Result<MutexGuard<'_, World>> {
         let world = self.platter.0.lock();
-        if world.boot == self.boot {
+        if world.boot == self.boot && !world.stopped {
             return Ok(world);
         }
         Err(io::Error::other("the process is dead"))
@@ -199,6 +220,19 @@ impl SimDisk {
             return Err(io::Error::from_raw_os_error(EIO));
         }
         Ok(world)
+    }
+
+    fn rename_in(
+        &self,
+        mut world: MutexGuard<'_, World>,
+        from: &Path,
+        to: &Path,
+    ) -> io::Result<()> {
+        world.names.rename(from, to)?;
+        let observer = world.observer.clone();
+        drop(world);
+        observer.file_renamed(&self.platter, from, to);
+        Ok(())
     }
 
     fn reading(&self) -> io::Result<MutexGuard<'_, World>> {
@@ -241,14 +275,20 @@ impl File for Handle {
     }
 
     fn write_all_at(&self, bufs: &[IoSlice<'_>], offset: u64) -> io::Result<()> {
-        self.change(
-            "write",
-            Change::Write(offset, bufs.iter().flat_map(|b| b.iter().copied()).collect()),
-        )
+        let slices: Vec<&[u8]> = bufs.iter().map(|slice| &**slice).collect();
+        self.change("write", Change::Write(offset, slices.concat()))
     }
 
     fn sync_data(&self) -> io::Result<()> {
         let mut world = self.disk.changing("sync", &self.path)?;
+        if let Some(mark) = world.fatal
+            && self.path.extension().is_some_and(|extension| extension == "wal")
+            && world.inodes.get(&self.inode).is_some_and(|inode| inode.has_unsynced(mark))
+        {
+            world.stopped = true;
+            world.observer.reach(Stage::Unsynced);
+            return Err(io::Error::from_raw_os_error(EIO));
+        }
         if !world.faults.lying {
             world.inodes.entry(self.inode).or_default().sync();
         }
@@ -297,15 +337,15 @@ impl Disk for SimDisk {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.changing("rename", to)?.names.rename(from, to)
+        self.rename_in(self.changing("rename", to)?, from, to)
     }
 
     fn rename_new(&self, from: &Path, to: &Path) -> io::Result<()> {
-        let mut world = self.changing("rename", to)?;
+        let world = self.changing("rename", to)?;
         if world.names.find(to).is_some() {
             return Err(ErrorKind::AlreadyExists.into());
         }
-        world.names.rename(from, to)
+        self.rename_in(world, from, to)
     }
 
     fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {

@@ -1,10 +1,16 @@
 //! What goes wrong, and when: decided by the seed, carried out between the steps of the
 //! simulation, and all of it undone before the last look.
 
+mod aimed;
+mod losses;
+
+pub use aimed::{Aim, Blow};
+
 use crate::{cluster::Cluster, disk::Faults, machine::MachineCopy, random::Rng};
-use model::{BlobId, ChunkName, VolumeId};
+use aimed::Aims;
+use model::BlobId;
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     time::Duration,
 };
 
@@ -13,7 +19,7 @@ use std::{
 pub struct Menu {
     /// Crashes of processes and machines.
     pub crashes: bool,
-    /// Partitions, held links and connections that break.
+    /// Partitions, held links, held PUTs and connections that break.
     pub network: bool,
     /// Errors, full and slow disks.
     pub disks: bool,
@@ -41,6 +47,7 @@ enum Undo {
     Disk(String),
     Clock(String),
     Connections,
+    Stragglers,
 }
 
 /// The faults of a simulation.
@@ -52,6 +59,9 @@ pub struct Schedule {
     every: Duration,
     undo: Vec<(Duration, Undo)>,
     losses: Losses,
+    aims: Aims,
+    /// Faults are so many times as short and as frequent.
+    haste: u32,
 }
 
 /// What was lost: no more than can be borne, also by a content whose write is under way. So a
@@ -88,28 +98,37 @@ enum Replica {
 }
 
 impl Schedule {
-    /// Of what is on the menu, as the seed wants it.
-    pub fn new(menu: Menu, rng: Rng, from: Duration) -> Self {
-        let mut rng = rng;
-        let every = Duration::from_millis(rng.within(400..4000));
-        let of = match rng.below(5) {
+    /// Of what is on the menu, as the seed wants it. With the whole menu and no `aims`, the seed draws
+    /// those too.
+    pub fn new(menu: Menu, aims: &[Aim], mut rng: Rng, cluster: &Cluster<'_>) -> Self {
+        let (from, haste) = (cluster.elapsed(), if cluster.site.dense { 2 } else { 1 });
+        let every = Duration::from_millis(rng.within(400..4000)) / haste;
+        // A node that is alone cannot lose its data.
+        let of = match rng.below(if cluster.metas().len() > 1 { 5 } else { 4 }) {
             0 | 1 => Loss::Bits,
             2 | 3 => Loss::Volume,
             _ => Loss::Replica,
         };
         let replica = match of {
             Loss::Replica if menu.losses => {
-                Replica::Copied(from + Duration::from_millis(rng.below(2500)))
+                Replica::Copied(from + Duration::from_millis(rng.below(2500)) / haste)
             }
             _ => Replica::Over,
         };
         let losses = Losses { of, volume: false, damaged: BTreeSet::new(), replica };
-        Self { menu, rng, next: from, every, undo: Vec::new(), losses }
+        let draws = aims.is_empty() && menu == Menu::ALL && (cluster.site.dense || rng.one_in(2));
+        let left = if draws { Aim::draw(&mut rng, of) } else { aims.to_vec() };
+        let aims = Aims { left, since: from, armed: None };
+        // A short run needs packs before its first fault.
+        let next =
+            from + Duration::from_millis(if cluster.site.dense { rng.below(1500) } else { 0 });
+        Self { menu, rng, next, every, undo: Vec::new(), losses, aims, haste }
     }
 
     /// Does what is due.
     pub fn step(&mut self, cluster: &mut Cluster<'_>) {
         let now = cluster.elapsed();
+        self.aim(cluster, now);
         self.undo_until(cluster, now);
         self.lose_replica(cluster, now);
         if now < self.next {
@@ -122,6 +141,7 @@ impl Schedule {
 
     /// Undoes everything.
     pub fn heal(&mut self, cluster: &mut Cluster<'_>) {
+        self.disarm(cluster, cluster.elapsed());
         self.undo_until(cluster, Duration::MAX);
     }
 
@@ -139,13 +159,14 @@ impl Schedule {
                     machine.platter().set_faults(Faults { lying, ..Faults::default() });
                 }
                 Undo::Connections => cluster.site.flakiness.set(0),
+                Undo::Stragglers => cluster.site.stragglers.hold(None),
                 Undo::Clock(machine) => cluster.machine(&machine).clock().set_ahead(0),
             }
         }
     }
 
     fn later(&mut self, now: Duration, millis: std::ops::Range<u64>, undo: Undo) {
-        let at = now + Duration::from_millis(self.rng.within(millis));
+        let at = now + Duration::from_millis(self.rng.within(millis)) / self.haste;
         self.undo.push((at, undo));
     }
 
@@ -163,7 +184,7 @@ impl Schedule {
 
     fn inject(&mut self, cluster: &mut Cluster<'_>, now: Duration) {
         let machine = self.machine(cluster);
-        match self.rng.below(24) {
+        match self.rng.below(27) {
             0..5 if self.menu.crashes => {
                 let power = self.rng.one_in(2);
                 self.crash(cluster, now, &machine, power);
@@ -178,7 +199,7 @@ impl Schedule {
             6..9 if self.menu.network => {
                 let others = cluster.others(&machine);
                 cluster.site.observer.note(format_args!("isolate {machine}"));
-                let until = now + Duration::from_millis(self.rng.within(300..8000));
+                let until = now + Duration::from_millis(self.rng.within(300..8000)) / self.haste;
                 for other in others {
                     cluster.sim.partition(machine.as_str(), other.as_str());
                     self.undo.push((until, Undo::Repair(machine.clone(), other)));
@@ -213,6 +234,10 @@ impl Schedule {
                 cluster.site.flakiness.set(pieces);
                 self.later(now, 500..5000, Undo::Connections);
             }
+            24..27 if self.menu.network => {
+                cluster.site.stragglers.hold(Some(self.rng.fork("stragglers")));
+                self.later(now, 1000..8000, Undo::Stragglers);
+            }
             18..20 if self.menu.clocks => {
                 let most = if self.rng.one_in(2) { 1_000 } else { 15_000 };
                 let millis = self.rng.below(most) as i64;
@@ -239,7 +264,8 @@ impl Schedule {
     /// supervisor would.
     pub fn ended(&mut self, cluster: &mut Cluster<'_>, machine: &str) {
         let now = cluster.elapsed();
-        self.crash(cluster, now, machine, false);
+        let power = cluster.machine(machine).platter().has_stopped();
+        self.crash(cluster, now, machine, power);
     }
 
     fn trouble_disk(&mut self, cluster: &mut Cluster<'_>, now: Duration, machine: String) {
@@ -263,105 +289,4 @@ impl Schedule {
         }
     }
 
-    /// Damages a chunk where it rests, if its metachunk and those that share it can bear it.
-    fn flip(&mut self, cluster: &mut Cluster<'_>) {
-        let observer = &cluster.site.observer;
-        let named = observer.named();
-        let Some((volume, chunk)) = self.rng.pick(&named).copied() else { return };
-        // The file, and with it the chunk of whoever is linked to it.
-        let file = |(volume, chunk): &(VolumeId, ChunkName)| {
-            let (platter, file) = observer.whereabouts(*volume, chunk)?;
-            Some((*volume, platter.inode(&file)?))
-        };
-        let siblings =
-            |c: &&(VolumeId, ChunkName)| c.1.blob == chunk.blob && c.1.metachunk == chunk.metachunk;
-        let files: BTreeSet<_> = named.iter().filter(siblings).filter_map(file).collect();
-        let shares = |c: &&(VolumeId, ChunkName)| file(c).is_some_and(|f| files.contains(&f));
-        let family: BTreeSet<BlobId> = named.iter().filter(shares).map(|c| c.1.blob).collect();
-        // EC22 needs two of its positions, COPIES3 one: two serve for both.
-        let bears = |blob: &BlobId| {
-            let whole = |c: &&(VolumeId, ChunkName)| {
-                c.1.blob == *blob && c.1.metachunk == chunk.metachunk && file(c).is_some()
-            };
-            !self.losses.damaged.contains(blob) && named.iter().filter(whole).count() >= 3
-        };
-        if !family.iter().all(bears) {
-            return;
-        }
-        let Some((platter, path)) = observer.whereabouts(volume, &chunk) else { return };
-        if platter.flip(&path) {
-            observer.note(format_args!("flip a bit of {chunk} on volume {volume}"));
-            self.losses.damaged.extend(family);
-        }
-    }
-
-    /// Copies what a metadata node has, and later puts it back to that, empties it, or flips a
-    /// bit of its log.
-    fn lose_replica(&mut self, cluster: &mut Cluster<'_>, now: Duration) {
-        match std::mem::replace(&mut self.losses.replica, Replica::Over) {
-            Replica::Copied(at) if at <= now => {
-                let metas: Vec<_> =
-                    cluster.machines.iter().filter(|m| m.stores().is_some()).cloned().collect();
-                let Some(victim) = self.rng.pick(&metas) else { return };
-                let at = now + Duration::from_millis(self.rng.within(2500..6000));
-                let name = victim.name().to_owned();
-                self.losses.replica = Replica::Damaged(at, name, victim.copy());
-            }
-            Replica::Damaged(at, name, copy) if at <= now => {
-                cluster.crash(&name, true);
-                let victim = cluster.machine(&name).clone();
-                let what = match self.rng.below(3) {
-                    0 => {
-                        victim.wipe();
-                        "emptied"
-                    }
-                    1 => {
-                        victim.restore(&copy);
-                        "put back to an older copy"
-                    }
-                    _ => {
-                        let segments = victim.log_segments();
-                        let flipped =
-                            self.rng.pick(&segments).is_some_and(|s| victim.platter().flip(s));
-                        if flipped { "with another bit in its log" } else { "as it was" }
-                    }
-                };
-                cluster.site.observer.note(format_args!("{name} is {what}"));
-                cluster.damaged.insert(name.clone());
-                self.later(now, 100..3000, Undo::Start(name));
-            }
-            later => self.losses.replica = later,
-        }
-    }
-
-    /// Loses a volume, if every metachunk can bear it, and puts an empty one beside its place.
-    fn lose_volume(&mut self, cluster: &mut Cluster<'_>, now: Duration) {
-        let servers: Vec<_> =
-            cluster.machines.iter().filter(|m| !m.volumes().is_empty()).cloned().collect();
-        let Some(machine) = self.rng.pick(&servers).cloned() else { return };
-        let Some(root) = self.rng.pick(&machine.volumes()).cloned() else { return };
-        let observer = cluster.site.observer.clone();
-        let named = observer.named();
-        let mut left: BTreeMap<(BlobId, u32), u32> = BTreeMap::new();
-        for (volume, chunk) in &named {
-            let place = observer.whereabouts(*volume, chunk);
-            let stays = place.is_some_and(|(platter, file)| {
-                platter.inode(&file).is_some()
-                    && !(platter.is(machine.platter()) && file.starts_with(&root))
-            });
-            *left.entry((chunk.blob, chunk.metachunk)).or_default() += u32::from(stays);
-        }
-        if self.losses.volume || left.values().any(|left| *left < 2) {
-            return;
-        }
-        self.losses.volume = true;
-        let name = machine.name().to_owned();
-        if !cluster.crash(&name, true) {
-            machine.crash(true);
-        }
-        let lost = observer.lose_volume(&name, &root);
-        observer.note(format_args!("{name} loses {}, volume {lost:?}", root.display()));
-        machine.replace_volume(&root, &observer);
-        self.later(now, 100..6000, Undo::Start(name));
-    }
 }

@@ -1,6 +1,6 @@
 //! The invariants of the design, a file for each: what is checked, and how.
 //!
-//! Eight of them are checked while the simulation runs, from what disks and state stores show;
+//! Ten of them are checked while the simulation runs, from what disks and state stores show;
 //! the others at its end, from what clients were told and what they then find.
 
 pub mod answers;
@@ -18,8 +18,10 @@ pub mod named;
 pub mod null;
 pub mod numbered;
 pub mod parts;
+pub mod placed;
 pub mod readable;
 pub mod replicas;
+pub mod used;
 pub mod whole;
 
 use std::fmt;
@@ -53,12 +55,16 @@ pub enum Invariant {
     Numbered = 12,
     /// 13: the expiry index and the counters of containers fit the heads.
     Indexed = 13,
-    /// 14: each stored part is named or deleted.
+    /// 14: each stored part or pack is named or deleted.
     Parts = 14,
     /// 15: a bucket name has one account.
     Claimed = 15,
     /// 16: each event is delivered or counted.
     Delivered = 16,
+    /// 17: every head's small content can be read, at every moment.
+    Placed = 17,
+    /// 18: the use of packs and the counters of waiting contents fit the heads.
+    Used = 18,
 }
 
 impl fmt::Display for Invariant {

@@ -18,6 +18,7 @@
 //! | `versions` | clients of S3, Swift and locks: their requests, and the rules that answers must fit |
 //! | `buckets`, `exchange` | S3's signatures, bucket names and webhook; HTTP to a gateway |
 //! | `order`, `heads` | the search for an order of operations; the heads after each log entry |
+//! | `small` | the stages of small contents and packs; PUTs that arrive late |
 //! | `invariant` | the checkers, a file for each invariant |
 
 #[cfg(not(tokio_unstable))]
@@ -39,6 +40,7 @@ pub mod observer;
 pub mod order;
 pub mod random;
 pub mod run;
+pub mod small;
 pub mod stores;
 pub mod versions;
 pub mod workload;

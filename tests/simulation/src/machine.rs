@@ -7,6 +7,7 @@ use crate::{
     network::Flakiness,
     observer::Observer,
     random::Rng,
+    small::{settings::Settings, stragglers::Stragglers},
     stores::{SimStores, StoresCopy},
 };
 use model::{Method, Policy};
@@ -19,6 +20,7 @@ use std::{
         Arc,
         atomic::{AtomicI64, Ordering},
     },
+    time::Duration,
 };
 use transport::{AccessKey, Connect, Keys, Secret};
 
@@ -46,6 +48,12 @@ pub struct Site {
     pub connector: Arc<dyn Connect>,
     /// How soon clients' connections break.
     pub flakiness: Flakiness,
+    /// Whether the scenario is [dense](crate::run::Options::dense).
+    pub dense: bool,
+    /// The settings for small contents.
+    pub small: Settings,
+    /// The PUTs that are held back.
+    pub stragglers: Stragglers,
     /// The addresses of the metadata nodes.
     pub metas: Vec<String>,
     /// The addresses of the gateways.
@@ -112,7 +120,13 @@ impl Clock {
         self.ahead_micros.store(micros, Ordering::Relaxed);
     }
 
-    fn micros(&self) -> u64 {
+    /// Sets it forward.
+    pub fn advance(&self, by: Duration) {
+        self.ahead_micros.fetch_add(by.as_micros() as i64, Ordering::Relaxed);
+    }
+
+    /// Its time, in microseconds since 1970.
+    pub fn micros(&self) -> u64 {
         let elapsed = turmoil::sim_elapsed().map(|elapsed| elapsed.as_micros() as u64);
         let now = EPOCH_SECONDS * 1_000_000 + elapsed.unwrap_or_else(|| self.observer.now());
         now.saturating_add_signed(self.ahead_micros.load(Ordering::Relaxed))

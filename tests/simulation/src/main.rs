@@ -20,14 +20,20 @@ const MOST_TOLD: usize = 4;
 const PROGRESS: u64 = 100;
 
 const USAGE: &str = "usage: tests/simulate COUNT [--from SEED] [--threads N]   run COUNT seeds
-       tests/simulate --seed SEED                        run one, and tell what happens";
+       tests/simulate --seed SEED                        run one, and tell what happens
+       --small with either: short runs about small contents and packs";
+
+/// The flag of the dense scenario.
+const SMALL: &str = "--small";
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let small = arguments.iter().any(|argument| argument == SMALL);
+    let options = if small { Options::small() } else { Options::default() };
     match Request::parse(&arguments) {
-        Some(Request::Tell(seed)) => tell(seed),
-        Some(Request::One(seed)) => one(seed),
-        Some(Request::Many { from, count, threads }) => many(from, count, threads),
+        Some(Request::Tell(seed)) => tell(seed, options),
+        Some(Request::One(seed)) => one(seed, &options),
+        Some(Request::Many { from, count, threads }) => many(from, count, threads, small),
         None => {
             eprintln!("{USAGE}");
             ExitCode::from(2)
@@ -58,6 +64,7 @@ impl Request {
                 "--one" => return number().map(Self::One),
                 "--from" => from = number()?,
                 "--threads" => threads = number()?,
+                SMALL => {}
                 text => count = Some(text.parse().ok()?),
             }
         }
@@ -65,21 +72,21 @@ impl Request {
     }
 }
 
-fn tell(seed: u64) -> ExitCode {
+fn tell(seed: u64, options: Options) -> ExitCode {
     // What the code under test says of itself, if RUST_LOG asks for it.
     let wanted = tracing_subscriber::EnvFilter::from_default_env();
     let told = tracing_subscriber::fmt().with_writer(std::io::stderr).without_time();
     let _ = told.with_env_filter(wanted).with_ansi(false).try_init();
-    let verdict = run(seed, &Options { tell: Some(true), ..Options::default() });
-    report(&verdict);
+    let verdict = run(seed, &Options { tell: Some(true), ..options.clone() });
+    report(&verdict, options.dense);
     if verdict.violations.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 /// Runs a seed, and says what came of it on its last line.
-fn one(seed: u64) -> ExitCode {
-    let verdict = run(seed, &Options::default());
+fn one(seed: u64, options: &Options) -> ExitCode {
+    let verdict = run(seed, options);
     if !verdict.violations.is_empty() {
-        report(&verdict);
+        report(&verdict, options.dense);
     }
     match serde_json::to_string(&Tally::of(&verdict)) {
         Ok(line) => println!("{line}"),
@@ -89,10 +96,12 @@ fn one(seed: u64) -> ExitCode {
 }
 
 /// Runs a seed in a process of its own.
-fn apart(seed: u64) -> Result<Tally, String> {
+fn apart(seed: u64, small: bool) -> Result<Tally, String> {
     let run = || {
         let program = std::env::current_exe()?;
-        Command::new(program).args(["--one", &seed.to_string()]).stderr(Stdio::inherit()).output()
+        let mut command = Command::new(program);
+        command.args(["--one", &seed.to_string()]).args(small.then_some(SMALL));
+        command.stderr(Stdio::inherit()).output()
     };
     let output = run().map_err(|error| format!("seed {seed} cannot be run: {error}"))?;
     let text = String::from_utf8_lossy(&output.stdout);
@@ -114,6 +123,7 @@ struct Tally {
     operations: BTreeMap<String, u64>,
     answered: BTreeMap<String, u64>,
     requests: BTreeMap<String, BTreeMap<String, u64>>,
+    totals: BTreeMap<String, u64>,
     raised_late: u64,
 }
 
@@ -133,6 +143,7 @@ impl Tally {
             operations: counts(&verdict.operations),
             answered: counts(&verdict.answered),
             requests: verdict.requests.clone(),
+            totals: verdict.totals.clone(),
             raised_late: verdict.raised_late.into(),
         }
     }
@@ -147,6 +158,7 @@ impl Tally {
             counts.into_iter().for_each(|(what, count)| *sums.entry(what).or_default() += count);
         };
         add(&mut self.operations, other.operations);
+        add(&mut self.totals, other.totals);
         add(&mut self.answered, other.answered);
         for (kind, counts) in other.requests {
             add(self.requests.entry(kind).or_default(), counts);
@@ -154,15 +166,18 @@ impl Tally {
     }
 
     /// The last lines, and whether all is well.
-    fn close(&self, from: u64, count: u64, seconds: f64) -> ExitCode {
+    fn close(&self, from: u64, count: u64, seconds: f64, small: bool) -> ExitCode {
         let Self { done, violated, events, simulated, operations, answered, .. } = self;
         println!("operations {operations:?}; definite answers {answered:?}");
         for (kind, counts) in &self.requests {
             println!("{kind:<28}{:>8} {counts:?}", counts.values().sum::<u64>());
         }
+        for (event, count) in &self.totals {
+            println!("{event:<42}{count:>8}");
+        }
         println!("{} seeds raised the level while clients worked", self.raised_late);
         for (seed, invariants) in violated {
-            println!("seed {seed} violates {invariants:?}: tests/simulate --seed {seed}");
+            println!("seed {seed} violates {invariants:?}: {}", command(*seed, small));
         }
         println!(
             "simulation: {done} of {count} seeds from {from} on, {} with a violation; {events} \
@@ -176,7 +191,7 @@ impl Tally {
     }
 }
 
-fn many(from: u64, count: u64, threads: u64) -> ExitCode {
+fn many(from: u64, count: u64, threads: u64, small: bool) -> ExitCode {
     let started = Instant::now();
     let seconds = || started.elapsed().as_secs_f64();
     let (next, tally) = (AtomicU64::new(0), Mutex::new(Tally::default()));
@@ -188,7 +203,7 @@ fn many(from: u64, count: u64, threads: u64) -> ExitCode {
                     if n >= count {
                         return;
                     }
-                    let ran = apart(from + n);
+                    let ran = apart(from + n, small);
                     let mut tally = tally.lock();
                     match ran {
                         Ok(one) => tally.add(one),
@@ -207,10 +222,15 @@ fn many(from: u64, count: u64, threads: u64) -> ExitCode {
             });
         }
     });
-    tally.into_inner().close(from, count, seconds())
+    tally.into_inner().close(from, count, seconds(), small)
 }
 
-fn report(verdict: &Verdict) {
+/// The command that tells the story of a seed.
+fn command(seed: u64, small: bool) -> String {
+    format!("tests/simulate --seed {seed}{}", if small { " --small" } else { "" })
+}
+
+fn report(verdict: &Verdict, small: bool) {
     let Verdict { seed, violations, hash, events, simulated, operations, .. } = verdict;
     println!(
         "seed {seed}: {} violations, {events} events in {simulated:.1?}, operations {operations:?}, \
@@ -225,6 +245,6 @@ fn report(verdict: &Verdict) {
         println!("  and {more} more");
     }
     if !violations.is_empty() {
-        println!("  to see it again: tests/simulate --seed {seed}");
+        println!("  to see it again: {}", command(*seed, small));
     }
 }

@@ -2,12 +2,15 @@
 //! hash that two runs of a seed must agree on, and is looked at by the checkers that need no
 //! client's word.
 
+mod small;
+
 use crate::{
-    cluster::TICK,
+    cluster::LONG_TICK,
     disk::Platter,
     heads::Watch,
     invariant::{Invariant, Violation, collected::Collected, named::Named, replicas::Replicas},
     machine::EPOCH_SECONDS,
+    small::trail::Trail,
     versions::ledger::Ledger,
 };
 use chunk::files::Paths;
@@ -45,10 +48,13 @@ struct State {
     volumes: Vec<VolumeSite>,
     replicas: Replicas,
     partitions: BTreeMap<String, BTreeSet<(VolumeId, ChunkName)>>,
-    /// Chunks that a part has named, and that were not removed since.
+    /// Chunks that a part or a pack has named, and that were not removed since.
     of_parts: BTreeSet<(VolumeId, ChunkName)>,
     ledger: Ledger,
     heads: Watch,
+    trail: Trail,
+    leader: String,
+    totals: BTreeMap<String, u64>,
     /// The most microseconds that a server's clock has been behind and ahead.
     skew: (u64, u64),
     violations: Vec<Violation>,
@@ -108,7 +114,7 @@ impl Observer {
         // A server whose clock is far off goes by a time that it was told, which comes late.
         let late = if behind.max(ahead) > 0 { TOLD_LATE_MICROS } else { 0 };
         let epoch = EPOCH_SECONDS * 1_000_000;
-        let latest = epoch + now_micros + TICK.as_micros() as u64 + ahead;
+        let latest = epoch + now_micros + LONG_TICK.as_micros() as u64 + ahead;
         ((epoch + micros - behind - late) / 1_000_000, latest / 1_000_000)
     }
 
@@ -188,6 +194,7 @@ impl Observer {
         let state = &mut *self.0.lock();
         let site = state.volumes.iter_mut().find(|v| v.disk == disk && v.root == root);
         let Some(volume) = site.and_then(VolumeSite::id) else { return };
+        state.trail.doubt(Some(chunk.blob));
         state.of_parts.remove(&(volume, chunk));
         let named = state.partitions.values().any(|named| named.contains(&(volume, chunk)));
         if let Some(what) = Collected::check(volume, &chunk, named) {
@@ -218,6 +225,7 @@ impl Observer {
         if !first || keys.is_empty() {
             return;
         }
+        state.follow_small(node, keys, view);
         let faults = state.heads.check(view, keys, &state.ledger);
         let named = match faults.and_then(|faults| Ok((faults, state::read::named_chunks(view)?))) {
             Ok((faults, named)) => {
@@ -234,7 +242,8 @@ impl Observer {
         let new: Vec<_> = state.partitions[partition].difference(&before).copied().collect();
         for (volume, chunk) in new {
             let owner = state::read::blob_owner(view, &chunk.blob).ok().flatten();
-            state.of_parts.extend(owner.and_then(|owner| owner.part).map(|_| (volume, chunk)));
+            let owner = owner.filter(|owner| owner.part.is_some() || owner.is_pack());
+            state.of_parts.extend(owner.map(|_| (volume, chunk)));
             let site = state.volumes.iter_mut().find_map(|v| (v.id() == Some(volume)).then_some(v));
             let durable = site.is_some_and(|site| {
                 // It may have been there when it was acknowledged.
@@ -261,7 +270,7 @@ impl Observer {
         self.0.lock().partitions.values().flatten().copied().collect()
     }
 
-    /// The chunks that a part has named, and that were not removed since.
+    /// The chunks that a part or a pack has named, and that were not removed since.
     pub fn chunks_of_parts(&self) -> BTreeSet<(VolumeId, ChunkName)> {
         self.0.lock().of_parts.clone()
     }

@@ -4,7 +4,7 @@ mod life;
 
 use crate::{
     cluster::{Cluster, Size},
-    faults::Menu,
+    faults::{Aim, Menu},
     history::History,
     invariant::{Invariant, Violation, answers, applied, deleted, readable},
     observer::Observer,
@@ -22,6 +22,11 @@ pub type Meddle = Arc<dyn Fn(Moment, &mut Cluster<'_>) + Send + Sync>;
 pub struct Options {
     /// What may go wrong.
     pub menu: Menu,
+    /// Faults at stages of small contents, one after the other.
+    pub aims: Vec<Aim>,
+    /// Whether the run is short and about small contents: few objects, no large contents, short pauses
+    /// and faults, often a single metadata node, and clocks that race while the cluster settles.
+    pub dense: bool,
     /// Clients at work.
     pub clients: u32,
     /// What each of them does.
@@ -61,6 +66,8 @@ impl Default for Options {
     fn default() -> Self {
         Self {
             menu: Menu::ALL,
+            aims: Vec::new(),
+            dense: false,
             clients: 3,
             operations: 25,
             owners: 2,
@@ -72,6 +79,13 @@ impl Default for Options {
             tell: None,
             meddle: None,
         }
+    }
+}
+
+impl Options {
+    /// The [dense](Self::dense) scenario.
+    pub fn small() -> Self {
+        Self { dense: true, clients: 2, operations: 14, owners: 1, requests: 24, ..Self::default() }
     }
 }
 
@@ -94,6 +108,8 @@ pub struct Verdict {
     pub answered: BTreeMap<&'static str, u64>,
     /// Requests about versions and locks: how many of each kind ended how.
     pub requests: BTreeMap<String, BTreeMap<String, u64>>,
+    /// The stages of small contents, and the faults that concern them.
+    pub totals: BTreeMap<String, u64>,
     /// Whether clients began at level 0.
     pub raised_late: bool,
     /// The end of the story, if it was to be told.
@@ -166,13 +182,15 @@ fn run_here(seed: u64, options: &Options) -> Verdict {
         operations,
         answered,
         requests,
-        raised_late: raise_after(seed).is_some(),
+        totals: observer.totals(),
+        raised_late: raise_after(seed, options).is_some(),
         story: observer.story(),
     }
 }
 
-/// How long clients work at level 0, which they do in a third of the seeds.
-fn raise_after(seed: u64) -> Option<Duration> {
+/// How long clients work at level 0, which they do in a third of the seeds; in a tenth of dense ones.
+fn raise_after(seed: u64, options: &Options) -> Option<Duration> {
     let mut rng = Rng::new(seed).fork("raise");
-    rng.one_in(3).then(|| Duration::from_millis(rng.within(500..5000)))
+    let (seeds, millis) = if options.dense { (10, 0..500) } else { (3, 500..5000) };
+    rng.one_in(seeds).then(|| Duration::from_millis(rng.within(millis)))
 }

@@ -10,8 +10,8 @@ use store::{Change, Error, MemoryStore, Read, Store};
 const APPLIED_KEY: &[u8] = &[0, 1];
 
 /// First bytes of the keys of containers, heads, pages of chunk tables, the expiry index, parts
-/// and events.
-const WATCHED: [u8; 6] = [0x20, 0x22, 0x24, 0x28, 0x2E, 0x71];
+/// and events; then of waiting contents, packs, their use, rosters and worn packs.
+const WATCHED: [u8; 11] = [0x20, 0x22, 0x24, 0x28, 0x2E, 0x71, 0x29, 0x32, 0x33, 0x34, 0x47];
 
 /// What damages the batches of a replica on their way to its store, on purpose.
 pub type Tamper = Arc<dyn Fn(&str, &mut Vec<Change>) + Send + Sync>;

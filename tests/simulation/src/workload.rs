@@ -10,6 +10,7 @@ use crate::{
     machine::Site,
     network::SimConnect,
     random::Rng,
+    small::MARK,
     versions,
 };
 use bytes::Bytes;
@@ -93,6 +94,8 @@ pub struct Mischief {
     pub hurries: bool,
     /// It leaves out the condition of a PUT that is not to overwrite.
     pub overwrites: bool,
+    /// Its late PUTs claim to be new.
+    pub redates: bool,
 }
 
 /// A client at work.
@@ -104,6 +107,7 @@ pub struct Worker {
     rng: Arc<Mutex<Rng>>,
     account: AccountName,
     mischief: Mischief,
+    dense: bool,
 }
 
 impl Worker {
@@ -123,7 +127,7 @@ impl Worker {
         let client = connect(site, &rng, part)?;
         let account = ACCOUNT.parse()?;
         let (name, rng) = (name.to_owned(), Arc::new(Mutex::new(rng)));
-        Ok(Self { name, client, history, rng, account, mischief })
+        Ok(Self { name, client, history, rng, account, mischief, dense: site.dense })
     }
 
     fn below(&self, bound: u64) -> u64 {
@@ -132,11 +136,12 @@ impl Worker {
 
     /// Does so many things.
     pub async fn work(&self, operations: u32) {
-        for _ in 0..operations {
-            sleep(Duration::from_millis(self.below(300))).await;
-            let objects = objects();
+        for done in 0..operations {
+            sleep(Duration::from_millis(self.below(if self.dense { 100 } else { 300 }))).await;
+            let objects = self.objects();
             let object = self.pick(&objects);
             match self.below(100) {
+                _ if self.dense && done < 2 => self.put(object).await,
                 0..26 => self.put(object).await,
                 26..36 => self.append(self.pick_changing(&objects)).await,
                 36..43 => self.truncate(self.pick_changing(&objects)).await,
@@ -156,6 +161,11 @@ impl Worker {
                 }
             }
         }
+    }
+
+    /// The objects that it works on. A short run needs fewer for its operations to meet.
+    fn objects(&self) -> Vec<String> {
+        objects().into_iter().step_by(if self.dense { OBJECTS as usize } else { 1 }).collect()
     }
 
     fn pick<'a>(&self, objects: &'a [String]) -> &'a str {
@@ -180,7 +190,7 @@ impl Worker {
 
     /// Looks at everything.
     pub async fn look_at_all(&self) {
-        for object in objects() {
+        for object in self.objects() {
             self.read(&object, None).await;
         }
         for (object, version, _) in self.history.versions(KEPT) {
@@ -202,7 +212,7 @@ impl Worker {
     /// A content that no other is like, but for the empty one.
     fn content(&self) -> Bytes {
         let mut rng = self.rng.lock();
-        let bytes = match rng.below(20) {
+        let bytes = match rng.below(if self.dense { 17 } else { 20 }) {
             0 => 0,
             1..12 => rng.within(8..400),
             12..17 => rng.within(400..20_000),
@@ -215,6 +225,9 @@ impl Worker {
         rng.fill(&mut content[..ends]);
         let end = content.len() - ends;
         rng.fill(&mut content[end..]);
+        if let Some(middle) = content.get_mut(ends..ends + MARK.len()) {
+            middle.copy_from_slice(MARK);
+        }
         content.into()
     }
 }

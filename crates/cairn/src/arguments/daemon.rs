@@ -44,6 +44,16 @@ pub struct Founding {
     /// Metachunks that this node has repaired at once [default: 8]
     #[arg(long, value_name = "NUMBER", env = "CAIRN_REPAIRS_AT_ONCE", hide_env_values = true)]
     pub repairs_at_once: Option<usize>,
+    /// Contents up to this size, at most 128KiB, are stored with the metadata and packed later; 0
+    /// writes all contents as chunks at once [default: 16KiB]
+    #[arg(long, value_name = "SIZE", env = "CAIRN_SMALL_BYTES", hide_env_values = true)]
+    pub small_bytes: Option<Bytes>,
+    /// The longest wait of a small content before its pack is begun, 100ms to 5m [default: 1m]
+    #[arg(long, value_name = "TIME", env = "CAIRN_PACK_AFTER", hide_env_values = true)]
+    pub pack_after: Option<Span>,
+    /// How long a rewritten pack stays for backups of the metadata, at most 2d [default: 2d]
+    #[arg(long, value_name = "TIME", env = "CAIRN_PACK_GRACE", hide_env_values = true)]
+    pub pack_grace: Option<Span>,
     /// Memory for the caches of the metadata [default: 32MiB]
     #[arg(long, value_name = "SIZE", env = "CAIRN_CACHE", hide_env_values = true)]
     pub cache: Option<Bytes>,

@@ -22,8 +22,8 @@ pub use data::{
 pub use key::{KeyAction, KeyChange, KeyCommand, NewKey};
 pub use lock::{ContainerLockArgs, LockArgs, RetentionMode, UnlockArgs, VersionLockArgs};
 pub use object::{
-    DeleteArgs, LinkArgs, ObjectAction, ObjectArgs, ObjectCommand, ObjectListArgs, SeveralArgs,
-    TrustLevel,
+    DeleteArgs, LinkArgs, LocateArgs, ObjectAction, ObjectArgs, ObjectCommand, ObjectListArgs,
+    SeveralArgs, TrustLevel,
 };
 pub use s3::S3Settings;
 pub use transfer::{GetArgs, PutArgs, Range};
@@ -102,13 +102,13 @@ pub enum LogFormat {
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Run a whole store in one process, over one data directory
-    Server(ServerArgs),
+    Server(Box<ServerArgs>),
     /// Run a metadata node of a cluster
     Meta(MetaArgs),
     /// Run a chunk server of a cluster
     Chunk(ChunkArgs),
     /// Run a gateway of a cluster: the APIs of S3 and OpenStack Swift
-    Gateway(GatewayArgs),
+    Gateway(Box<GatewayArgs>),
     /// Create, show, change and delete accounts
     Account(AccountCommand),
     /// Create, show, change and delete containers

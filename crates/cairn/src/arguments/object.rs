@@ -56,17 +56,11 @@ Examples:
 The last goes on where a page ended: behind that version of that name, its older ones first.")]
     List(ObjectListArgs),
     /// Show where the chunks of an object are
-    #[command(after_help = "Example: cairn object locate photos 2026/cat.jpg --check")]
-    Locate {
-        #[command(flatten)]
-        object: ObjectArgs,
-        /// Ask every chunk server whether the chunk is there
-        #[arg(long)]
-        check: bool,
-        /// The same, and show what each chunk says of itself
-        #[arg(long)]
-        chunk_info: bool,
-    },
+    #[command(after_help = "\
+A small content has no chunks while it waits in the metadata. Afterwards it shares those of a pack.
+
+Example: cairn object locate photos 2026/cat.jpg --check")]
+    Locate(LocateArgs),
     /// Verify every chunk of an object, and make those anew that are missing or damaged
     #[command(after_help = "\
 Of a large object of Swift's clients it is the manifest that is repaired; of each segment a byte is read.
@@ -195,7 +189,7 @@ impl ObjectAction {
             Self::Show(object)
             | Self::Truncate { object, .. }
             | Self::Head { object, .. }
-            | Self::Locate { object, .. }
+            | Self::Locate(LocateArgs { object, .. })
             | Self::Repair { object, .. }
             | Self::MakeCurrent { object, .. }
             | Self::Lock(LockArgs { object, .. })
@@ -219,7 +213,7 @@ impl ObjectAction {
             Self::Show(object)
             | Self::Truncate { object, .. }
             | Self::Head { object, .. }
-            | Self::Locate { object, .. }
+            | Self::Locate(LocateArgs { object, .. })
             | Self::Repair { object, .. }
             | Self::MakeCurrent { object, .. }
             | Self::Lock(LockArgs { object, .. })
@@ -228,6 +222,22 @@ impl ObjectAction {
             | Self::Unset { object, .. } => &mut object.container,
         }
     }
+}
+
+/// `cairn object locate`.
+#[derive(Debug, Args)]
+pub struct LocateArgs {
+    #[command(flatten)]
+    pub object: ObjectArgs,
+    /// Ask every chunk server whether the chunk is there
+    #[arg(long)]
+    pub check: bool,
+    /// The same, and show the footer of each chunk that is the object's own
+    #[arg(long)]
+    pub chunk_info: bool,
+    /// First give a small content chunks of its own, which it keeps
+    #[arg(long)]
+    pub unpack: bool,
 }
 
 /// How sure it must be that an object is there.

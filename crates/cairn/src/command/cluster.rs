@@ -4,10 +4,10 @@ use super::{jobs::Jobs, session};
 use crate::{
     arguments::{ClusterAction, ClusterCommand},
     failure::Exit,
-    output::{Output, Table, size},
+    output::{Output, Table, size, time},
 };
 use client::{Client, Cluster, Levels, LostObject, NodeId, NodeReport, ReplicaStatus};
-use diagnosis::{Kind, Leaders, leaders};
+use diagnosis::{Kind, Leaders, WaitingStatus, leaders};
 use model::{Administrative, ClusterMap, ErrorKind, Liveness, PartitionId, Subject};
 use serde::Serialize;
 use std::time::{Duration, Instant};
@@ -41,6 +41,8 @@ struct Status {
     deletions_queued: u64,
     repairs_queued: u64,
     repairs: Repairs,
+    /// The small contents that wait for a pack, in partitions that have a leader.
+    waiting: WaitingStatus,
     /// Null while the directory's leader does not tell them.
     jobs: Option<Jobs>,
 }
@@ -221,6 +223,7 @@ impl Status {
             deletions_queued: queued(|r| r.deletions_queued),
             repairs_queued: queued(|r| r.repairs_queued),
             repairs: Repairs::of(&leaders),
+            waiting: WaitingStatus::sum(leaders.values().map(|(_, replica)| *replica)),
             jobs: None,
             partitions: partitions(map, &leaders),
         }
@@ -244,6 +247,7 @@ impl Status {
             self.repairs_queued,
             self.repairs.text(),
         );
+        text.push_str(&format!("packing     {}\n", packing(&self.waiting)));
         let with_leader = self.partitions.iter().filter(|p| p.leader.is_some()).count();
         text.push_str(&format!(
             "partitions  {with_leader} of {} have a leader\n",
@@ -303,6 +307,20 @@ impl Repairs {
             self.postponed,
         )
     }
+}
+
+fn packing(waiting: &WaitingStatus) -> String {
+    if waiting.contents == 0 {
+        return "no small content waits".to_owned();
+    }
+    let trouble = waiting.trouble.as_ref().map(|why| format!("; the last pack failed: {why}"));
+    format!(
+        "{} waiting ({}), the oldest for {}{}",
+        size::count(waiting.contents, "small content"),
+        size::human(waiting.bytes),
+        time::span(waiting.oldest_seconds),
+        trouble.unwrap_or_default(),
+    )
 }
 
 fn also(count: usize, what: &str) -> String {

@@ -3,6 +3,7 @@
 mod file;
 mod listeners;
 mod s3;
+mod small;
 mod units;
 mod volume;
 
@@ -83,7 +84,13 @@ impl Metadata {
         {
             return Err(usage!("a cluster has 1 to 4096 partitions, not {partitions}"));
         }
+        small::check(&founding)?;
         Ok(Self { founding, default_policy, policies })
+    }
+
+    /// The settings of the node's packer.
+    pub fn packer(&self) -> packer::Config {
+        small::packer(&self.founding)
     }
 
     /// A metadata node's settings: its own defaults under what the operator says.
@@ -94,6 +101,8 @@ impl Metadata {
             volume_silence,
             volume_grace,
             repairs_at_once,
+            small_bytes,
+            pack_grace,
             cache,
             snapshot_log,
             reserve,
@@ -110,6 +119,8 @@ impl Metadata {
             volume_silence: volume_silence.map_or(default.volume_silence, |s| s.0),
             volume_grace: volume_grace.map_or(default.volume_grace, |s| s.0),
             repairs_at_once: repairs_at_once.unwrap_or(default.repairs_at_once),
+            small_bytes: small_bytes.map_or(default.small_bytes, |b| b.0),
+            pack_grace: pack_grace.map_or(default.pack_grace, |s| s.0),
             cache_bytes: cache.map_or(default.cache_bytes, |b| b.0),
             snapshot_log_bytes: snapshot_log.map_or(default.snapshot_log_bytes, |b| b.0),
             reserve_bytes: reserve.map_or(default.reserve_bytes, |b| b.0),

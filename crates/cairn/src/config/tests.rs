@@ -11,7 +11,7 @@ fn file(text: &str) -> anyhow::Result<File> {
 
 fn server(line: &str, text: &str) -> anyhow::Result<Server> {
     let Command::Server(args) = Cli::parse_from(line.split_whitespace()).command else { panic!() };
-    Server::new(args, file(text)?)
+    Server::new(*args, file(text)?)
 }
 
 #[test]
@@ -88,6 +88,31 @@ fn the_default_policy_fits_the_volumes_unless_the_operator_says() {
 }
 
 #[test]
+fn settings_of_small_contents_are_bounded() {
+    let settled = |flags: &str, text| {
+        let metadata = server(&format!("cairn server {flags}"), text).ok()?.metadata;
+        let node = metadata.config("/m".into(), "a:1".into(), Vec::new());
+        Some((
+            node.small_bytes,
+            metadata.packer().longest_wait.as_millis(),
+            node.pack_grace.as_secs(),
+        ))
+    };
+    let text = "[metadata]\nsmall_bytes = '128KiB'\npack_after = '5m'\npack_grace = 7";
+    assert_eq!(settled("", ""), Some((16_384, 60_000, 172_800)));
+    assert_eq!(settled("", text), Some((131_072, 300_000, 7)));
+    assert_eq!(
+        settled("--small-bytes 0 --pack-after 100ms --pack-grace 0", text),
+        Some((0, 100, 0))
+    );
+    for flags in
+        ["--small-bytes 131073", "--pack-after 99ms", "--pack-after 301s", "--pack-grace 49h"]
+    {
+        assert_eq!(settled(flags, ""), None, "{flags}");
+    }
+}
+
+#[test]
 fn policies_of_the_file_are_checked() {
     let own = "[[policy]]\nname = 'WIDE'\nmethod = 'ec/algo=rs_vand,k=20,m=4'\n\
                small = { bytes = '128KiB', policy = 'THREECOPIES' }\n";
@@ -136,6 +161,9 @@ fn the_documented_example_is_a_configuration() {
         all.metadata.volume_silence.is_some(),
         all.metadata.volume_grace.is_some(),
         all.metadata.repairs_at_once.is_some(),
+        all.metadata.small_bytes.is_some(),
+        all.metadata.pack_after.is_some(),
+        all.metadata.pack_grace.is_some(),
         all.metadata.cache.is_some(),
         all.metadata.snapshot_log.is_some(),
         all.metadata.reserve.is_some(),

@@ -3,6 +3,7 @@
 use super::{
     data_dir::DataDir,
     listen,
+    packing::Packing,
     process::{self, Process},
     raise,
     stop::Stop,
@@ -36,6 +37,7 @@ pub async fn run(config: Meta, output: Output) -> anyhow::Result<()> {
     let settings = config.metadata.config(data.path().to_path_buf(), address.clone(), peers);
     let seams = seams(connector, settings.cache_bytes);
     let (node, failures) = Node::open(settings, seams, keys.clone()).await?;
+    let packing = Packing::start(&node, client.clone(), config.metadata.packer());
 
     let routes = Services::routes(node.clone());
     let app = App::new(node.gate(), routes, None, health(&node), Some(metrics))
@@ -63,6 +65,7 @@ pub async fn run(config: Meta, output: Output) -> anyhow::Result<()> {
     };
     process
         .end(async {
+            packing.end().await;
             let _ = work.await;
             node.close().await;
         })

@@ -8,6 +8,7 @@ mod listen;
 mod logging;
 mod meta;
 mod operator;
+mod packing;
 mod process;
 mod raise;
 mod server;
@@ -32,33 +33,33 @@ const LOG: &str =
 /// The log filter of a server that somebody tries in a terminal. The welcome tells the rest.
 const QUIET_LOG: &str = "warn,openraft=error,chunk::files::inventory=error";
 
-fn settings(global: &Global, common: &Common, log: &str) -> anyhow::Result<File> {
+fn settings(global: &Global, common: &Common, log: &str) -> anyhow::Result<(File, logging::Flush)> {
     let file = File::load(common)?;
-    logging::start(global, &file, log)?;
-    Ok(file)
+    let log = logging::start(global, &file, log)?;
+    Ok((file, log))
 }
 
 /// `cairn server`.
 pub async fn server(global: &Global, args: ServerArgs, output: Output) -> anyhow::Result<()> {
     let log = if crate::output::stderr_is_terminal() { QUIET_LOG } else { LOG };
-    let file = settings(global, &args.common, log)?;
+    let (file, _log) = settings(global, &args.common, log)?;
     Box::pin(server::run(config::Server::new(args, file)?, output)).await
 }
 
 /// `cairn meta`.
 pub async fn meta(global: &Global, args: MetaArgs, output: Output) -> anyhow::Result<()> {
-    let file = settings(global, &args.common, LOG)?;
+    let (file, _log) = settings(global, &args.common, LOG)?;
     meta::run(config::Meta::new(args, file)?, output).await
 }
 
 /// `cairn chunk`.
 pub async fn chunk(global: &Global, args: ChunkArgs, output: Output) -> anyhow::Result<()> {
-    let file = settings(global, &args.common, LOG)?;
+    let (file, _log) = settings(global, &args.common, LOG)?;
     chunk::run(config::Chunk::new(args, file)?, output).await
 }
 
 /// `cairn gateway`.
 pub async fn gateway(global: &Global, args: GatewayArgs, output: Output) -> anyhow::Result<()> {
-    let file = settings(global, &args.common, LOG)?;
+    let (file, _log) = settings(global, &args.common, LOG)?;
     Box::pin(gateway::run(config::Gateway::new(args, file)?, output)).await
 }

@@ -4,6 +4,7 @@ use super::{
     data_dir::DataDir,
     front::Front,
     listen, meta, operator,
+    packing::Packing,
     process::{self, Process},
     raise,
     stop::Stop,
@@ -35,7 +36,7 @@ pub async fn run(config: Server, output: Output) -> anyhow::Result<()> {
     let front = Front::bind(&config.listeners, "--swift-listen", config.gateway).await?;
     let metrics = process::record_metrics()?;
 
-    // Calls of this process to itself go through pipes, whichever of its addresses they name.
+    // Calls of this process to itself cross no socket, whichever of its addresses they name.
     let connector = Arc::new(LocalConnector::new(Arc::new(TcpConnector)));
     let shared: Arc<dyn Connect> = connector.clone();
     let addresses = vec![address.clone()];
@@ -52,6 +53,11 @@ pub async fn run(config: Server, output: Output) -> anyhow::Result<()> {
     let app = App::new(node.gate(), routes, Some(handler), health(&node, &server), Some(metrics))
         .with_warnings(meta::warnings(&node));
     connector.add(address.clone(), app.clone());
+    let new_client = || {
+        let client = Client::builder().seeds(addresses.clone()).access_key(key.clone());
+        client.connector(shared.clone()).build()
+    };
+    let packing = Packing::start(&node, new_client()?, config.metadata.packer());
     let stop = Stop::new();
     let mut process = Process::start(listener, app, stop.clone())?;
     let work = tokio::spawn({
@@ -61,8 +67,7 @@ pub async fn run(config: Server, output: Output) -> anyhow::Result<()> {
     let directory = Directory::new(shared.clone(), key.clone(), addresses.clone());
     let volumes = server.volumes().clone();
     let directory = Arc::new(directory.leaving_out(move || volumes.left_out()));
-    let client = Client::builder().seeds(addresses.clone()).access_key(key).connector(shared);
-    let client = client.build()?;
+    let client = new_client()?;
     let endpoints = front.endpoints.clone();
     let ready = meta::wait_until_ready(node.clone());
     let mut heartbeats = volumes::keep_known(&server, &directory, ready, &stop);
@@ -80,6 +85,8 @@ pub async fn run(config: Server, output: Output) -> anyhow::Result<()> {
         }
         let file = data.path().join(Credentials::FILE);
         let has_file = operator::settle(&client, &addresses, &file).await?;
+        // After the raise: the map tells the gateway's client the limit of small contents.
+        let map = client.cluster().map().await;
         // The clock of the only metadata node is this machine's.
         let seams = gateway::Seams::of_the_system();
         if !front.is_off() {
@@ -91,7 +98,7 @@ pub async fn run(config: Server, output: Output) -> anyhow::Result<()> {
         ready.has_s3_key = endpoints.s3.is_some() && operator::settle_s3_key(&client, &file).await;
         ready.credentials = has_file.then_some(file);
         ready.volumes = paths(&server);
-        if let Ok(map) = directory.map().await {
+        if let Ok(map) = map {
             if let Some(why) = too_wide(&map) {
                 tracing::warn!("{why}");
             }
@@ -111,6 +118,7 @@ pub async fn run(config: Server, output: Output) -> anyhow::Result<()> {
             if let Some(serving) = serving {
                 let _ = serving.await;
             }
+            packing.end().await;
             volumes::forget(heartbeats).await;
             let _ = work.await;
             server.close().await;

@@ -70,7 +70,7 @@ impl Shared {
             // The name is there and may stay or not: nobody was told of it. If space is short, the
             // chunk is removed again; if a crash brings it back, it is garbage.
             let error = self.change_failed("sync a directory", e);
-            if let Err(e) = self.disk.remove_file(&self.paths.chunk(name)) {
+            if let Err(e) = self.remove_file(name) {
                 tracing::warn!(chunk = %name, error = %e, "an unsettled chunk stays");
             }
             return Err(match error {
@@ -148,9 +148,15 @@ impl Shared {
         answers
     }
 
+    fn remove_file(&self, name: &ChunkName) -> io::Result<()> {
+        let removed = self.disk.remove_file(&self.paths.chunk(name));
+        self.kept.deleted(name);
+        removed
+    }
+
     fn unlink(&self, name: &ChunkName) -> Result<bool, VolumeError> {
         let _gate = self.begin_change()?;
-        match self.disk.remove_file(&self.paths.chunk(name)) {
+        match self.remove_file(name) {
             Ok(()) => {
                 self.inventory.remove(name);
                 Ok(true)

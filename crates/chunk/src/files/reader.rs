@@ -23,9 +23,40 @@ pub(super) struct FileReader {
 impl FileReader {
     /// Opens a chunk; blocking.
     pub(super) fn open(shared: &Arc<Shared>, name: ChunkName) -> Result<Self, VolumeError> {
+        // This caller may find the file missing or replaced, and short reads must then agree.
+        shared.kept.forget(&name);
         let file = shared.open_for_reading(&name)?;
         let bytes = file.len().map_err(|e| shared.read_failed(name, e))?;
         Ok(Self { shared: shared.clone(), file, name, bytes })
+    }
+
+    /// Opens a chunk and keeps it open for short reads; blocking.
+    pub(super) fn open_and_keep(
+        shared: &Arc<Shared>,
+        name: ChunkName,
+    ) -> Result<Self, VolumeError> {
+        let epoch = shared.kept.epoch();
+        let reader = Self::open(shared, name)?;
+        shared.kept.keep(
+            name,
+            (reader.file.clone(), reader.bytes),
+            epoch,
+            shared.disk.descriptors(),
+        );
+        Ok(reader)
+    }
+
+    /// A chunk that was kept open.
+    pub(super) fn kept(shared: &Arc<Shared>, name: ChunkName) -> Option<Self> {
+        let (file, bytes) = shared.kept.get(&name)?;
+        Some(Self { shared: shared.clone(), file, name, bytes })
+    }
+
+    /// Reads exactly `bytes`, if that needs no waiting for the disk.
+    pub(super) fn read_cached(&self, offset: u64, bytes: usize) -> Option<Bytes> {
+        offset.checked_add(bytes as u64).filter(|end| *end <= self.bytes)?;
+        let mut buffer = self.shared.buffers.take(bytes);
+        self.file.read_cached(buffer.as_mut(), offset).then(|| buffer.freeze())
     }
 
     /// Reads; blocking.

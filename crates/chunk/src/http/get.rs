@@ -12,7 +12,7 @@ use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
 use model::ChunkName;
 use std::{ops::Range, sync::Arc};
-use transport::Body;
+use transport::{Body, SHORT_READ, SHORT_READ_BYTES, full_body};
 
 /// Reads under way or waiting to be sent, per request: one is sent while the next is read.
 const READS_AHEAD: usize = 2;
@@ -24,27 +24,53 @@ pub(super) async fn get(
 ) -> Result<Response<Body>, HttpError> {
     let under_way = volume.health().admit()?;
     let asked = header_text(headers, &header::RANGE)?.map(AskedRange::parse).transpose()?;
+    if let Some(AskedRange::From(first, Some(last))) = asked
+        && last - first < SHORT_READ_BYTES as u64
+        && headers.contains_key(SHORT_READ)
+    {
+        return short(volume, name, first, (last - first) as usize + 1).await;
+    }
     let reader = volume.engine()?.get(&name).await?;
     let all = reader.bytes();
     let range = match asked {
         Some(asked) => asked.within(all).ok_or_else(|| HttpError::out_of_range(all))?,
         None => 0..all,
     };
+    let frames = read(reader, range.clone(), volume.health().buffer_bytes(), under_way);
+    Ok(answer(StreamBody::new(frames).boxed_unsync(), range, asked.map(|_| all)))
+}
+
+async fn short(
+    volume: &Volume,
+    name: ChunkName,
+    first: u64,
+    bytes: usize,
+) -> Result<Response<Body>, HttpError> {
+    let (read, all) = volume.engine()?.read_short(&name, first, bytes).await?;
+    let length = read.len() as u64;
+    if length == 0 {
+        return Err(HttpError::out_of_range(all));
+    }
+    metrics::counter!("cairn_chunk_get_bytes_total").increment(length);
+    Ok(answer(full_body(read), first..first + length, Some(all)))
+}
+
+/// The answer with a whole chunk, or with a range that is `part_of` so many bytes.
+fn answer(body: Body, range: Range<u64>, part_of: Option<u64>) -> Response<Body> {
     metrics::counter!("cairn_chunk_gets_total").increment(1);
     let length = range.end - range.start;
-    let content_range = format!("bytes {}-{}/{all}", range.start, range.end.saturating_sub(1));
-    let frames = read(reader, range, volume.health().buffer_bytes(), under_way);
-    let mut response = Response::new(StreamBody::new(frames).boxed_unsync());
+    let mut response = Response::new(body);
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_LENGTH, length.into());
     headers.insert(header::ACCEPT_RANGES, BYTES_UNIT);
     let octets = HeaderValue::from_static("application/octet-stream");
     headers.insert(header::CONTENT_TYPE, octets);
-    if asked.is_some() {
+    if let Some(all) = part_of {
+        let content_range = format!("bytes {}-{}/{all}", range.start, range.end.saturating_sub(1));
         headers.extend(HeaderValue::from_str(&content_range).map(|v| (header::CONTENT_RANGE, v)));
         *response.status_mut() = StatusCode::PARTIAL_CONTENT;
     }
-    Ok(response)
+    response
 }
 
 /// The bytes of a range, read a little ahead of the receiver. An error ends the stream, which

@@ -28,7 +28,7 @@ impl LinkObject {
                 .policy(entry.policy.clone())
                 .into_future()
         };
-        let id = self.in_container(create).await?;
+        let id = self.place.with_container(self.autocreate, create).await?;
         let target = UploadRef::new(self.place.clone(), &self.object, id);
         let outcome = self.fill(source, entry, checksum, &target).await;
         // The answer may be that of an earlier try. No abort touches an upload that was completed.

@@ -1,6 +1,6 @@
 //! The cluster map as a client keeps it.
 
-use super::{MAX_MESSAGE_BYTES, Metadata};
+use super::{MAX_MESSAGE_BYTES, Metadata, intake::Intakes};
 use crate::Error;
 use model::ClusterMap;
 use proto::v1;
@@ -17,6 +17,7 @@ const REFRESH_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct CachedMap {
     map: Option<(Arc<ClusterMap>, Instant)>,
     refreshing: bool,
+    pub(super) intakes: Intakes,
 }
 
 impl Metadata {
@@ -37,7 +38,7 @@ impl Metadata {
             }
             return Ok(map);
         }
-        self.fetch_map(end).await
+        Box::pin(self.fetch_map(end)).await
     }
 
     /// Asks the known metadata nodes in turn.
@@ -59,7 +60,7 @@ impl Metadata {
     }
 
     /// The map as it was last fetched.
-    pub(super) fn known_map(&self) -> Option<Arc<ClusterMap>> {
+    pub(crate) fn known_map(&self) -> Option<Arc<ClusterMap>> {
         self.map.lock().map.as_ref().map(|(map, _)| map.clone())
     }
 
@@ -70,6 +71,7 @@ impl Metadata {
         asked: Instant,
     ) -> Result<Arc<ClusterMap>, Error> {
         self.time.told(answer.time, asked);
+        let small_bytes = answer.small_bytes;
         let map: Arc<ClusterMap> = Arc::new(answer.try_into()?);
         let mut cached = self.map.lock();
         if let Some((newer, fetched)) = &mut cached.map
@@ -78,6 +80,7 @@ impl Metadata {
             *fetched = Instant::now();
             return Ok(newer.clone());
         }
+        cached.intakes.limit_of_map = small_bytes.into();
         cached.map = Some((map.clone(), Instant::now()));
         Ok(map)
     }

@@ -10,12 +10,12 @@ pub(crate) struct Refusal {
     /// Ask again, here or elsewhere.
     pub(crate) repeat: bool,
     /// The call may have been applied.
-    pub(super) unknown: bool,
+    pub(crate) unknown: bool,
     pub(crate) leader: Option<String>,
 }
 
 impl Refusal {
-    pub(super) fn of(status: &Status) -> Self {
+    pub(crate) fn of(status: &Status) -> Self {
         let mut error = proto::from_status(status);
         if never_left(status) {
             error.kind = ErrorKind::Unavailable;

@@ -2,8 +2,12 @@
 
 use super::{Metadata, Refusal};
 use crate::Error;
-use futures::{StreamExt, stream::FuturesUnordered};
-use std::{future::Future, time::Duration};
+use futures::{
+    StreamExt,
+    future::{Either, Ready, ready},
+    stream::FuturesUnordered,
+};
+use std::{future::Future, pin::Pin, time::Duration};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 /// How long a server may be silent before the next one is asked as well.
@@ -16,6 +20,9 @@ pub(super) const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// Hints followed in a row before pausing: an election can make servers point at each other.
 const HINTS_IN_A_ROW: u32 = 3;
 
+/// A try that is under way, or one that has ended.
+type Try<F> = Either<Pin<Box<F>>, Ready<<F as Future>::Output>>;
+
 /// The end of a call that no server took.
 pub(crate) struct Unanswered {
     /// The refusal that ended it, or the last one before the deadline (which says `repeat`).
@@ -25,6 +32,11 @@ pub(crate) struct Unanswered {
 }
 
 impl Unanswered {
+    fn without_servers() -> Self {
+        let none = Error::unavailable("no address of a metadata node is known");
+        Self { refusal: Refusal::before(none), unknown: false }
+    }
+
     /// The refusal that ended the call, or that the deadline passed and `what` did not happen.
     pub(crate) fn or_unavailable(self, what: &str) -> Error {
         match self.refusal.repeat {
@@ -50,16 +62,39 @@ impl Metadata {
     where
         F: Future<Output = Result<T, Refusal>>,
     {
-        let none = Refusal::before(Error::unavailable("no address of a metadata node is known"));
-        let mut last = Unanswered { refusal: none, unknown: false };
-        let mut tries = FuturesUnordered::new();
+        let address =
+            self.next_server(servers(0), &[], &[]).ok_or_else(Unanswered::without_servers)?;
+        // Nearly all calls end with their first try, which needs none of the bookkeeping of turns.
+        let (mut first, silent_at) = (Box::pin(ask(address.clone())), Instant::now() + SILENCE);
+        let first = match timeout_at(silent_at, &mut first).await {
+            Ok(Ok(answer)) => return Ok((address, answer)),
+            Ok(refused) => Either::Right(ready(refused)),
+            Err(_) => Either::Left(first),
+        };
+        Box::pin(self.take_turns(end, servers, ask, (address, first, silent_at))).await
+    }
+
+    /// Goes on after a first try that was refused, or still unanswered at `silent_at`.
+    async fn take_turns<T, F>(
+        &self,
+        end: Instant,
+        servers: impl Fn(usize) -> Vec<String>,
+        ask: impl Fn(String) -> F,
+        (address, first, silent_at): (String, Try<F>, Instant),
+    ) -> Result<(String, T), Unanswered>
+    where
+        F: Future<Output = Result<T, Refusal>>,
+    {
+        let mut last = Unanswered::without_servers();
         // The servers of all turns, and those that have not answered yet.
-        let (mut asked, mut at_work) = (Vec::new(), Vec::new());
+        let (mut asked, mut at_work) = (vec![address.clone()], vec![address.clone()]);
+        let named = |address: String, answer: Try<F>| async move { (address, answer.await) };
+        let mut tries = FuturesUnordered::from_iter([named(address, first)]);
         // Those that refused for good.
         let mut refused = Vec::new();
         let (mut hint, mut hints, mut pause) = (None, 0, FIRST_PAUSE);
         // When the next server is asked; at once if there is no time.
-        let mut next_turn = None;
+        let mut next_turn = Some(silent_at);
         loop {
             let answer = match next_turn {
                 None => None,
@@ -77,8 +112,8 @@ impl Metadata {
                     Some(address) => {
                         asked.push(address.clone());
                         at_work.push(address.clone());
-                        let answer = ask(address.clone());
-                        tries.push(async move { (address, answer.await) });
+                        let answer = Either::Left(Box::pin(ask(address.clone())));
+                        tries.push(named(address, answer));
                     }
                     None if tries.is_empty() => return Err(last),
                     None => {}

@@ -22,7 +22,6 @@ use chunk::{
 use futures::{FutureExt, future::BoxFuture};
 use http::{Request, Response, StatusCode};
 use http_body_util::BodyExt;
-use hyper::body::Incoming;
 use model::{
     BlobId, Body, ChunkName, ClusterId, Extent, Object, ObjectEntry, Policy, Properties, Version,
     VolumeId, WriteId,
@@ -85,7 +84,7 @@ where
 }
 
 impl HttpHandler for Faulty {
-    fn handle(&self, request: Request<Incoming>) -> BoxFuture<'_, Answer> {
+    fn handle(&self, request: Request<transport::Body>) -> BoxFuture<'_, Answer> {
         let path = request.uri().path().to_owned();
         let volume = path.split('/').nth(3).and_then(|v| v.parse().ok()).unwrap_or(0);
         let fault = self.faults.lock().get(&volume).copied();

@@ -1,6 +1,8 @@
 //! Metadata calls against servers that follow a script: leaders that change, answers that are lost,
 //! and their effect on uploads.
 
+mod small;
+
 use crate::{Client, Condition, Error, Precondition, Versioning};
 use model::{ClusterMap, ErrorKind, Policy, Subject};
 use parking_lot::Mutex;
@@ -46,6 +48,10 @@ struct Script {
     acts: Mutex<VecDeque<(&'static str, Act)>>,
     /// Server, method and request id of each call.
     calls: Mutex<Vec<(String, &'static str, Vec<u8>)>>,
+    /// The next answers to small contents. The map offers to take them while there are some.
+    outcomes: Mutex<VecDeque<v1::small_response::Outcome>>,
+    /// Of each request that has the field.
+    first_sent: Mutex<Vec<u64>>,
 }
 
 impl Script {
@@ -158,8 +164,25 @@ impl Metadata for Server {
         &self,
         request: Request<v1::StoreObjectRequest>,
     ) -> Answer<v1::CommitResponse> {
+        self.script.first_sent.lock().push(request.get_ref().first_sent);
         self.script.act(self.name, "store_object", request.into_inner().request_id).await?;
         Ok(Response::new(v1::CommitResponse { content: vec![3; 16], ..Default::default() }))
+    }
+
+    async fn store_small(
+        &self,
+        request: Request<v1::StoreSmallRequest>,
+    ) -> Answer<v1::SmallResponse> {
+        let object = request.into_inner().object.unwrap();
+        self.script.first_sent.lock().push(object.first_sent);
+        self.script.act(self.name, "store_small", object.request_id).await?;
+        let (outcome, log_time) = (self.script.outcomes.lock().pop_front(), small::LOG_TIME);
+        Ok(Response::new(v1::SmallResponse {
+            outcome,
+            log_time,
+            small_bytes: 1,
+            policy: "SINGLE".into(),
+        }))
     }
 
     async fn abort(&self, request: Request<v1::AbortRequest>) -> Answer<v1::Empty> {
@@ -191,6 +214,7 @@ impl Metadata for Server {
         create_snapshot: CreateSnapshotRequest => CreateSnapshotResponse;
         list_snapshot: ListSnapshotRequest => ListObjectsResponse;
         import_version: ImportVersionRequest => Empty;
+        import_small: ImportSmallRequest => SmallResponse;
         drop_imported: DropImportedRequest => Empty;
         publish_snapshot: PublishSnapshotRequest => Empty;
         discard_snapshot: DiscardSnapshotRequest => FlushResponse;
@@ -232,7 +256,8 @@ impl Directory for Server {
             }],
             slots: model::PartitionTable::even(1),
         };
-        Ok(Response::new(v1::ClusterMap { time: NOON, ..map.into() }))
+        let small_bytes = u32::from(!self.script.outcomes.lock().is_empty());
+        Ok(Response::new(v1::ClusterMap { time: NOON, small_bytes, ..map.into() }))
     }
 
     /// The second node hangs.

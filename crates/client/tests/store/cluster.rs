@@ -11,7 +11,7 @@ use chunk::{
     identity::{Identity, VOLUME_FORMAT},
 };
 use meta::{Node, OpenStores, PartitionStores, Services};
-use model::{ChunkName, ClusterId, Error, Policy, SmallObjects};
+use model::{ChunkName, ClusterId, Error, Policy, Role, SmallObjects, UserKey, UserName};
 use parking_lot::Mutex;
 use proto::v1::{self, directory_client::DirectoryClient, metadata_client::MetadataClient};
 use std::{
@@ -37,9 +37,11 @@ type Channel =
 /// A store with a client to it.
 pub struct Cluster {
     pub client: Client,
-    channel: Channel,
+    pub channel: Channel,
+    pub address: String,
+    pub node: Node,
+    pub packer: Option<packer::Handle>,
     dir: tempfile::TempDir,
-    node: Node,
     server: ChunkServer,
     stop: CancellationToken,
     work: Vec<JoinHandle<()>>,
@@ -50,26 +52,62 @@ impl Cluster {
     /// (3) of 256 KiB, `TINY` (1) of 64 KiB, and `BY_SIZE`, which keeps up to 100 KiB as `COPIES`
     /// and more as `EC`. Deleted chunks stay.
     pub async fn start() -> Self {
-        Self::start_with(Duration::from_secs(3600)).await.raised().await
+        Self::start_with(None, |_| ()).await.raised().await
     }
 
     /// The same, but deleted chunks go at once.
     pub async fn start_forgetful() -> Self {
-        Self::start_with(Duration::ZERO).await.raised().await
+        Self::start_with(None, |config| config.delete_grace = Duration::ZERO).await.raised().await
     }
 
     /// A store at the feature level of the first release.
     pub async fn start_unraised() -> Self {
-        Self::start_with(Duration::from_secs(3600)).await
+        Self::start_with(None, |_| ()).await
+    }
+
+    /// A store that takes small contents of up to 128 KiB, with a [`patient`] packer.
+    pub async fn start_packing() -> Self {
+        Self::start_packing_with(patient(), |_| ()).await
+    }
+
+    /// The same with other settings of the packer and the metadata node.
+    pub async fn start_packing_with(
+        packing: packer::Config,
+        adjust: impl FnOnce(&mut meta::Config),
+    ) -> Self {
+        Self::start_with(Some(packing), adjust).await.raised().await
+    }
+
+    /// Packs all waiting contents.
+    pub async fn pack(&self) {
+        self.packer.as_ref().unwrap().pack_now().await.unwrap();
+    }
+
+    /// Empties all packs that have lost a content.
+    pub async fn empty_packs(&self) {
+        self.packer.as_ref().unwrap().empty_now().await.unwrap();
+    }
+
+    /// A client of a new user of an account.
+    pub async fn user(&self, name: &str, role: Role, of: &str) -> Client {
+        let name = UserName::new(role.is_of_account().then(|| account(of)), name).unwrap();
+        let key = UserKey::generate([1; 32]);
+        self.client.users().create(&name, role, &key).await.unwrap();
+        Client::builder().seed(&self.address).user(name, key).connect().await.unwrap()
     }
 
     async fn raised(self) -> Self {
         let cluster = self.client.cluster();
         cluster.raise(cluster.levels(&[]).await.unwrap().known).await.unwrap();
+        // The client learns the limit of small contents.
+        cluster.map().await.unwrap();
         self
     }
 
-    async fn start_with(delete_grace: Duration) -> Self {
+    async fn start_with(
+        packing: Option<packer::Config>,
+        adjust: impl FnOnce(&mut meta::Config),
+    ) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let keys = secret().keys();
         let key = keys.daemon.clone();
@@ -80,7 +118,9 @@ impl Cluster {
         let mut config =
             meta::Config::new(dir.path().join("meta"), address.clone(), "EC".parse().unwrap());
         config.partitions = PARTITIONS;
-        config.delete_grace = delete_grace;
+        config.delete_grace = Duration::from_secs(3600);
+        config.pack_grace = Duration::ZERO;
+        config.small_bytes = model::MAX_SMALL_BYTES;
         let by_size = Policy {
             small: Some(SmallObjects { bytes: 100 << 10, policy: "COPIES".parse().unwrap() }),
             ..policy("BY_SIZE", "ec/algo=rs_vand,k=4,m=2", 1)
@@ -91,6 +131,7 @@ impl Cluster {
             policy("TINY", "plain/nb_copy=1", 1),
             by_size,
         ];
+        adjust(&mut config);
         let seams = meta::Seams {
             disk: Arc::new(disk::OsDisk),
             connector: connector.clone(),
@@ -122,14 +163,17 @@ impl Cluster {
         let directory = Arc::new(Directory(DirectoryClient::new(channel.clone())));
         let heart = server.run_heartbeats(directory, ended());
         work.push(tokio::spawn(async move { drop(heart.await) }));
-        let client = Client::builder()
-            .seed(&address)
-            .access_key(key.clone())
-            .connector(connector)
-            .connect()
-            .await
-            .unwrap();
-        let cluster = Self { client, channel, dir, node, server, stop, work };
+        let daemon = || {
+            Client::builder().seed(&address).access_key(key.clone()).connector(connector.clone())
+        };
+        let packer = packing.map(|config| {
+            let packer = packer::Packer::attach(&node, daemon().build().unwrap(), config);
+            let handle = packer.handle();
+            work.push(tokio::spawn(packer.run(ended())));
+            handle
+        });
+        let client = daemon().connect().await.unwrap();
+        let cluster = Self { client, channel, address, node, packer, dir, server, stop, work };
         cluster.wait_for_volumes().await;
         cluster
     }
@@ -184,12 +228,24 @@ impl Cluster {
     }
 }
 
+/// The settings of a packer that works only on request, or when 8 MiB wait.
+pub fn patient() -> packer::Config {
+    let day = Duration::from_secs(24 * 3600);
+    packer::Config {
+        early_wait: day,
+        longest_wait: day,
+        retry_pause: day,
+        review_every: day,
+        ..Default::default()
+    }
+}
+
 /// The secret of every store.
 pub fn secret() -> Secret {
     Secret::new([7; 32])
 }
 
-fn policy(name: &str, method: &str, chunk_blocks: u32) -> Policy {
+pub fn policy(name: &str, method: &str, chunk_blocks: u32) -> Policy {
     Policy {
         name: name.parse().unwrap(),
         method: method.parse().unwrap(),

@@ -1,12 +1,15 @@
 //! The line of every request in the access log, and its place in the metrics.
 
-use crate::http::{front::Front, linger::RequestBody};
+use crate::http::{
+    front::Front,
+    linger::RequestBody,
+    meters::{Kind, Meters},
+};
 use bytes::Bytes;
 use client::{AccessKeyId, AccountName, ContainerName};
 use http::{Method, Request, Response, StatusCode};
 use http_body::{Body as HttpBody, Frame, SizeHint};
 use http_body_util::BodyExt;
-use metrics::Label;
 use std::{
     net::IpAddr,
     pin::Pin,
@@ -32,6 +35,7 @@ pub struct Details {
 
 /// Answers a request by `answer`, and takes note of it.
 pub async fn noted<F>(
+    meters: Meters,
     front: Front,
     request: Request<RequestBody>,
     answer: impl FnOnce(Front, Request<RequestBody>) -> F,
@@ -40,6 +44,7 @@ where
     F: Future<Output = Response<Body>>,
 {
     let mut note = Note {
+        meters,
         method: request.method().clone(),
         path: request.uri().path().to_owned(),
         remote: front.remote,
@@ -61,6 +66,7 @@ where
 
 /// The record of a request, logged when the last byte of its answer has gone or cannot go any more.
 struct Note {
+    meters: Meters,
     method: Method,
     path: String,
     remote: IpAddr,
@@ -77,20 +83,9 @@ impl Drop for Note {
     fn drop(&mut self) {
         let total = self.started.elapsed();
         let first = self.first.map_or(total, |first| first - self.started);
-        // Methods that nobody knows are counted as one: clients do not name our metrics.
-        let known = ["GET", "HEAD", "PUT", "POST", "DELETE", "COPY", "OPTIONS"];
-        let method =
-            known.into_iter().find(|known| self.method.as_str() == *known).unwrap_or("other");
-        let mut labels = vec![Label::new("method", method)];
-        if let Some(details) = &self.details {
-            let operation = Label::new("operation", details.operation.unwrap_or("other"));
-            labels.extend([Label::new("protocol", "s3"), operation]);
-        }
+        let operation = self.details.as_ref().map(|details| details.operation.unwrap_or("other"));
+        self.meters.count(Kind::new(&self.method, operation, self.status), total, self.bytes);
         let details = self.details.take().unwrap_or_default();
-        metrics::histogram!("cairn_gateway_request_seconds", labels.clone()).record(total);
-        labels.push(Label::new("status", self.status.as_str().to_owned()));
-        metrics::counter!("cairn_gateway_requests_total", labels).increment(1);
-        metrics::counter!("cairn_gateway_sent_bytes_total").increment(self.bytes);
         tracing::info!(
             target: "access",
             transaction = %self.transaction,

@@ -2,7 +2,7 @@
 
 use crate::seams::Seams;
 use http::{HeaderMap, header};
-use std::net::IpAddr;
+use std::{fmt::Write, net::IpAddr};
 
 /// The facts about a request that are known before it is parsed further.
 #[derive(Debug, Clone)]
@@ -14,6 +14,9 @@ pub struct Front {
     /// Scheme and host under which the client reaches this gateway.
     pub base: String,
 }
+
+/// The bytes of an id without a suffix.
+const ID_BYTES: usize = 34;
 
 /// The most bytes of a suffix that a client adds to the id of its transaction.
 const SUFFIX_BYTES: usize = 32;
@@ -31,7 +34,7 @@ impl Front {
         let scheme = if is_secured { "https" } else { "http" };
         let base = match (public_url, text(header::HOST.as_str())) {
             (Some(url), _) => url.to_owned(),
-            (None, Some(host)) => format!("{scheme}://{host}"),
+            (None, Some(host)) => [scheme, "://", host].concat(),
             (None, None) => format!("{scheme}://localhost"),
         };
         Self { transaction: transaction(text("x-trans-id-extra"), seams), remote, base }
@@ -40,8 +43,10 @@ impl Front {
 
 /// A new id: random, then the second in which it was made, so that logs are found by it.
 fn transaction(suffix: Option<&str>, seams: &Seams) -> String {
-    let digits = hex::encode(seams.bytes::<11>());
-    let mut id = format!("tx{}-{:010x}", &digits[..21], seams.now_seconds());
+    let random = seams.bytes::<11>().iter().fold(0, |all, byte| all << 8 | u128::from(*byte));
+    let mut id = String::with_capacity(ID_BYTES);
+    // Writing to a string cannot fail.
+    let _ = write!(id, "tx{:021x}-{:010x}", random >> 4, seams.now_seconds());
     if let Some(suffix) = suffix {
         let harmless = |c: &char| c.is_ascii_alphanumeric() || "-_.".contains(*c);
         id.push('-');

@@ -59,6 +59,11 @@ pub fn value(text: &str) -> Option<HeaderValue> {
     HeaderValue::from_bytes(&bytes).ok()
 }
 
+/// No headers, with room for those of a usual answer about an object.
+pub fn for_object() -> HeaderMap {
+    HeaderMap::with_capacity(12)
+}
+
 /// Sets a header, unless the text cannot be one.
 pub fn set(headers: &mut HeaderMap, name: &str, text: &str) {
     if let (Ok(name), Some(value)) = (HeaderName::from_bytes(name.as_bytes()), value(text)) {

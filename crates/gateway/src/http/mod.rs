@@ -7,6 +7,7 @@ pub mod form_data;
 pub mod front;
 pub mod headers;
 pub mod linger;
+pub mod meters;
 pub mod outbound;
 pub mod path;
 pub mod query;

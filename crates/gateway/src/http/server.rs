@@ -5,10 +5,12 @@ use crate::{
         access_log,
         front::Front,
         linger::{self, RequestBody, Unread},
+        meters::Meters,
         tls::Tls,
     },
     seams::Seams,
 };
+use futures::FutureExt;
 use http::{Request, Response};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::{
@@ -128,10 +130,10 @@ async fn connection<A, F>(
     }
 }
 
-/// Answers the requests of a connection, one after the other. Each runs in a task of its own and
-/// finishes even if the client disconnects, so that nothing is left half done. Until then the
-/// connection counts against the limit. Returns whether the client may still be sending a request
-/// that was answered.
+/// Answers the requests of a connection, one after the other. A request that has to wait moves to a
+/// task of its own and finishes even if the client disconnects, so that nothing is left half done.
+/// Until then the connection counts against the limit. Returns whether the client may still be
+/// sending a request that was answered.
 async fn requests<S, A, F>(
     settings: Arc<Settings>,
     stream: S,
@@ -146,13 +148,21 @@ where
 {
     let idle = settings.idle_timeout;
     let tasks = TaskTracker::new();
+    let meters = Meters::default();
     let unread = Unread::default();
     let service = service_fn(|request: Request<Incoming>| {
         let url = (settings.public_url.as_deref(), settings.tls.is_some());
         let front = Front::of(request.headers(), remote, url, &settings.seams);
-        let answer = answer.clone();
-        let serve = move |request| access_log::noted(front, request, answer);
-        tasks.spawn(linger::answer(request, unread.clone(), serve))
+        let (answer, meters) = (answer.clone(), meters.clone());
+        let serve = move |request| access_log::noted(meters, front, request, answer);
+        let mut answering = Box::pin(linger::answer(request, unread.clone(), serve));
+        let answered = answering.as_mut().now_or_never().ok_or_else(|| tasks.spawn(answering));
+        async move {
+            match answered {
+                Ok(response) => Ok(response),
+                Err(task) => task.await,
+            }
+        }
     });
     let served = http1::Builder::new()
         .timer(TokioTimer::new())

@@ -7,11 +7,12 @@
 use crate::objects::{
     error::Error,
     gateway::Gateway,
+    known_key::KnownKey,
     remembered::{FRESH, Seen},
 };
 use client::{
-    AccessKeyId, AccessKeyInfo, Account, AccountName, ClusterMap, Container, ContainerName,
-    Error as StoreError, SecretKey, User, UserKey, UserName,
+    AccessKeyId, Account, AccountName, ClusterMap, Container, ContainerName, Error as StoreError,
+    User, UserKey, UserName,
 };
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -40,7 +41,7 @@ impl Gateway {
     pub async fn account(&self, account: &AccountName) -> Result<Option<Arc<Account>>, Error> {
         match self.memory.accounts.get(account).and_then(Seen::fresh) {
             Some(found) => Ok(found),
-            None => self.account_now(account).await,
+            None => Box::pin(self.account_now(account)).await,
         }
     }
 
@@ -76,7 +77,7 @@ impl Gateway {
         let key = (account.clone(), container.clone());
         match self.memory.containers.get(&key).and_then(Seen::fresh) {
             Some(found) => Ok(found),
-            None => self.container_now(account, container).await,
+            None => Box::pin(self.container_now(account, container)).await,
         }
     }
 
@@ -95,7 +96,7 @@ impl Gateway {
         if let Some((_, map)) = seen.filter(|(at, _)| at.elapsed() < FRESH) {
             return Ok(map);
         }
-        let map = self.client.cluster().map().await?;
+        let map = Box::pin(self.client.cluster().map()).await?;
         *self.memory.map.lock() = Some((Instant::now(), map.clone()));
         Ok(map)
     }
@@ -105,7 +106,7 @@ impl Gateway {
         if let Some(found) = self.memory.users.get(user).and_then(Seen::fresh) {
             return Ok(found);
         }
-        let found = absent_is_none(self.client.users().show(user).await)?.map(Arc::new);
+        let found = absent_is_none(Box::pin(self.client.users().show(user)).await)?.map(Arc::new);
         self.memory.users.insert(user.clone(), Seen(Instant::now(), found.clone()));
         Ok(found)
     }
@@ -124,12 +125,13 @@ impl Gateway {
     pub(crate) async fn access_key(
         &self,
         id: &AccessKeyId,
-    ) -> Result<Option<Arc<(AccessKeyInfo, SecretKey)>>, Error> {
+    ) -> Result<Option<Arc<KnownKey>>, Error> {
         if let Some(found) = self.memory.access_keys.get(id).and_then(Seen::fresh) {
             return Ok(found);
         }
         let master = self.master_key().await?;
-        let found = Box::pin(self.client.access_keys().open(id, master)).await?.map(Arc::new);
+        let found = Box::pin(self.client.access_keys().open(id, master)).await?;
+        let found = found.map(|(info, secret)| Arc::new(KnownKey::new(info, secret)));
         if found.is_some() {
             self.memory.access_keys.insert(id.clone(), Seen(Instant::now(), found.clone()));
         }

@@ -21,6 +21,7 @@ pub mod flat;
 pub mod gateway;
 pub mod inflow;
 pub mod kept;
+pub mod known_key;
 pub mod large;
 pub mod level;
 pub mod listing;

@@ -7,10 +7,13 @@ pub const OWN: &str = "swift:";
 
 /// The value of one of the gateways' own properties.
 pub fn own<'a>(properties: &'a Properties, name: &str) -> Option<&'a str> {
+    if properties.is_empty() {
+        return None;
+    }
     properties.get(&own_key(name)).map(String::as_str)
 }
 
 /// The key under which gateways keep something.
 pub fn own_key(name: &str) -> String {
-    format!("{OWN}{name}")
+    [OWN, name].concat()
 }

@@ -51,12 +51,13 @@ pub async fn check(
         return Ok(room);
     }
     // Sums of some seconds ago would let too much in.
-    let now = gateway.container_now(account, &container.name).await?.ok_or(Error::Absent)?;
+    let now =
+        Box::pin(gateway.container_now(account, &container.name)).await?.ok_or(Error::Absent)?;
     if let Some(limits) = of_container {
         room = limits.room(now.bytes.saturating_add(now.uploading), now.live_objects)?;
     }
     if let Some(limits) = of_account
-        && let Some(all) = gateway.account_now(account).await?
+        && let Some(all) = Box::pin(gateway.account_now(account)).await?
     {
         room = room.min(limits.room(all.bytes.saturating_add(now.uploading), all.live_objects)?);
     }

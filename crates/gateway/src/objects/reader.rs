@@ -204,18 +204,21 @@ impl Reader {
             names = link.names(&names.account)?;
             let of_target = |error| Error::Target(names.clone(), Box::new(error));
             self.may_read(&names.account, &names.container).await.map_err(of_target)?;
-            looked = self.look_permitted(names.place(), how.body).await.map_err(of_target)?;
+            looked =
+                Box::pin(self.look_permitted(names.place(), how.body)).await.map_err(of_target)?;
         };
         let large = Large::of(&object).filter(|_| how.manifests);
         let dynamic = Manifest::of(&object).filter(|_| how.manifests);
         let (kind, content) = match (large, dynamic) {
             (Some(large), _) => {
                 let content =
-                    slo::content(self, &names, &object, opened.take(), large, how).await?;
+                    Box::pin(slo::content(self, &names, &object, opened.take(), large, how))
+                        .await?;
                 (Kind::Static, content)
             }
             (None, Some(manifest)) => {
-                let content = dlo::content(self, &names.account, &object, manifest, how).await?;
+                let content =
+                    Box::pin(dlo::content(self, &names.account, &object, manifest, how)).await?;
                 (Kind::Dynamic, content)
             }
             (None, None) => {
@@ -240,7 +243,7 @@ impl Reader {
     pub(super) async fn look(&self, place: Place<'_>, body: bool) -> Result<Looked, Error> {
         Ok(match body {
             true => {
-                let (object, opened) = self.open(place).await?;
+                let (object, opened) = Box::pin(self.open(place)).await?;
                 (object, Some(Arc::new(opened)))
             }
             false => (self.head(place).await?, None),

@@ -1,8 +1,9 @@
 //! Look-ups and MD5s that later requests use again.
 
+use crate::objects::known_key::KnownKey;
 use client::{
-    AccessKeyId, AccessKeyInfo, Account, AccountName, ClusterMap, Container, ContainerId,
-    ContainerName, ContentId, Documents, SecretKey, User, UserName, Version,
+    AccessKeyId, Account, AccountName, ClusterMap, Container, ContainerId, ContainerName,
+    ContentId, Documents, User, UserName, Version,
 };
 use parking_lot::Mutex;
 use quick_cache::sync::Cache;
@@ -21,8 +22,13 @@ pub const FRESH: Duration = Duration::from_secs(5);
 const MOST: usize = 4096;
 
 /// Something with when it was looked up.
-#[derive(Clone)]
 pub struct Seen<T>(pub Instant, pub Option<Arc<T>>);
+
+impl<T> Clone for Seen<T> {
+    fn clone(&self) -> Self {
+        Self(self.0, self.1.clone())
+    }
+}
 
 impl<T> Seen<T> {
     /// The thing, unless it was looked up too long ago.
@@ -55,7 +61,7 @@ pub struct Memory {
     /// Counts changes of containers. A look-up that a change overtook is not remembered.
     pub changes: Mutex<u64>,
     /// Access keys that there are.
-    pub access_keys: Cache<AccessKeyId, Seen<(AccessKeyInfo, SecretKey)>>,
+    pub access_keys: Cache<AccessKeyId, Seen<KnownKey>>,
     /// The master key, which never changes.
     pub master_key: OnceCell<SealingKey>,
     /// The cluster's map.

@@ -11,8 +11,8 @@ use crate::objects::{
     request::{Request, requested},
 };
 use client::{
-    Condition, Container, Description, Error as StoreError, Linked, Lock, ObjectEntry, PolicyName,
-    Protection, Source, Stored,
+    Condition, Container, Description, Error as StoreError, Frozen, Linked, Lock, ObjectEntry,
+    PolicyName, Protection, Source, Stored,
 };
 
 /// Something to be stored in the way that its container prescribes.
@@ -91,6 +91,7 @@ pub async fn write(
         .client()
         .put_object(place.account, &container.name, place.object, source)
         .autocreate(false)
+        .check_first(may_refuse(container, bytes))
         .md5(draft.key.is_none())
         .description(draft.description)
         .lock(draft.lock)
@@ -115,6 +116,14 @@ pub async fn write(
         overwrite.finish(authority, place, stored.version, stored.id).await;
     }
     Ok(stored)
+}
+
+/// Whether the container, as last seen, is frozen or lacks the room. The store is then asked before the
+/// body is read, so that a client which waits for `100 Continue` gets the refusal in its place.
+fn may_refuse(container: &Container, bytes: Option<u64>) -> bool {
+    let held = container.bytes.saturating_add(container.uploading);
+    let after = held.saturating_add(bytes.unwrap_or(0));
+    container.frozen != Frozen::No || container.quota.is_some_and(|quota| after > quota)
 }
 
 /// Stores the content of another object by a link, which moves no bytes: the new version. None where it

@@ -28,10 +28,10 @@ pub async fn verify(gateway: &Gateway, proof: Option<Proof>) -> Result<(Caller, 
     let Some(proof) = proof else { return Ok((Caller::Anonymous, None)) };
     let unknown = || counted(unknown_key());
     let found = gateway.access_key(proof.key()).await?;
-    let (key, secret) = found.as_deref().filter(|(key, _)| key.enabled).ok_or_else(unknown)?;
-    let chain = proof.verify(secret).map_err(counted)?;
-    let user = gateway.user(&key.user).await?.ok_or_else(unknown)?;
-    Ok((Caller::signed(key, user.role), chain))
+    let key = found.filter(|key| key.info.enabled).ok_or_else(unknown)?;
+    let chain = proof.verify_by(&key.verifier).map_err(counted)?;
+    let user = gateway.user(&key.info.user).await?.ok_or_else(unknown)?;
+    Ok((key.holder(user.role), chain))
 }
 
 fn counted(error: s3::Error) -> s3::Error {

@@ -19,7 +19,7 @@ use crate::{
 };
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
-use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, Response, StatusCode, header};
 use std::ops::Range;
 use transport::{Body, full_body};
 
@@ -41,8 +41,9 @@ pub fn finished(outcome: Outcome, front: &Front) -> Response<Body> {
     if status == StatusCode::UNAUTHORIZED && !headers.contains_key(header::WWW_AUTHENTICATE) {
         headers::set(headers, "www-authenticate", &challenge("unknown"));
     }
-    for name in ["x-trans-id", "x-openstack-request-id"] {
-        headers::set(headers, name, &front.transaction);
+    if let Some(id) = headers::value(&front.transaction) {
+        headers.insert(const { HeaderName::from_static("x-trans-id") }, id.clone());
+        headers.insert(const { HeaderName::from_static("x-openstack-request-id") }, id);
     }
     response
 }
@@ -58,7 +59,7 @@ pub async fn content(call: &Call, mut headers: HeaderMap, content: Content) -> O
     let Content { size, open_ended, etag, modified, in_parts, parts, origin } = content;
     let seconds = modified.div_ceil(1_000_000);
     headers::set(&mut headers, "last-modified", &time::http_seconds(seconds));
-    headers::set(&mut headers, "accept-ranges", "bytes");
+    headers.insert(header::ACCEPT_RANGES, HeaderValue::from_static("bytes"));
     let tag = etag.unwrap_or_default();
     if !tag.is_empty() && !headers.contains_key(header::ETAG) {
         headers::set(&mut headers, "etag", &tag);

@@ -50,17 +50,19 @@ pub async fn answer(mut call: Call) -> Outcome {
                 _ => refusal,
             }
         }),
-        "PUT" if named != Which::Current => put_version(&mut call, &authority, named).await,
+        "PUT" if named != Which::Current => {
+            Box::pin(put_version(&mut call, &authority, named)).await
+        }
         "PUT" if call.query.get("multipart-manifest") == Some("put") => {
             Box::pin(slo::put(call, authority)).await
         }
         "PUT" if symlink::is_put(&call) => Box::pin(symlink::put(&mut call, &authority)).await,
-        "PUT" => put(&mut call, &authority).await,
-        "POST" => post(&call, &authority).await,
+        "PUT" => Box::pin(put(&mut call, &authority)).await,
+        "POST" => Box::pin(post(&call, &authority)).await,
         "DELETE" if call.query.get("multipart-manifest") == Some("delete") => {
             Box::pin(slo_deletion::delete(call, authority, named)).await
         }
-        "DELETE" => delete(&call, &authority, named).await,
+        "DELETE" => Box::pin(delete(&call, &authority, named)).await,
         _ => {
             let allowed = "HEAD, GET, PUT, POST, COPY, DELETE, OPTIONS";
             Err(Refusal::new(StatusCode::METHOD_NOT_ALLOWED)
@@ -104,14 +106,15 @@ async fn get(call: &Call, authority: &Authority, named: Which) -> Outcome {
     // Objects made of parts are large and common: reading each of them twice would cost too much.
     if found.is_plain() && found.content.etag.is_none() && found.object.entry.parts.is_none() {
         let reads_all = how.body && !call.headers.contains_key(header::RANGE);
-        let md5 = authority.missing_md5(&found.names, &found.object.entry, reads_all).await;
+        let md5 =
+            Box::pin(authority.missing_md5(&found.names, &found.object.entry, reads_all)).await;
         found.content.etag = md5;
     }
     let mut headers = shown(&found);
     show(call, &mut headers, place, &found).await?;
     let content = match how.manifests {
         true => found.content,
-        false => slo::manifest(call, authority, found, &mut headers).await?,
+        false => Box::pin(slo::manifest(call, authority, found, &mut headers)).await?,
     };
     answer::content(call, headers, content).await
 }

@@ -19,7 +19,7 @@ pub const IS_MANIFEST: &str = "x-static-large-object";
 /// The headers of an object, without its length and entity tag.
 pub fn of_object(object: &Object) -> HeaderMap {
     let entry = &object.entry;
-    let mut headers = HeaderMap::new();
+    let mut headers = headers::for_object();
     headers::set(&mut headers, "content-type", &object.description.media_type);
     headers::set(&mut headers, "x-timestamp", &time::swift(entry.modified));
     if let Some(at) = entry::ends_at(entry) {

@@ -55,7 +55,7 @@ async fn dispatch(
             response.headers_mut().insert(header::CONTENT_TYPE, kind);
             return Ok(response);
         }
-        "/info" if reads => return info::answer(gateway).await,
+        "/info" if reads => return Box::pin(info::answer(gateway)).await,
         "/info" if *method == Method::OPTIONS => {
             let mut response = empty(StatusCode::OK);
             let allowed = HeaderValue::from_static("HEAD, GET, OPTIONS");
@@ -68,10 +68,12 @@ async fn dispatch(
     let has_user = ["x-auth-user", "x-storage-user"].into_iter().any(|n| headers.contains_key(n));
     match urls::of(path, has_user)? {
         Some(Login::TempAuth(account)) => {
-            return tempauth::answer(gateway, method, account, headers, &front.base).await;
+            return Box::pin(tempauth::answer(gateway, method, account, headers, &front.base))
+                .await;
         }
         Some(login) => {
-            return keystone::answer(gateway, front, parts, login, payload.as_mut()).await;
+            return Box::pin(keystone::answer(gateway, front, parts, login, payload.as_mut()))
+                .await;
         }
         None => {}
     }
@@ -87,7 +89,7 @@ async fn dispatch(
         return Err(Refusal::new(StatusCode::METHOD_NOT_ALLOWED));
     }
     if *method == Method::OPTIONS {
-        return cors::options(gateway, &target, cors::methods(&target), headers).await;
+        return Box::pin(cors::options(gateway, &target, cors::methods(&target), headers)).await;
     }
     let outcome = Box::pin(of_target(gateway, front, parts, target.clone(), payload)).await;
     let mut response = outcome.unwrap_or_else(Refusal::into_response);
@@ -141,7 +143,7 @@ async fn of_target(
     };
     rate_limit::wait(&call).await?;
     if let Some(boundary) = form {
-        return formpost::answer(call, &boundary).await;
+        return Box::pin(formpost::answer(call, &boundary)).await;
     }
     let Some(url) = signed else {
         return match site::applies(&call) {

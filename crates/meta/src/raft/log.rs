@@ -1,9 +1,9 @@
 //! One partition's log, kept in the log shared by the process.
 
-use super::{LogId, MESSAGE_BYTES, StorageError, TypeConfig};
+use super::{Batch, EncodedEntry, LogId, MESSAGE_BYTES, StorageError, TypeConfig};
 use bytes::Bytes;
 use openraft::{
-    AnyError, Entry, LogState, RaftLogReader, StorageIOError, Vote,
+    AnyError, Entry, EntryPayload, LogState, RaftLogReader, StorageIOError, Vote,
     storage::{LogFlushed, RaftLogStorage},
 };
 use std::{fmt::Debug, io, ops::Bound, ops::RangeBounds};
@@ -78,7 +78,7 @@ impl LogStore {
         }
         let entries =
             self.wal.entries(self.group, from..to, max_bytes).await.map_err(read_failed)?;
-        entries.iter().map(|e| decode(&e.payload)).collect()
+        entries.iter().map(|e| decode_entry(&e.payload)).collect()
     }
 }
 
@@ -95,8 +95,20 @@ fn decode<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> Result<T, StorageErro
     postcard::from_bytes(bytes).map_err(read_failed)
 }
 
+/// As [`decode`], but the commands of the entry share its bytes.
+fn decode_entry(bytes: &Bytes) -> Result<Entry<TypeConfig>, StorageError> {
+    /// The number of `EntryPayload::Normal`.
+    const NORMAL: u32 = 1;
+    let Ok(((log_id, NORMAL), batch)) = postcard::take_from_bytes::<(LogId, u32)>(bytes) else {
+        return decode(bytes);
+    };
+    let commands: Vec<&[u8]> = postcard::from_bytes(batch).map_err(read_failed)?;
+    let commands = commands.into_iter().map(|command| EncodedEntry(bytes.slice_ref(command)));
+    Ok(Entry { log_id, payload: EntryPayload::Normal(Batch(commands.collect())) })
+}
+
 fn encode(value: &impl serde::Serialize) -> Result<Bytes, StorageError> {
-    postcard::to_stdvec(value).map(Bytes::from).map_err(write_failed)
+    super::encode(value).map_err(write_failed)
 }
 
 /// A vote as a replica of `node` starts with it: one that led does not lead any more.
@@ -209,6 +221,17 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn commands_are_read_from_the_log_without_a_copy() {
+        let log_id = LogId::new(openraft::CommittedLeaderId::new(300, 7), 1000);
+        let payload = EntryPayload::Normal(Batch(vec![EncodedEntry(vec![5; 200].into()); 2]));
+        let bytes = encode(&Entry::<TypeConfig> { log_id, payload }).unwrap();
+        let entry = decode_entry(&bytes).unwrap();
+        assert_eq!(postcard::to_stdvec(&entry).unwrap(), bytes);
+        let EntryPayload::Normal(batch) = entry.payload else { panic!("it has no commands") };
+        assert!(batch.0.iter().all(|command| bytes.as_ptr_range().contains(&command.0.as_ptr())));
+    }
 
     #[test]
     fn a_replica_that_led_starts_without_leading_and_keeps_its_vote_for_others() {

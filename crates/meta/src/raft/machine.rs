@@ -4,7 +4,7 @@
 use super::{
     LogId, LogStore, Membership, Replies, SnapshotDir, SnapshotFile, StorageError, TypeConfig,
     sequence,
-    snapshot::{self, Meta},
+    snapshot::{self, Format, Meta},
 };
 use crate::reached::Reached;
 use disk::Disk;
@@ -15,7 +15,7 @@ use openraft::{
 };
 use std::{io, sync::Arc};
 use store::{Change, Store};
-use tokio::sync::watch;
+use tokio::{sync::watch, task::JoinHandle};
 
 /// Key of the last applied log id. Keys that begin with a zero byte are the driver's own.
 const APPLIED_KEY: &[u8] = &[0, 1];
@@ -34,6 +34,8 @@ pub struct Machine {
     /// Tells workers and readers that something was applied.
     changed: watch::Sender<u64>,
     reached: Arc<Reached>,
+    /// The last sync that the store asked for.
+    syncing: Option<JoinHandle<()>>,
 }
 
 impl Machine {
@@ -62,6 +64,7 @@ impl Machine {
             membership: Membership::default(),
             changed,
             reached,
+            syncing: None,
         };
         machine.load()?;
         if machine.applied.is_none() {
@@ -224,6 +227,19 @@ impl Machine {
         Ok(())
     }
 
+    /// Syncs the store beside the next entries, if it asks for that.
+    fn sync_if_wanted(&mut self) {
+        if !self.store.wants_sync() || self.syncing.as_ref().is_some_and(|it| !it.is_finished()) {
+            return;
+        }
+        let (partition, disk, store) = (self.partition, self.disk.clone(), self.store.clone());
+        self.syncing = Some(tokio::spawn(async move {
+            if let Err(error) = disk::offload(&*disk, move || store.sync()).await {
+                tracing::error!(%partition, %error, "a state store is not synced");
+            }
+        }));
+    }
+
     /// Applies one log entry: every command of its batch, in a single write with the new
     /// applied index, so that a crash leaves all of it or nothing.
     fn apply_entry(&mut self, entry: Entry<TypeConfig>) -> io::Result<Replies> {
@@ -246,7 +262,7 @@ impl Machine {
                 }
                 let reached = state::read::status(batch_state.view());
                 status = Some(reached.map_err(io::Error::other)?);
-                changes = batch_state.into_changes();
+                changes = batch_state.into_changes().map_err(io::Error::other)?;
             }
         }
         changes.extend(own_records(Some(entry.log_id), &self.membership)?);
@@ -291,6 +307,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
             replies.push(applied);
         }
         self.changed.send_replace(self.applied.map_or(0, |id| id.index));
+        self.sync_if_wanted();
         Ok(replies)
     }
 
@@ -299,6 +316,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
         Builder {
             disk: self.disk.clone(),
             snapshots: self.snapshots.clone(),
+            format: Format::at_level(self.reached.level()),
             view: Some(self.store.snapshot()),
             meta: SnapshotMeta {
                 last_log_id,
@@ -353,18 +371,20 @@ impl RaftStateMachine<TypeConfig> for Machine {
 pub struct Builder {
     disk: Arc<dyn Disk>,
     snapshots: SnapshotDir,
+    format: Format,
     view: Option<Box<dyn store::Read>>,
     meta: Meta,
 }
 
 impl RaftSnapshotBuilder<TypeConfig> for Builder {
     async fn build_snapshot(&mut self) -> Result<Snapshot<TypeConfig>, StorageError> {
-        let (snapshots, meta) = (self.snapshots.clone(), self.meta.clone());
+        let (snapshots, meta, format) = (self.snapshots.clone(), self.meta.clone(), self.format);
         let Some(view) = self.view.take() else {
             let twice = io::Error::other("a snapshot builder builds once");
             return Err(StorageIOError::write_snapshot(None, AnyError::new(&twice)).into());
         };
-        let written = disk::offload(&*self.disk, move || snapshots.write(&meta, &*view)).await;
+        let written =
+            disk::offload(&*self.disk, move || snapshots.write(format, &meta, &*view)).await;
         let file = written.map_err(|e| {
             StorageIOError::write_snapshot(Some(self.meta.signature()), AnyError::new(&e))
         })?;

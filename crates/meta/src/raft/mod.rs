@@ -37,9 +37,9 @@ pub type Membership = openraft::StoredMembership<u64, openraft::BasicNode>;
 /// A failure of the log or the state store.
 pub type StorageError = openraft::StorageError<u64>;
 
-/// Bytes of log entries in one message to a follower, unless a single entry has more. The library
-/// sends a message again, as a whole, if it is not answered within a heartbeat's interval. So all of
-/// it must cross the network and be synced in that time, and messages of all partitions at once.
+/// Bytes of log entries in one message to a follower, unless a single entry has more. The large
+/// messages of all partitions to one node have no more together. Heartbeats queue behind them, and
+/// must be answered within their interval: these bytes take a third of it at 20 Mbit/s.
 pub const MESSAGE_BYTES: usize = 256 * 1024;
 
 /// Most commands in one batch: their numbers within it must fit in [`ORDINAL_BITS`].
@@ -63,9 +63,30 @@ pub struct Batch(
     pub Vec<EncodedEntry>,
 );
 
+/// The bytes of the commands of a log entry.
+fn command_bytes(entry: &openraft::Entry<TypeConfig>) -> usize {
+    match &entry.payload {
+        openraft::EntryPayload::Normal(batch) => batch.0.iter().map(|it| it.0.len()).sum(),
+        _ => 0,
+    }
+}
+
+/// Encodes a value into one allocation of the right size.
+fn encode(value: &impl Serialize) -> postcard::Result<Bytes> {
+    let size = postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default())?;
+    postcard::to_io(value, Vec::with_capacity(size)).map(Bytes::from)
+}
+
 /// An encoded [`state::Entry`]. Encoded once, by the proposer.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct EncodedEntry(pub Bytes);
+
+/// Shows the length alone: the bytes may be a user's content.
+impl std::fmt::Debug for EncodedEntry {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "EncodedEntry({} bytes)", self.0.len())
+    }
+}
 
 impl Serialize for EncodedEntry {
     fn serialize<S: Serializer>(&self, s: S) -> Result<S::Ok, S::Error> {

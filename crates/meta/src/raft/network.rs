@@ -1,6 +1,8 @@
 //! Consensus messages to other nodes, over the `Peer` service.
 
-use super::{SnapshotFile, TypeConfig};
+mod transfer;
+
+use super::{SnapshotFile, TypeConfig, command_bytes, encode};
 use crate::{peers::Peers, standing::Standing};
 use bytes::Bytes;
 use model::PartitionId;
@@ -11,13 +13,18 @@ use openraft::{
         StreamingError, Unreachable,
     },
     network::RPCOption,
-    raft::{
-        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse,
-    },
+    raft::{SnapshotResponse, VoteRequest, VoteResponse},
 };
 use proto::v1;
 use serde::{Serialize, de::DeserializeOwned};
 use std::{future::Future, sync::Arc, time::Duration};
+use transfer::{Request, Response, Transfer, up_to};
+
+/// Log entries with more bytes travel as a [`Transfer`].
+const LARGE_BYTES: usize = 16 * 1024;
+
+/// How long a [`Transfer`] may take once it has set out.
+const TRANSFER_DEADLINE: Duration = Duration::from_secs(3);
 
 /// Bytes of a snapshot in one message.
 const PART_BYTES: usize = 256 * 1024;
@@ -46,21 +53,61 @@ impl Network {
 }
 
 impl RaftNetworkFactory<TypeConfig> for Network {
-    type Network = Connection;
+    type Network = Replication;
 
-    async fn new_client(&mut self, target: u64, node: &BasicNode) -> Connection {
-        Connection {
+    async fn new_client(&mut self, target: u64, node: &BasicNode) -> Replication {
+        let connection = Connection {
             partition: self.partition,
             target,
             address: node.addr.clone(),
             peers: self.peers.clone(),
             standing: self.standing.clone(),
+        };
+        Replication { connection, transfer: None }
+    }
+}
+
+/// A connection, and the large message that is under way on it.
+pub struct Replication {
+    connection: Connection,
+    transfer: Option<Transfer>,
+}
+
+impl Replication {
+    /// Sends many bytes of entries, or goes on waiting for them. Until they have arrived the follower
+    /// gets heartbeats, so that it does not call an election.
+    async fn transfer(
+        &mut self,
+        request: Request,
+        bytes: usize,
+        option: &RPCOption,
+    ) -> Rpc<Response> {
+        let heartbeat = Request { entries: Vec::new(), ..request };
+        self.transfer.take_if(|transfer| !transfer.serves(&request));
+        let connection = self.connection.clone();
+        let send = move |request: Request| async move {
+            let _turn = connection.peers.reserve(&connection.address, bytes).await;
+            let option = RPCOption::new(TRANSFER_DEADLINE);
+            let sent =
+                tokio::time::timeout(TRANSFER_DEADLINE, connection.append(&request, &option));
+            sent.await.map_err(|late| Unreachable::new(&late))?
+        };
+        let transfer = self.transfer.get_or_insert_with(|| Transfer::begin(request, send));
+        if let Some(answer) = transfer.answer(option.hard_ttl() / 3).await {
+            self.transfer = None;
+            // The follower may have caught up since, and the library panics on a conflict with an
+            // entry that it knows to match. The heartbeat asks again.
+            if !matches!(answer, Ok(Response::Conflict)) {
+                return answer;
+            }
         }
+        Ok(up_to(heartbeat.prev_log_id, self.connection.append(&heartbeat, option).await?))
     }
 }
 
 /// One partition's way to one other node.
-pub struct Connection {
+#[derive(Clone)]
+struct Connection {
     partition: PartitionId,
     target: u64,
     address: String,
@@ -86,6 +133,11 @@ impl Connection {
         Err(Unreachable::new(&AnyError::error("this node's peers have not admitted it yet")))
     }
 
+    async fn append(&self, request: &Request, option: &RPCOption) -> Rpc<Response> {
+        self.call(request, option, async |mut peer, message| peer.append_entries(message).await)
+            .await
+    }
+
     /// Sends a request in the library's own encoding and decodes the answer.
     async fn call<Q: Serialize, A: DeserializeOwned>(
         &self,
@@ -97,8 +149,8 @@ impl Connection {
         ) -> Result<tonic::Response<v1::RaftMessage>, tonic::Status>,
     ) -> Rpc<A> {
         self.check_admitted()?;
-        let payload = postcard::to_stdvec(request).map_err(|e| NetworkError::new(&e))?;
-        let mut message = tonic::Request::new(self.message(payload.into()));
+        let payload = encode(request).map_err(|e| NetworkError::new(&e))?;
+        let mut message = tonic::Request::new(self.message(payload));
         message.set_timeout(option.hard_ttl());
         let peer = self.peers.get(&self.address).map_err(|e| Unreachable::new(&e))?;
         let sent = send(peer, message).await;
@@ -133,14 +185,13 @@ fn unreachable<E: From<Unreachable>>(status: &tonic::Status) -> E {
     Unreachable::new(&AnyError::error(status)).into()
 }
 
-impl RaftNetwork<TypeConfig> for Connection {
-    async fn append_entries(
-        &mut self,
-        request: AppendEntriesRequest<TypeConfig>,
-        option: RPCOption,
-    ) -> Rpc<AppendEntriesResponse<u64>> {
-        let call = self
-            .call(&request, &option, async |mut peer, message| peer.append_entries(message).await);
+impl RaftNetwork<TypeConfig> for Replication {
+    async fn append_entries(&mut self, request: Request, option: RPCOption) -> Rpc<Response> {
+        let bytes = request.entries.iter().map(command_bytes).sum();
+        if bytes > LARGE_BYTES {
+            return self.transfer(request, bytes, &option).await;
+        }
+        let call = self.connection.append(&request, &option);
         or_smaller(request.entries.len(), &option, call).await
     }
 
@@ -149,7 +200,9 @@ impl RaftNetwork<TypeConfig> for Connection {
         request: VoteRequest<u64>,
         option: RPCOption,
     ) -> Rpc<VoteResponse<u64>> {
-        self.call(&request, &option, async |mut peer, message| peer.vote(message).await).await
+        self.connection
+            .call(&request, &option, async |mut peer, message| peer.vote(message).await)
+            .await
     }
 
     async fn full_snapshot(
@@ -159,22 +212,23 @@ impl RaftNetwork<TypeConfig> for Connection {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<u64>, StreamingError<TypeConfig, Fatal<u64>>> {
-        self.check_admitted()?;
+        let connection = &self.connection;
+        connection.check_admitted()?;
         let header = postcard::to_stdvec(&(vote, &snapshot.meta))
             .map_err(|e| StreamingError::Network(NetworkError::new(&e)))?;
         let (send, receive) = tokio::sync::mpsc::channel(PARTS_AHEAD);
         let first = v1::SnapshotPart {
-            partition: self.partition.0,
-            target: self.target,
+            partition: connection.partition.0,
+            target: connection.target,
             header,
             data: Bytes::new(),
-            sender: Some(self.standing.sender()),
+            sender: Some(connection.standing.sender()),
         };
         let file = (*snapshot.snapshot).clone();
         let reading = tokio::spawn(send_parts(first, *snapshot.snapshot, send));
-        let mut peer = self
+        let mut peer = connection
             .peers
-            .get(&self.address)
+            .get(&connection.address)
             .map_err(|e| StreamingError::Unreachable(Unreachable::new(&e)))?;
         let mut request = tonic::Request::new(tokio_stream::wrappers::ReceiverStream::new(receive));
         request.set_timeout(SNAPSHOT_DEADLINE);
@@ -188,12 +242,14 @@ impl RaftNetwork<TypeConfig> for Connection {
             file.doubt();
         }
         let response = answered.map_err(|s| unreachable::<StreamingError<_, _>>(&s))?.into_inner();
-        let known = self.standing.heard(response.sender.as_ref());
+        let known = connection.standing.heard(response.sender.as_ref());
         known.map_err(|e| StreamingError::Unreachable(Unreachable::new(&e)))?;
         let answer: Result<SnapshotResponse<u64>, Fatal<u64>> =
             postcard::from_bytes(&response.payload)
                 .map_err(|e| StreamingError::Network(NetworkError::new(&e)))?;
-        answer.map_err(|fatal| StreamingError::RemoteError(RemoteError::new(self.target, fatal)))
+        answer.map_err(|fatal| {
+            StreamingError::RemoteError(RemoteError::new(connection.target, fatal))
+        })
     }
 }
 

@@ -1,18 +1,13 @@
 //! Snapshots of a partition as files: written, read back and checked before anything rests on
 //! them.
-//!
-//! A file is the magic `CAIRNSP1`, a length-prefixed header (the library's description of the
-//! snapshot), then blocks of key-value pairs, then an empty block and the BLAKE3 of all before
-//! it. A block is its length (u32 LE), the CRC-32 of its bytes (u32 LE), and pairs, each as two
-//! length-prefixed (u32 LE) byte strings.
 
 use bytes::Bytes;
 use disk::{Disk, File, Mode};
+use format::{damaged, scan};
 use openraft::SnapshotMeta;
 use parking_lot::Mutex;
 use std::{
     io::{self, IoSlice},
-    ops::Bound,
     path::PathBuf,
     sync::{
         Arc,
@@ -21,16 +16,14 @@ use std::{
 };
 use store::{Change, Read, Store};
 
+mod format;
 #[cfg(test)]
 mod tests;
 
-const MAGIC: &[u8; 8] = b"CAIRNSP1";
+pub use format::Format;
 
-/// A block is written once it has this many bytes.
-const BLOCK_BYTES: usize = 256 * 1024;
-
-/// No block and no header is larger: what is, is not ours.
-const MAX_BLOCK_BYTES: usize = 64 * 1024 * 1024;
+/// Bytes of a snapshot that are copied at a time.
+const COPY_BYTES: usize = 256 * 1024;
 
 /// Snapshots kept of each partition. Two, because a group of one has nothing else behind its
 /// log: the log is only cut behind the older one.
@@ -39,9 +32,6 @@ const KEPT: usize = 2;
 /// Snapshots of a partition that are received at a time: that of a leader, and that of the one
 /// before which has not noticed yet.
 const RECEIVED: usize = 2;
-
-/// Takes the pairs of a snapshot, one after the other.
-type EachPair<'a> = dyn FnMut(&[u8], &[u8]) -> io::Result<()> + 'a;
 
 /// What the library says of a snapshot.
 pub type Meta = SnapshotMeta<u64, openraft::BasicNode>;
@@ -151,16 +141,12 @@ impl SnapshotDir {
         Ok(entries.into_iter().map(|e| e.name).filter(|n| n.ends_with(".snapshot")).collect())
     }
 
-    fn name(meta: &Meta) -> String {
-        format!("{:020}.snapshot", meta.last_log_id.map_or(0, |id| id.index))
-    }
-
     /// The log index up to which the log may be cut: that of the oldest snapshot kept, if there
     /// are as many as there should be.
     pub fn cut(&self) -> io::Result<Option<u64>> {
         let names = self.names()?;
         let oldest = names.first().filter(|_| names.len() >= KEPT);
-        Ok(oldest.and_then(|name| name.strip_suffix(".snapshot")?.parse().ok()))
+        Ok(oldest.and_then(|name| index_in(name)))
     }
 
     /// A file to receive a snapshot into.
@@ -188,39 +174,38 @@ impl SnapshotDir {
     /// The log index of the newest snapshot, whole or not.
     pub fn newest_index(&self) -> io::Result<Option<u64>> {
         let names = self.names()?;
-        Ok(names.last().and_then(|name| name.strip_suffix(".snapshot")?.parse().ok()))
+        Ok(names.last().and_then(|name| index_in(name)))
     }
 
     /// Writes what `view` shows, checks it by reading it back, and keeps it.
-    pub fn write(&self, meta: &Meta, view: &dyn Read) -> io::Result<SnapshotFile> {
+    pub fn write(&self, format: Format, meta: &Meta, view: &dyn Read) -> io::Result<SnapshotFile> {
         let target = self.temporary("written")?;
-        let mut writer = Writer::new(target.file.clone());
-        let header = postcard::to_stdvec(meta).map_err(io::Error::other)?;
-        writer.put(MAGIC)?;
-        writer.put(&(header.len() as u32).to_le_bytes())?;
-        writer.put(&header)?;
-        let mut block = Vec::with_capacity(BLOCK_BYTES + 4096);
-        for pair in view.range(Bound::Unbounded, Bound::Unbounded, false) {
-            let (key, value) = pair.map_err(io::Error::other)?;
-            for part in [&key, &value] {
-                block.extend_from_slice(&(part.len() as u32).to_le_bytes());
-                block.extend_from_slice(part);
-            }
-            if block.len() >= BLOCK_BYTES {
-                writer.block(&block)?;
-                block.clear();
-            }
-        }
-        if !block.is_empty() {
-            writer.block(&block)?;
-        }
-        writer.block(&[])?;
-        writer.finish()?;
+        format::write(target.file.clone(), format, meta, view)?;
         self.keep(target, meta)
+    }
+
+    /// Keeps a second file of the newest snapshot in place of the older snapshot. The log can then be
+    /// cut up to the newest.
+    pub fn copy_newest(&self) -> io::Result<()> {
+        let Some((meta, newest)) = self.newest()? else { return Ok(()) };
+        let copy = self.temporary("written")?;
+        let mut bytes = vec![0; COPY_BYTES];
+        for offset in (0..newest.file.len()?).step_by(COPY_BYTES) {
+            let read = newest.file.read_at(&mut bytes, offset)?;
+            copy.file.write_all_at(&[IoSlice::new(&bytes[..read])], offset)?;
+        }
+        // This name sorts before that of the original.
+        self.keep_as(copy, &meta, "copy.snapshot").map(drop).inspect_err(|_| newest.doubt())
     }
 
     /// Checks a file that was received or written, and makes it one of the snapshots kept.
     pub fn keep(&self, file: SnapshotFile, meta: &Meta) -> io::Result<SnapshotFile> {
+        let kept = self.keep_as(file, meta, "snapshot")?;
+        *self.verified.lock() = Some((kept.path.clone(), meta.clone()));
+        Ok(kept)
+    }
+
+    fn keep_as(&self, file: SnapshotFile, meta: &Meta, ending: &str) -> io::Result<SnapshotFile> {
         file.file.sync_data()?;
         // Pages in memory say nothing of the disk. They are clean after the sync, and can be dropped.
         if let Err(error) = file.file.start_writeback(0, file.file.len()?) {
@@ -230,7 +215,8 @@ impl SnapshotDir {
         if found != *meta {
             return Err(damaged("it does not describe the snapshot it should"));
         }
-        let path = self.dir.join(Self::name(meta));
+        let index = meta.last_log_id.map_or(0, |id| id.index);
+        let path = self.dir.join(format!("{index:020}.{ending}"));
         let _one_at_a_time = self.keeping.lock();
         self.disk.rename(&file.path, &path)?;
         self.disk.sync_dir(&self.dir)?;
@@ -239,7 +225,6 @@ impl SnapshotDir {
             self.disk.remove_file(&self.dir.join(old))?;
         }
         self.disk.sync_dir(&self.dir)?;
-        *self.verified.lock() = Some((path.clone(), meta.clone()));
         // The name of a temporary file is not used again: nothing is there to remove.
         Ok(SnapshotFile { path, _temporary: None, ..file })
     }
@@ -301,109 +286,7 @@ pub fn restore(file: &SnapshotFile, store: &dyn Store, last: Vec<Change>) -> io:
     store.write(batch).and_then(|()| store.sync()).map_err(io::Error::other)
 }
 
-struct Writer {
-    file: Arc<dyn File>,
-    offset: u64,
-    hash: blake3::Hasher,
-}
-
-impl Writer {
-    fn new(file: Arc<dyn File>) -> Self {
-        Self { file, offset: 0, hash: blake3::Hasher::new() }
-    }
-
-    fn put(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.hash.update(bytes);
-        self.file.write_all_at(&[IoSlice::new(bytes)], self.offset)?;
-        self.offset += bytes.len() as u64;
-        Ok(())
-    }
-
-    fn block(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.put(&(bytes.len() as u32).to_le_bytes())?;
-        self.put(&crc32fast::hash(bytes).to_le_bytes())?;
-        self.put(bytes)
-    }
-
-    fn finish(mut self) -> io::Result<()> {
-        let hash = self.hash.finalize();
-        self.put(hash.as_bytes())
-    }
-}
-
-fn damaged(why: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("the snapshot is damaged: {why}"))
-}
-
-struct Reader<'a> {
-    file: &'a dyn File,
-    offset: u64,
-    hash: blake3::Hasher,
-}
-
-impl Reader<'_> {
-    fn take(&mut self, len: usize) -> io::Result<Vec<u8>> {
-        if len > MAX_BLOCK_BYTES {
-            return Err(damaged("a length is beyond all bounds"));
-        }
-        let mut buf = vec![0; len];
-        if self.file.read_at(&mut buf, self.offset)? != len {
-            return Err(damaged("it ends early"));
-        }
-        self.offset += len as u64;
-        self.hash.update(&buf);
-        Ok(buf)
-    }
-
-    fn number(&mut self) -> io::Result<u32> {
-        let bytes = self.take(4)?;
-        Ok(bytes.try_into().map_or(0, u32::from_le_bytes))
-    }
-}
-
-/// Reads a snapshot from start to end, checking all of it, and gives each pair to `each`.
-fn scan(file: &dyn File, each: &mut EachPair<'_>) -> io::Result<Meta> {
-    let mut reader = Reader { file, offset: 0, hash: blake3::Hasher::new() };
-    if reader.take(MAGIC.len())? != MAGIC {
-        return Err(damaged("it does not begin like one"));
-    }
-    let header = reader.number()? as usize;
-    let header = reader.take(header)?;
-    let meta = postcard::from_bytes(&header).map_err(|_| damaged("its header is unreadable"))?;
-    loop {
-        let len = reader.number()? as usize;
-        let crc = reader.number()?;
-        let block = reader.take(len)?;
-        if crc32fast::hash(&block) != crc {
-            return Err(damaged("the check sum of a block does not match"));
-        }
-        if block.is_empty() {
-            break;
-        }
-        pairs(&block, each)?;
-    }
-    let expected = reader.hash.finalize();
-    let hash = reader.take(blake3::OUT_LEN)?;
-    if hash != expected.as_bytes() {
-        return Err(damaged("its hash does not match"));
-    }
-    Ok(meta)
-}
-
-fn pairs(mut block: &[u8], each: &mut EachPair<'_>) -> io::Result<()> {
-    let mut part = || -> io::Result<Option<&[u8]>> {
-        if block.is_empty() {
-            return Ok(None);
-        }
-        let (len, rest) = block.split_first_chunk().ok_or_else(|| damaged("a pair is cut"))?;
-        let len = u32::from_le_bytes(*len) as usize;
-        let (bytes, rest) = rest.split_at_checked(len).ok_or_else(|| damaged("a pair is cut"))?;
-        block = rest;
-        Ok(Some(bytes))
-    };
-    while let Some(key) = part()? {
-        let value = part()?.ok_or_else(|| damaged("a key has no value"))?;
-        each(key, value)?;
-    }
-    Ok(())
+/// The log index in the name of a snapshot.
+fn index_in(name: &str) -> Option<u64> {
+    name.split_once('.')?.0.parse().ok()
 }

@@ -1,8 +1,8 @@
 //! What makes writes part of versions: staged pages, commits, and aborts that keep them out.
 
-use super::{Services, container_of, mismatched, unknown_volume};
+use super::{Services, container_of, mismatched, small::stored, unknown_volume};
 use crate::partition::Refusal;
-use model::{BlobId, ContentId, Error, Extent, Metachunk};
+use model::{BlobId, ContainerId, ContentId, Error, Extent, Metachunk};
 use proto::{
     convert::{
         conditions_from, hash_from, id_to, lock_from, md5_from, properties_from, protection_from,
@@ -14,6 +14,7 @@ use state::{
     Answer, Command, Commit, CommitExtent, CommitMode, Content, Extras, Rows, StagePage,
     StoreObject,
 };
+use std::mem::take;
 
 impl Services {
     pub(super) async fn stage_page(
@@ -46,7 +47,7 @@ impl Services {
         let partition = self.0.of_container(&container)?;
         let content = message.content.map(|id| ContentId::try_from(&id[..])).transpose()?;
         let extents = self.extents_from(message.extents)?;
-        let command = Command::Commit(Box::new(Commit {
+        let commit = Box::new(Commit {
             container,
             incarnation: message.incarnation,
             object: message.object.parse()?,
@@ -63,27 +64,49 @@ impl Services {
             delete_at: message.delete_at,
             precondition: message.precondition.unwrap_or_default().into(),
             delete_grace: self.grace(),
-        }));
-        committed(self.propose(partition, &message.request_id, command).await?)
+        });
+        if commit.mode == CommitMode::Append {
+            Box::pin(self.unpack_for_append(partition, container, &commit.object)).await?;
+        }
+        committed(self.propose(partition, &message.request_id, Command::Commit(commit)).await?)
     }
 
-    pub(super) async fn store_object(
+    pub(crate) async fn store_object(
         &self,
-        message: v1::StoreObjectRequest,
+        mut message: v1::StoreObjectRequest,
     ) -> Result<v1::CommitResponse, Refusal> {
         let (_, _, container) = container_of(&message.account, &message.container)?;
         let partition = self.0.of_container(&container)?;
-        let command = Command::StoreObject(Box::new(StoreObject {
+        let content = Content::Chunks {
+            incarnation: message.incarnation,
+            blob: BlobId::try_from(&message.blob[..])?,
+            extents: self.extents_from(take(&mut message.extents))?,
+        };
+        let (request_id, first_sent) = (take(&mut message.request_id), message.first_sent);
+        let map = self.0.0.registry.map()?;
+        let policy = map.policy(&message.policy.parse()?).ok();
+        let command = self.store_command(container, message, content)?;
+        let answer = match self.answer_if_late(partition, &request_id, first_sent).await? {
+            Some(answer) => answer,
+            None => self.propose(partition, &request_id, command).await?,
+        };
+        // The answer may be that of an earlier try with bytes.
+        stored(partition, &map, policy, answer)
+    }
+
+    pub(super) fn store_command(
+        &self,
+        container: ContainerId,
+        message: v1::StoreObjectRequest,
+        content: Content,
+    ) -> Result<Command, Error> {
+        Ok(Command::StoreObject(Box::new(StoreObject {
             container,
             object: message.object.parse()?,
             conditions: conditions_from(message.conditions)?,
             rules: rules_from(message.rules)?.unwrap_or_default(),
             mode: mode_from(message.mode)?,
-            content: Content::Chunks {
-                incarnation: message.incarnation,
-                blob: BlobId::try_from(&message.blob[..])?,
-                extents: self.extents_from(message.extents)?,
-            },
+            content,
             content_id: message.content.map(|id| ContentId::try_from(&id[..])).transpose()?,
             size: message.size,
             hash: hash_from(message.hash)?,
@@ -97,8 +120,7 @@ impl Services {
                 protection: protection_from(message.protection)?,
                 cause: message.cause.map(TryInto::try_into).transpose()?,
             },
-        }));
-        committed(self.propose(partition, &message.request_id, command).await?)
+        })))
     }
 
     pub(super) async fn abort(&self, message: v1::AbortRequest) -> Result<v1::Empty, Refusal> {

@@ -177,7 +177,8 @@ impl Directory for Services {
     ) -> Result<Response<v1::ClusterMap>, Status> {
         let map = self.map(request.into_inner().leader).await.map_err(refuse)?;
         let time = self.0.cluster_time().unwrap_or(0);
-        Ok(Response::new(v1::ClusterMap { time, ..ClusterMap::clone(&map).into() }))
+        let small_bytes = self.announced_small_bytes();
+        Ok(Response::new(v1::ClusterMap { time, small_bytes, ..ClusterMap::clone(&map).into() }))
     }
 
     async fn register_volume(

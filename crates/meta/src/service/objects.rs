@@ -1,9 +1,9 @@
 //! Objects.
 
-use super::{Services, changes_from, container_of, read_failed};
+use super::{Services, changes_from, container_of};
 use crate::{partition::Refusal, volumes::Found};
-use model::{ChunkName, Error, Notes, ObjectName, Precondition, Version, VolumeId};
-use proto::{convert::lookup_from, v1};
+use model::{ChunkName, Error, ObjectName, Precondition, Version, VolumeId};
+use proto::v1;
 use state::{Command, Damage, UpdateObject};
 
 /// Most chunks in one report of damage.
@@ -15,65 +15,6 @@ pub(super) const COMMAND_DAMAGES: usize = 128;
 impl Services {
     pub(super) fn grace(&self) -> u64 {
         self.0.0.config.delete_grace.as_micros() as u64
-    }
-
-    /// A version without its chunk table, also where its content was drained.
-    pub(super) async fn show_object(
-        &self,
-        message: v1::LocateRequest,
-    ) -> Result<v1::Object, Refusal> {
-        let (_, _, container) = container_of(&message.account, &message.container)?;
-        let name: ObjectName = message.object.parse()?;
-        let view = self.0.of_container(&container)?.read().await?;
-        let lookup = lookup_from(&message)?;
-        let object =
-            state::read::show_object(&*view, &container, &name, lookup).map_err(read_failed)?;
-        Ok(object.into())
-    }
-
-    pub(super) async fn locate(
-        &self,
-        message: v1::LocateRequest,
-    ) -> Result<v1::LocateResponse, Refusal> {
-        let (_, _, container) = container_of(&message.account, &message.container)?;
-        let name: ObjectName = message.object.parse()?;
-        let view = self.0.of_container(&container)?.read().await?;
-        let lookup = lookup_from(&message)?;
-        let locate = if message.pages { state::read::locate_plain } else { state::read::locate };
-        let mut object = locate(&*view, &container, &name, lookup).map_err(read_failed)?;
-        if object.encryption.is_some() && !message.cipher_text {
-            let why =
-                format!("{name} is encrypted: read it through a gateway of the cluster's release");
-            return Err(Error::invalid(why).into());
-        }
-        if object.entry.parts.is_some() && !message.pages {
-            // This caller's link is made of extents, and would keep the tag through an append.
-            object.entry.mime_type = object.entry.media_type().to_owned();
-            object.entry.notes = Notes::default();
-        }
-        let (volumes, capabilities) = self.access_to(object.extents().iter())?;
-        Ok(v1::LocateResponse {
-            object: Some(object.into()),
-            volumes,
-            capabilities,
-            capability_seconds: self.leave_seconds(),
-        })
-    }
-
-    /// A method of its own, so that older servers refuse the lookups that they would misread.
-    pub(super) async fn show_revision(
-        &self,
-        message: v1::LocateRequest,
-    ) -> Result<v1::Object, Refusal> {
-        self.show_object(message).await
-    }
-
-    /// As [`Self::show_revision`].
-    pub(super) async fn locate_revision(
-        &self,
-        message: v1::LocateRequest,
-    ) -> Result<v1::LocateResponse, Refusal> {
-        self.locate(message).await
     }
 
     pub(super) async fn update_object(

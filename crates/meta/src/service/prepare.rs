@@ -121,7 +121,7 @@ impl Services {
         })
     }
 
-    fn place(
+    pub(crate) fn place(
         &self,
         map: &ClusterMap,
         policy: &Policy,
@@ -198,12 +198,12 @@ fn policy_of<'a>(
 }
 
 /// A commit would be refused: better before the bytes are written than afterwards.
-fn check_frozen(container: &model::Container, now: u64) -> Result<(), Error> {
+pub(super) fn check_frozen(container: &model::Container, now: u64) -> Result<(), Error> {
     container.frozen.refusal(&container.name, now).map_or(Ok(()), Err)
 }
 
 /// Only gateways encrypt, so any other writer would store clear text.
-fn check_encryption(container: &model::Container, is_daemon: bool) -> Result<(), Error> {
+pub(super) fn check_encryption(container: &model::Container, is_daemon: bool) -> Result<(), Error> {
     if is_daemon || !container.documents.contains_key(&DocumentKind::Encryption) {
         return Ok(());
     }
@@ -214,7 +214,11 @@ fn check_encryption(container: &model::Container, is_daemon: bool) -> Result<(),
     )))
 }
 
-fn check_quota(container: &model::Container, freed: u64, size: u64) -> Result<(), Error> {
+pub(super) fn check_quota(
+    container: &model::Container,
+    freed: u64,
+    size: u64,
+) -> Result<(), Error> {
     let held = container.bytes.saturating_add(container.uploading);
     let others = held.saturating_sub(freed);
     match container.quota {
@@ -230,12 +234,12 @@ fn check_quota(container: &model::Container, freed: u64, size: u64) -> Result<()
     }
 }
 
-fn all_volumes(placement: &Placement) -> impl Iterator<Item = VolumeId> + '_ {
+pub(crate) fn all_volumes(placement: &Placement) -> impl Iterator<Item = VolumeId> + '_ {
     placement.volumes.iter().chain(&placement.spares).copied()
 }
 
 /// A placement of `width` positions; those beyond the volumes it has, the last parity, get none.
-fn placement_to(placement: Placement, width: usize) -> v1::Placement {
+pub(crate) fn placement_to(placement: Placement, width: usize) -> v1::Placement {
     let volumes = placement.volumes.into_iter().map(|v| v.0).chain(std::iter::repeat(0));
     v1::Placement {
         volumes: volumes.take(width).collect(),
@@ -249,7 +253,7 @@ fn placement_to(placement: Placement, width: usize) -> v1::Placement {
 /// *Unavailable* for a volume that the map does not have. Volumes stay in the map, so it is the
 /// map that is old: this node was restarted, and its replica of the directory lags. A caller
 /// told nothing of the volume would take its chunks for lost.
-pub(super) fn references(
+pub(crate) fn references(
     map: &ClusterMap,
     volumes: impl Iterator<Item = VolumeId>,
 ) -> Result<Vec<v1::VolumeRef>, Error> {

@@ -72,6 +72,7 @@ of_account! {
     CreateSnapshotRequest,
     ListSnapshotRequest,
     ImportVersionRequest,
+    ImportSmallRequest in version,
     DropImportedRequest,
     PublishSnapshotRequest,
     DiscardSnapshotRequest,
@@ -101,6 +102,16 @@ of_account! {
 /// Whether a protection gives rights to others. An encryption gives none, and links must keep it.
 fn shares(protection: &v1::Protection) -> bool {
     protection.owner.is_some() || protection.grants.is_some()
+}
+
+impl OfAccount for v1::StoreSmallRequest {
+    fn account(&self) -> Option<&str> {
+        self.object.as_ref()?.account()
+    }
+
+    fn more(&self) -> Option<Right> {
+        self.object.as_ref()?.more()
+    }
 }
 
 impl OfAccount for v1::SetFrozenRequest {
@@ -201,7 +212,15 @@ mod tests {
         )));
         assert!(!passes(store(v1::Protection { owner: Some("other".into()), ..none() }, None)));
         assert!(!passes(store(none(), Some(Default::default()))));
+        let small = |object| v1::StoreSmallRequest { object, content: None };
+        assert!(!passes(small(Some(store(none(), Some(Default::default()))))));
         for (account, expected) in [(Some("acme"), true), (Some("other"), false), (None, false)] {
+            let object = account
+                .map(|it| v1::StoreObjectRequest { account: it.into(), ..Default::default() });
+            assert_eq!(passes(small(object)), expected);
+            let version = account
+                .map(|it| v1::ImportVersionRequest { account: it.into(), ..Default::default() });
+            assert_eq!(passes(v1::ImportSmallRequest { version, content: None }), expected);
             let upload =
                 account.map(|it| v1::UploadRef { account: it.into(), ..Default::default() });
             assert_eq!(passes(v1::StorePartRequest { upload, ..Default::default() }), expected);

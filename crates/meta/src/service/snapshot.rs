@@ -14,6 +14,7 @@ use state::{
     Answer, Command, CreateSnapshot, DiscardSnapshot, DropImported, ImportBody, ImportObject,
     ImportVersion, PublishSnapshot, Selection, VERSIONS_LEVEL,
 };
+use std::mem::take;
 
 impl Services {
     pub(super) async fn create_snapshot(
@@ -57,11 +58,10 @@ impl Services {
 
     pub(super) async fn import_version(
         &self,
-        message: v1::ImportVersionRequest,
+        mut message: v1::ImportVersionRequest,
     ) -> Result<v1::Empty, Refusal> {
         let (_, _, container) = container_of(&message.account, &message.container)?;
-        let partition = self.0.of_container(&container)?;
-        let entry = message.entry.ok_or_else(|| Error::invalid("the version is missing"))?;
+        let entry = message.entry.take().ok_or_else(|| Error::invalid("the version is missing"))?;
         let entry = ObjectEntry::try_from(entry)?;
         let body = if entry.marker {
             ImportBody::Marker
@@ -69,10 +69,10 @@ impl Services {
             ImportBody::Parts {
                 content: entry.content,
                 upload: UploadId::try_from(&message.blob[..])?,
-                parts: Selection::of(part_refs_from(message.parts)?),
+                parts: Selection::of(part_refs_from(take(&mut message.parts))?),
             }
         } else {
-            let extents = self.extents_from(message.extents)?;
+            let extents = self.extents_from(take(&mut message.extents))?;
             ImportBody::Content {
                 content: entry.content,
                 blob: BlobId::try_from(&message.blob[..])?,
@@ -82,6 +82,18 @@ impl Services {
                 extents: (!entry.drained).then_some(extents),
             }
         };
+        self.import_body(container, message, entry, body).await
+    }
+
+    /// Imports a version whose entry and body were taken from `message`.
+    pub(super) async fn import_body(
+        &self,
+        container: ContainerId,
+        message: v1::ImportVersionRequest,
+        entry: ObjectEntry,
+        body: ImportBody,
+    ) -> Result<v1::Empty, Refusal> {
+        let partition = self.0.of_container(&container)?;
         let target = (container, JobId::try_from(&message.job[..])?);
         let level =
             state::read::status(&*partition.read().await?).map_err(read_failed)?.feature_level;

@@ -1,6 +1,6 @@
 //! The status of this node as a message.
 
-use diagnosis::{NodeStatus, RepairStatus, ReplicaStatus, SearchStatus};
+use diagnosis::{NodeStatus, RepairStatus, ReplicaStatus, SearchStatus, WaitingStatus};
 use proto::v1::{self, node_status};
 
 pub(super) fn status_to(status: NodeStatus) -> v1::NodeStatus {
@@ -37,7 +37,13 @@ fn replica_to(replica: ReplicaStatus) -> node_status::Replica {
         searches: replica.searches.into_iter().map(search_to).collect(),
         level: replica.level,
         policies: replica.policies.iter().map(ToString::to_string).collect(),
+        waiting: replica.waiting.map(waiting_to),
     }
+}
+
+fn waiting_to(waiting: WaitingStatus) -> node_status::Waiting {
+    let WaitingStatus { contents, bytes, oldest_seconds, trouble } = waiting;
+    node_status::Waiting { contents, bytes, oldest_seconds, trouble: trouble.unwrap_or_default() }
 }
 
 fn repairs_to(repairs: RepairStatus) -> node_status::Repairs {

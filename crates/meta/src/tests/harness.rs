@@ -110,6 +110,8 @@ impl Cluster {
         let mut config = Config::new(self.path(n), told.into(), "EC42".parse().unwrap());
         config.peers = self.addresses.clone();
         config.partitions = 1;
+        // No chunk server sends heartbeats.
+        config.volume_silence = Duration::from_secs(3600);
         config.snapshot_log_bytes = 16 * 1024;
         let ahead = self.ahead[n].clone();
         let clock = move || clock().saturating_add_signed(ahead.load(Ordering::Relaxed));

@@ -6,7 +6,7 @@ use super::harness::{
 use crate::{
     Node,
     raft::{LogStore, MESSAGE_BYTES},
-    worker::keeper::keep_log_short,
+    worker::{keeper::keep_log_short, rest::give_back},
 };
 use model::PartitionId;
 use openraft::RaftLogReader;
@@ -173,10 +173,10 @@ async fn the_log_is_cut_while_much_is_written() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_to_followers_are_small() {
-    let cluster = Cluster::new(1);
+    let cluster = Cluster::new(2);
     let nodes = cluster.start().await;
     let node = leader(&nodes).await;
-    create(&node, 0..3000).await;
+    create(&node, 0..1500).await;
     let (first, last) = node.0.wal.bounds(1).unwrap();
     let bytes = |entries: Vec<wal::Entry>| entries.iter().map(|e| e.payload.len()).sum::<usize>();
     for index in first..=last {
@@ -190,5 +190,27 @@ async fn messages_to_followers_are_small() {
     let sent = node.0.wal.entries(1, first..end, usize::MAX).await.unwrap();
     assert!(bytes(sent) <= MESSAGE_BYTES);
     drop(node);
+    close_all(nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_partition_at_rest_cuts_its_whole_log_and_survives_losing_state_and_a_snapshot() {
+    let cluster = Cluster::new(1);
+    let nodes = cluster.start().await;
+    let node = leader(&nodes).await;
+    create(&node, 0..50).await;
+    let applied = || data(&node).metrics().last_applied.map(|id| id.index);
+    wait_for("rest", || applied() == node.0.wal.bounds(1).map(|(_, last)| last)).await;
+    give_back(&node, &data(&node)).await.unwrap();
+    wait_for("an empty log", || node.0.wal.bounds(1).is_none()).await;
+    let (_, newest) = node.0.snapshots[&PartitionId(1)].newest().unwrap().unwrap();
+    drop(node);
+    close_all(nodes).await;
+
+    std::fs::remove_dir_all(cluster.left_alone(0).await.join("state")).unwrap();
+    std::fs::write(newest.path(), "rot").unwrap();
+    let nodes = cluster.start().await;
+    create(&leader(&nodes).await, 50..51).await;
+    assert_eq!(count(&nodes[0]), 51);
     close_all(nodes).await;
 }

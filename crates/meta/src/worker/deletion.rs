@@ -79,7 +79,18 @@ async fn next(node: &Node, partition: &Partition) -> Result<Due, Error> {
     // Chunks that were given up wait their time: they may still be on their way to a disk.
     let from = turn.early.max(now + micros(GIVE_UP_GRACE) + 1);
     let upto = now + micros(node.0.config.delete_grace.saturating_sub(SHORT_GRACE));
-    if !node.is_full() || from > upto {
+    let is_full = node.is_full();
+    if is_full {
+        // Only packs that were emptied by moving are due so late.
+        let config = &node.0.config;
+        let from = now + micros(config.delete_grace.max(GIVE_UP_GRACE) + RETRY) + 1;
+        let upto = now + micros(config.bounded_pack_grace().saturating_sub(SHORT_GRACE));
+        let entries = due(from, upto)?;
+        if !entries.is_empty() {
+            return Ok(Due { entries, upto });
+        }
+    }
+    if !is_full || from > upto {
         turn.early = 0;
         return Ok(Due { entries, upto: now });
     }

@@ -4,7 +4,7 @@
 //! their leaders and are 0 elsewhere, so that the sum over all nodes is right.
 
 use crate::{node::Node, status::known_problems};
-use diagnosis::Kind;
+use diagnosis::{Kind, WaitingStatus};
 use metrics::{describe_gauge, gauge};
 use model::{Administrative, Error, Liveness};
 use std::time::Duration;
@@ -30,6 +30,9 @@ fn describe() {
     describe_gauge!("cairn_partitions_leaderless", "Partitions that have no leader for this node");
     describe_gauge!("cairn_repairs_waiting", "Metachunks that wait for repair, at leaders");
     describe_gauge!("cairn_repairs_unreadable", "Metachunks with too few chunks left, at leaders");
+    describe_gauge!("cairn_small_waiting", "Small contents that wait for a pack, at leaders");
+    describe_gauge!("cairn_small_waiting_bytes", "Bytes that wait for a pack, at leaders");
+    describe_gauge!("cairn_small_oldest_seconds", "The longest wait for a pack, at leaders");
     describe_gauge!("cairn_meta_free_bytes", "Free bytes of the disk of the data directory");
 }
 
@@ -45,6 +48,10 @@ fn show(node: &Node) -> Result<(), Error> {
     gauge!("cairn_repairs_waiting").set(waiting as f64);
     let unreadable: u64 = led().map(|(_, repairs)| repairs.unreadable).sum();
     gauge!("cairn_repairs_unreadable").set(unreadable as f64);
+    let small = WaitingStatus::sum(led().map(|(replica, _)| replica));
+    gauge!("cairn_small_waiting").set(small.contents as f64);
+    gauge!("cairn_small_waiting_bytes").set(small.bytes as f64);
+    gauge!("cairn_small_oldest_seconds").set(small.oldest_seconds as f64);
 
     let map = node.0.registry.map()?;
     let state = |volume: &model::Volume| match (volume.administrative, volume.liveness) {

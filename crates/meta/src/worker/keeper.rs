@@ -7,7 +7,7 @@ use std::time::Duration;
 /// How often the room on the disk is looked at.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// State stores are synced, and snapshots considered, every so many looks. After a loss of power,
+/// State stores are synced, and snapshots considered, every so many looks. After a crash,
 /// the log of that time is replayed.
 const LOOKS_PER_ROUND: u32 = 10;
 
@@ -62,25 +62,37 @@ pub(crate) async fn keep_log_short(node: &Node, partition: &Partition) {
     let id = partition.id();
     let last = partition.metrics().snapshot.map_or(0, |log_id| log_id.index);
     let written = node.0.wal.bytes_after(id.0, last);
-    let trigger = partition.raft().trigger();
     // Under steady writes a snapshot is due each time. The log is cut all the same, behind the
     // snapshots that exist.
     if written > node.0.config.snapshot_log_bytes.max(partition.store().size()) {
-        // One that does not fit would be the end of the replica, and again after a restart.
-        let room = node.0.room.look().await.ok().map(|room| room.free);
-        let needed = room_for_snapshot(node, partition);
-        if room.is_some_and(|free| free < needed) {
-            tracing::warn!(
-                partition = %id, room, needed,
-                "no snapshot is taken, and the log grows: the disk has no room for a snapshot"
-            );
-        } else {
-            tracing::info!(partition = %id, written, "taking a snapshot");
-            if let Err(error) = trigger.snapshot().await {
-                tracing::warn!(partition = %id, %error, "no snapshot was taken");
-            }
-        }
+        take_snapshot(node, partition).await;
     }
+    cut_log(node, partition).await;
+}
+
+/// Asks consensus for a snapshot, if the disk has room for it. Whether it was asked for.
+pub(super) async fn take_snapshot(node: &Node, partition: &Partition) -> bool {
+    let id = partition.id();
+    // One that does not fit would be the end of the replica, and again after a restart.
+    let room = node.0.room.look().await.ok().map(|room| room.free);
+    let needed = room_for_snapshot(node, partition);
+    if room.is_some_and(|free| free < needed) {
+        tracing::warn!(
+            partition = %id, room, needed,
+            "no snapshot is taken, and the log grows: the disk has no room for a snapshot"
+        );
+        return false;
+    }
+    tracing::info!(partition = %id, "taking a snapshot");
+    let asked = partition.raft().trigger().snapshot().await;
+    asked
+        .inspect_err(|error| tracing::warn!(partition = %id, %error, "no snapshot was taken"))
+        .is_ok()
+}
+
+/// Cuts the log behind the older of two snapshots.
+pub(super) async fn cut_log(node: &Node, partition: &Partition) {
+    let id = partition.id();
     let cut = match node.0.snapshots.get(&id).map(|dir| dir.cut()) {
         Some(Ok(Some(cut))) => cut,
         Some(Err(error)) => {
@@ -91,7 +103,7 @@ pub(crate) async fn keep_log_short(node: &Node, partition: &Partition) {
     };
     let purged = node.0.wal.purged(id.0).map_or(0, |(index, _)| index);
     if cut > purged
-        && let Err(error) = trigger.purge_log(cut).await
+        && let Err(error) = partition.raft().trigger().purge_log(cut).await
     {
         tracing::warn!(partition = %id, %error, "the log was not cut");
     }
@@ -101,7 +113,7 @@ pub(crate) async fn keep_log_short(node: &Node, partition: &Partition) {
 /// has room for snapshots of all partitions at once: while only deletes are taken, the log must
 /// still be cut behind them, or they would never make room.
 fn room_for_snapshot(node: &Node, partition: &Partition) -> u64 {
-    // Tables are compressed, and snapshots are not.
+    // Tables are compressed, and snapshots of lower feature levels are not.
     let snapshot = |partition: &Partition| 2 * partition.store().size();
     let all: u64 = node.0.partitions.values().map(snapshot).sum();
     let above_reserve = node.0.config.reserve_bytes.saturating_add(snapshot(partition));

@@ -1,6 +1,6 @@
 //! Work in the background. Each worker is bounded, continues where it stopped after a restart, and
-//! acts only for partitions that this node leads. The keeper, the log watch and the gauges work on
-//! every node.
+//! acts only for partitions that this node leads. The keeper, `rest`, the log watch and the gauges
+//! work on every node.
 
 mod deletion;
 pub(crate) mod expiry;
@@ -12,6 +12,7 @@ mod losses;
 mod outbox;
 mod parts;
 pub(crate) mod repair;
+pub(crate) mod rest;
 mod search;
 
 use crate::{hang, node::Node};
@@ -27,6 +28,7 @@ impl Node {
     pub async fn run(&self, shutdown: impl Future<Output = ()>) {
         let mut workers = tokio::task::JoinSet::new();
         workers.spawn(keep_running("keeper", keeper::run, self.clone()));
+        workers.spawn(keep_running("rest", rest::run, self.clone()));
         workers.spawn(keep_running("log watch", hang::run, self.clone()));
         workers.spawn(keep_running("liveness", liveness::run, self.clone()));
         workers.spawn(keep_running("gauges", gauges::run, self.clone()));

@@ -66,8 +66,12 @@ async fn advance(node: &Node, partition: &Partition, scan: &VolumeScan) -> Resul
     Ok(more)
 }
 
-/// Searches the next versions or, behind the last of them, the next parts of uploads.
+/// Searches the next versions; behind the last of them the parts of uploads, and then the packs.
 fn next_step(view: &dyn store::Read, scan: &VolumeScan) -> Result<ScanStep, state::Failure> {
+    if let Some(from) = scan.packs {
+        let (found, to) = read::scan_packs(view, scan.volume, from, STEP_CHUNKS)?;
+        return Ok(ScanStep::AdvancePacks { from, to, found });
+    }
     if let Some(from) = scan.parts {
         let (found, to) = read::scan_parts(view, scan.volume, from, STEP_CHUNKS)?;
         return Ok(ScanStep::AdvanceParts { from, to, found });

@@ -132,6 +132,7 @@ impl From<ClusterMap> for v1::ClusterMap {
     fn from(map: ClusterMap) -> Self {
         Self {
             time: 0,
+            small_bytes: 0,
             epoch: map.epoch,
             cluster: map.cluster.0.to_vec(),
             nodes: map

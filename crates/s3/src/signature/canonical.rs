@@ -33,7 +33,10 @@ pub fn texts(head: &Parts, query: &Query, signed: &str, scope: &Scope) -> Result
         let method = head.method.as_str().as_bytes();
         let lines =
             [method, path.as_bytes(), query.as_bytes(), &headers, signed.as_bytes(), payload];
-        scope.text("", &hex::encode(Sha256::digest(lines.join(&b'\n'))))
+        let mut digits = [0; 64];
+        hex::encode_to_slice(Sha256::digest(lines.join(&b'\n')), &mut digits)
+            .expect("a SHA-256 has 32 bytes");
+        scope.text("", str::from_utf8(&digits).expect("digits are ASCII"))
     };
     Ok(paths.iter().flat_map(|path| queries.iter().map(move |query| text(path, query))).collect())
 }

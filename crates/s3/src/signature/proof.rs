@@ -9,6 +9,27 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use hmac::{Hmac, Mac};
 use model::{AccessKeyId, SecretKey};
 use sha1::Sha1;
+use sha2::Sha256;
+use std::sync::OnceLock;
+
+/// The secret of an access key. It remembers the signing key of the first day and region that it
+/// meets, because deriving one takes four HMACs.
+pub struct Verifier {
+    secret: SecretKey,
+    first: OnceLock<(Scope, Hmac<Sha256>)>,
+}
+
+impl Verifier {
+    /// Of a secret.
+    pub fn new(secret: SecretKey) -> Self {
+        Self { secret, first: OnceLock::new() }
+    }
+
+    fn key(&self, scope: &Scope) -> Hmac<Sha256> {
+        let (first, key) = self.first.get_or_init(|| (scope.clone(), scope.key(&self.secret)));
+        if first.has_key_of(scope) { key.clone() } else { scope.key(&self.secret) }
+    }
+}
 
 /// A signature that is not verified yet.
 pub struct Proof {
@@ -46,11 +67,16 @@ impl Proof {
     /// # Errors
     /// `SignatureDoesNotMatch`.
     pub fn verify(self, secret: &SecretKey) -> Result<Option<Chain>> {
-        let mut chain = self.scope.map(|scope| Chain::new(scope.key(secret), scope));
+        self.verify_by(&Verifier::new(secret.clone()))
+    }
+
+    /// As [`Proof::verify`], with a secret that verifies many requests.
+    pub fn verify_by(self, verifier: &Verifier) -> Result<Option<Chain>> {
+        let mut chain = self.scope.map(|scope| Chain::new(verifier.key(&scope), scope));
         let is_signed = |text: &String| match &mut chain {
             Some(chain) => chain.accepts(text, &self.signature),
             None => STANDARD.decode(&self.signature).is_ok_and(|given| {
-                let key: Hmac<Sha1> = keyed(secret.reveal().as_bytes());
+                let key: Hmac<Sha1> = keyed(verifier.secret.reveal().as_bytes());
                 key.chain_update(text).verify_slice(&given).is_ok()
             }),
         };

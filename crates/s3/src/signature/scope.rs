@@ -49,9 +49,14 @@ impl Scope {
         parts.fold(first, |key, part| keyed(&key.chain_update(part).finalize().into_bytes()))
     }
 
+    /// Whether the same key signs in both scopes.
+    pub fn has_key_of(&self, other: &Self) -> bool {
+        self.path == other.path
+    }
+
     /// A string to sign. `kind` follows the name of the algorithm.
     pub fn text(&self, kind: &str, lines: &str) -> String {
-        format!("{ALGORITHM}{kind}\n{}\n{}\n{lines}", self.time, self.path)
+        [ALGORITHM, kind, "\n", &self.time, "\n", &self.path, "\n", lines].concat()
     }
 }
 

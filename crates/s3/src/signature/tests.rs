@@ -158,3 +158,16 @@ fn the_link_of_version_2_of_the_example_covers_its_parameters() {
         assert_eq!(with(more, 0), Some(Code::AccessDenied), "{more}");
     }
 }
+
+#[test]
+fn a_remembered_signing_key_serves_only_its_own_day() {
+    let verifier = Verifier::new(secret());
+    for now in [NOW, NOW + 1, NOW + 86_400, NOW] {
+        for (secret, is_right) in [(secret(), true), ("another-secret".parse().unwrap(), false)] {
+            let mut head = head("GET /", &[HOST]);
+            sign(&mut head, &KEY.parse().unwrap(), &secret, now).unwrap();
+            let proof = header::read(&head, &Query::parse("").unwrap(), now).unwrap();
+            assert_eq!(proof.verify_by(&verifier).is_ok(), is_right);
+        }
+    }
+}

@@ -10,8 +10,8 @@ use super::{
     Reserved, Rows, ScanStep, StoreObject,
 };
 use crate::kv::partition::{
-    DOCUMENTS_LEVEL, EVENTS_LEVEL, KEYS_LEVEL, LOCKS_LEVEL, NEWEST_LEVEL, UPLOADS_LEVEL,
-    VERSIONS_LEVEL,
+    DOCUMENTS_LEVEL, EVENTS_LEVEL, KEYS_LEVEL, LOCKS_LEVEL, NEWEST_LEVEL, SMALL_LEVEL,
+    UPLOADS_LEVEL, VERSIONS_LEVEL,
 };
 use model::{
     Administrative, Cause, Checksum, ChecksumAlgorithm, Condition, ContainerLock, Description,
@@ -82,6 +82,7 @@ impl Command {
             Self::RecordScan(command) => match &command.step {
                 ScanStep::Start | ScanStep::Advance { .. } | ScanStep::Forget => 0,
                 ScanStep::AdvanceParts { .. } => UPLOADS_LEVEL,
+                ScanStep::AdvancePacks { .. } => SMALL_LEVEL,
             },
             Self::PutUser(command) => command.role.map_or(0, role),
             Self::StoreObject(command) => store(command),
@@ -137,6 +138,12 @@ impl Command {
             | Self::TakeOverContainers { .. } => KEYS_LEVEL,
             Self::PutDocument(command) => document(command.kind),
             Self::EventsDone { .. } => EVENTS_LEVEL,
+            Self::StorePack(command) => {
+                SMALL_LEVEL.max(method(command.extent.method)).max(reserved(command.reserved))
+            }
+            Self::Unpack(command) => {
+                SMALL_LEVEL.max(method(command.extent.method)).max(reserved(command.reserved))
+            }
             Self::RecordJob(command) => {
                 let (JobKind::Lifecycle | JobKind::Notifications) = command.kind;
                 let (JobStep::Hold { .. } | JobStep::End { .. }) = command.step;
@@ -151,12 +158,15 @@ fn commit(command: &Commit) -> u32 {
 }
 
 fn store(command: &StoreObject) -> u32 {
-    let Content::Chunks { extents: chunks, .. } = &command.content;
+    let content = match &command.content {
+        Content::Chunks { extents: chunks, .. } => extents(chunks),
+        Content::Bytes { .. } => SMALL_LEVEL,
+    };
     let lock = if command.lock.is_empty() { 0 } else { retention(command.lock.retention) };
     named(Which::Current, &command.conditions)
         .max(rules(command.rules))
         .max(mode(command.mode))
-        .max(extents(chunks))
+        .max(content)
         .max(description(&command.description))
         .max(lock)
         .max(protection(&command.extras.protection))
@@ -186,6 +196,7 @@ fn mode(mode: CommitMode) -> u32 {
 fn body(body: &ImportBody) -> u32 {
     match body {
         ImportBody::Marker => 0,
+        ImportBody::Bytes { .. } => SMALL_LEVEL,
         ImportBody::Parts { .. } => UPLOADS_LEVEL,
         ImportBody::Content { extents: found, .. } => extents(found.as_deref().unwrap_or_default()),
     }

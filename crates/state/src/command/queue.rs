@@ -133,6 +133,15 @@ pub struct PartCursor {
     pub row: u32,
 }
 
+/// Where a scan goes on among the packs: at this row, or the first behind it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct PackCursor {
+    /// The pack.
+    pub pack: BlobId,
+    /// Number of the row within its extent.
+    pub row: u32,
+}
+
 /// Keeps account of a scan for the chunks of a volume, so that the next leader goes on with it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordScan {
@@ -152,7 +161,7 @@ pub enum ScanStep {
     Advance {
         /// Where it was; none at the first row.
         from: Option<ScanCursor>,
-        /// Where it is; none behind the last version. That finishes it, unless there are parts.
+        /// Where it is; none behind the last version. That finishes it, unless parts or packs follow.
         to: Option<ScanCursor>,
         /// Versions looked at on the way.
         versions: u64,
@@ -166,8 +175,17 @@ pub enum ScanStep {
     AdvanceParts {
         /// Where it was.
         from: PartCursor,
-        /// Where it is; none at the end, which finishes it.
+        /// Where it is; none behind the last part. That finishes it, unless packs follow.
         to: Option<PartCursor>,
+        /// The volume's chunks on the way.
+        found: Vec<Damage>,
+    },
+    /// As `Advance`, among the packs, which follow the parts (level 9).
+    AdvancePacks {
+        /// Where it was.
+        from: PackCursor,
+        /// Where it is; none at the end, which finishes it.
+        to: Option<PackCursor>,
         /// The volume's chunks on the way.
         found: Vec<Damage>,
     },

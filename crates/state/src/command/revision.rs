@@ -4,7 +4,7 @@
 use super::{Commit, CommitExtent, CommitMode, ImportBody};
 use model::{
     BlobId, Cause, Condition, ContainerId, ContentId, Description, DescriptionChanges, Grant, Hash,
-    JobId, Lock, ObjectName, PolicyName, Protection, Rules, Version, VersionId, Which,
+    JobId, Lock, ObjectName, PolicyName, Protection, Rules, SmallBytes, Version, VersionId, Which,
 };
 use serde::{Deserialize, Serialize};
 
@@ -71,6 +71,13 @@ pub enum Content {
         blob: BlobId,
         /// None for an empty content.
         extents: Vec<CommitExtent>,
+    },
+    /// In the command (level 9), which must have a content id, and a hash that the proposer has checked.
+    Bytes {
+        /// The container's incarnation as the proposer read it.
+        incarnation: u64,
+        /// At most [`model::MAX_SMALL_BYTES`].
+        bytes: SmallBytes,
     },
 }
 

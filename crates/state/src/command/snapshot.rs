@@ -4,7 +4,7 @@
 use super::{CommitExtent, Selection};
 use model::{
     AccountName, BlobId, ContainerId, ContainerName, ContentId, Hash, JobId, ObjectName,
-    PolicyName, Properties, UploadId, Version, Versioning,
+    PolicyName, Properties, SmallBytes, UploadId, Version, Versioning,
 };
 use serde::{Deserialize, Serialize};
 
@@ -88,6 +88,17 @@ pub enum ImportBody {
         upload: UploadId,
         /// Its parts.
         parts: Selection,
+    },
+    /// A small content (level 9).
+    Bytes {
+        /// Its id in the source, which it keeps.
+        content: ContentId,
+        /// Its BLAKE3, which the proposer has checked.
+        hash: Hash,
+        /// Its MD5.
+        md5: Option<[u8; 16]>,
+        /// At most [`model::MAX_SMALL_BYTES`].
+        bytes: SmallBytes,
     },
 }
 

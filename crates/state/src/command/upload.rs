@@ -150,7 +150,9 @@ impl Command {
             Self::CompleteUpload(command) => &command.parts,
             Self::ImportObject(command) => match &command.body {
                 ImportBody::Parts { parts, .. } => parts,
-                ImportBody::Marker | ImportBody::Content { .. } => return 0,
+                ImportBody::Marker | ImportBody::Content { .. } | ImportBody::Bytes { .. } => {
+                    return 0;
+                }
             },
             _ => return 0,
         };

@@ -1,6 +1,6 @@
 //! Chunk tables: in the head while they are short, in pages of their own beyond.
 
-use super::{Key, Kind, Record, get, head, put, unreadable};
+use super::{Key, Kind, Record, get, head, put, required};
 use crate::{Fatal, PAGE_ROWS, txn::Txn};
 use model::{BlobId, Extent, Metachunk};
 use serde::{Deserialize, Serialize};
@@ -166,7 +166,5 @@ pub(crate) fn pages(rows: u32) -> u32 {
 }
 
 fn page(view: &dyn Read, blob: &BlobId, number: u32) -> Result<Vec<Metachunk>, Fatal> {
-    let key = page_key(blob, number);
-    let page: Option<Page> = get(view, key.as_bytes())?;
-    Ok(page.ok_or_else(|| unreadable(key.as_bytes(), "it is missing".into()))?.0)
+    Ok(required::<Page>(view, &page_key(blob, number))?.0)
 }

@@ -76,19 +76,35 @@ pub(crate) fn write(
     txn: &mut Txn,
     key: Key,
     head: &mut Head,
-    (description, access): (Description, Access),
+    described: (Description, Access),
 ) -> Result<(), Fatal> {
+    match split(head, described) {
+        Some(rest) => put(txn, key, &rest)?,
+        None => txn.delete(key.into_bytes()),
+    }
+    Ok(())
+}
+
+/// The same for a new version, which has no record to remove.
+pub(crate) fn write_new(
+    txn: &mut Txn,
+    key: Key,
+    head: &mut Head,
+    description: Description,
+) -> Result<(), Fatal> {
+    split(head, (description, Access::default())).map_or(Ok(()), |rest| put(txn, key, &rest))
+}
+
+fn split(head: &mut Head, (description, access): (Description, Access)) -> Option<Rest> {
     let flat = head.links.is_none().then(|| description.flat_properties());
     let Description { media_type, notes, checksum, headers, tags, properties } = description;
     (head.media_type, head.notes, head.checksum) = (media_type, notes, checksum);
     if headers.is_empty() && tags.is_empty() && properties.is_empty() && access == Access::default()
     {
-        txn.delete(key.into_bytes());
-        return Ok(());
+        return None;
     }
-    let rest = match flat {
+    Some(match flat {
         Some(properties) => Rest { properties, more: None },
         None => Rest { properties, more: Some((headers, tags, Added(access))) },
-    };
-    put(txn, key, &rest)
+    })
 }

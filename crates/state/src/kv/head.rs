@@ -1,17 +1,18 @@
 //! Heads of versions: what listings show, and where the bytes are.
 
 use super::{Key, Kind, Record, decode, key::Parts, misshapen};
-use crate::{Fatal, added::Added};
+use crate::{Fatal, SmallVersion, added::Added};
 use model::{
     AccountName, Assembly, BlobId, Checksum, ContainerId, ContentId, Hash, Lock, Metachunk, Method,
-    Notes, ObjectName, PolicyName, Retention, Rules, UploadId, Version,
+    Notes, ObjectName, PolicyName, Retention, Rules, SmallPlace, UploadId, Version,
 };
 use serde::{Deserialize, Serialize};
 use store::Read;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Head {
-    /// The blob with which the version was made; zeros for a delete marker.
+    /// The blob with which the version was made; zeros for a delete marker, and for a content that
+    /// came in its command.
     pub(crate) blob: BlobId,
     /// Zeros for a delete marker.
     pub(crate) content: ContentId,
@@ -67,13 +68,15 @@ pub(crate) struct Current {
     pub(crate) since: u64,
 }
 
-/// What a version's bytes are. The numbers of the variants are permanent; `Inline`, `Symlink` and
+/// What a version's bytes are. The numbers of the variants are permanent; `Symlink` and
 /// `Remote` are reserved.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Body {
     Marker,
     Extents(Vec<Extent>),
-    Inline,
+    Waiting {
+        number: u64,
+    },
     /// The parts of the upload whose id is the head's blob. `method` is that of the first with bytes.
     Parts {
         count: u32,
@@ -82,6 +85,10 @@ pub(crate) enum Body {
     Symlink,
     Drained,
     Remote,
+    Packed {
+        pack: BlobId,
+        offset: u64,
+    },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -153,7 +160,16 @@ impl Head {
         Some(Assembly { upload: UploadId(self.blob.0), count })
     }
 
-    /// How its content is encoded, if it has any.
+    /// The place of its content, if that is small.
+    pub(crate) fn small_place(&self) -> Option<SmallPlace> {
+        match self.body {
+            Body::Waiting { number } => Some(SmallPlace::Waiting { number }),
+            Body::Packed { pack, offset } => Some(SmallPlace::Packed { pack, offset }),
+            _ => None,
+        }
+    }
+
+    /// How its content is encoded, if it has chunks of its own.
     pub(crate) fn method(&self) -> Option<Method> {
         match self.body {
             Body::Parts { method, .. } => method,
@@ -253,7 +269,7 @@ impl Head {
         made_with.into_iter().chain(others.filter(|blob| *blob != self.blob))
     }
 
-    /// The extents; none for a marker, a drained version or one of parts.
+    /// The extents; none for a marker, a drained version, a small content or one of parts.
     pub(crate) fn extents(&self) -> &[Extent] {
         match &self.body {
             Body::Extents(extents) => extents,
@@ -310,6 +326,11 @@ pub(crate) fn name(key: &[u8]) -> Result<String, Fatal> {
     parts.fixed::<{ ContainerId::LEN }>().and_then(|_| parts.name()).ok_or_else(|| misshapen(key))
 }
 
+/// All parts of a key.
+pub(crate) fn parse(key: &[u8]) -> Result<(ContainerId, ObjectName, Version), Fatal> {
+    Ok((container(key)?, name(key)?.parse().map_err(|_| misshapen(key))?, split(key)?.1))
+}
+
 /// A version as it is stored.
 pub(crate) type Versioned = (Version, Head);
 
@@ -329,7 +350,17 @@ pub(crate) fn latest(
     container: &ContainerId,
     name: &ObjectName,
 ) -> Result<Option<Versioned>, Fatal> {
-    Ok(newest(view, container, name, 1)?.pop())
+    super::scan(view, &versions(container, name.as_str())).next().map(versioned).transpose()
+}
+
+/// The same, and whether the object has older revisions.
+pub(crate) fn top(
+    view: &dyn Read,
+    container: &ContainerId,
+    name: &ObjectName,
+) -> Result<(Option<Versioned>, bool), Fatal> {
+    let mut pairs = super::scan(view, &versions(container, name.as_str())).fuse();
+    Ok((pairs.next().map(versioned).transpose()?, pairs.next().transpose()?.is_some()))
 }
 
 /// The revision that the newest one of an object names: itself, an older one, or none.
@@ -379,6 +410,12 @@ pub(crate) fn exact(
     version: Version,
 ) -> Result<Option<Head>, Fatal> {
     super::get(view, key(container, name.as_str(), version).as_bytes())
+}
+
+/// The head of a version, if its content is still at that place.
+pub(crate) fn at_place(view: &dyn Read, at: &SmallVersion) -> Result<Option<Head>, Fatal> {
+    let head = exact(view, &at.container, &at.object, at.version)?;
+    Ok(head.filter(|head| head.small_place() == Some(at.place)))
 }
 
 fn versioned(pair: Result<store::Pair, store::Error>) -> Result<Versioned, Fatal> {

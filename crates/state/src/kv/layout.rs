@@ -1,7 +1,7 @@
 //! The state of an upload, and where its parts are in the version that it became. The record exists
 //! from the creation of the upload until its last part is removed.
 
-use super::{Key, Kind, Record, get, unreadable};
+use super::{Key, Kind, Record, get, required};
 use crate::{Fatal, Reserved};
 use model::{ContainerId, Hash, ObjectName, UploadId, Version};
 use serde::{Deserialize, Serialize};
@@ -77,7 +77,7 @@ pub(crate) fn read(view: &dyn Read, id: &UploadId) -> Result<Option<Layout>, Fat
 
 /// The layout of an upload that another record names.
 pub(crate) fn named(view: &dyn Read, id: &UploadId) -> Result<Layout, Fatal> {
-    read(view, id)?.ok_or_else(|| unreadable(key(id).as_bytes(), "it is missing".into()))
+    required(view, &key(id))
 }
 
 /// The layout of an upload, if that is one of this object.

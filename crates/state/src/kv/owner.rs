@@ -1,26 +1,26 @@
-//! Which version or part a blob became. Written and removed in the batch of that record.
+//! Which version, part or pack a blob became. Written and removed in the batch of that record.
 
 use super::{
     Key, Kind, Record, get,
     head::{self, Extent},
-    part,
+    pack, part,
 };
 use crate::{Fatal, PartId, added};
 use model::{BlobId, ContainerId, ObjectName, Version};
 use serde::{Deserialize, Serialize};
 use store::Read;
 
-/// Stands for the version in records about parts and open uploads. No version has this number.
+/// Stands for the version in records about parts, open uploads and packs. No version has this number.
 pub(crate) const NO_VERSION: Version = Version(0);
 
-/// The version, part or open upload that a blob belongs to.
+/// The version, part, open upload or pack that a blob belongs to.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Owner {
-    /// The container.
+    /// The container; of a pack, [`ContainerId::of_packs`].
     pub container: ContainerId,
-    /// The object's name.
+    /// The object's name; of a pack, its id.
     pub object: ObjectName,
-    /// Its version; 0 for an open upload, and for a part even after the completion.
+    /// Its version; 0 for an open upload or a pack, and for a part even after the completion.
     pub version: Version,
     /// The part (format 2).
     #[serde(skip)]
@@ -40,8 +40,16 @@ impl Record for Owner {
 }
 
 impl Owner {
-    /// The extent of a blob, if this part or version has one.
+    /// Whether the blob is a pack.
+    pub fn is_pack(&self) -> bool {
+        self.container.is_of_packs()
+    }
+
+    /// The extent of a blob, if this part, pack or version has one.
     pub(crate) fn extent(&self, view: &dyn Read, blob: &BlobId) -> Result<Option<Extent>, Fatal> {
+        if self.is_pack() {
+            return Ok(pack::read(view, blob)?.map(|pack| pack.extent));
+        }
         if let Some(id) = self.part {
             return Ok(part::read(view, id)?.and_then(|part| part.extent));
         }
@@ -54,8 +62,8 @@ pub(crate) fn key(blob: &BlobId) -> Key {
     Key::new(Kind::Owner).bytes(&blob.0)
 }
 
-/// The owner that a command means by a blob of a version: the part of that object with this blob,
-/// whichever version is named, or else that version.
+/// The owner that a command means by a blob of a version: the pack with this blob, whichever object is
+/// named; the part of that object with this blob, whichever version is named; or else that version.
 pub(crate) fn meant(
     view: &dyn Read,
     (container, object, version): (&ContainerId, &ObjectName, Version),
@@ -64,5 +72,7 @@ pub(crate) fn meant(
     let is_part =
         |it: &Owner| it.part.is_some() && (&it.container, &it.object) == (container, object);
     let named = || Owner { container: *container, object: object.clone(), version, part: None };
-    Ok(get(view, key(blob).as_bytes())?.filter(is_part).unwrap_or_else(named))
+    Ok(get(view, key(blob).as_bytes())?
+        .filter(|it: &Owner| it.is_pack() || is_part(it))
+        .unwrap_or_else(named))
 }

@@ -2,13 +2,13 @@
 //! all other records.
 
 use super::{Key, Kind, Record, get, put};
-use crate::{Fatal, StateHash, txn::Txn};
+use crate::{Fatal, StateHash, added, txn::Txn};
 use model::VolumeId;
 use serde::{Deserialize, Serialize};
 use store::Read;
 
 /// The highest feature level that this build knows.
-pub const FEATURE_LEVEL: u32 = 8;
+pub const FEATURE_LEVEL: u32 = 9;
 
 /// The level from which the store decides about versions, and writes records of format 2.
 pub const VERSIONS_LEVEL: u32 = 2;
@@ -30,6 +30,9 @@ pub const DOCUMENTS_LEVEL: u32 = 7;
 
 /// The level of events and jobs.
 pub const EVENTS_LEVEL: u32 = 8;
+
+/// The level of small contents and packs.
+pub const SMALL_LEVEL: u32 = 9;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Partition {
@@ -59,9 +62,46 @@ pub(crate) struct Partition {
     pub(crate) staged: u64,
     /// Volumes whose chunks count as lost, in order.
     pub(crate) lost: Vec<VolumeId>,
+    /// Format 2.
+    #[serde(skip)]
+    pub(crate) small: SmallCounters,
 }
 
-impl Record for Partition {}
+/// The counters of a partition's small contents.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SmallCounters {
+    /// Contents that wait for a pack.
+    pub waiting: u64,
+    /// Their bytes.
+    pub waiting_bytes: u64,
+    /// The same, where each content counts as 1 KiB at least.
+    pub waiting_weight: u64,
+    /// No content with a lower number waits.
+    pub lowest_waiting: u64,
+    /// Packs.
+    pub packs: u64,
+    /// Their bytes, in use or not, without parity.
+    pub pack_bytes: u64,
+    /// Contents in use in packs.
+    pub packed: u64,
+    /// Their bytes.
+    pub packed_bytes: u64,
+    /// Bytes that were ever moved from one pack into another.
+    pub moved_bytes: u64,
+}
+
+impl Record for Partition {
+    const FORMAT: u8 = 2;
+
+    fn encode(&self) -> postcard::Result<Vec<u8>> {
+        added::encode(self, self.small)
+    }
+
+    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+        added::read_rest(&mut self.small, format, bytes)
+    }
+}
+
 impl Record for StateHash {}
 
 impl Partition {

@@ -1,7 +1,10 @@
 //! Scans of the partition's chunk tables for the chunks of a volume.
 
 use super::{Key, Kind, Record};
-use crate::{PartCursor, ScanCursor, added};
+use crate::{
+    PackCursor, PartCursor, ScanCursor,
+    added::{self, Added},
+};
 use model::VolumeId;
 use serde::{Deserialize, Serialize};
 
@@ -23,17 +26,29 @@ pub struct VolumeScan {
     /// Where it goes on among the parts of uploads, once it is behind the last version (format 2).
     #[serde(skip)]
     pub parts: Option<PartCursor>,
+    /// Where it goes on among the packs, once it is behind the last part (level 9).
+    #[serde(skip)]
+    pub packs: Option<PackCursor>,
 }
 
 impl Record for VolumeScan {
     const FORMAT: u8 = 2;
 
     fn encode(&self) -> postcard::Result<Vec<u8>> {
-        added::encode(self, self.parts)
+        match self.packs {
+            // In the reserved option behind the parts.
+            Some(_) => postcard::to_extend(&(self, Some((self.parts, Added(self.packs)))), vec![2]),
+            None => added::encode(self, self.parts),
+        }
     }
 
     fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
-        added::read_rest(&mut self.parts, format, bytes)
+        if format == 1 {
+            return Ok(bytes);
+        }
+        let (cursors, rest) = postcard::take_from_bytes::<Option<_>>(bytes)?;
+        (self.parts, Added(self.packs)) = cursors.unwrap_or_default();
+        Ok(rest)
     }
 }
 

@@ -9,7 +9,7 @@ use crate::{
     kv::{
         self, chunks,
         head::{self, Head},
-        owner, part,
+        owner, pack, part,
     },
     read::missing_object,
 };
@@ -33,8 +33,8 @@ pub(super) fn queue_damages(cx: &mut Context, damages: &[Damage]) -> Result<u64,
             continue;
         }
         let place = repair::Place {
-            container: damage.container,
-            object: damage.object.clone(),
+            container: owner.container,
+            object: owner.object,
             version: owner.version,
             blob: damage.blob,
             metachunk: damage.metachunk,
@@ -54,7 +54,12 @@ pub(super) fn swap(cx: &mut Context, command: &Swap) -> Result<Answer, Failure> 
     }
     let (id, name, version) = (&command.container, &command.object, command.version);
     let missing = || missing_object(name, model::Which::Number(version));
-    if let Some(at) = owner::meant(&cx.txn, (id, name, version), &command.blob)?.part {
+    let owner = owner::meant(&cx.txn, (id, name, version), &command.blob)?;
+    if owner.is_pack() {
+        let mut pack = pack::read(&cx.txn, &command.blob)?.ok_or_else(missing)?;
+        swap_in(cx, Some(&mut pack.extent), command)?;
+        kv::put(&mut cx.txn, pack::key(&command.blob), &pack)?;
+    } else if let Some(at) = owner.part {
         let mut part = part::read(&cx.txn, at)?.ok_or_else(missing)?;
         swap_in(cx, part.extent.as_mut(), command)?;
         kv::put(&mut cx.txn, part::key(at), &part)?;

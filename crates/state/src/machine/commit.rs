@@ -7,6 +7,7 @@ use super::{
     extents::{self, Checked},
     lock, remove,
     revisions::{self, Next, Object, Revisions},
+    small,
 };
 use crate::{
     Answer, Commit, CommitMode, Content, Failure, StoreObject, Stored,
@@ -20,13 +21,15 @@ use crate::{
     read::drained_object,
 };
 use model::{
-    BlobId, ContainerId, ContentId, Error, ErrorKind, EventKind, Subject, Versioning, Which,
+    BlobId, ContainerId, ContentId, Error, ErrorKind, EventKind, ObjectName, SmallBytes, Subject,
+    Versioning, Which,
 };
 
 /// The bytes of a new version.
 pub(super) enum Source<'a> {
     Extents(&'a Checked<'a>),
     Parts(Box<Assembly>),
+    Bytes(&'a SmallBytes),
 }
 
 pub(super) fn store(cx: &mut Context, command: &StoreObject) -> Result<Answer, Failure> {
@@ -56,11 +59,16 @@ pub(super) fn commit(cx: &mut Context, command: &Commit) -> Result<Answer, Failu
 
 /// Makes a version of a content, or adds the content to the current one.
 fn write(cx: &mut Context, command: &StoreObject) -> Result<Stored, Failure> {
-    let Content::Chunks { incarnation, blob, extents } = &command.content;
+    let (Content::Chunks { incarnation, .. } | Content::Bytes { incarnation, .. }) =
+        &command.content;
     let object = Object { container: &command.container, name: &command.object };
     revisions::edit(cx, object, command.rules, |cx, revisions| {
         revisions.container.check_incarnation(*incarnation)?;
         command.description.check()?;
+        let (blob, extents) = match &command.content {
+            Content::Chunks { blob, extents, .. } => (blob, extents),
+            Content::Bytes { bytes, .. } => return write_small(cx, command, revisions, bytes),
+        };
         let added = extents::check_content(cx, object.container, blob, extents, command.size)?;
         let stored = match (command.mode, admit(cx, command, revisions)?) {
             (CommitMode::Append, Some(live)) => {
@@ -72,6 +80,22 @@ fn write(cx: &mut Context, command: &StoreObject) -> Result<Stored, Failure> {
         };
         Ok(Stored { tolerance: added.tolerance(), dropped: added.dropped(), ..stored })
     })
+}
+
+/// Makes a version of a content that came in its command. It has no blob.
+fn write_small(
+    cx: &mut Context,
+    command: &StoreObject,
+    revisions: &mut Revisions,
+    bytes: &SmallBytes,
+) -> Result<Stored, Failure> {
+    if command.size != bytes.len() as u64 || command.hash.is_none() || command.content_id.is_none()
+    {
+        let message = "a small content must come with its size, its hash and a content id";
+        return Err(Error::invalid(message).into());
+    }
+    let live = admit(cx, command, revisions)?.is_some();
+    create(cx, command, revisions, live, (BlobId::NONE, Source::Bytes(bytes)))
 }
 
 /// Checks the mode and the conditions of a write. Returns the version that a read gets before it.
@@ -115,6 +139,10 @@ pub(super) fn create(
         Source::Extents(added) => {
             check_quota(revisions.container, command.size, before)?;
             Body::Extents(extents::write(cx, revisions.object.at(version), &[], added)?)
+        }
+        Source::Bytes(bytes) => {
+            check_quota(revisions.container, command.size, before)?;
+            small::write(cx, revisions.object.at(version), bytes)?
         }
         // The quota counts them already.
         Source::Parts(parts) => parts.write(cx, revisions.container, version)?,
@@ -200,7 +228,9 @@ fn append(
     let mut description = revisions.description(cx, &live)?;
     let (version, mut head) = live;
     lock::permit(cx, (name, version), &head, false)?;
-    let Body::Extents(extents) = &mut head.body else { return Err(drained_object(name).into()) };
+    let Body::Extents(extents) = &mut head.body else {
+        return Err(without_extents(name, &head).into());
+    };
     if command.content_id.is_some_and(|content| content != head.content) {
         let there = head.content;
         let message = format!("object {name} has the content id {there}, which an append keeps");
@@ -232,6 +262,16 @@ fn append(
     }
     event::stored(cx, revisions, EventKind::Stored, version, command.extras.cause.as_ref())?;
     Ok(stored)
+}
+
+/// The refusal to append to a version, or to truncate it, if it is small or drained. Its writer has seen
+/// extents or no version, so a small content has come since.
+pub(super) fn without_extents(name: &ObjectName, head: &Head) -> Error {
+    if head.small_place().is_none() {
+        return drained_object(name);
+    }
+    let message = format!("object {name} was replaced by a small content meanwhile: try again");
+    Error::new(ErrorKind::Conflict, Subject::Object, message)
 }
 
 /// Refuses a content id that another version of the container has.

@@ -4,7 +4,7 @@ mod check;
 
 use super::{Context, blob, repair, stage};
 use crate::{
-    CommitExtent, Failure, MAX_EXTENTS, MAX_INLINE_ROWS, MAX_ROWS, PAGE_ROWS, Rows,
+    CommitExtent, Failure, MAX_EXTENTS, MAX_INLINE_ROWS, MAX_ROWS, PAGE_ROWS, Rows, SmallVersion,
     kv::{
         self, chunks, head,
         owner::{self, Owner},
@@ -31,6 +31,12 @@ impl Place<'_> {
     pub(super) fn owner(self) -> Owner {
         let Self { container, object, version } = self;
         Owner { container: *container, object: object.clone(), version, part: None }
+    }
+}
+
+impl<'a> From<&'a SmallVersion> for Place<'a> {
+    fn from(at: &'a SmallVersion) -> Self {
+        Self { container: &at.container, object: &at.object, version: at.version }
     }
 }
 
@@ -88,6 +94,16 @@ pub(super) fn check<'a>(
     container: &ContainerId,
     extents: &'a [CommitExtent],
 ) -> Result<Checked<'a>, Failure> {
+    check_within(cx, container, extents, MAX_INLINE_ROWS)
+}
+
+/// The same for a command that may bring `most_rows` itself: a page at most.
+pub(super) fn check_within<'a>(
+    cx: &Context,
+    container: &ContainerId,
+    extents: &'a [CommitExtent],
+    most_rows: usize,
+) -> Result<Checked<'a>, Failure> {
     let (mut blobs, mut inline) = (BTreeSet::new(), 0);
     let mut checked = Vec::new();
     for extent in extents {
@@ -108,10 +124,9 @@ pub(super) fn check<'a>(
         blob::check_open(cx, &extent.blob)?;
         checked.push((extent, summary));
     }
-    if inline > MAX_INLINE_ROWS {
+    if inline > most_rows {
         let message = format!(
-            "the chunk tables have {inline} rows; those of more than {MAX_INLINE_ROWS} must be \
-             staged"
+            "the chunk tables have {inline} rows; those of more than {most_rows} must be staged"
         );
         return Err(Error::invalid(message).into());
     }

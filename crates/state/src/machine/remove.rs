@@ -6,7 +6,7 @@ use crate::{
     Failure,
     kv::{
         chunks,
-        head::{Extent, Head},
+        head::{Body, Extent, Head},
         owner,
     },
 };
@@ -55,10 +55,13 @@ pub(super) fn disown(cx: &mut Context, blob: &BlobId) -> Result<(), Failure> {
 }
 
 /// Rows of the chunk tables of a version. Parts are removed later, but their layout is rewritten, and
-/// ten of them take as much of it as a row at most.
+/// ten of them take as much of it as a row at most. The hash of the state reads the bytes of a waiting
+/// content once more, so each KiB counts as a row.
 pub(super) fn rows_of(head: &Head) -> u64 {
-    if let Some(parts) = head.parts() {
-        return u64::from(parts.count / 10);
+    match head.body {
+        Body::Parts { count, .. } => u64::from(count / 10),
+        Body::Waiting { .. } => head.size / 1024,
+        Body::Packed { .. } => 1,
+        _ => head.extents().iter().map(|extent| u64::from(extent.rows)).sum(),
     }
-    head.extents().iter().map(|extent| u64::from(extent.rows)).sum()
 }

@@ -15,6 +15,7 @@ use super::{
     extents::Place,
     leftover, lock,
     remove::{self, disown},
+    small,
 };
 use crate::{
     Failure, Fatal,
@@ -22,13 +23,14 @@ use crate::{
         self, Present, chunks,
         container::Container,
         content::{self, Content},
-        description::{self, Access},
-        expiry,
+        description, expiry,
         head::{self, Body, Current, Head, Links, Versioned},
-        owner, properties,
+        owner,
+        partition::SMALL_LEVEL,
+        properties,
     },
 };
-use model::{ContainerId, Description, ObjectName, PolicyName, Revision, Rules, Version};
+use model::{BlobId, ContainerId, Description, ObjectName, PolicyName, Revision, Rules, Version};
 
 /// An object of a container.
 #[derive(Clone, Copy)]
@@ -53,7 +55,7 @@ pub(super) enum Next {
     None,
 }
 
-/// Writes the head of a version that has changed in nothing but the chunks that hold it.
+/// Writes the head of a version that has changed in nothing but the place of its content.
 pub(super) fn rewrite(cx: &mut Context, place: Place, head: &Head) -> Result<(), Fatal> {
     kv::put(&mut cx.txn, head::key(place.container, place.object.as_str(), place.version), head)
 }
@@ -109,6 +111,8 @@ pub(super) struct Revisions<'a> {
     /// Callers may have seen it as the latest version.
     pub(super) pointer: Option<Version>,
     newest: Option<Versioned>,
+    /// False only if no revision is below the newest, whose removal then needs no second scan.
+    may_have_older: bool,
     /// The newest version that there has been.
     last: Option<Version>,
     /// The current version, with its size, as the container counts it.
@@ -121,7 +125,7 @@ impl<'a> Revisions<'a> {
         container: &'a mut Container,
         object: Object<'a>,
     ) -> Result<Self, Failure> {
-        let newest = head::latest(&cx.txn, object.container, object.name)?;
+        let (newest, may_have_older) = head::top(&cx.txn, object.container, object.name)?;
         let last = newest.as_ref().map(|(version, _)| *version);
         let mut revisions = Self {
             container,
@@ -131,6 +135,7 @@ impl<'a> Revisions<'a> {
             modifies: false,
             pointer: None,
             newest,
+            may_have_older,
             last,
             counted: None,
         };
@@ -194,14 +199,17 @@ impl<'a> Revisions<'a> {
         description: Description,
     ) -> Result<(), Fatal> {
         let Place { container, object, .. } = self.object.at(version);
+        self.may_have_older |= self.newest.is_some();
         if !head.is_marker() {
             self.container.objects += 1;
             self.container.bytes = self.container.bytes.saturating_add(head.size);
             let key = properties::of_object(container, object, version);
-            description::write(&mut cx.txn, key, &mut head, (description, Access::default()))?;
+            description::write_new(&mut cx.txn, key, &mut head, description)?;
             let of_content = Content { object: object.clone(), version };
             kv::put(&mut cx.txn, content::key(container, &head.content), &of_content)?;
-            kv::put(&mut cx.txn, owner::key(&head.blob), &self.object.at(version).owner())?;
+            if head.blob != BlobId::NONE || cx.partition.feature_level < SMALL_LEVEL {
+                kv::put(&mut cx.txn, owner::key(&head.blob), &self.object.at(version).owner())?;
+            }
         }
         self.schedule(cx, version, None, head.due())?;
         self.write(cx, version, head)
@@ -264,7 +272,10 @@ impl<'a> Revisions<'a> {
         cx.txn.delete(properties::of_object(container, name, version).into_bytes());
         self.schedule(cx, version, head.due(), None)?;
         if self.newest_version() == Some(version) {
-            self.newest = head::latest(&cx.txn, container, name)?;
+            self.newest = match self.may_have_older {
+                true => head::latest(&cx.txn, container, name)?,
+                false => None,
+            };
         }
         if head.is_marker() {
             return Ok(());
@@ -272,6 +283,7 @@ impl<'a> Revisions<'a> {
         self.container.objects = self.container.objects.saturating_sub(1);
         self.container.bytes = self.container.bytes.saturating_sub(head.size);
         cx.txn.delete(content::key(container, &head.content).into_bytes());
+        small::release(cx, &head, grace)?;
         for extent in head.extents() {
             remove::extent(cx, extent, grace)?;
         }
@@ -285,7 +297,7 @@ impl<'a> Revisions<'a> {
     }
 
     /// Drops what is behind the first `extents` of a version, and behind the first `rows` of the
-    /// last one that stays; of a version made of parts, all. The caller writes the head.
+    /// last one that stays; of parts or a small content, all. The caller writes the head.
     pub(super) fn cut(
         &self,
         cx: &mut Context,
@@ -294,6 +306,7 @@ impl<'a> Revisions<'a> {
         grace: u64,
     ) -> Result<(), Failure> {
         lock::permit(cx, (self.object.name, *version), head, false)?;
+        small::release(cx, head, grace)?;
         if let Some(parts) = head.parts() {
             leftover::drop_parts(cx, &parts.upload, grace)?;
         }

@@ -2,9 +2,9 @@
 
 use super::{Context, chunk};
 use crate::{
-    Answer, Damage, Failure, PartCursor, RecordScan, ScanCursor, ScanStep,
+    Answer, Damage, Failure, Fatal, PackCursor, PartCursor, RecordScan, ScanCursor, ScanStep,
     kv::{
-        self, part,
+        self, pack, part,
         scan::{self, VolumeScan},
     },
 };
@@ -21,6 +21,9 @@ pub(super) fn record(cx: &mut Context, command: &RecordScan) -> Result<Answer, F
         }
         ScanStep::AdvanceParts { from, to, found } => {
             advance_parts(cx, volume, before, (*from, *to), found)
+        }
+        ScanStep::AdvancePacks { from, to, found } => {
+            advance_packs(cx, volume, before, (*from, *to), found)
         }
         ScanStep::Forget => {
             cx.txn.delete(scan::key(volume).into_bytes());
@@ -46,6 +49,7 @@ fn start(
         started,
         finished: None,
         parts: None,
+        packs: None,
     };
     kv::put(&mut cx.txn, scan::key(volume), &scan)?;
     Ok(Answer::Done)
@@ -65,8 +69,9 @@ fn advance(
     versions: u64,
     found: &[Damage],
 ) -> Result<Answer, Failure> {
-    let is_there =
-        |it: &VolumeScan| it.finished.is_none() && it.parts.is_none() && it.cursor == *from;
+    let is_there = |it: &VolumeScan| {
+        it.finished.is_none() && it.parts.is_none() && it.packs.is_none() && it.cursor == *from
+    };
     let mut scan = before.filter(is_there).ok_or_else(|| elsewhere(volume))?;
     if let (Some(from), Some(to)) = (from, to)
         && place(to) <= place(from)
@@ -79,6 +84,9 @@ fn advance(
         && let Some((first, _)) = kv::scan(&cx.txn, &part::all()).next().transpose()?
     {
         scan.parts = Some(PartCursor { part: part::parse(&first)?, row: 0 });
+    }
+    if to.is_none() && scan.parts.is_none() {
+        scan.packs = first_pack(cx)?;
     }
     save(cx, scan, found)
 }
@@ -94,13 +102,34 @@ fn advance_parts(
     if to.is_some_and(|to| to <= from) {
         return Err(backwards().into());
     }
-    save(cx, VolumeScan { parts: to, ..scan }, found)
+    let packs = if to.is_none() { first_pack(cx)? } else { None };
+    save(cx, VolumeScan { parts: to, packs, ..scan }, found)
+}
+
+fn first_pack(cx: &Context) -> Result<Option<PackCursor>, Fatal> {
+    let first = kv::scan(&cx.txn, &pack::all()).next().transpose()?;
+    first.map(|(key, _)| Ok(PackCursor { pack: pack::parse(&key)?, row: 0 })).transpose()
+}
+
+fn advance_packs(
+    cx: &mut Context,
+    volume: VolumeId,
+    before: Option<VolumeScan>,
+    (from, to): (PackCursor, Option<PackCursor>),
+    found: &[Damage],
+) -> Result<Answer, Failure> {
+    let scan = before.filter(|scan| scan.packs == Some(from)).ok_or_else(|| elsewhere(volume))?;
+    if to.is_some_and(|to| to <= from) {
+        return Err(backwards().into());
+    }
+    save(cx, VolumeScan { packs: to, ..scan }, found)
 }
 
 /// Queues the chunks of a step, and writes the scan, which is finished if it has no cursor left.
 fn save(cx: &mut Context, mut scan: VolumeScan, found: &[Damage]) -> Result<Answer, Failure> {
     scan.found = scan.found.saturating_add(chunk::queue_damages(cx, found)?);
-    scan.finished = (scan.cursor.is_none() && scan.parts.is_none()).then_some(cx.now());
+    scan.finished =
+        (scan.cursor.is_none() && scan.parts.is_none() && scan.packs.is_none()).then_some(cx.now());
     kv::put(&mut cx.txn, scan::key(scan.volume), &scan)?;
     Ok(Answer::Done)
 }

@@ -6,6 +6,7 @@ use super::{
     commit::check_content_id,
     container, extents, flush, leftover, outbox,
     revisions::{Next, Object, Revisions},
+    small,
 };
 use crate::{
     Answer, CreateSnapshot, DiscardSnapshot, DropImported, Failure, ImportBody, ImportObject,
@@ -153,6 +154,11 @@ fn with_body(
         check_content_id(cx, id, &content)?;
         let (size, body) = (assembly.bytes(), assembly.write(cx, container, version)?);
         return Ok(Head { blob: BlobId(upload.0), content, size, body, ..head });
+    }
+    if let &ImportBody::Bytes { content, hash, md5, ref bytes } = body {
+        check_content_id(cx, id, &content)?;
+        let (size, body) = (bytes.len() as u64, small::write(cx, object.at(version), bytes)?);
+        return Ok(Head { content, size, hash: Some(hash), md5, body, ..head });
     }
     let &ImportBody::Content { content, blob, size, hash, md5, ref extents } = body else {
         return Ok(head);

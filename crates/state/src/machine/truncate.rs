@@ -1,7 +1,9 @@
 //! Cutting versions short.
 
 use super::{
-    Context, event,
+    Context,
+    commit::without_extents,
+    event,
     extents::{self, Checked},
     revisions::{self, Object, Revisions},
 };
@@ -11,7 +13,6 @@ use crate::{
         chunks,
         head::{self, Body, Head},
     },
-    read::drained_object,
 };
 use model::{Error, ErrorKind, EventKind, Rules, Subject, Version};
 
@@ -27,7 +28,7 @@ fn cut(cx: &mut Context, revisions: &mut Revisions, command: &Truncate) -> Resul
     let mut found = revisions.version(cx, command.version.into())?;
     revisions.check_resizable(cx, &found)?;
     let (version, head) = &found;
-    let Body::Extents(before) = &head.body else { return Err(drained_object(name).into()) };
+    let Body::Extents(before) = &head.body else { return Err(without_extents(name, head).into()) };
     if command.size > head.size {
         let (size, wanted) = (head.size, command.size);
         let message = format!("object {name} has {size} bytes and cannot be cut to {wanted}");

@@ -33,8 +33,12 @@ pub fn repair_row(view: &dyn Read, repair: &Repair) -> Result<Option<RepairRow>,
     Ok(row.map(|row| RepairRow { origin: extent.origin, method: extent.method, row }))
 }
 
-/// The version that an entry of the repair queue is about; `None` for a part that no version has.
+/// The version that an entry of the repair queue is about; `None` for a pack, and for a part that no
+/// version has.
 pub fn repaired_version(view: &dyn Read, repair: &Repair) -> Result<Option<Version>, Failure> {
+    if repair.container.is_of_packs() {
+        return Ok(None);
+    }
     let Some(part) = owner_of(view, repair)?.part else { return Ok(Some(repair.version)) };
     let layout = layout::named(view, &part.upload)?;
     Ok(match layout.stage {

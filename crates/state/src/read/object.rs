@@ -1,10 +1,10 @@
 //! Objects and blobs.
 
-use super::revisions::Reader;
+use super::{SmallSource, revisions::Reader, small_source};
 use crate::{
     Failure, Fatal, MAX_EXTENTS, MAX_ROWS,
     kv::{
-        self, barred, chunks, container, content, description, head, layout, owner, part,
+        self, barred, chunks, container, content, description, head, layout, owner, pack, part,
         properties,
     },
 };
@@ -20,7 +20,8 @@ pub(super) const MAX_ROWS_AT_ONCE: u32 = 4096;
 
 /// A version with its properties and its chunk table: the one asked for, which may be a delete
 /// marker, or the latest, which is *not found* if it is one. *Drained* if its content was, and
-/// *exhausted* if it has more parts or rows than a version of extents can have.
+/// *exhausted* if it has more parts or rows than a version of extents can have. *Unavailable* while
+/// its content is small: [`locate_any`] finds that.
 pub fn locate(
     view: &dyn Read,
     container: &ContainerId,
@@ -48,6 +49,28 @@ pub fn locate_plain(
 ) -> Result<Object, Failure> {
     let (entry, head) = existing(view, container, name, lookup.into())?;
     located(view, container, entry, &head, head.extents())
+}
+
+/// As [`locate_plain`], but a small content is found too: it has a source in place of extents.
+pub fn locate_any(
+    view: &dyn Read,
+    container: &ContainerId,
+    name: &ObjectName,
+    lookup: impl Into<Lookup>,
+) -> Result<(Object, Option<SmallSource>), Failure> {
+    let (entry, head) = existing(view, container, name, lookup.into())?;
+    let Some(place) = head.small_place() else {
+        return Ok((located(view, container, entry, &head, head.extents())?, None));
+    };
+    let source = small_source(view, place)?.ok_or_else(|| {
+        let key = head::key(container, name.as_str(), entry.version);
+        kv::unreadable(key.as_bytes(), format!("its content is not at {place:?}"))
+    })?;
+    let mut object = described(view, container, entry, &head, Body::Extents(Vec::new()))?;
+    if let SmallSource::Packed { extent, .. } = &source {
+        object.method = Some(extent.method);
+    }
+    Ok((object, Some(source)))
 }
 
 fn too_large(name: &ObjectName) -> Error {
@@ -101,7 +124,8 @@ fn described(
     Ok(Object { entry, properties, description, grants, encryption, method, body })
 }
 
-/// What [`locate`] finds, without its chunk table; what was drained, too.
+/// As [`locate`], without the chunk table. It finds drained versions and small contents too; a content
+/// that waits has no method.
 pub fn show_object(
     view: &dyn Read,
     container: &ContainerId,
@@ -110,7 +134,11 @@ pub fn show_object(
 ) -> Result<Object, Failure> {
     let (entry, head) = existing(view, container, name, lookup.into())?;
     let body = if head.is_marker() { Body::Marker } else { Body::Extents(Vec::new()) };
-    described(view, container, entry, &head, body)
+    let mut object = described(view, container, entry, &head, body)?;
+    if let head::Body::Packed { pack, .. } = &head.body {
+        object.method = pack::read(view, pack)?.map(|pack| pack.extent.method);
+    }
+    Ok(object)
 }
 
 /// A version with its properties and its extents, but not their rows.
@@ -188,9 +216,8 @@ pub fn rows(
         let message = format!("version {version} of object {name} has no extent {blob} any more");
         Error::not_found(Subject::Object, message)
     };
-    let extent = owner::meant(view, (container, name, version), blob)?
-        .extent(view, blob)?
-        .ok_or_else(gone)?;
+    let owner = owner::meant(view, (container, name, version), blob)?;
+    let extent = owner.extent(view, blob)?.filter(|_| !owner.is_pack()).ok_or_else(gone)?;
     let mut rows = Vec::new();
     let wanted = limit.min(MAX_ROWS_AT_ONCE) as usize;
     for run in chunks::runs_from(view, &extent, first) {
@@ -218,6 +245,11 @@ pub fn resolve_content(
 }
 
 fn check_body(name: &ObjectName, head: &head::Head) -> Result<(), Error> {
+    // Without extents it would pass for an empty content.
+    if head.small_place().is_some() {
+        let message = format!("object {name} has no chunks of its own yet: try again");
+        return Err(Error::new(ErrorKind::Unavailable, Subject::Object, message));
+    }
     if head.is_drained() { Err(drained(name)) } else { Ok(()) }
 }
 
@@ -227,7 +259,7 @@ pub(crate) fn drained(name: &ObjectName) -> Error {
     Error::new(ErrorKind::Drained, Subject::Object, message)
 }
 
-fn existing(
+pub(super) fn existing(
     view: &dyn Read,
     id: &ContainerId,
     name: &ObjectName,
@@ -250,7 +282,7 @@ pub(crate) fn missing(name: &ObjectName, which: Which) -> Error {
     Error::not_found(Subject::Object, message)
 }
 
-/// The version or part that a blob became, if it was committed and is there still.
+/// The version, part or pack that a blob became, if it was committed and is there still.
 pub fn blob_owner(view: &dyn Read, blob: &BlobId) -> Result<Option<owner::Owner>, Failure> {
     Ok(kv::get(view, owner::key(blob).as_bytes())?)
 }
@@ -260,7 +292,7 @@ pub fn is_barred(view: &dyn Read, blob: &BlobId) -> Result<bool, Failure> {
     Ok(view.get(barred::key(blob).as_bytes())?.is_some())
 }
 
-/// The volume on which a chunk is, if the chunk table of a version or a part names exactly this
+/// The volume on which a chunk is, if the chunk table of a version, part or pack names exactly this
 /// chunk. Any other chunk may be garbage, once the fence is behind its write id.
 pub fn find_chunk(view: &dyn Read, chunk: &ChunkName) -> Result<Option<VolumeId>, Failure> {
     let Some(owner) = blob_owner(view, &chunk.blob)? else { return Ok(None) };

@@ -1,12 +1,13 @@
 //! Scans of all chunk tables for the chunks of a volume.
 
 use crate::{
-    Damage, Failure, Fatal, PAGE_ROWS, PartCursor, ScanCursor,
+    Damage, Failure, Fatal, PAGE_ROWS, PackCursor, PartCursor, ScanCursor,
     kv::{
-        self, chunks,
+        self, Record, chunks,
         head::{self, Body, Head},
         key::Key,
         owner::{self, Owner},
+        pack::{self, Pack},
         part::{self, Part},
         scan::{self, VolumeScan},
     },
@@ -75,30 +76,49 @@ pub fn scan_parts(
     from: PartCursor,
     limit: usize,
 ) -> Result<(Vec<Damage>, Option<PartCursor>), Failure> {
+    let first = (part::key(from.part), from.row);
+    let cursor = |key: &[u8], row| Ok(PartCursor { part: part::parse(key)?, row });
+    scan_blobs(view, (volume, limit), (part::all(), first), |part: Part| part.extent, cursor)
+}
+
+/// As [`scan_parts`], among the packs.
+pub fn scan_packs(
+    view: &dyn Read,
+    volume: VolumeId,
+    from: PackCursor,
+    limit: usize,
+) -> Result<(Vec<Damage>, Option<PackCursor>), Failure> {
+    let first = (pack::key(&from.pack), from.row);
+    let cursor = |key: &[u8], row| Ok(PackCursor { pack: pack::parse(key)?, row });
+    scan_blobs(view, (volume, limit), (pack::all(), first), |pack: Pack| Some(pack.extent), cursor)
+}
+
+/// Scans records of one extent each under the prefix `all`, from a key and a row on.
+fn scan_blobs<R: Record, C>(
+    view: &dyn Read,
+    (volume, limit): (VolumeId, usize),
+    (all, (from, from_row)): (Key, (Key, u32)),
+    extent_of: impl Fn(R) -> Option<head::Extent>,
+    cursor: impl Fn(&[u8], u32) -> Result<C, Fatal>,
+) -> Result<(Vec<Damage>, Option<C>), Failure> {
     let (mut found, mut rows) = (Vec::new(), 0);
-    for (looked_at, pair) in (0..).zip(kv::between(view, &part::key(from.part), &part::all())) {
+    for (looked_at, pair) in (0..).zip(kv::between(view, &from, &all)) {
         let (key, value) = pair?;
-        let part = part::parse(&key)?;
-        let first = if part == from.part { from.row } else { 0 };
-        let rest = match looked_at < MAX_VERSIONS {
-            true => Scanned::of_part(view, &key, &value)?.scan(
-                view,
-                volume,
-                (0, first),
-                limit.max(1),
-                &mut rows,
-                &mut found,
-            )?,
-            false => Some((0, first)),
-        };
+        let first = if key == from.as_bytes() { from_row } else { 0 };
+        if looked_at >= MAX_VERSIONS {
+            return Ok((found, Some(cursor(&key, first)?)));
+        }
+        let Some(extent) = extent_of(kv::decode(&key, &value)?) else { continue };
+        let blob = Scanned::of_extent(view, extent)?;
+        let rest = blob.scan(view, volume, (0, first), limit.max(1), &mut rows, &mut found)?;
         if let Some((_, row)) = rest {
-            return Ok((found, Some(PartCursor { part, row })));
+            return Ok((found, Some(cursor(&key, row)?)));
         }
     }
     Ok((found, None))
 }
 
-/// A version or a part under the scan.
+/// A version, a part or a pack under the scan.
 struct Scanned {
     container: ContainerId,
     object: ObjectName,
@@ -108,10 +128,11 @@ struct Scanned {
 
 impl Scanned {
     fn decode(key: &[u8], value: &[u8]) -> Result<Self, Fatal> {
+        let (container, object, version) = head::parse(key)?;
         Ok(Self {
-            container: head::container(key)?,
-            object: head::name(key)?.parse().map_err(|_| kv::misshapen(key))?,
-            version: head::split(key)?.1,
+            container,
+            object,
+            version,
             extents: match kv::decode::<Head>(key, value)?.body {
                 Body::Extents(extents) => extents,
                 _ => Vec::new(),
@@ -119,12 +140,10 @@ impl Scanned {
         })
     }
 
-    fn of_part(view: &dyn Read, key: &[u8], value: &[u8]) -> Result<Self, Fatal> {
-        let Part { blob, extent, .. } = kv::decode(key, value)?;
-        let owner = kv::get(view, owner::key(&blob).as_bytes())?;
+    fn of_extent(view: &dyn Read, extent: head::Extent) -> Result<Self, Fatal> {
         let Owner { container, object, version, .. } =
-            owner.ok_or_else(|| kv::unreadable(key, "its blob has no owner".into()))?;
-        Ok(Self { container, object, version, extents: Vec::from_iter(extent) })
+            kv::required(view, &owner::key(&extent.blob))?;
+        Ok(Self { container, object, version, extents: vec![extent] })
     }
 
     fn is_at(&self, at: &ScanCursor) -> bool {

@@ -1,5 +1,6 @@
 //! The partition itself.
 
+use super::SmallCounters;
 use crate::{
     DRIVER_PREFIX, Failure, Reply, StateHash,
     kv::{self, partition, partition::Partition, request},
@@ -27,6 +28,8 @@ pub struct Status {
     pub requests: u64,
     /// Blobs that rows are staged for.
     pub staged: u64,
+    /// Small contents and packs.
+    pub small: SmallCounters,
 }
 
 /// Log time, fence and the lengths of the queues: a single read.
@@ -41,6 +44,7 @@ pub fn status(view: &dyn Read) -> Result<Status, Failure> {
         outbox: partition.outbox,
         requests: partition.requests,
         staged: partition.staged,
+        small: partition.small,
     })
 }
 

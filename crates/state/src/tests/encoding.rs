@@ -75,7 +75,7 @@ fn every_command_reads_back() {
     numbers.sort_unstable();
     numbers.dedup();
     // A new command needs a sample: it is at the end, and this number grows.
-    assert_eq!(numbers, (0..69).collect::<Vec<u8>>());
+    assert_eq!(numbers, (0..71).collect::<Vec<u8>>());
 }
 
 #[test]
@@ -111,6 +111,7 @@ fn formats_of_later_levels_stay_as_they_are() {
         ["1256613fd5bf5082", "9a93a78e803ef3ba"],
         ["ae448149097f5c11", "bcf62b55279149f7"],
         ["116e24bd3f917468", "f4c17d38261bca14"],
+        ["e56dca21dcf3468b", "4115d11df09f78fb"],
     ];
     assert_eq!(digests.collect::<Vec<_>>(), recorded);
 }
@@ -199,7 +200,7 @@ fn a_batch_is_its_entries_one_by_one() {
             for entry in entries {
                 let _ = batch.apply(entry).unwrap();
             }
-            let changes = batch.into_changes();
+            let changes = batch.into_changes().unwrap();
             memory.write(changes);
         }
         assert!(memory == one_by_one, "batches of {size}");
@@ -253,6 +254,10 @@ fn read_as_all(key: &[u8], value: &[u8]) {
     let _ = kv::decode::<kv::upload::Upload>(key, value);
     let _ = kv::decode::<kv::part::Part>(key, value);
     let _ = kv::decode::<kv::layout::Layout>(key, value);
+    let _ = kv::decode::<kv::waiting::Waiting>(key, value);
+    let _ = kv::decode::<kv::pack::Pack>(key, value);
+    let _ = kv::decode::<kv::pack::PackUse>(key, value);
+    let _ = kv::decode::<kv::roster::Page>(key, value);
     let _ = user::name(value);
     let _ = kv::decode::<Present>(key, value);
 }
@@ -273,8 +278,7 @@ fn the_samples_make_every_kind_of_record() {
             kinds.extend(machine.memory.0.keys().map(|key| key[0]));
         }
     }
-    let reserved = [Kind::Inline as u8];
-    let all = Kind::ALL.iter().map(|k| *k as u8).filter(|k| !reserved.contains(k));
+    let all = Kind::ALL.iter().map(|k| *k as u8);
     assert_eq!(kinds.into_iter().collect::<Vec<_>>(), {
         let mut all: Vec<_> = all.collect();
         all.sort_unstable();

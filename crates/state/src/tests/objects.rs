@@ -4,8 +4,8 @@ use super::harness::{Machine, START, id, properties};
 use crate::{
     AbortUpload, Answer, Command, Commit, CompleteUpload, CreateUpload, DescribeObject, Drain,
     Expire, FEATURE_LEVEL, Flush, LockContainer, LockObject, MakeCurrent, PropertyChanges, Purge,
-    RemoveObject, RemoveParts, StoreObject, StorePart, Truncate, UpdateContainer, UpdateObject,
-    VERSIONS_ENABLED, read,
+    RemoveObject, RemoveParts, StoreObject, StorePack, StorePart, Truncate, Unpack,
+    UpdateContainer, UpdateObject, VERSIONS_ENABLED, read,
 };
 use model::{
     ContainerId, ContainerLock, DefaultRetention, DescriptionChanges, ListQuery, ListedName,
@@ -28,7 +28,8 @@ macro_rules! commands {
 }
 
 commands!(Commit DescribeObject Drain Flush LockObject MakeCurrent Purge RemoveObject StoreObject
-    Truncate UpdateContainer UpdateObject AbortUpload CompleteUpload CreateUpload RemoveParts StorePart);
+    Truncate UpdateContainer UpdateObject AbortUpload CompleteUpload CreateUpload RemoveParts StorePart
+    StorePack Unpack);
 
 pub(super) fn container() -> ContainerId {
     id("a", "c")

@@ -110,7 +110,7 @@ impl Run {
             for entry in now {
                 let _ = batch.apply(entry).unwrap();
             }
-            let changes = batch.into_changes();
+            let changes = batch.into_changes().unwrap();
             // Dies before they are written: they are applied again, and alike.
             let mut once = rebuilt.clone();
             for entry in now {

@@ -2,6 +2,7 @@
 
 mod buckets;
 mod levels;
+mod small;
 mod uploads;
 
 pub(super) use levels::{of_level, partition_at};

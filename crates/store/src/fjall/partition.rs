@@ -1,45 +1,54 @@
-//! One partition's keyspace.
+//! One partition's store: buffers in memory above a keyspace.
 
 use super::Shared;
-use crate::{Change, Error, Pairs, Read, Store, bounds, check};
-use ::fjall::{AbstractTree, Keyspace, PersistMode, Readable, Snapshot};
-use parking_lot::{RwLock, RwLockWriteGuard};
-use std::collections::BTreeMap;
-use std::ops::Bound;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::thread;
-use std::time::Duration;
+use super::budget::Share;
+use super::buffer::{Buffer, Buffered, Size};
+use super::flush::Flusher;
+use super::view::View;
+use crate::{Change, Error, Read, Store, check};
+use ::fjall::{AbstractTree, Keyspace};
+use parking_lot::{Mutex, RwLock};
+use std::sync::{Arc, OnceLock};
 
-/// Full memtables of a partition that may queue for the disk. The engine's bound is four.
-const MAX_SEALED: usize = 3;
-
-/// The part of the memory for memtables that a partition may fill when the others have little.
-const LARGEST_SHARE: u64 = 3;
-
-/// The part that it may fill always.
-const LEAST_SHARE: u64 = 24;
-
-/// Full memtables of all partitions that may queue for the disk.
-const MAX_QUEUED: usize = 16;
+/// A write syncs the store itself once the buffer has this much of its share, in percent.
+const OVERFULL: u64 = 150;
 
 /// A [`Store`] in one keyspace of a [`FjallDatabase`](super::FjallDatabase).
 pub struct Partition {
     shared: Arc<Shared>,
     name: String,
-    /// Held exclusively while a batch is applied. The engine alone would let a snapshot see
-    /// half a batch: a table registered meanwhile, of any partition, moves the visible sequence
-    /// number past the batch's (`DECISIONS.md`).
-    current: RwLock<Current>,
-    /// What it was found to gather last.
-    gathered: AtomicU64,
+    /// Held while the keyspace is written to or replaced. Taken before `layers`.
+    flusher: Mutex<Flusher>,
+    layers: RwLock<Layers>,
+    records: Share,
+    large: Share,
+    /// The error of a sync, after which nothing more is written.
+    failure: OnceLock<Arc<::fjall::Error>>,
 }
 
-/// The keyspace in use. Its name ends in a generation, so that `clear` can put a new keyspace
-/// in place before it deletes the old one.
-struct Current {
+/// The places of a partition's pairs, newest first.
+struct Layers {
+    active: Arc<RwLock<Buffer>>,
+    /// The buffer that is being written to the keyspace. It hides a half-written batch there.
+    sealed: Option<Arc<RwLock<Buffer>>>,
     keyspace: Keyspace,
+    /// The end of the keyspace's name, so that `clear` can put a new keyspace in place before it
+    /// deletes the old one.
     generation: u64,
+}
+
+impl Layers {
+    fn new(keyspace: Keyspace, generation: u64) -> Self {
+        Self { active: Arc::default(), sealed: None, keyspace, generation }
+    }
+
+    /// Whether a key has a value below the active buffer.
+    fn is_below(&self, key: &[u8]) -> Result<bool, Error> {
+        match self.sealed.as_ref().and_then(|sealed| sealed.read().entries().get(key).cloned()) {
+            Some(value) => Ok(value.is_some()),
+            None => self.keyspace.contains_key(key).map_err(|error| Error::engine("read", error)),
+        }
+    }
 }
 
 impl Partition {
@@ -62,49 +71,67 @@ impl Partition {
             Ok(keyspace)
         });
         let keyspace = opened.map_err(|error| Error::engine("open", error))?;
-        let current = RwLock::new(Current { keyspace, generation: latest });
-        Ok(Self { shared, name: name.to_owned(), current, gathered: AtomicU64::new(0) })
+        Ok(Self {
+            name: name.to_owned(),
+            flusher: Mutex::new(Flusher::new(shared.clone())),
+            layers: RwLock::new(Layers::new(keyspace, latest)),
+            records: shared.records.share(),
+            large: shared.large.share(),
+            failure: OnceLock::new(),
+            shared,
+        })
     }
 
-    /// Waits while too much is queued for the disk: before the lock, where it holds up no
-    /// reader, and below the numbers at which the engine would wait, since its waiting does not
-    /// end if its worker has failed.
-    fn wait_for_flushes(&self) -> Result<(), Error> {
-        let database = &self.shared.database;
-        loop {
-            let sealed = self.current.read().keyspace.sealed_memtable_count();
-            if sealed < MAX_SEALED && database.outstanding_flushes() < MAX_QUEUED {
-                return Ok(());
-            }
-            // Writes nothing of note, and says whether the engine has given up.
-            let alive = database.persist(PersistMode::Buffer);
-            alive.map_err(|error| Error::engine("write", error))?;
-            thread::sleep(Duration::from_millis(1));
-        }
+    /// Notes the size of the active buffer.
+    fn gathers(&self, size: Size) {
+        self.records.set(size.records);
+        self.large.set(size.large);
     }
 
-    /// Hands a full memtable to the engine's worker, to be written out. Its batches are made
-    /// durable in the journal first, so that no table is ever ahead of the journal.
-    fn rotate(&self, current: &Current) -> Result<(), Error> {
-        let bytes = current.keyspace.tree.active_memtable().size();
-        let others = self.gathers(bytes) - bytes;
-        let all = self.shared.memtables_bytes;
-        // Larger tables are merged less often: what one partition writes is worth gathering while
-        // the others have little.
-        if bytes < all.saturating_sub(others).clamp(all / LEAST_SHARE, all / LARGEST_SHARE) {
-            return Ok(());
+    /// How full the active buffer is.
+    fn percent(&self) -> u64 {
+        self.records.percent().max(self.large.percent())
+    }
+
+    fn check_alive(&self, action: &'static str) -> Result<(), Error> {
+        self.failure.get().map_or(Ok(()), |cause| Err(Error::engine(action, cause.clone())))
+    }
+
+    fn fail(&self, cause: ::fjall::Error) -> Error {
+        Error::engine("sync", self.failure.get_or_init(|| Arc::new(cause)).clone())
+    }
+
+    /// Moves the active buffer into the keyspace, and returns that. Reads and writes go on meanwhile.
+    fn flush(&self, flusher: &mut Flusher) -> Result<Keyspace, Error> {
+        self.check_alive("sync")?;
+        let mut layers = self.layers.write();
+        let (keyspace, sealed) = (layers.keyspace.clone(), std::mem::take(&mut layers.active));
+        layers.sealed = Some(sealed.clone());
+        self.gathers(Size::default());
+        drop(layers);
+        let buffer = sealed.read();
+        if !buffer.entries().is_empty() {
+            flusher.flush(&keyspace, &buffer).map_err(|error| self.fail(error))?;
         }
-        self.shared.sync()?;
-        let rotated = current.keyspace.rotate_memtable();
-        rotated.map_err(|error| Error::engine("write", error))?;
-        self.gathers(0);
+        self.layers.write().sealed = None;
+        flusher.delete_replaced(&keyspace);
+        Ok(keyspace)
+    }
+
+    /// Has the engine write out its memtable, and notice the versions that no snapshot sees.
+    fn settle(&self, flusher: &mut Flusher) -> Result<(), Error> {
+        let keyspace = self.flush(flusher)?;
+        flusher.write_table(&keyspace, &Buffer::default()).map_err(|error| self.fail(error))?;
+        flusher.delete_replaced(&keyspace);
         Ok(())
     }
+}
 
-    /// Notes what it gathers; gives what all partitions do.
-    fn gathers(&self, bytes: u64) -> u64 {
-        let more = bytes.wrapping_sub(self.gathered.swap(bytes, Ordering::Relaxed));
-        self.shared.gathered.fetch_add(more, Ordering::Relaxed).wrapping_add(more)
+impl Drop for Partition {
+    fn drop(&mut self) {
+        if let Err(error) = self.sync() {
+            tracing::warn!(%error, partition = self.name, "a state store is closed unsynced");
+        }
     }
 }
 
@@ -119,78 +146,61 @@ fn generation(keyspace: &str, partition: &str) -> Option<u64> {
 
 impl Store for Partition {
     fn snapshot(&self) -> Box<dyn Read> {
-        let current = self.current.read();
+        let layers = self.layers.read();
         Box::new(View {
-            keyspace: current.keyspace.clone(),
+            buffers: [Some(&layers.active), layers.sealed.as_ref()].map(|it| it.map(Buffered::now)),
+            keyspace: layers.keyspace.clone(),
             snapshot: self.shared.database.snapshot(),
         })
     }
 
     fn write(&self, batch: Vec<Change>) -> Result<(), Error> {
         check(&batch)?;
-        // All changes of a batch get one sequence number, so a key may only occur once.
-        let changes: BTreeMap<_, _> = batch.into_iter().collect();
-        self.wait_for_flushes()?;
-        let current = self.current.write();
-        let mut batch = self.shared.database.batch();
-        for (key, value) in changes {
-            match value {
-                Some(value) => batch.insert(&current.keyspace, key, value),
-                None => batch.remove(&current.keyspace, key),
-            }
+        self.check_alive("write")?;
+        {
+            let layers = self.layers.read();
+            let mut active = layers.active.write();
+            active.write(batch, |key| layers.is_below(key));
+            self.gathers(active.size());
         }
-        batch.commit().map_err(|error| Error::engine("write", error))?;
-        self.shared.written.fetch_add(1, Ordering::Release);
-        // Writers still have to wait for what follows, readers do not.
-        self.rotate(&RwLockWriteGuard::downgrade(current))
+        if self.percent() >= OVERFULL { self.sync() } else { Ok(()) }
     }
 
     fn sync(&self) -> Result<(), Error> {
-        self.shared.sync()
+        self.flush(&mut self.flusher.lock()).map(drop)
+    }
+
+    fn wants_sync(&self) -> bool {
+        self.percent() >= 100
+    }
+
+    fn compact(&self) -> Result<(), Error> {
+        let mut flusher = self.flusher.lock();
+        let keyspace = self.flush(&mut flusher)?;
+        if !flusher.begin_compaction(&keyspace) {
+            return Ok(());
+        }
+        self.settle(&mut flusher)?;
+        drop(flusher);
+        let compacted = keyspace.tree.major_compact(super::TABLE_BYTES, self.shared.unseen());
+        compacted.map_err(|error| Error::engine("compact", error))?;
+        self.settle(&mut self.flusher.lock())
     }
 
     fn clear(&self) -> Result<(), Error> {
         let failed = |error| Error::engine("clear", error);
-        let mut current = self.current.write();
-        let generation = current.generation + 1;
+        let _no_flush_meanwhile = self.flusher.lock();
+        let mut layers = self.layers.write();
+        let generation = layers.generation + 1;
         // A new keyspace is durable once it exists, and the highest generation counts.
         let keyspace =
             self.shared.create(&keyspace_name(&self.name, generation)).map_err(failed)?;
-        let old = std::mem::replace(&mut *current, Current { keyspace, generation });
+        let old = std::mem::replace(&mut *layers, Layers::new(keyspace, generation));
+        self.gathers(Size::default());
         self.shared.database.delete_keyspace(old.keyspace).map_err(failed)
     }
 
     fn size(&self) -> u64 {
-        self.current.read().keyspace.disk_space()
-    }
-}
-
-/// Reads of one moment in one keyspace.
-struct View {
-    keyspace: Keyspace,
-    snapshot: Snapshot,
-}
-
-impl Read for View {
-    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
-        // The engine panics on keys it could not hold.
-        if key.is_empty() || key.len() > crate::MAX_KEY_BYTES {
-            return Ok(None);
-        }
-        let value = self.snapshot.get(&self.keyspace, key);
-        let value = value.map_err(|error| Error::engine("read", error))?;
-        Ok(value.map(|value| value.to_vec()))
-    }
-
-    fn range<'a>(&'a self, from: Bound<&[u8]>, to: Bound<&[u8]>, descending: bool) -> Pairs<'a> {
-        let Some(range) = bounds::normalise(from, to) else {
-            return Box::new(std::iter::empty());
-        };
-        let mut pairs = self.snapshot.range(&self.keyspace, range);
-        Box::new(std::iter::from_fn(move || {
-            let pair = if descending { pairs.next_back() } else { pairs.next() }?;
-            let pair = pair.into_inner().map(|(key, value)| (key.to_vec(), value.to_vec()));
-            Some(pair.map_err(|error| Error::engine("read", error)))
-        }))
+        self.layers.read().keyspace.disk_space()
     }
 }

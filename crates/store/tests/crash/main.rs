@@ -13,8 +13,9 @@ use store::{Config, FjallDatabase};
 /// Set in a child process: the directory of its database.
 const DIRECTORY: &str = "CAIRN_STORE_CRASH_DIRECTORY";
 
-/// Small memtables, so that tables are written and compacted all the time.
-const CONFIG: Config = Config { cache_bytes: 1 << 20, memtables_bytes: 192 << 10 };
+/// Little memory, so that tables are written and compacted all the time. A sync of a few batches
+/// goes to the journal.
+const CONFIG: Config = Config { cache_bytes: 1 << 20, memtables_bytes: 576 << 10 };
 
 /// This test binary as a child that runs one test, which plays the process to be killed.
 fn child(test: &str, directory: &Path) -> Command {

@@ -7,7 +7,7 @@ use std::ops::Bound::Unbounded;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
-use store::{Error, FjallDatabase};
+use store::{Config, Error, FjallDatabase};
 use tempfile::TempDir;
 
 const BATCHES: u64 = 60;
@@ -15,12 +15,12 @@ const BATCHES: u64 = 60;
 /// A database with everything in its journal, and the journal's bytes up to their end.
 fn written() -> (TempDir, Vec<u8>) {
     let directory = TempDir::new().expect("temporary directory");
-    let database = open(directory.path());
+    let database = FjallDatabase::open(directory.path(), Config::default()).expect("opens");
     let store = database.partition("partition").expect("opens");
     for batches in 1..=BATCHES {
         store.write(batch(Progress { clears: 0, batches })).expect("writes");
+        store.sync().expect("syncs");
     }
-    store.sync().expect("syncs");
     drop((store, database));
     let mut bytes = fs::read(directory.path().join("0.jnl")).expect("a journal");
     let end = bytes.iter().rposition(|byte| *byte != 0).expect("not empty") + 1;
@@ -88,21 +88,23 @@ fn a_clear_without_its_journal_is_all_or_nothing() {
         return;
     }
     let directory = TempDir::new().expect("temporary directory");
-    let database = open(directory.path());
+    // With so much memory, a sync of some megabytes goes to the journal.
+    let config = Config { memtables_bytes: 1 << 30, ..crate::CONFIG };
+    let database = FjallDatabase::open(directory.path(), config).expect("opens");
     let store = database.partition("partition").expect("opens");
     let mut number = 0_u32;
     let mut put = |bytes| {
         number += 1;
         let value = Some(vec![number as u8; bytes]);
         store.write(vec![(number.to_be_bytes().to_vec(), value)]).expect("writes");
+        store.sync().expect("syncs");
     };
     let gone = Instant::now() + Duration::from_secs(60);
     while directory.path().join("0.jnl").exists() {
-        put(1 << 20);
+        put(4 << 20);
         assert!(Instant::now() < gone, "the engine keeps its first journal");
     }
     put(100);
-    store.sync().expect("syncs");
     let before = journals(directory.path());
     store.clear().expect("clears");
     drop((store, database));

@@ -102,6 +102,14 @@ impl Inode {
         self.unsynced.is_empty()
     }
 
+    /// Whether a write that is not synced holds these bytes.
+    pub fn has_unsynced(&self, mark: &[u8]) -> bool {
+        self.unsynced.iter().any(|change| match change {
+            Change::Write(_, data) => data.windows(mark.len()).any(|bytes| bytes == mark),
+            Change::Length(_) => false,
+        })
+    }
+
     /// As a copy of it is, all of which would survive.
     pub fn copy(&self) -> Self {
         Self { now: self.now.clone(), synced: self.now.clone(), unsynced: Vec::new() }

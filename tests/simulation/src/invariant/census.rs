@@ -1,8 +1,8 @@
 //! What was lost is rebuilt: part of invariant 8.
 //!
 //! When faults have stopped, lost volumes were given up, every chunk was looked at by its own
-//! server and the queues are empty, each metachunk of each version has a chunk at every one of
-//! its positions, all on different volumes, and all of them verify.
+//! server and the queues are empty, each metachunk of each version and pack has a chunk at every
+//! one of its positions, all on different volumes, and all of them verify.
 
 use crate::{
     heads::Heads,
@@ -23,6 +23,11 @@ pub fn check(machines: &[Machine], observer: &Observer) -> Option<String> {
     let count = || {
         for replicas in partitions(machines).values() {
             let view = replicas[0].1.snapshot();
+            for pack in read::packs(&*view, None, usize::MAX)? {
+                if let Some(fault) = of_extent(&pack.extent, observer) {
+                    return Ok(Some(format!("pack {}: {fault}", pack.extent.blob)));
+                }
+            }
             for container in containers() {
                 if let Some(what) = of_container(&*view, container, observer)? {
                     return Ok(Some(format!("container {container}: {what}")));
@@ -43,7 +48,7 @@ fn of_container(
     let id = ContainerId::of(&account, &container.parse()?);
     let Some(heads) = Heads::read(view, &id)? else { return Ok(None) };
     for entry in heads.revisions.iter().filter(|entry| !entry.marker && !entry.drained) {
-        let object = read::locate(view, &id, &entry.name, Some(entry.version))?;
+        let (object, _) = read::locate_any(view, &id, &entry.name, Some(entry.version))?;
         for extent in object.extents() {
             if let Some(what) = of_extent(extent, observer) {
                 let (name, version) = (&entry.name, entry.version);

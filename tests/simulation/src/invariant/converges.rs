@@ -2,7 +2,8 @@
 //!
 //! Within a bounded time after the last fault all replicas of a partition have applied the same
 //! and hash to the same; the queues of chunks and parts to delete, of repairs, of events and of news
-//! for accounts are empty, and every partition has been searched for the chunks of lost volumes. Then
+//! for accounts are empty, and every partition has been searched for the chunks of lost volumes. No
+//! small content waits, and no pack holds the bytes of a removed one. Then
 //! the [counters](super::counters) are right, and [lost chunks are rebuilt](super::census).
 
 use crate::machine::{HORIZON_SECONDS, Machine};
@@ -57,8 +58,15 @@ fn quiet(store: &MemoryStore, lost: &[VolumeId]) -> Option<String> {
     let view = store.snapshot();
     let left = || -> Result<Option<String>, Failure> {
         let (status, rebuilds) = (read::status(&*view)?, read::rebuilds(&*view, 1)?.len() as u64);
+        if status.small.waiting > 0 {
+            return Ok(Some(format!("{} small contents still wait", status.small.waiting)));
+        }
         if status.deletions + status.outbox + status.repairs + rebuilds > 0 {
             return Ok(Some(format!("still to do: {status:?}")));
+        }
+        let packs = read::packs(&*view, None, usize::MAX)?;
+        if let Some(pack) = packs.iter().find(|it| it.used.bytes < it.used.content_bytes) {
+            return Ok(Some(format!("pack {} is not emptied: {:?}", pack.extent.blob, pack.used)));
         }
         if let Some(due) = read::first_leftover(&*view, 0)? {
             return Ok(Some(format!("parts are still to be removed at {due}")));

@@ -1,7 +1,8 @@
-//! 14. Each stored part is named or deleted.
+//! 14. Each stored part or pack is named or deleted.
 //!
-//! When all is quiet, each chunk that a part has ever named belongs to a version or an open upload,
-//! or was removed from its disk. Invariants 3 and 4 see to it that none is removed too early.
+//! When all is quiet, each chunk that a part or a pack has ever named belongs to a version, an open
+//! upload or a pack, or was removed from its disk. Invariants 3 and 4 see to it that none is removed
+//! too early.
 
 use crate::{invariant::converges::partitions, machine::Machine, observer::Observer};
 use model::{ChunkName, MAX_PARTS};
@@ -17,10 +18,13 @@ pub fn check(machines: &[Machine], observer: &Observer) -> Option<String> {
             && !views.iter().any(|view| matches!(is_in_use(&**view, chunk), Ok(true)))
             && observer.read_chunk(*volume, chunk).is_ok()
     })?;
-    Some(format!("volume {volume} keeps chunk {chunk} of a part that no version or upload has"))
+    Some(format!("volume {volume} keeps chunk {chunk} of a part or a pack that is gone"))
 }
 
 fn is_in_use(view: &dyn Read, chunk: &ChunkName) -> Result<bool, Failure> {
+    if read::find_pack(view, &chunk.blob)?.is_some() {
+        return Ok(true);
+    }
     let Some(read::Owner { container, object, part: Some(part), .. }) =
         read::blob_owner(view, &chunk.blob)?
     else {

@@ -5,6 +5,7 @@ use crate::{
     buckets::webhook,
     network::{PORT, S3_PORT, SimListener, address},
     random::Rng,
+    small::stragglers,
     stores::SimStores,
     workload::{Part, connect},
 };
@@ -12,6 +13,7 @@ use chunk::{ChunkServer, Directory, VolumeConfig, index::MemoryIndexes};
 use gateway::{Face, Gateway};
 use meta::{Node, Services};
 use model::PolicyName;
+use packer::Packer;
 use parking_lot::Mutex;
 use std::{
     fmt::Display,
@@ -55,6 +57,8 @@ impl Machine {
         config.snapshot_log_bytes = 48 * 1024;
         config.log_segment_bytes = 64 * 1024;
         config.reserve_bytes = 1024 * 1024;
+        config.small_bytes = site.small.small_bytes;
+        let client = connect(site, &rng.lock(), Part::Operator).map_err(chain)?;
         let clock = self.0.clock.clone();
         let seams = meta::Seams {
             disk: Arc::new(self.0.platter.boot()),
@@ -68,7 +72,9 @@ impl Machine {
             let node = node.clone();
             Arc::new(move || node.ready())
         };
-        let app = App::new(node.gate(), Services::routes(node.clone()), None, health, None);
+        let packer = Packer::attach(&node, client, site.small.packer.clone());
+        let routes = stragglers::intercept(Services::routes(node.clone()), site);
+        let app = App::new(node.gate(), routes, None, health, None);
         let listener = SimListener::bind(PORT).await.map_err(failed)?;
         let serving = transport::serve(listener, app, pending(), Duration::ZERO);
         let work = async {
@@ -78,6 +84,7 @@ impl Machine {
         tokio::select! {
             () = serving => Ok(()),
             () = node.run(pending()) => Ok(()),
+            () = packer.run(pending()) => Ok(()),
             ended = work => ended,
             failure = failures.recv() => match failure {
                 Some(error) => Err(chain(error)),

@@ -8,6 +8,7 @@ use crate::{
     invariant::{Invariant, census, claimed, converges, counters, parts},
     observer::Observer,
     random::Rng,
+    small::stragglers,
     versions::owner::Owner,
     workload::{Part, Worker},
 };
@@ -26,6 +27,12 @@ const OPERATOR: &str = "operator";
 
 /// The client that raises the level while the others work.
 const UPGRADER: &str = "upgrader";
+
+/// The client that delivers late PUTs.
+const COURIER: &str = "courier";
+
+/// The worker that has the key of the daemons, and so reads packs by itself.
+const TRUSTED: &str = "client-1";
 
 /// How long the cluster may take to come up.
 const START: Duration = Duration::from_secs(60);
@@ -47,6 +54,15 @@ const LOOK_MILLIS: u128 = 50;
 /// a delivery must end first.
 const NOTIFYING: u64 = 4;
 
+/// One of so many seeds ends with PUTs that were held back for [`HELD`].
+const STRAGGLING: u64 = 5;
+
+/// Longer than a partition keeps its answers.
+const HELD: Duration = Duration::from_secs(11 * 60);
+
+/// While a dense run settles, clocks gain so much with each look. Peers still agree on the time.
+const GAIN: Duration = Duration::from_millis(400);
+
 /// Counts the clients that are done.
 type Flag = Arc<Mutex<u32>>;
 
@@ -59,15 +75,19 @@ pub(super) fn live(
 ) -> Result<(), String> {
     let mut rng = Rng::new(seed);
     let size = options.size.clone().unwrap_or_else(|| Size {
-        metas: 3,
+        metas: if options.dense && !rng.one_in(3) { 1 } else { 3 },
         volumes: (0..4).map(|_| 1 + rng.below(2)).collect(),
         gateways: options.owners as usize,
     });
-    let mut cluster = Cluster::new(&size, &rng, observer);
+    let mut cluster = Cluster::new(&size, options.dense, &rng, observer);
     let mut life = Life { cluster: &mut cluster, options, history, rng: &rng, simulated };
-    life.start(raise_after(seed).is_none())?;
-    life.work(raise_after(seed), seed.is_multiple_of(NOTIFYING))?;
-    life.finish()
+    life.start(raise_after(seed, options).is_none())?;
+    life.work(raise_after(seed, options), seed.is_multiple_of(NOTIFYING))?;
+    life.finish()?;
+    if seed % STRAGGLING == 1 {
+        life.straggle()?;
+    }
+    Ok(())
 }
 
 struct Life<'a, 'b> {
@@ -118,7 +138,7 @@ impl Life<'_, '_> {
 
     fn worker(&mut self, name: &str) -> Result<Worker, String> {
         let part = match name {
-            FOUNDER | UPGRADER | OPERATOR => Part::Operator,
+            FOUNDER | UPGRADER | OPERATOR | COURIER | TRUSTED => Part::Operator,
             LAST => Part::LastLook,
             _ => Part::User,
         };
@@ -204,7 +224,8 @@ impl Life<'_, '_> {
             })?;
         }
         let now = self.cluster.elapsed();
-        let mut schedule = Schedule::new(menu, self.rng.fork("faults"), now);
+        let mut schedule =
+            Schedule::new(menu, &self.options.aims, self.rng.fork("faults"), self.cluster);
         // Faults go on for as long as most of the work would take without them.
         let chaos = now + Duration::from_millis(u64::from(operations) * 600);
         while self.cluster.elapsed() < chaos && *done.lock() < clients {
@@ -237,9 +258,14 @@ impl Life<'_, '_> {
         self.until("a look at every chunk", FINISH, &mut None, |_| *done.lock() == 1)?;
         let unquiet = |cluster: &Cluster<'_>| converges::check(&cluster.counting(), &lost);
         let quiet = |cluster: &mut Cluster<'_>| {
-            cluster.elapsed().as_millis().is_multiple_of(LOOK_MILLIS) && unquiet(cluster).is_none()
+            let looks = cluster.elapsed().as_millis().is_multiple_of(LOOK_MILLIS);
+            if looks && cluster.site.dense {
+                cluster.advance_clocks(GAIN);
+            }
+            looks && unquiet(cluster).is_none()
         };
-        let settled = self.until("quiet", SETTLE, &mut None, quiet);
+        let within = if self.options.dense { SETTLE / 4 } else { SETTLE };
+let settled = self.until("quiet", within, &mut None, quiet);
         if let Some(what) = converges::hashes(&self.cluster.counting()) {
             self.cluster.site.observer.violated(Invariant::Replicas, what);
         }
@@ -259,6 +285,20 @@ impl Life<'_, '_> {
             }
         }
         settled.map_err(|error| format!("{error}: {}", unquiet(self.cluster).unwrap_or_default()))
+    }
+
+    /// Minutes pass, the partition forgets its answers, and early PUTs arrive once more.
+    fn straggle(&mut self) -> Result<(), String> {
+        self.cluster.advance_clocks(HELD);
+        let (done, site) = (Flag::default(), self.cluster.site.clone());
+        let (now, redates) =
+            (self.cluster.machines[0].clock().micros(), self.options.mischief.redates);
+        self.client(COURIER, &done, |worker| async move {
+            worker.stir().await?;
+            stragglers::deliver(&site, now, redates).await?;
+            Ok(())
+        })?;
+        self.until("an answer to late PUTs", FINISH, &mut None, |_| *done.lock() == 1)
     }
 }
 

@@ -64,7 +64,8 @@ impl Owner {
             self.send(place, via, request).await;
         }
         for _ in 0..requests {
-            sleep(Duration::from_millis(self.rng.below(200))).await;
+            let pause = self.rng.below(if self.site.dense { 80 } else { 200 });
+            sleep(Duration::from_millis(pause)).await;
             let signs = self.site.observer.ledger().signing;
             if signs && subscribes {
                 subscribes = !webhook::subscribe(&self.signer, self.favourite).await;
@@ -222,7 +223,8 @@ impl Owner {
 
     fn put(&mut self) -> Put {
         // A large content has two metachunks.
-        let size = self.unique() + if self.rng.one_in(40) { 140_000 } else { 8 };
+        let size =
+            self.unique() + if self.rng.one_in(40) && !self.site.dense { 140_000 } else { 8 };
         Put { size, ends: self.end(), if_absent: self.rng.one_in(6), ..Put::default() }
     }
 

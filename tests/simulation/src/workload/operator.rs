@@ -1,13 +1,13 @@
 //! The operator's work: founding a cluster, raising its level, and repairing it in the end.
 
-use super::{ACCOUNT, CONTAINERS, OWNER, USER, Worker, containers, user_key};
+use super::{ACCOUNT, CONTAINERS, KEPT, OWNER, USER, Worker, containers, user_key};
 use crate::{
     buckets::{names::RIVALS, signer::SECRET},
     observer::Observer,
     versions,
 };
-use client::{Error, ListedName, PolicyName, Repaired, Role, VolumeId};
-use futures::future::try_join_all;
+use client::{Error, ListedName, PolicyName, Repaired, Role, Versioning, VolumeId};
+use futures::future::{join_all, try_join_all};
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -45,11 +45,27 @@ impl Worker {
             let (users, user) = (self.client.users(), user.parse()?);
             create(async || users.create(&user, role, &user_key()).await).await;
         }
-        for (name, policy, versioning) in CONTAINERS.into_iter().chain(versions::CONTAINERS) {
+        let container = async |(name, policy, versioning): (&str, &str, Versioning)| {
             let (name, policy): (_, PolicyName) = (name.parse()?, policy.parse()?);
             let create = || self.client.create_container(&self.account, &name);
             insist(|| create().policy(policy.clone()).versioning(versioning)).await;
-        }
+            Ok::<_, Error>(())
+        };
+        try_join_all(CONTAINERS.into_iter().chain(versions::CONTAINERS).map(container))
+            .await
+            .map(drop)
+    }
+
+    /// Sends commands that change nothing. Each makes the partition forget some old answers.
+    pub async fn stir(&self) -> Result<(), Error> {
+        let container = KEPT.parse()?;
+        let update = || {
+            self.client
+                .update_container(&self.account, &container)
+                .versioning(Versioning::Unlimited)
+        };
+        insist(update).await;
+        join_all([update; 5].map(insist)).await;
         Ok(())
     }
 

@@ -33,6 +33,7 @@ fn fires(invariant: Invariant, options: Options) {
 pub fn fires_saying(words: &str, invariant: Invariant, options: Options) {
     // Only the clients run whose work the checker looks at.
     let options = match invariant < Invariant::Answers {
+        _ if options.dense => options,
         true => Options { owners: 0, ..options },
         false => Options { operations: 0, ..options },
     };
@@ -88,7 +89,7 @@ pub fn is(kind: u8, (key, _): &Change) -> bool {
 }
 
 /// Disks of chunk servers acknowledge before they have synced.
-fn lying(cluster: &Cluster<'_>) {
+pub fn lying(cluster: &Cluster<'_>) {
     let servers = cluster.machines.iter().filter(|m| m.stores().is_none());
     for machine in servers {
         machine.platter().set_faults(Faults { lying: true, ..Faults::default() });

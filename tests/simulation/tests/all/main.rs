@@ -8,3 +8,4 @@ mod disk;
 mod orders;
 mod regressions;
 mod seeds;
+mod small;

@@ -22,6 +22,8 @@ struct Done<'a> {
     to_object: &'a str,
     #[serde(flatten)]
     linked: &'a Linked,
+    /// Whether the content waits for a pack: `tolerance` counts metadata nodes then.
+    waiting: bool,
 }
 
 pub async fn run(place: &Place, args: LinkArgs) -> anyhow::Result<()> {
@@ -94,6 +96,7 @@ pub async fn run(place: &Place, args: LinkArgs) -> anyhow::Result<()> {
         to_container: to_container.as_str(),
         to_object: to_object.as_str(),
         linked: &linked,
+        waiting: linked.waiting,
     };
     Ok(place.output.show(&done, |done| {
         format!(

@@ -2,11 +2,14 @@
 
 use super::{Place, names};
 use crate::{
-    arguments::ObjectArgs,
-    output::{Table, printable, size},
+    arguments::LocateArgs,
+    output::{Table, printable, size, time},
 };
-use client::{ChunkFooter, ChunkState, Located, LocatedChunk};
-use model::{AccountName, ChunkName, ClusterMap, ContainerName, PolicyName, Version, VolumeId};
+use client::{ChunkFooter, ChunkState, Located, LocatedChunk, Placed};
+use model::{
+    AccountName, BlobId, ChunkName, ClusterMap, ContainerName, PolicyName, SmallPlace, Version,
+    VolumeId,
+};
 use serde::Serialize;
 
 /// Where an object is, as machines see it.
@@ -18,6 +21,8 @@ struct View<'a> {
     version: Version,
     size: u64,
     policy: &'a PolicyName,
+    /// Null if the chunks are the object's own.
+    small: Option<Small>,
     chunks: Vec<ChunkView<'a>>,
 }
 
@@ -49,20 +54,57 @@ struct ChunkView<'a> {
     reason: Option<&'a str>,
 }
 
-pub async fn run(place: &Place, args: &ObjectArgs, check: bool, info: bool) -> anyhow::Result<()> {
-    let (container, object) = names(args)?;
-    let mut locate =
-        place.client.locate_object(&place.account, &container, &object).ask_servers(check);
-    if let Some(version) = args.version {
-        locate = locate.version(Version(version));
+/// The place of a small content.
+#[derive(Serialize)]
+#[serde(tag = "state", rename_all = "lowercase")]
+enum Small {
+    Waiting { seconds: u64 },
+    Packed { pack: BlobId, offset: u64 },
+}
+
+pub async fn run(place: &Place, args: &LocateArgs) -> anyhow::Result<()> {
+    let Place { client, account, output } = place;
+    let (container, object) = names(&args.object)?;
+    let mut version = args.object.version.map(Version);
+    if args.unpack {
+        let mut unpack = client.locate_object(account, &container, &object);
+        if let Some(version) = version {
+            unpack = unpack.version(version);
+        }
+        version = Some(unpack.await?.object.entry.version);
     }
-    let located = locate.await?;
-    let map = place.client.cluster().cached_map().await?;
-    let mut view = View::of(&place.account, &container, &located, &map);
-    if !info {
+    let mut locate = client.place_of_object(account, &container, &object);
+    if let Some(version) = version {
+        locate = locate.version(version);
+    }
+    let Placed { small, waited, located, .. } =
+        locate.ask_servers(args.check || args.chunk_info).await?;
+    let map = client.cluster().cached_map().await?;
+    let mut view = View::of(account, &container, &located, &map);
+    view.small = match small {
+        Some(SmallPlace::Waiting { .. }) => {
+            Some(Small::Waiting { seconds: waited.unwrap_or_default().as_secs() })
+        }
+        Some(SmallPlace::Packed { pack, offset }) => Some(Small::Packed { pack, offset }),
+        None => None,
+    };
+    if !args.chunk_info {
         view.chunks.iter_mut().for_each(|chunk| chunk.footer = None);
     }
-    Ok(place.output.show(&view, View::text)?)
+    Ok(output.show(&view, View::text)?)
+}
+
+impl Small {
+    fn text(&self) -> String {
+        match self {
+            Self::Waiting { seconds } => {
+                format!("It waits in the metadata for a pack, for {} now.\n", time::span(*seconds))
+            }
+            Self::Packed { pack, offset } => {
+                format!("It is in pack {pack} at offset {offset}, and shares its chunks.\n")
+            }
+        }
+    }
 }
 
 impl<'a> View<'a> {
@@ -80,6 +122,7 @@ impl<'a> View<'a> {
             version: entry.version,
             size: entry.size,
             policy: &entry.policy,
+            small: None,
             chunks: located.chunks.iter().map(|chunk| ChunkView::of(chunk, map)).collect(),
         }
     }
@@ -93,6 +136,7 @@ impl<'a> View<'a> {
             self.policy,
             self.version,
         );
+        text.extend(self.small.as_ref().map(Small::text));
         if self.chunks.is_empty() {
             text.push_str("It has no chunks.\n");
             return text;

@@ -84,9 +84,7 @@ pub async fn run(command: ObjectCommand, output: Output) -> anyhow::Result<Exit>
         ObjectAction::Purge { container, object, keep } => {
             upkeep::purge(&place, &container, &object, keep).await
         }
-        ObjectAction::Locate { object, check, chunk_info } => {
-            locate::run(&place, &object, check || chunk_info, chunk_info).await
-        }
+        ObjectAction::Locate(args) => locate::run(&place, &args).await,
         ObjectAction::Repair { object, wait, no_wait } => {
             let wait = if no_wait { Duration::ZERO } else { wait.0 };
             repair::run(&place, &object, wait).await

@@ -24,6 +24,8 @@ struct Done<'a> {
     etag: Option<String>,
     #[serde(flatten)]
     stored: &'a Stored,
+    /// Whether the content waits for a pack: `tolerance` counts metadata nodes then.
+    waiting: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     perfdata: Option<Perfdata>,
 }
@@ -94,6 +96,7 @@ pub async fn run(place: &Place, args: PutArgs) -> anyhow::Result<()> {
         object: object.as_str(),
         etag: (stored.total == stored.size).then(|| stored.etag()),
         stored: &stored,
+        waiting: stored.waiting,
         perfdata: perfdata::of(timings.as_ref()),
     };
     Ok(place.output.show(&done, Done::text)?)
@@ -106,6 +109,15 @@ fn guessed(object: &ObjectName, file: &Path) -> String {
     guessed.unwrap_or(media_type::UNKNOWN).to_owned()
 }
 
+/// The durability of a content that waits.
+fn until_packed(tolerance: u64) -> String {
+    let kept = match tolerance {
+        0 => "does not survive the loss of a metadata disk".to_owned(),
+        nodes => format!("survives the loss of {}", size::count(nodes, "metadata node")),
+    };
+    format!("  synced with the metadata; until it is packed, it {kept}\n")
+}
+
 impl Done<'_> {
     fn text(&self) -> String {
         let Stored { version, size, total, policy, tolerance, dropped, .. } = self.stored;
@@ -114,8 +126,8 @@ impl Done<'_> {
             1 => "1 loss".to_owned(),
             n => format!("{n} losses"),
         };
-        // An empty content has no chunks to lose.
-        let losses = if *size == 0 { String::new() } else { format!(", survives {losses}") };
+        let has_chunks = *size > 0 && !self.waiting;
+        let losses = if has_chunks { format!(", survives {losses}") } else { String::new() };
         let (object, container) = (printable(self.object), printable(self.container));
         let (bytes, whole) = (size::human(*size), size::human(*total));
         let mut text = match &self.etag {
@@ -128,6 +140,9 @@ impl Done<'_> {
                  version {version}\n"
             ),
         };
+        if self.waiting {
+            text.push_str(&until_packed((*tolerance).into()));
+        }
         if *dropped > 0 {
             let chunks = size::count(u64::from(*dropped), "chunk");
             text.push_str(&format!("  missing: {chunks}, to be rebuilt\n"));

@@ -68,7 +68,7 @@ pub async fn unlock(call: &Call, found: &mut Found, names: [&str; 3]) -> Result<
 
 /// The headers that tell how an object is encrypted. The request's key must have been verified.
 pub fn shown(call: &Call, sealed: Option<&Encryption>) -> HeaderMap {
-    let mut shown = HeaderMap::new();
+    let mut shown = headers::for_object();
     match sealed.map(|sealed| sealed.by) {
         Some(KeyHolder::Cluster) => headers::set(&mut shown, BY_CLUSTER, ALGORITHM),
         Some(KeyHolder::Customer) => {

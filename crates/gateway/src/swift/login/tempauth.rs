@@ -116,7 +116,7 @@ impl Gateway {
             }
             None => false,
         };
-        let by_keystone = of_keystone(token) == token;
+        let by_keystone = !token.bytes().skip(TOKEN.len()).any(|digit| digit.is_ascii_lowercase());
         Ok(Some(KnownUser { name: claims.user, role: claims.role, with_service, by_keystone }))
     }
 }

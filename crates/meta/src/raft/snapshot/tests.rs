@@ -2,6 +2,7 @@
 
 use super::*;
 use disk::OsDisk;
+use std::ops::Bound::Unbounded;
 use store::MemoryStore;
 
 /// A file that notes what is done with it.
@@ -60,7 +61,7 @@ fn with_snapshot() -> (tempfile::TempDir, SnapshotDir, Meta, SnapshotFile) {
     let meta = Meta { last_log_id, last_membership: Default::default(), snapshot_id: "7".into() };
     let store = MemoryStore::default();
     store.write((1..100).map(|n| (vec![n], Some(vec![n; 1000]))).collect()).unwrap();
-    let file = snapshots.write(&meta, &*store.snapshot()).unwrap();
+    let file = snapshots.write(Format::Plain, &meta, &*store.snapshot()).unwrap();
     (dir, snapshots, meta, file)
 }
 
@@ -88,4 +89,26 @@ fn a_snapshot_is_verified_once_unless_it_is_doubted() {
     assert_eq!(found, meta);
     newest.doubt();
     assert!(snapshots.newest().unwrap().is_none(), "it is damaged");
+}
+
+#[test]
+fn both_formats_restore_the_same_pairs() {
+    let (_dir, snapshots, meta, plain) = with_snapshot();
+    let (first, second) = (MemoryStore::default(), MemoryStore::default());
+    restore(&plain, &first, Vec::new()).unwrap();
+    let compressed = snapshots.write(Format::Compressed, &meta, &*first.snapshot()).unwrap();
+    assert!(compressed.file.len().unwrap() < plain.file.len().unwrap() / 10);
+    restore(&compressed, &second, Vec::new()).unwrap();
+    let view = second.snapshot();
+    let pairs = view.range(Unbounded, Unbounded, false).map(Result::unwrap);
+    assert!(pairs.eq((1..100).map(|n| (vec![n], vec![n; 1000]))));
+    assert_eq!(Format::at_level(state::SMALL_LEVEL - 1), Format::Plain);
+}
+
+#[test]
+fn a_copy_of_a_damaged_snapshot_allows_no_cut() {
+    let (_dir, snapshots, _, file) = with_snapshot();
+    file.file.write_all_at(&[IoSlice::new(b"rot")], 5000).unwrap();
+    snapshots.copy_newest().expect_err("the copy is verified");
+    assert_eq!(snapshots.cut().unwrap(), None);
 }

@@ -209,7 +209,7 @@ impl Naive {
             Rules::Swift if !null => (None, command.delete_at),
             _ => (command.delete_at, None),
         };
-        let Content::Chunks { blob, .. } = command.content;
+        let Content::Chunks { blob, .. } = command.content else { unreachable!() };
         let new = Revision {
             marker: false,
             blob,

@@ -27,6 +27,9 @@ pub(in crate::tests) fn partition_at(level: u32) -> Machine {
     if level == 6 {
         super::uploads::prepare(&mut machine);
     }
+    if level == crate::SMALL_LEVEL {
+        super::small::prepare(&mut machine);
+    }
     if level == crate::KEYS_LEVEL {
         machine.ok(users::init_cluster());
         machine.ok(users::create("a:u", model::Role::Writer));
@@ -44,6 +47,7 @@ pub(in crate::tests) fn of_level(level: u32) -> Vec<Command> {
         6 => super::uploads::commands(),
         7 => super::buckets::documents(),
         8 => super::buckets::jobs(),
+        9 => super::small::commands(),
         _ => panic!("level {level} needs samples"),
     }
 }

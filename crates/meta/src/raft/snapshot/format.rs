@@ -1,0 +1,201 @@
+//! The bytes of a snapshot file.
+//!
+//! A file is the magic `CAIRNSP1`, a length-prefixed header (the library's description of the
+//! snapshot), then blocks of key-value pairs, then an empty block and the BLAKE3 of all before
+//! it. A block is its length (u32 LE), the CRC-32 of its bytes (u32 LE), and pairs, each as two
+//! length-prefixed (u32 LE) byte strings.
+//!
+//! With the magic `CAIRNSP2`, the bytes of each block but the empty one are the length of its pairs
+//! (u32 LE) and the pairs in LZ4's block format.
+
+use super::Meta;
+use disk::File;
+use std::{
+    io::{self, IoSlice},
+    ops::Bound,
+    sync::Arc,
+};
+use store::Read;
+
+/// A block is written once it has this many bytes.
+const BLOCK_BYTES: usize = 256 * 1024;
+
+/// Largest block or header. A larger one means that this is not a snapshot file.
+const MAX_BLOCK_BYTES: usize = 64 * 1024 * 1024;
+
+/// Takes the pairs of a snapshot, one after the other.
+type EachPair<'a> = dyn FnMut(&[u8], &[u8]) -> io::Result<()> + 'a;
+
+/// The versions of the format.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Format {
+    /// `CAIRNSP1`.
+    Plain,
+    /// `CAIRNSP2`.
+    Compressed,
+}
+
+impl Format {
+    /// The newest format that all replicas of a partition at a feature level can read.
+    pub fn at_level(level: u32) -> Self {
+        if level >= state::SMALL_LEVEL { Self::Compressed } else { Self::Plain }
+    }
+
+    fn magic(self) -> &'static [u8; 8] {
+        match self {
+            Self::Plain => b"CAIRNSP1",
+            Self::Compressed => b"CAIRNSP2",
+        }
+    }
+}
+
+/// Writes the pairs of a view into an empty file.
+pub fn write(file: Arc<dyn File>, format: Format, meta: &Meta, view: &dyn Read) -> io::Result<()> {
+    let mut writer = Writer::new(file, format);
+    let header = postcard::to_stdvec(meta).map_err(io::Error::other)?;
+    writer.put(format.magic())?;
+    writer.put(&(header.len() as u32).to_le_bytes())?;
+    writer.put(&header)?;
+    let mut block = Vec::with_capacity(BLOCK_BYTES + 4096);
+    for pair in view.range(Bound::Unbounded, Bound::Unbounded, false) {
+        let (key, value) = pair.map_err(io::Error::other)?;
+        for part in [&key, &value] {
+            block.extend_from_slice(&(part.len() as u32).to_le_bytes());
+            block.extend_from_slice(part);
+        }
+        if block.len() >= BLOCK_BYTES {
+            writer.pairs(&block)?;
+            block.clear();
+        }
+    }
+    if !block.is_empty() {
+        writer.pairs(&block)?;
+    }
+    writer.block(&[])?;
+    writer.finish()
+}
+
+struct Writer {
+    file: Arc<dyn File>,
+    format: Format,
+    offset: u64,
+    hash: blake3::Hasher,
+}
+
+impl Writer {
+    fn new(file: Arc<dyn File>, format: Format) -> Self {
+        Self { file, format, offset: 0, hash: blake3::Hasher::new() }
+    }
+
+    fn put(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.hash.update(bytes);
+        self.file.write_all_at(&[IoSlice::new(bytes)], self.offset)?;
+        self.offset += bytes.len() as u64;
+        Ok(())
+    }
+
+    fn pairs(&mut self, pairs: &[u8]) -> io::Result<()> {
+        match self.format {
+            Format::Plain => self.block(pairs),
+            Format::Compressed => self.block(&lz4_flex::block::compress_prepend_size(pairs)),
+        }
+    }
+
+    fn block(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.put(&(bytes.len() as u32).to_le_bytes())?;
+        self.put(&crc32fast::hash(bytes).to_le_bytes())?;
+        self.put(bytes)
+    }
+
+    fn finish(mut self) -> io::Result<()> {
+        let hash = self.hash.finalize();
+        self.put(hash.as_bytes())
+    }
+}
+
+pub fn damaged(why: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("the snapshot is damaged: {why}"))
+}
+
+struct Reader<'a> {
+    file: &'a dyn File,
+    offset: u64,
+    hash: blake3::Hasher,
+}
+
+impl Reader<'_> {
+    fn take(&mut self, len: usize) -> io::Result<Vec<u8>> {
+        if len > MAX_BLOCK_BYTES {
+            return Err(damaged("a length is beyond all bounds"));
+        }
+        let mut buf = vec![0; len];
+        if self.file.read_at(&mut buf, self.offset)? != len {
+            return Err(damaged("it ends early"));
+        }
+        self.offset += len as u64;
+        self.hash.update(&buf);
+        Ok(buf)
+    }
+
+    fn number(&mut self) -> io::Result<u32> {
+        let bytes = self.take(4)?;
+        Ok(bytes.try_into().map_or(0, u32::from_le_bytes))
+    }
+}
+
+/// Reads a snapshot from start to end, checking all of it, and gives each pair to `each`.
+pub fn scan(file: &dyn File, each: &mut EachPair<'_>) -> io::Result<Meta> {
+    let mut reader = Reader { file, offset: 0, hash: blake3::Hasher::new() };
+    let magic = reader.take(Format::Plain.magic().len())?;
+    let format = [Format::Plain, Format::Compressed].into_iter().find(|it| magic == it.magic());
+    let format = format.ok_or_else(|| damaged("it does not begin like one"))?;
+    let header = reader.number()? as usize;
+    let header = reader.take(header)?;
+    let meta = postcard::from_bytes(&header).map_err(|_| damaged("its header is unreadable"))?;
+    loop {
+        let len = reader.number()? as usize;
+        let crc = reader.number()?;
+        let block = reader.take(len)?;
+        if crc32fast::hash(&block) != crc {
+            return Err(damaged("the check sum of a block does not match"));
+        }
+        if block.is_empty() {
+            break;
+        }
+        match format {
+            Format::Plain => pairs(&block, each)?,
+            Format::Compressed => pairs(&decompress(&block)?, each)?,
+        }
+    }
+    let expected = reader.hash.finalize();
+    let hash = reader.take(blake3::OUT_LEN)?;
+    if hash != expected.as_bytes() {
+        return Err(damaged("its hash does not match"));
+    }
+    Ok(meta)
+}
+
+fn decompress(block: &[u8]) -> io::Result<Vec<u8>> {
+    let sized = lz4_flex::block::uncompressed_size(block).ok();
+    let bounded = sized.filter(|(length, _)| *length <= MAX_BLOCK_BYTES);
+    let pairs = bounded.and_then(|(length, bytes)| lz4_flex::block::decompress(bytes, length).ok());
+    pairs.ok_or_else(|| damaged("a block cannot be decompressed"))
+}
+
+fn pairs(mut block: &[u8], each: &mut EachPair<'_>) -> io::Result<()> {
+    let mut part = || -> io::Result<Option<&[u8]>> {
+        if block.is_empty() {
+            return Ok(None);
+        }
+        let (len, rest) = block.split_first_chunk().ok_or_else(|| damaged("a pair is cut"))?;
+        let len = u32::from_le_bytes(*len) as usize;
+        let (bytes, rest) = rest.split_at_checked(len).ok_or_else(|| damaged("a pair is cut"))?;
+        block = rest;
+        Ok(Some(bytes))
+    };
+    while let Some(key) = part()? {
+        let value = part()?.ok_or_else(|| damaged("a key has no value"))?;
+        each(key, value)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,130 @@
+//! Making one pack: gather, write, read back, store.
+
+use crate::{Config, blobs::Blobs, draft::Draft};
+use meta::packs::{Door, Move, SmallContent};
+use model::{BlobId, Error, Extent, PolicyName, SmallPlace};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// After this time a job reads no further pack: the partition's next contents wait for its end.
+const READING: Duration = Duration::from_secs(10);
+
+/// Waiting contents that are read and hashed before other tasks get their turn.
+const READ_AT_ONCE: usize = 32;
+
+/// The sources of a new pack.
+pub(crate) struct Job {
+    pub(crate) policy: PolicyName,
+    /// The numbers of waiting contents.
+    pub(crate) waiting: Vec<u64>,
+    /// Packs to empty. One that cannot be read or does not fit is left to a later review.
+    pub(crate) packs: Vec<BlobId>,
+}
+
+impl Job {
+    /// Answers the new pack, unless no content was left for it. After a success none of the job's contents
+    /// waits, except damaged ones.
+    pub(crate) async fn run(
+        &self,
+        blobs: &Blobs,
+        config: &Config,
+    ) -> Result<Option<BlobId>, Error> {
+        let placing = blobs.door.begin(&self.policy).await?;
+        let mut draft = self.gather(blobs, config).await?;
+        let parts = draft.take_parts()?;
+        let Some((_, first)) = draft.contents().first() else { return Ok(None) };
+        let written = blobs.write(placing, first, None, parts).await?;
+        let extent = written.extent().clone();
+        let stored =
+            written.conclude(store(&blobs.door, config, &extent, draft.contents())).await?;
+        if stored {
+            count(draft.contents());
+            let (partition, contents) = (blobs.door.id(), draft.contents().len());
+            tracing::debug!(%partition, pack = %extent.blob, contents, "a pack is stored");
+        }
+        Ok(stored.then_some(extent.blob))
+    }
+
+    async fn gather(&self, blobs: &Blobs, config: &Config) -> Result<Draft, Error> {
+        let mut draft = Draft::default();
+        for numbers in self.waiting.chunks(READ_AT_ONCE) {
+            for waiting in blobs.door.waiting_among(numbers)? {
+                draft.add(waiting.content, waiting.bytes.0);
+            }
+            tokio::task::yield_now().await;
+        }
+        let began = Instant::now();
+        for pack in &self.packs {
+            if let Err(error) = add_pack(&mut draft, blobs, config, pack).await {
+                tracing::warn!(%pack, %error, "a worn pack cannot be read: it is emptied later");
+            }
+            if began.elapsed() >= READING {
+                break;
+            }
+        }
+        Ok(draft)
+    }
+}
+
+async fn add_pack(
+    draft: &mut Draft,
+    blobs: &Blobs,
+    config: &Config,
+    id: &BlobId,
+) -> Result<(), Error> {
+    let Some(pack) = blobs.door.pack(id)? else { return Ok(()) };
+    let contents = blobs.door.pack_contents(id)?;
+    if draft.has_room(&contents, config.pack_bytes) {
+        let bytes = blobs.read(&pack.extent, &contents).await?;
+        contents.into_iter().zip(bytes).for_each(|(content, bytes)| draft.add(content, bytes));
+    }
+    Ok(())
+}
+
+/// Tells the contents their new places, one command after the other, so that users' commands get between
+/// them. Answers whether any content was moved.
+async fn store(
+    door: &Door,
+    config: &Config,
+    extent: &Extent,
+    contents: &[(u64, SmallContent)],
+) -> Result<bool, Error> {
+    let content_bytes = contents.iter().map(|(_, content)| content.size).sum();
+    let mut stored = false;
+    for piece in contents.chunks(config.moves_per_command) {
+        let moves: Vec<_> = piece
+            .iter()
+            .map(|(offset, it)| Move { from: it.at.clone(), offset: *offset })
+            .collect();
+        let moved = door.store_pack(extent, content_bytes, &moves).await?;
+        if moved < moves.len() && any_waits(door, &moves)? {
+            return Err(Error::unavailable(format!(
+                "pack {} was closed before all its contents were moved",
+                extent.blob
+            )));
+        }
+        stored |= moved > 0;
+    }
+    Ok(stored)
+}
+
+fn any_waits(door: &Door, moves: &[Move]) -> Result<bool, Error> {
+    let numbers = moves.iter().filter_map(|it| match it.from.place {
+        SmallPlace::Waiting { number } => Some(number),
+        SmallPlace::Packed { .. } => None,
+    });
+    Ok(!door.waiting_among(&numbers.collect::<Vec<_>>())?.is_empty())
+}
+
+fn count(contents: &[(u64, SmallContent)]) {
+    let (mut waiting, mut packed) = (0, 0);
+    for (_, content) in contents {
+        match content.at.place {
+            SmallPlace::Waiting { .. } => waiting += content.size,
+            SmallPlace::Packed { .. } => packed += content.size,
+        }
+    }
+    metrics::counter!("cairn_packs_written_total").increment(1);
+    metrics::counter!("cairn_packed_bytes_total", "from" => "waiting").increment(waiting);
+    metrics::counter!("cairn_packed_bytes_total", "from" => "pack").increment(packed);
+}

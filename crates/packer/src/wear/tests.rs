@@ -1,0 +1,87 @@
+use super::*;
+use meta::packs::PackUse;
+use model::{Extent, Method};
+
+const HOUR: u64 = 3_600_000_000;
+
+fn id(n: u64) -> BlobId {
+    BlobId(u128::from(n).to_be_bytes())
+}
+
+/// A pack that was stored in hour 100.
+fn pack(n: u64, policy: &str, kib: u64) -> StoredPack {
+    let extent = Extent {
+        blob: id(n),
+        origin: id(n),
+        policy: policy.parse().unwrap(),
+        method: Method::Copies { copies: 1 },
+        chunk_blocks: 1,
+        metachunks: Vec::new(),
+    };
+    let used = PackUse { contents: 1, bytes: kib << 10, ..PackUse::default() };
+    StoredPack { extent, created: 100 * HOUR, used }
+}
+
+/// Packs of the policy A with so many KiB in use, numbered from 0.
+fn wear(kibs: impl IntoIterator<Item = u64>) -> Wear {
+    let mut wear = Wear::default();
+    (0..).zip(kibs).for_each(|(n, kib)| wear.note(&Config::default(), &pack(n, "A", kib), 0));
+    wear
+}
+
+#[test]
+fn unused_bytes_make_a_pack_due() {
+    // The hours of the first removal, of falling below half, and of emptying.
+    let table = [
+        (None, None, None),
+        (Some(101), None, Some(821)),
+        (Some(100), Some(100), Some(100)),
+        (Some(101), Some(103), Some(106)),
+        (Some(101), Some(200), Some(224)),
+        (Some(101), Some(810), Some(821)),
+    ];
+    let time = |hour: Option<u64>| hour.map(|hour| hour * HOUR);
+    for (removed, sparse, expected) in table {
+        let mut pack = pack(0, "A", 1);
+        (pack.used.first_removed, pack.used.below_half) = (time(removed), time(sparse));
+        assert_eq!(due(&Config::default(), &pack), time(expected), "{removed:?}, {sparse:?}");
+    }
+}
+
+#[test]
+fn a_thin_pack_joins_a_new_one_that_is_not_smaller() {
+    let table: [(&[u64], &str, u64, &[u64]); 6] = [
+        (&[5], "A", 4, &[]),
+        (&[4], "A", 4, &[0]),
+        (&[4], "B", 4, &[]),
+        (&[16, 33, 4, 8], "A", 4, &[2, 3, 0]),
+        (&[4096], "A", 4096, &[]),
+        (&[3000, 3000], "A", 3000, &[0]),
+    ];
+    for (thin, policy, kib, expected) in table {
+        let policy = policy.parse().unwrap();
+        let taken = wear(thin.to_vec()).take_thin(&Config::default(), &policy, kib << 10);
+        assert_eq!(taken, Vec::from_iter(expected.iter().copied().map(id)), "{thin:?} into {kib}");
+    }
+}
+
+#[test]
+fn due_packs_of_one_policy_share_a_new_pack() {
+    let (config, mut wear) = (Config::default(), Wear::default());
+    for (n, (policy, kib)) in (0..).zip([("A", 5000), ("B", 1), ("A", 9000), ("A", 3000)]) {
+        let mut pack = pack(n, policy, kib);
+        pack.used.first_removed = Some(0);
+        wear.note(&config, &pack, 720 * HOUR);
+    }
+    let taken: Vec<_> = std::iter::from_fn(|| wear.take_due(&config)).map(|it| it.1).collect();
+    assert_eq!(taken, [vec![id(0), id(3)], vec![id(1)], vec![id(2)]]);
+}
+
+#[test]
+fn the_memory_of_thin_packs_is_bounded_and_renewed_by_reviews() {
+    let mut wear = wear(1..1030);
+    assert_eq!(wear.thin.len(), MAX_THIN);
+    wear.forget_thin(Some(id(3)), None);
+    wear.forget_thin(None, Some(id(1)));
+    assert_eq!(Vec::from_iter(wear.thin.into_keys()), [id(2), id(3)]);
+}

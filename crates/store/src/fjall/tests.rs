@@ -1,0 +1,125 @@
+//! The ways of changes from the buffer to the disk.
+
+use super::{Config, FjallDatabase};
+use crate::{Change, RESERVED_KEY, Store};
+use std::{fs, ops::Bound::Unbounded, os::unix::fs::MetadataExt, path::Path, sync::Arc};
+use tempfile::TempDir;
+
+/// Buffers become tables from 10 KiB on.
+const CONFIG: Config = Config { cache_bytes: 1 << 20, memtables_bytes: 960 << 10 };
+
+fn open(directory: &TempDir) -> Arc<dyn Store> {
+    FjallDatabase::open(directory.path(), CONFIG).unwrap().partition("partition").unwrap()
+}
+
+/// 16 KiB that cannot be compressed.
+fn content(key: u8) -> Change {
+    let next = |word: &u64| Some(word.wrapping_mul(0x5851_f42d_4c95_7f2d).wrapping_add(1));
+    let words = std::iter::successors(Some(u64::from(key)), next);
+    (vec![key], Some(words.map(|word| (word >> 56) as u8).take(16 << 10).collect()))
+}
+
+fn removal(key: u8) -> Change {
+    (vec![key], None)
+}
+
+fn keys(store: &dyn Store) -> Vec<u8> {
+    store.snapshot().range(Unbounded, Unbounded, false).flat_map(|pair| pair.unwrap().0).collect()
+}
+
+fn bytes_on_disk(path: &Path) -> u64 {
+    match fs::read_dir(path) {
+        Ok(entries) => entries.map(|entry| bytes_on_disk(&entry.unwrap().path())).sum(),
+        Err(_) => fs::metadata(path).map_or(0, |file| file.blocks() * 512),
+    }
+}
+
+#[test]
+fn values_that_are_removed_before_a_sync_reach_no_file() {
+    let directory = TempDir::new().unwrap();
+    let store = open(&directory);
+    store.write(vec![content(0)]).unwrap();
+    let first = store.snapshot();
+    for key in 1..=200 {
+        store.write(vec![content(key), removal(key - 1)]).unwrap();
+        assert!(!store.wants_sync());
+    }
+    store.sync().unwrap();
+    assert!(bytes_on_disk(directory.path()) < 256 << 10);
+    assert_eq!(keys(&*store), [200]);
+    let seen: Vec<_> = first.range(Unbounded, Unbounded, true).map(Result::unwrap).collect();
+    assert_eq!(seen, [(vec![0], content(0).1.unwrap())]);
+}
+
+#[test]
+fn a_full_buffer_asks_for_a_sync_and_later_syncs_itself() {
+    let directory = TempDir::new().unwrap();
+    let store = open(&directory);
+    store.write((0..90).map(content).collect()).unwrap();
+    assert!(store.wants_sync() && store.size() == 0);
+    store.write((90..130).map(content).collect()).unwrap();
+    assert!(!store.wants_sync() && store.size() > 2 << 20);
+}
+
+#[test]
+fn a_compaction_gives_the_space_of_removed_values_back() {
+    let directory = TempDir::new().unwrap();
+    let store = open(&directory);
+    store.write((0..64).map(content).collect()).unwrap();
+    store.sync().unwrap();
+    store.write((1..64).map(removal).collect()).unwrap();
+    store.compact().unwrap();
+    assert!(bytes_on_disk(directory.path()) < 256 << 10);
+    drop(store);
+    assert_eq!(keys(&*open(&directory)), [0]);
+}
+
+#[test]
+fn the_journal_does_not_bring_back_a_key_that_a_table_has_removed() {
+    let directory = TempDir::new().unwrap();
+    let store = open(&directory);
+    for batch in [vec![(vec![1], Some(vec![1]))], vec![removal(1), content(2)], vec![removal(2)]] {
+        store.write(batch).unwrap();
+        store.sync().unwrap();
+    }
+    store.compact().unwrap();
+    drop(store);
+    let store = open(&directory);
+    assert_eq!(keys(&*store), []);
+    assert_eq!(store.snapshot().get(RESERVED_KEY).unwrap(), None);
+    store.write(vec![(RESERVED_KEY.to_vec(), None)]).expect_err("the key is the store's own");
+}
+
+#[test]
+fn a_sync_beside_a_writer_hides_no_batch_and_no_removal() {
+    let directory = TempDir::new().unwrap();
+    let store = open(&directory);
+    std::thread::scope(|scope| {
+        let writer = scope.spawn(|| {
+            for key in 1..=200 {
+                let added = if key % 2 == 0 { content(key) } else { (vec![key], Some(vec![])) };
+                store.write(vec![added, removal(key - 1)]).unwrap();
+                assert_eq!(keys(&*store), [key]);
+            }
+        });
+        while !writer.is_finished() {
+            store.sync().unwrap();
+        }
+    });
+    drop(store);
+    assert_eq!(keys(&*open(&directory)), [200]);
+}
+
+#[test]
+fn a_store_whose_sync_failed_is_read_and_takes_no_more() {
+    let directory = TempDir::new().unwrap();
+    let store = open(&directory);
+    store.write(vec![content(1)]).unwrap();
+    let tables = directory.path().join("keyspaces/1/tables");
+    fs::remove_dir(&tables).unwrap();
+    store.sync().expect_err("no table can be created");
+    fs::create_dir(&tables).unwrap();
+    store.sync().expect_err("a failed sync is not repeated");
+    store.write(vec![content(2)]).expect_err("it could never be synced");
+    assert_eq!(keys(&*store), [1]);
+}
