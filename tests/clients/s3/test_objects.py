@@ -81,7 +81,7 @@ def test_one_of_many_creations_wins(main, bucket, key, versions):
 
 
 def test_a_small_upload_to_a_frozen_bucket_is_refused_before_the_body(store, main, bucket):
-    store.cairn("container", "freeze", bucket, "--account", "main")
+    store.cairn("container", "set", bucket, "--frozen", "--account", "main")
 
     def is_refused():
         with main.request("PUT", f"/{bucket}/key", b"x", {"expect": "100-continue"}).open() as socket:
