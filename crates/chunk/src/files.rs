@@ -119,7 +119,7 @@ impl Engine for FileEngine {
         let name = *name;
         let temporary = self.run(move |shared| {
             shared.check_new(&name)?;
-            shared.check_space(bytes.unwrap_or(0))?;
+            shared.check_space(&name, bytes.unwrap_or(0))?;
             Temporary::create(shared)
         });
         Ok(Box::new(FileWriter::new(name, temporary.await?)))

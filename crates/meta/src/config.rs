@@ -57,8 +57,7 @@ impl Config {
     /// times, so larger ones pay only on fast disks.
     pub const DEFAULT_SMALL_BYTES: u64 = 16 * 1024;
 
-    /// The default and the bound of [`Self::pack_grace`]. The chunks must be gone while the pack's id
-    /// is still barred, which lasts three days.
+    /// The default and the bound of [`Self::pack_grace`].
     pub const MAX_PACK_GRACE: Duration = Duration::from_secs(2 * 24 * 3600);
 
     /// Defaults for a node with this data directory, reached at `address`, alone.

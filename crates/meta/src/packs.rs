@@ -7,7 +7,7 @@ mod door;
 mod placing;
 
 pub use door::Door;
-pub use placing::Placing;
+pub use placing::{Placing, Purpose};
 pub use state::{
     Move, SmallVersion,
     read::{PackUse, SmallContent, SmallSource, StoredPack, WaitingContent},
@@ -17,8 +17,8 @@ use crate::node::Node;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use model::{
-    AccountName, ContainerId, ContainerName, Error, ErrorKind, ObjectName, PartitionId, PolicyName,
-    Version,
+    AccountName, ContainerId, ContainerName, Error, ErrorKind, Liveness, ObjectName, PartitionId,
+    PolicyName, Version, Volume,
 };
 use parking_lot::Mutex;
 use proto::v1;
@@ -89,6 +89,15 @@ impl Node {
         let failures = self.0.packs.failures.lock();
         let each_once: BTreeMap<_, _> = failures.values().flatten().cloned().collect();
         each_once.into_iter().collect()
+    }
+
+    /// Whether writes are refused for want of room that deleted chunks would give. A low metadata disk
+    /// counts only if a volume is about as low: the two may share a disk, and then no volume gets full.
+    pub(crate) fn volumes_are_full(&self) -> bool {
+        let Ok(map) = self.0.registry.map() else { return false };
+        let low = self.0.config.reserve_bytes.saturating_mul(2);
+        let is_low = |it: &Volume| it.liveness == Liveness::Up && it.free < low;
+        map.is_full() || (self.0.room.is_low() && map.volumes.iter().any(is_low))
     }
 
     /// Reads a packed content for a user, as [`Packing::read`].

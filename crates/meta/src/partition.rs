@@ -20,7 +20,7 @@ use tokio::sync::{
     mpsc::{self, error::SendTimeoutError},
     oneshot, watch,
 };
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 
 /// How long a command may wait for its quorum, and a read for its round.
 pub const DEADLINE: Duration = Duration::from_secs(10);
@@ -206,22 +206,7 @@ impl Partition {
         let entry = EncodedEntry(Bytes::from(entry.encode(level)?));
         let (answer, answered) = oneshot::channel();
         let pending = Pending { entry, time, level, depends_on_expiry, has_content, parts, answer };
-        match self.0.proposals.send(pending, DEADLINE).await {
-            Ok(()) => {}
-            Err(SendTimeoutError::Closed(_)) => return Err(stopped()),
-            Err(SendTimeoutError::Timeout(_)) => {
-                let message = format!(
-                    "partition {}: too many commands wait for a quorum of its replicas",
-                    self.0.id
-                );
-                return Err(Error::unavailable(message).into());
-            }
-        }
-        match timeout(DEADLINE, answered).await {
-            Ok(Ok(reply)) => Ok(reply??),
-            Ok(Err(_)) => Err(unknown("the partition stopped before it answered")),
-            Err(_) => Err(unknown("no quorum of the partition's replicas answered in time")),
-        }
+        hand_over(self.0.id, &self.0.proposals, pending, answered).await
     }
 
     /// Waits for an answer of consensus until it comes, or this node's disk hangs and others can
@@ -349,5 +334,66 @@ fn refuse_read(error: RaftError<u64, CheckIsLeaderError<u64, openraft::BasicNode
             format!("the partition has stopped: {fatal}"),
         )
         .into(),
+    }
+}
+
+/// Queues a command and waits for its answer, both within one [`DEADLINE`]. A command that is still
+/// queued then never enters the log: the bound on the age of small contents relies on that.
+async fn hand_over(
+    id: PartitionId,
+    entrance: &Entrance,
+    pending: Pending,
+    answered: oneshot::Receiver<Result<state::Reply, Refusal>>,
+) -> Result<state::Answer, Refusal> {
+    let deadline = Instant::now() + DEADLINE;
+    match entrance.send(pending, DEADLINE).await {
+        Ok(()) => {}
+        Err(SendTimeoutError::Closed(_)) => return Err(stopped()),
+        Err(SendTimeoutError::Timeout(_)) => {
+            let message =
+                format!("partition {id}: too many commands wait for a quorum of its replicas");
+            return Err(Error::unavailable(message).into());
+        }
+    }
+    match timeout_at(deadline, answered).await {
+        Ok(Ok(reply)) => Ok(reply??),
+        Ok(Err(_)) => Err(unknown("the partition stopped before it answered")),
+        Err(_) => Err(unknown("no quorum of the partition's replicas answered in time")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_wait_for_room_in_the_queue_counts_against_the_deadline() {
+        let command = || {
+            let (answer, answered) = oneshot::channel();
+            let (entry, depends_on_expiry, has_content) = (EncodedEntry(Bytes::new()), false, true);
+            (
+                Pending {
+                    entry,
+                    time: 0,
+                    level: 0,
+                    depends_on_expiry,
+                    has_content,
+                    parts: 0,
+                    answer,
+                },
+                answered,
+            )
+        };
+        let (entrance, mut lanes) = Lanes::new();
+        while entrance.send(command().0, DEADLINE).await.is_ok() {}
+        let (start, (pending, answered)) = (Instant::now(), command());
+        let (outcome, _) =
+            tokio::join!(hand_over(PartitionId(1), &entrance, pending, answered), async {
+                tokio::time::sleep(DEADLINE / 2).await;
+                lanes.take(1)
+            });
+        assert!(outcome.is_err());
+        assert_eq!((start.elapsed(), lanes.waiting()), (DEADLINE, 1));
+        assert!(lanes.take(1).is_empty());
     }
 }

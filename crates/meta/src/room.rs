@@ -103,8 +103,13 @@ impl Room {
     /// # Errors
     /// [`ErrorKind::Exhausted`].
     pub async fn check(&self) -> Result<(), Error> {
+        self.check_after(0).await
+    }
+
+    /// As [`Self::check`], once `bytes` more are on the disk.
+    pub async fn check_after(&self, bytes: u64) -> Result<(), Error> {
         match timeout(PATIENCE, self.look_within(FRESH)).await {
-            Ok(Ok(room)) if room.free < self.last_bytes() => Err(self.exhausted(
+            Ok(Ok(room)) if room.free < self.last_bytes() + bytes => Err(self.exhausted(
                 "full: it takes no changes, not even deletes, until something else is removed from \
                  the file system of",
             )),

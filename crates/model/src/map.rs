@@ -172,9 +172,13 @@ impl ClusterMap {
     /// Whether the default policy cannot be written because volumes are full. The store then takes
     /// only deletes.
     pub fn is_full(&self) -> bool {
+        self.lacks_room_on(self.policy(&self.default_policy).map_or(1, |p| p.method.quorum()))
+    }
+
+    /// Whether fewer than `needed` volumes take chunks, only because some are full.
+    pub fn lacks_room_on(&self, needed: usize) -> bool {
         let count = |is: fn(&Volume) -> bool| self.volumes.iter().filter(|v| is(v)).count();
         let (take, full) = (count(Volume::takes_chunks), count(Volume::is_full));
-        let needed = self.policy(&self.default_policy).map_or(1, |p| p.method.quorum());
         take < needed && take + full >= needed
     }
 

@@ -68,6 +68,31 @@ impl<'de> Deserialize<'de> for SmallBytes {
     }
 }
 
+/// The end of a pack's id. The bytes behind the slot stay random: they choose a chunk's directory.
+const PACK_MARK: &[u8] = b"\xffpack\x00";
+
+/// The end of the id of a pack that makes room.
+const ROOM_MARK: &[u8] = b"\xffpack\x01";
+
+impl BlobId {
+    /// The id of a pack, made of the first ten bytes of this one. See also [`Self::makes_room`].
+    pub fn for_pack(mut self, makes_room: bool) -> Self {
+        self.0[10..].copy_from_slice(if makes_room { ROOM_MARK } else { PACK_MARK });
+        self
+    }
+
+    /// Whether it is the id of a pack. No user gets a capability for one.
+    pub fn is_pack(&self) -> bool {
+        self.0.ends_with(PACK_MARK) || self.makes_room()
+    }
+
+    /// Whether it is the id of a pack that replaces sparse ones in a full store. Its chunks may take
+    /// half of a volume's reserve.
+    pub fn makes_room(&self) -> bool {
+        self.0.ends_with(ROOM_MARK)
+    }
+}
+
 impl ContainerId {
     /// Stands for the container in records about the packs of a slot. It is routed as they are, and no
     /// name has it as its hash, so no user has rights to it.

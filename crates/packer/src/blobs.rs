@@ -7,7 +7,7 @@ use client::{
     pack::{BlobReader, NewBlob, WrittenBlob},
 };
 use meta::packs::{Door, Placing, SmallContent};
-use model::{Error, ErrorKind, Extent, ObjectName, SmallPlace, Subject};
+use model::{Error, ErrorKind, Extent, ObjectName, Policy, PolicyName, SmallPlace, Subject};
 use std::ops::Range;
 
 /// The blobs of one partition.
@@ -17,6 +17,11 @@ pub(crate) struct Blobs {
 }
 
 impl Blobs {
+    /// The policy that waiting contents get now, in the form of [`policy_of`].
+    pub(crate) fn present_policy(&self, name: &PolicyName) -> Result<Policy, Error> {
+        Ok(Policy { small: None, ..self.door.policy(name)? })
+    }
+
     /// Writes a blob in the slot of `first`, reads it back, and finds each part at its offset. Without
     /// `object` it is a pack.
     pub(crate) async fn write(
@@ -78,6 +83,12 @@ impl Blobs {
     fn open(&self, extent: &Extent, range: Range<u64>) -> Result<BlobReader, Error> {
         BlobReader::open(&self.client, extent, self.door.volumes(extent)?, range)
     }
+}
+
+/// The policy as it was defined when a pack was written. The pack's contents keep it wherever they move.
+pub(crate) fn policy_of(pack: &Extent) -> Policy {
+    let Extent { method, chunk_blocks, .. } = *pack;
+    Policy { name: pack.policy.clone(), method, chunk_blocks, small: None }
 }
 
 fn offset(content: &SmallContent) -> Result<u64, Error> {

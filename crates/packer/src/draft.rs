@@ -45,6 +45,10 @@ impl Draft {
         self.weight == 0 || self.weight + contents.iter().map(weight).sum::<u64>() <= pack_bytes
     }
 
+    pub(crate) fn weight(&self) -> u64 {
+        self.weight
+    }
+
     pub(crate) fn contents(&self) -> &[(u64, SmallContent)] {
         &self.contents
     }

@@ -1,8 +1,13 @@
 //! Making one pack: gather, write, read back, store.
 
-use crate::{Config, blobs::Blobs, draft::Draft};
-use meta::packs::{Door, Move, SmallContent};
-use model::{BlobId, Error, Extent, PolicyName, SmallPlace};
+use crate::{
+    Config,
+    blobs::Blobs,
+    draft::Draft,
+    wear::{self, Due},
+};
+use meta::packs::{Door, Move, Purpose, SmallContent, StoredPack};
+use model::{BlobId, Error, Extent, Policy, SmallPlace};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -14,14 +19,29 @@ const READ_AT_ONCE: usize = 32;
 
 /// The sources of a new pack.
 pub(crate) struct Job {
-    pub(crate) policy: PolicyName,
+    /// The definition that all its packs were written with.
+    pub(crate) policy: Policy,
+    pub(crate) purpose: Purpose,
     /// The numbers of waiting contents.
     pub(crate) waiting: Vec<u64>,
     /// Packs to empty. One that cannot be read or does not fit is left to a later review.
     pub(crate) packs: Vec<BlobId>,
+    /// Thin packs, smallest first. Each joins only if as much was gathered before it.
+    pub(crate) thin: Vec<BlobId>,
+}
+
+impl From<Due> for Job {
+    fn from(Due { policy, packs, weight, makes_room }: Due) -> Self {
+        let purpose = if makes_room { Purpose::MakeRoom { bytes: weight } } else { Purpose::Pack };
+        Self { policy, purpose, waiting: Vec::new(), packs, thin: Vec::new() }
+    }
 }
 
 impl Job {
+    pub(crate) fn of_waiting(policy: Policy, waiting: Vec<u64>) -> Self {
+        Self { policy, purpose: Purpose::Pack, waiting, packs: Vec::new(), thin: Vec::new() }
+    }
+
     /// Answers the new pack, unless no content was left for it. After a success none of the job's contents
     /// waits, except damaged ones.
     pub(crate) async fn run(
@@ -29,7 +49,7 @@ impl Job {
         blobs: &Blobs,
         config: &Config,
     ) -> Result<Option<BlobId>, Error> {
-        let placing = blobs.door.begin(&self.policy).await?;
+        let placing = blobs.door.begin(self.policy.clone(), self.purpose).await?;
         let mut draft = self.gather(blobs, config).await?;
         let parts = draft.take_parts()?;
         let Some((_, first)) = draft.contents().first() else { return Ok(None) };
@@ -54,9 +74,13 @@ impl Job {
             tokio::task::yield_now().await;
         }
         let began = Instant::now();
-        for pack in &self.packs {
-            if let Err(error) = add_pack(&mut draft, blobs, config, pack).await {
-                tracing::warn!(%pack, %error, "a worn pack cannot be read: it is emptied later");
+        for id in self.packs.iter().chain(&self.thin) {
+            let Some(pack) = blobs.door.pack(id)? else { continue };
+            if self.thin.contains(id) && wear::weight(&pack) > draft.weight() {
+                continue;
+            }
+            if let Err(error) = add_pack(&mut draft, blobs, config, &pack).await {
+                tracing::warn!(pack = %id, %error, "a worn pack cannot be read: it is emptied later");
             }
             if began.elapsed() >= READING {
                 break;
@@ -70,10 +94,9 @@ async fn add_pack(
     draft: &mut Draft,
     blobs: &Blobs,
     config: &Config,
-    id: &BlobId,
+    pack: &StoredPack,
 ) -> Result<(), Error> {
-    let Some(pack) = blobs.door.pack(id)? else { return Ok(()) };
-    let contents = blobs.door.pack_contents(id)?;
+    let contents = blobs.door.pack_contents(&pack.extent.blob)?;
     if draft.has_room(&contents, config.pack_bytes) {
         let bytes = blobs.read(&pack.extent, &contents).await?;
         contents.into_iter().zip(bytes).for_each(|(content, bytes)| draft.add(content, bytes));

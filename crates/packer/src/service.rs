@@ -1,10 +1,10 @@
 //! The packer's work for callers of the node.
 
-use crate::blobs::{Blobs, check_hash};
+use crate::blobs::{Blobs, check_hash, policy_of};
 use bytes::Bytes;
 use client::Client;
 use futures::future::BoxFuture;
-use meta::packs::{Door, Packing, SmallContent, SmallSource};
+use meta::packs::{Door, Packing, Purpose, SmallContent, SmallSource};
 use model::{AccountName, ContainerName, Error};
 use proto::v1;
 use std::sync::Arc;
@@ -62,11 +62,15 @@ async fn unpack(blobs: &Blobs, asked: &SmallContent) -> Result<(), Error> {
     let (door, at) = (&blobs.door, &asked.at);
     // It may have been moved while the call waited for its lane.
     let Some(content) = door.content(&at.container, &at.object, at.version)? else { return Ok(()) };
-    let placing = door.begin(&content.policy).await?;
-    let bytes = match door.source(content.at.place)? {
-        None => return Ok(()),
-        Some(SmallSource::Waiting { bytes, .. }) => bytes.0,
-        Some(SmallSource::Packed { extent, .. }) => {
+    let Some(source) = door.source(content.at.place)? else { return Ok(()) };
+    let policy = match &source {
+        SmallSource::Waiting { .. } => blobs.present_policy(&content.policy)?,
+        SmallSource::Packed { extent, .. } => policy_of(extent),
+    };
+    let placing = door.begin(policy, Purpose::Unpack).await?;
+    let bytes = match source {
+        SmallSource::Waiting { bytes, .. } => bytes.0,
+        SmallSource::Packed { extent, .. } => {
             match blobs.read(&extent, std::slice::from_ref(&content)).await {
                 Err(_) if door.pack(&extent.blob)?.is_none_or(|now| now.extent != extent) => {
                     return Ok(());

@@ -9,6 +9,7 @@ use crate::{
     wear::Wear,
 };
 use futures::future::join_all;
+use meta::packs::Purpose;
 use model::{BlobId, Error};
 use std::{sync::Arc, time::Duration};
 use tokio::sync::Semaphore;
@@ -78,7 +79,7 @@ impl Worker {
         self.catch_up().await?;
         while let Some(batch) = self.backlog.batches(&self.config, END_OF_TIME, 1).pop() {
             let Batch { policy, numbers, .. } = batch;
-            self.run(vec![Job { policy, waiting: numbers, packs: Vec::new() }]).await?;
+            self.run(vec![Job::of_waiting(self.blobs.present_policy(&policy)?, numbers)]).await?;
         }
         Ok(())
     }
@@ -88,8 +89,8 @@ impl Worker {
         self.reviewed = None;
         loop {
             self.review(END_OF_TIME)?;
-            while let Some((policy, packs, _)) = self.wear.take_due(&self.config) {
-                self.run(vec![Job { policy, waiting: Vec::new(), packs }]).await?;
+            while let Some(due) = self.wear.take_due(&self.config) {
+                self.run(vec![due.into()]).await?;
             }
             if self.reviewed.is_none() {
                 return Ok(());
@@ -134,15 +135,27 @@ impl Worker {
         }
         let (config, mut jobs) = (&self.config, Vec::new());
         for Batch { policy, numbers, weight } in self.backlog.batches(config, now, PACKS_AT_ONCE) {
+            let mut job = match self.blobs.present_policy(&policy) {
+                Ok(policy) => Job::of_waiting(policy, numbers),
+                // The map of a new leader may lag.
+                Err(error) => {
+                    self.backlog.failed(&policy, now, error.to_string());
+                    self.blobs.door.set_failures(self.backlog.failures());
+                    continue;
+                }
+            };
             // Merging the packs of a steady stream would write its bytes twice to save a hundredth.
-            let merges = weight < config.early_bytes;
-            let packs =
-                if merges { self.wear.take_thin(config, &policy, weight) } else { Vec::new() };
-            jobs.push(Job { policy, waiting: numbers, packs });
+            if weight < config.early_bytes {
+                job.thin = self.wear.take_thin(config, &job.policy, weight);
+            }
+            jobs.push(job);
         }
-        if let Some((policy, mut packs, weight)) = self.wear.take_due(config) {
-            packs.extend(self.wear.take_thin(config, &policy, weight));
-            jobs.push(Job { policy, waiting: Vec::new(), packs });
+        if let Some(due) = self.wear.take_due(config) {
+            let thin = match due.makes_room {
+                true => Vec::new(),
+                false => self.wear.take_thin(config, &due.policy, due.weight),
+            };
+            jobs.push(Job { thin, ..due.into() });
         }
         Ok(jobs)
     }
@@ -152,7 +165,9 @@ impl Worker {
         let page = self.blobs.door.worn_packs(self.reviewed, REVIEWED)?;
         let last = page.get(REVIEWED - 1).map(|pack| pack.extent.blob);
         self.wear.forget_thin(self.reviewed, last);
-        page.iter().for_each(|pack| self.wear.note(&self.config, pack, now));
+        for pack in &page {
+            self.wear.note(&self.config, pack, now, self.blobs.door.lacks_room(pack.extent.method));
+        }
         self.reviewed = last;
         Ok(())
     }
@@ -173,32 +188,34 @@ impl Worker {
     }
 
     async fn in_turn(&self, job: &Job) -> Result<Option<BlobId>, Error> {
-        let _turn = self.turns.acquire().await;
+        // A node writes one pack at a time into the reserve.
+        let turns = if job.purpose == Purpose::Pack { 1 } else { PACKS_AT_ONCE as u32 };
+        let _turns = self.turns.acquire_many(turns).await;
         job.run(&self.blobs, &self.config).await
     }
 
     fn done(&mut self, job: &Job, pack: Option<BlobId>) -> Result<(), Error> {
         if !job.waiting.is_empty() {
-            self.backlog.packed(&job.policy, &job.waiting);
+            self.backlog.packed(&job.policy.name, &job.waiting);
         }
         if let Some(id) = pack
             && let Some(pack) = self.blobs.door.pack(&id)?
         {
             // Only a review makes it due: it would be rewritten again and again while it is deleted.
-            self.wear.note(&self.config, &pack, 0);
+            self.wear.note(&self.config, &pack, 0, false);
         }
         Ok(())
     }
 
     fn failed(&mut self, job: &Job, error: Error) -> Error {
-        let (door, policy) = (&self.blobs.door, &job.policy);
+        let (door, policy) = (&self.blobs.door, &job.policy.name);
         metrics::counter!("cairn_pack_failures_total").increment(1);
         tracing::warn!(
             partition = %door.id(), %policy, %error,
             "a pack failed: its contents stay readable, and are packed later"
         );
         if job.waiting.is_empty() {
-            self.wear.postpone(policy);
+            self.wear.postpone(&job.policy);
             self.review_at = after(door.now(), self.config.review_every);
         } else {
             self.backlog.failed(policy, door.now(), error.to_string());

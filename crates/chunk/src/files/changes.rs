@@ -40,13 +40,13 @@ impl Shared {
     }
 
     /// Refuses to begin what the reserve does not allow. A race with others may take a little
-    /// of the reserve, which is what it is for.
-    pub(super) fn check_space(&self, bytes: u64) -> Result<(), VolumeError> {
+    /// of the reserve, which is what it is for. A pack that makes room may take half of it.
+    pub(super) fn check_space(&self, name: &ChunkName, bytes: u64) -> Result<(), VolumeError> {
         let Space { total, free, read_only } = self.space()?;
         if read_only {
             return Err(VolumeError::ReadOnly { path: self.root() });
         }
-        let reserve = self.health.reserve(total);
+        let reserve = self.health.reserve(total) / if name.blob.makes_room() { 2 } else { 1 };
         if free.saturating_sub(bytes) < reserve {
             self.health.note_full();
             return Err(VolumeError::Full { path: self.root(), free, reserve });
@@ -115,7 +115,7 @@ impl Shared {
     }
 
     fn copy(self: &Arc<Self>, source: &FileReader, to: &ChunkName) -> Result<u64, VolumeError> {
-        self.check_space(source.bytes())?;
+        self.check_space(to, source.bytes())?;
         let mut temporary = Temporary::create(self)?;
         let mut at = 0;
         while at < source.bytes() {

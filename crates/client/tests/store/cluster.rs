@@ -1,5 +1,6 @@
 //! A whole store in this process: a metadata node and a chunk server on a loopback socket.
 
+use crate::volume_disk::VolumeDisk;
 use async_trait::async_trait;
 use cairn_client::{
     AccountName, Client, Connect, ContainerName, InContainer, LocalConnector, ObjectEntry,
@@ -41,6 +42,7 @@ pub struct Cluster {
     pub address: String,
     pub node: Node,
     pub packer: Option<packer::Handle>,
+    pub disk: Arc<VolumeDisk>,
     dir: tempfile::TempDir,
     server: ChunkServer,
     stop: CancellationToken,
@@ -140,7 +142,8 @@ impl Cluster {
             stores: Arc::new(InMemory),
         };
         let (node, _) = Node::open(config, seams, keys.clone()).await.unwrap();
-        let server = open_volumes(dir.path(), &address).await;
+        let disk = Arc::new(VolumeDisk::default());
+        let server = open_volumes(dir.path(), &address, disk.clone()).await;
 
         let pool = transport::HttpPool::new(connector.clone(), &key);
         let routes = Services::routes(node.clone()).add_service(server.grpc_service(pool));
@@ -173,7 +176,8 @@ impl Cluster {
             handle
         });
         let client = daemon().connect().await.unwrap();
-        let cluster = Self { client, channel, address, node, packer, dir, server, stop, work };
+        let cluster =
+            Self { client, channel, address, node, packer, disk, dir, server, stop, work };
         cluster.wait_for_volumes().await;
         cluster
     }
@@ -259,7 +263,7 @@ fn volume_path(dir: &Path, n: u32) -> PathBuf {
 }
 
 /// Volumes with few directories: making them is most of the start.
-async fn open_volumes(dir: &Path, address: &str) -> ChunkServer {
+async fn open_volumes(dir: &Path, address: &str, disk: Arc<VolumeDisk>) -> ChunkServer {
     let volume = |n| {
         let path = volume_path(dir, n);
         let identity = Identity {
@@ -283,7 +287,7 @@ async fn open_volumes(dir: &Path, address: &str) -> ChunkServer {
         reserve_bytes: None,
         format: false,
     };
-    ChunkServer::open(config, Arc::new(disk::OsDisk)).await.unwrap()
+    ChunkServer::open(config, disk).await.unwrap()
 }
 
 /// State stores that live as long as the node.

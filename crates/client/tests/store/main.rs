@@ -26,3 +26,4 @@ mod snapshots;
 mod tables;
 mod truncates;
 mod uploads;
+mod volume_disk;

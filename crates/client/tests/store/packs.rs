@@ -1,6 +1,8 @@
 //! The packer: packing, emptying, unpacking, and its failures.
 
 mod blobs;
+mod ids;
+mod rewrites;
 
 use crate::cluster::{Cluster, content, object, patient, policy, stones, wait_for};
 use bytes::Bytes;

@@ -1,14 +1,15 @@
 //! The small contents and packs of one partition.
 
-use super::Placing;
+use super::{Placing, Purpose};
 use crate::{
     node::Node,
     partition::{Partition, Refusal},
     service::prepare::references,
+    worker::deletion::SHORT_GRACE,
 };
 use model::{
-    BlobId, ContainerId, Error, ErrorKind, Extent, ObjectName, PartitionId, PolicyName, SmallPlace,
-    Version,
+    BlobId, ContainerId, Error, ErrorKind, Extent, Method, ObjectName, PartitionId, Policy,
+    PolicyName, SmallPlace, Version,
 };
 use proto::v1;
 use state::{
@@ -118,17 +119,35 @@ impl Door {
         references(&map, extent.chunks().map(|(volume, _)| volume))
     }
 
+    /// The present definition of a policy.
+    pub fn policy(&self, name: &PolicyName) -> Result<Policy, Error> {
+        self.node.0.registry.map()?.policy(name).cloned()
+    }
+
+    /// Whether the volumes are too full for the default policy, or for a method.
+    pub fn lacks_room(&self, method: Method) -> bool {
+        let map = self.node.0.registry.map();
+        self.node.volumes_are_full() || map.is_ok_and(|map| map.lacks_room_on(method.quorum()))
+    }
+
     /// Begins a blob of a policy.
     ///
     /// # Errors
     /// The volumes could not take it, or the partition could not store it. Packing makes room, so it
     /// goes on while the metadata disk is below its reserve.
-    pub async fn begin(&self, policy: &PolicyName) -> Result<Placing, Error> {
+    pub async fn begin(&self, policy: Policy, purpose: Purpose) -> Result<Placing, Error> {
         self.node.0.standing.check_log()?;
-        self.node.0.room.check().await?;
+        // The volumes' reserve may be on this node's disk, which must still take the commands.
+        let of_reserve = match purpose {
+            Purpose::MakeRoom { bytes } => {
+                bytes * policy.method.width() as u64 / policy.method.data() as u64
+            }
+            Purpose::Unpack | Purpose::Pack => 0,
+        };
+        self.node.0.room.check_after(of_reserve).await?;
         let view = self.partition.read().await.map_err(|it| self.refused(it))?;
         let log_time = read::status(&*view).map_err(unreadable)?.log_time;
-        Placing::new(&self.node, policy, log_time.max(self.now()))
+        Placing::new(&self.node, policy, purpose, log_time.max(self.now()))
     }
 
     /// Moves contents into a pack whose chunks are durable, and answers how many were still in their
@@ -143,7 +162,9 @@ impl Door {
         moves: &[Move],
     ) -> Result<usize, Error> {
         let mut moved = 0;
-        for piece in StorePack::split(extent, content_bytes, moves.iter().cloned(), self.grace()) {
+        for piece in
+            StorePack::split(extent, content_bytes, moves.iter().cloned(), self.grace(extent.blob))
+        {
             match self.propose(Command::StorePack(Box::new(piece))).await {
                 Ok(Answer::Moved { contents, .. }) => moved += contents as usize,
                 Ok(_) => {
@@ -165,7 +186,7 @@ impl Door {
         content: &SmallContent,
         extent: Extent,
     ) -> Result<bool, Error> {
-        let (from, delete_grace) = (content.at.clone(), self.grace());
+        let (from, delete_grace) = (content.at.clone(), self.grace(extent.blob));
         let unpack = Unpack { from, extent, delete_grace, reserved: None };
         match self.propose(Command::Unpack(Box::new(unpack))).await {
             Err(error) if error.kind == ErrorKind::Conflict => Ok(false),
@@ -179,8 +200,10 @@ impl Door {
         self.node.0.packs.failures.lock().insert(self.id(), failures);
     }
 
-    fn grace(&self) -> u64 {
-        self.node.0.config.bounded_pack_grace().as_micros() as u64
+    /// How long the packs stay whose contents move into a blob.
+    fn grace(&self, into: BlobId) -> u64 {
+        let grace = self.node.0.config.bounded_pack_grace();
+        (if into.makes_room() { grace.min(SHORT_GRACE) } else { grace }).as_micros() as u64
     }
 
     fn read<T>(&self, read: impl FnOnce(&dyn Read) -> Result<T, Failure>) -> Result<T, Error> {

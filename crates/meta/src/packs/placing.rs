@@ -5,28 +5,67 @@ use crate::{
     node::Node,
     service::prepare::{all_volumes, placement_to, references},
 };
-use model::{BlobId, Error, Policy, PolicyName, Slot, VolumeId, WriteId};
+use model::{BlobId, ClusterMap, Error, Policy, Slot, VolumeId, WriteId};
 use proto::v1;
+use std::sync::Arc;
 
-/// Places the metachunks of one blob. It keeps to the policy as that was at its start.
+/// The kind of blob that the packer writes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Purpose {
+    /// The chunks of one content.
+    Unpack,
+    /// A pack.
+    Pack,
+    /// A pack that replaces sparse ones in a full store. Full volumes take it into their reserve, and
+    /// the old packs go within seconds.
+    MakeRoom {
+        /// Its expected length.
+        bytes: u64,
+    },
+}
+
+/// Places the metachunks of one blob.
 pub struct Placing {
     services: Services,
     policy: Policy,
+    purpose: Purpose,
     write: WriteId,
-    /// The blob's id behind the slot.
+    /// For the blob's id.
     random: [u8; 14],
 }
 
 impl Placing {
     /// Fails if the volumes cannot take a metachunk of the policy now.
-    pub(super) fn new(node: &Node, policy: &PolicyName, log_time: u64) -> Result<Self, Error> {
-        let (services, map) = (Services(node.clone()), node.0.registry.map()?);
-        let policy = map.policy(policy)?.clone();
-        services.place(&map, &policy, &[])?;
-        let seams = &node.0.seams;
+    pub(super) fn new(
+        node: &Node,
+        policy: Policy,
+        purpose: Purpose,
+        log_time: u64,
+    ) -> Result<Self, Error> {
+        let (services, seams) = (Services(node.clone()), &node.0.seams);
         let write =
             WriteId::new(node.mint_time(log_time)? / 1000, u16::from_le_bytes(seams.bytes()));
-        Ok(Self { services, policy, write, random: seams.bytes() })
+        let placing = Self { services, policy, purpose, write, random: seams.bytes() };
+        placing.services.place(&*placing.map()?, &placing.policy, &[])?;
+        Ok(placing)
+    }
+
+    fn map(&self) -> Result<Arc<ClusterMap>, Error> {
+        let mut map = self.services.0.0.registry.map()?;
+        if let Purpose::MakeRoom { .. } = self.purpose {
+            let volumes = Arc::make_mut(&mut map).volumes.iter_mut();
+            volumes.filter(|it| it.is_full() && it.trouble.is_none()).for_each(|it| it.score = 1);
+        }
+        Ok(map)
+    }
+
+    fn blob(&self, slot: Slot) -> BlobId {
+        let blob = BlobId::new(slot, self.random);
+        match self.purpose {
+            Purpose::Unpack => blob,
+            Purpose::Pack => blob.for_pack(false),
+            Purpose::MakeRoom { .. } => blob.for_pack(true),
+        }
     }
 
     /// Places `count` metachunks of the blob in `slot`, as a prepare does but without capabilities.
@@ -36,12 +75,12 @@ impl Placing {
         count: u32,
         avoid: &[VolumeId],
     ) -> Result<v1::PrepareResponse, Error> {
-        let map = self.services.0.0.registry.map()?;
+        let map = self.map()?;
         let placements = (0..count).map(|_| self.services.place(&map, &self.policy, avoid));
         let placements = placements.collect::<Result<Vec<_>, _>>()?;
         let width = self.policy.method.width();
         Ok(v1::PrepareResponse {
-            blob: BlobId::new(slot, self.random).0.to_vec(),
+            blob: self.blob(slot).0.to_vec(),
             write: self.write.0,
             policy: Some(self.policy.clone().into()),
             volumes: references(&map, placements.iter().flat_map(all_volumes))?,

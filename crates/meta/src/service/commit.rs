@@ -29,7 +29,7 @@ impl Services {
         let command = Command::StagePage(Box::new(StagePage {
             container,
             incarnation: message.incarnation,
-            blob: BlobId::try_from(&message.blob[..])?,
+            blob: blob_from(&message.blob)?,
             method: message.chunk_method.parse()?,
             chunk_blocks: message.chunk_blocks,
             page: message.page,
@@ -53,7 +53,7 @@ impl Services {
             object: message.object.parse()?,
             mode: mode_from(message.mode)?,
             content,
-            blob: BlobId::try_from(&message.blob[..])?,
+            blob: blob_from(&message.blob)?,
             extents,
             size: message.size,
             hash: hash_from(message.hash)?,
@@ -79,7 +79,7 @@ impl Services {
         let partition = self.0.of_container(&container)?;
         let content = Content::Chunks {
             incarnation: message.incarnation,
-            blob: BlobId::try_from(&message.blob[..])?,
+            blob: blob_from(&message.blob)?,
             extents: self.extents_from(take(&mut message.extents))?,
         };
         let (request_id, first_sent) = (take(&mut message.request_id), message.first_sent);
@@ -123,10 +123,18 @@ impl Services {
         })))
     }
 
-    pub(super) async fn abort(&self, message: v1::AbortRequest) -> Result<v1::Empty, Refusal> {
+    pub(crate) async fn abort(
+        &self,
+        message: v1::AbortRequest,
+        is_daemon: bool,
+    ) -> Result<v1::Empty, Refusal> {
         let (_, _, container) = container_of(&message.account, &message.container)?;
         let partition = self.0.of_container(&container)?;
         let blob = BlobId::try_from(&message.blob[..])?;
+        // The packer aborts its own packs.
+        if !is_daemon {
+            no_pack(blob)?;
+        }
         if blob.slot() != container.slot() {
             return Err(Error::invalid("the blob was not prepared for this container").into());
         }
@@ -203,9 +211,26 @@ pub(super) fn mode_from(mode: i32) -> Result<CommitMode, Error> {
     }
 }
 
+/// The blob that a caller names as its own.
+pub(super) fn blob_from(bytes: &[u8]) -> Result<BlobId, Error> {
+    no_pack(bytes.try_into()?)
+}
+
+/// Refuses the id of a pack. The chunks of a removed pack may outlive its bar, and an object under
+/// its id would get capabilities for the contents of other accounts.
+pub(super) fn no_pack(blob: BlobId) -> Result<BlobId, Error> {
+    if blob.is_pack() {
+        return Err(Error::invalid(format!(
+            "blob {blob} is a pack: name a blob that was prepared"
+        )));
+    }
+    Ok(blob)
+}
+
 pub(super) fn extent_from(message: v1::NewExtent) -> Result<CommitExtent, Error> {
     let extent = message.extent.ok_or_else(|| Error::invalid("an extent is missing"))?;
     let extent = Extent::try_from(extent)?;
+    no_pack(extent.blob)?;
     match message.staged_rows {
         None => Ok(extent.into()),
         Some(_) if !extent.metachunks.is_empty() => {

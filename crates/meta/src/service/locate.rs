@@ -12,8 +12,9 @@ use state::{
     read::{self, SmallSource},
 };
 
-/// How often one call looks for a small content that is moved or replaced meanwhile.
-const LOOKS: usize = 4;
+/// How often one call unpacks or reads a small content that is moved or replaced meanwhile. A look
+/// at the version follows each try.
+const TRIES: usize = 4;
 
 impl Services {
     /// A version without its chunk table, also where its content was drained.
@@ -42,7 +43,7 @@ impl Services {
             );
         }
         let mut failed = None;
-        for _ in 0..LOOKS {
+        for tried in 0..=TRIES {
             let found = find(&*partition.read().await?, &id, &name, &message);
             let (object, source) = found.map_err(read_failed)?;
             let Some(source) = source else { return Ok(self.with_chunks(object)?) };
@@ -50,6 +51,9 @@ impl Services {
             // A failure counts only if the content is still at the place that failed.
             if let Some((_, error)) = failed.take().filter(|(at, _)| *at == place) {
                 return Err(Refusal::Failed(error));
+            }
+            if tried == TRIES {
+                break;
             }
             if !message.small {
                 let unpacked = Box::pin(self.0.unpack(id, &name, object.entry.version)).await;
@@ -89,15 +93,16 @@ impl Services {
 
     /// Gives the current version chunks of its own, if its content is small. A failure is
     /// *unavailable*: it is no verdict on an earlier try of the append.
-    pub(super) async fn unpack_for_append(
+    pub(crate) async fn unpack_for_append(
         &self,
         partition: &Partition,
         id: ContainerId,
         name: &ObjectName,
     ) -> Result<(), Refusal> {
-        for _ in 0..LOOKS {
+        for tried in 0..=TRIES {
             let found = read::small_content(&*partition.read().await?, &id, name, None);
             let version = match found {
+                Ok(Some(_)) if tried == TRIES => break,
                 Ok(Some(content)) => content.at.version,
                 Ok(None) | Err(Failure::Refused(_)) => return Ok(()),
                 Err(fatal) => return Err(read_failed(fatal)),

@@ -70,7 +70,7 @@ calls! {
     prepare: PrepareRequest => PrepareResponse with is_daemon;
     stage_page: StagePageRequest => Empty;
     commit: CommitRequest => CommitResponse;
-    abort: AbortRequest => Empty;
+    abort: AbortRequest => Empty with is_daemon;
     show_object: LocateRequest => Object;
     locate: LocateRequest => LocateResponse with is_daemon;
     resolve_content: ResolveContentRequest => ResolveContentResponse;

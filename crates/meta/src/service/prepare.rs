@@ -1,6 +1,6 @@
 //! Where the next metachunks of an upload go.
 
-use super::{Services, container_of, read_failed};
+use super::{Services, commit::blob_from, container_of, read_failed};
 use crate::partition::Refusal;
 use model::{
     BlobId, ClusterMap, ContainerId, DocumentKind, Error, ErrorKind, JobId, Method, ObjectName,
@@ -102,7 +102,7 @@ impl Services {
         let blob = match &message.blob[..] {
             [] => new_blob(),
             given => {
-                let blob = BlobId::try_from(given)?;
+                let blob = blob_from(given)?;
                 self.check_upload(&*view, &blob, &container, &message.upload)?;
                 blob
             }

@@ -1,9 +1,9 @@
 //! Snapshots of containers: what the job that makes one asks for.
 
-use super::{Services, container_of, mismatched, read_failed, sweep::flushed};
+use super::{Services, commit::blob_from, container_of, mismatched, read_failed, sweep::flushed};
 use crate::partition::Refusal;
 use model::{
-    BlobId, Container, ContainerId, Description, Error, JobId, ListQuery, ObjectEntry, Properties,
+    Container, ContainerId, Description, Error, JobId, ListQuery, ObjectEntry, Properties,
     Protection, UploadId, Version, VersionId,
 };
 use proto::{
@@ -75,7 +75,7 @@ impl Services {
             let extents = self.extents_from(take(&mut message.extents))?;
             ImportBody::Content {
                 content: entry.content,
-                blob: BlobId::try_from(&message.blob[..])?,
+                blob: blob_from(&message.blob)?,
                 size: entry.size,
                 hash: entry.hash,
                 md5: entry.md5,

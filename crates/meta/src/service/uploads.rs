@@ -2,7 +2,7 @@
 
 use super::{
     Services,
-    commit::{committed, mode_from},
+    commit::{committed, mode_from, no_pack},
     container_of, mismatched, read_failed,
 };
 use crate::partition::{Partition, Refusal};
@@ -89,7 +89,7 @@ impl Services {
             object,
             upload,
             number: part.number,
-            blob: part.blob,
+            blob: no_pack(part.blob)?,
             extent: self.extents_from(Vec::from_iter(message.extent))?.pop(),
             size: part.size,
             hash: part.hash,

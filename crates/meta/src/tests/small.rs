@@ -1,5 +1,6 @@
 //! Contents that come as bytes: the refusals, the bounds, and repetitions.
 
+mod packs;
 mod taker;
 
 use super::harness::data;

@@ -26,7 +26,7 @@ const REQUEST_CHUNKS: usize = 1000;
 
 /// How long deleted chunks stay for readers that are at them while the store is full. Later ones
 /// find them missing and locate the object anew, or are told that it is gone.
-pub(super) const SHORT_GRACE: Duration = Duration::from_secs(3);
+pub(crate) const SHORT_GRACE: Duration = Duration::from_secs(3);
 
 /// When chunks that were not deleted are tried again.
 const RETRY: Duration = Duration::from_secs(30);
@@ -51,15 +51,15 @@ pub async fn run(node: Node, partition: Partition) {
 }
 
 /// Entries of the queue to work on.
-struct Due {
-    entries: Vec<DueDeletion>,
+pub(crate) struct Due {
+    pub(crate) entries: Vec<DueDeletion>,
     /// The time up to which entries are worked on: those that must wait are due after it.
     upto: u64,
 }
 
 /// The next batch of the queue. While the store is full, deleted chunks stay for [`SHORT_GRACE`]
 /// only, because users who delete to make room wait for it.
-async fn next(node: &Node, partition: &Partition) -> Result<Due, Error> {
+pub(crate) async fn next(node: &Node, partition: &Partition) -> Result<Due, Error> {
     let view = partition.local();
     let failed = |e: state::Failure| Error::internal(e.to_string());
     let log_time = state::read::status(&*view).map_err(failed)?.log_time;
@@ -79,9 +79,8 @@ async fn next(node: &Node, partition: &Partition) -> Result<Due, Error> {
     // Chunks that were given up wait their time: they may still be on their way to a disk.
     let from = turn.early.max(now + micros(GIVE_UP_GRACE) + 1);
     let upto = now + micros(node.0.config.delete_grace.saturating_sub(SHORT_GRACE));
-    let is_full = node.is_full();
-    if is_full {
-        // Only packs that were emptied by moving are due so late.
+    if node.volumes_are_full() {
+        // Only packs that contents were moved out of are due so late. Backups need them.
         let config = &node.0.config;
         let from = now + micros(config.delete_grace.max(GIVE_UP_GRACE) + RETRY) + 1;
         let upto = now + micros(config.bounded_pack_grace().saturating_sub(SHORT_GRACE));
@@ -90,7 +89,7 @@ async fn next(node: &Node, partition: &Partition) -> Result<Due, Error> {
             return Ok(Due { entries, upto });
         }
     }
-    if !is_full || from > upto {
+    if !node.is_full() || from > upto {
         turn.early = 0;
         return Ok(Due { entries, upto: now });
     }

@@ -2,7 +2,7 @@
 //! acts only for partitions that this node leads. The keeper, `rest`, the log watch and the gauges
 //! work on every node.
 
-mod deletion;
+pub(crate) mod deletion;
 pub(crate) mod expiry;
 mod gauges;
 mod job_gauges;

@@ -18,14 +18,17 @@ fn pack(n: u64, policy: &str, kib: u64) -> StoredPack {
         chunk_blocks: 1,
         metachunks: Vec::new(),
     };
-    let used = PackUse { contents: 1, bytes: kib << 10, ..PackUse::default() };
+    let used =
+        PackUse { contents: 1, bytes: kib << 10, content_bytes: kib << 10, ..PackUse::default() };
     StoredPack { extent, created: 100 * HOUR, used }
 }
 
 /// Packs of the policy A with so many KiB in use, numbered from 0.
 fn wear(kibs: impl IntoIterator<Item = u64>) -> Wear {
     let mut wear = Wear::default();
-    (0..).zip(kibs).for_each(|(n, kib)| wear.note(&Config::default(), &pack(n, "A", kib), 0));
+    (0..)
+        .zip(kibs)
+        .for_each(|(n, kib)| wear.note(&Config::default(), &pack(n, "A", kib), 0, false));
     wear
 }
 
@@ -59,7 +62,7 @@ fn a_thin_pack_joins_a_new_one_that_is_not_smaller() {
         (&[3000, 3000], "A", 3000, &[0]),
     ];
     for (thin, policy, kib, expected) in table {
-        let policy = policy.parse().unwrap();
+        let policy = policy_of(&pack(0, policy, 1).extent);
         let taken = wear(thin.to_vec()).take_thin(&Config::default(), &policy, kib << 10);
         assert_eq!(taken, Vec::from_iter(expected.iter().copied().map(id)), "{thin:?} into {kib}");
     }
@@ -71,9 +74,9 @@ fn due_packs_of_one_policy_share_a_new_pack() {
     for (n, (policy, kib)) in (0..).zip([("A", 5000), ("B", 1), ("A", 9000), ("A", 3000)]) {
         let mut pack = pack(n, policy, kib);
         pack.used.first_removed = Some(0);
-        wear.note(&config, &pack, 720 * HOUR);
+        wear.note(&config, &pack, 720 * HOUR, false);
     }
-    let taken: Vec<_> = std::iter::from_fn(|| wear.take_due(&config)).map(|it| it.1).collect();
+    let taken: Vec<_> = std::iter::from_fn(|| wear.take_due(&config)).map(|it| it.packs).collect();
     assert_eq!(taken, [vec![id(0), id(3)], vec![id(1)], vec![id(2)]]);
 }
 
@@ -84,4 +87,16 @@ fn the_memory_of_thin_packs_is_bounded_and_renewed_by_reviews() {
     wear.forget_thin(Some(id(3)), None);
     wear.forget_thin(None, Some(id(1)));
     assert_eq!(Vec::from_iter(wear.thin.into_keys()), [id(2), id(3)]);
+}
+
+#[test]
+fn a_full_store_empties_the_sparsest_packs_first_into_short_ones() {
+    let (config, mut wear) = (Config::default(), Wear::default());
+    for (n, kib) in (0..).zip([7100, 7000, 1500, 900, 800]) {
+        let mut pack = pack(n, "A", kib);
+        pack.used.content_bytes = 8000 << 10;
+        wear.note(&config, &pack, 0, true);
+    }
+    let taken: Vec<_> = std::iter::from_fn(|| wear.take_due(&config)).map(|it| it.packs).collect();
+    assert_eq!(taken, [vec![id(4), id(3)], vec![id(2)], vec![id(1)]]);
 }

@@ -54,7 +54,7 @@ pub struct StorePack {
     pub content_bytes: u64,
     /// At most [`MAX_MOVES`], by rising offset.
     pub moves: Vec<Move>,
-    /// How long the chunks of packs that become empty are kept, in microseconds.
+    /// How long the chunks of the packs that contents leave are kept at least, in microseconds.
     pub delete_grace: u64,
     /// The fields of later levels.
     pub reserved: Option<Reserved>,
@@ -100,7 +100,7 @@ pub struct Unpack {
     pub from: SmallVersion,
     /// Its chunks, under a blob of the container's slot.
     pub extent: Extent,
-    /// How long the chunks of a pack that becomes empty are kept, in microseconds.
+    /// How long the chunks of the pack that it leaves are kept at least, in microseconds.
     pub delete_grace: u64,
     /// The fields of later levels.
     pub reserved: Option<Reserved>,

@@ -32,6 +32,8 @@ pub struct PackUse {
     pub first_removed: Option<u64>,
     /// Since when less than half of `content_bytes` is in use.
     pub below_half: Option<u64>,
+    /// Until when its chunks stay for the contents that were moved out of it; 0 if none was.
+    pub keep_until: u64,
 }
 
 impl Record for Pack {}

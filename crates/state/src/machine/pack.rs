@@ -75,7 +75,7 @@ fn move_all(cx: &mut Context, pack: &Pack, command: &StorePack) -> Result<(u32, 
         if let Body::Packed { .. } = head.body {
             cx.partition.small.moved_bytes += head.size;
         }
-        small::release(cx, &head, command.delete_grace)?;
+        small::move_out(cx, &head, command.delete_grace)?;
         let body = Body::Packed { pack: id, offset: next.offset };
         revisions::rewrite(cx, Place::from(&next.from), &Head { body, ..head })?;
         page.push(next);
@@ -111,8 +111,18 @@ fn misfit(id: &BlobId, reason: String) -> Error {
     Error::invalid(format!("pack {id} cannot be stored: {reason}"))
 }
 
+/// Keeps the chunks of a pack for `grace` at least, however its last content leaves.
+pub(super) fn keep(cx: &mut Context, id: &BlobId, grace: u64) -> Result<(), Fatal> {
+    let (key, keep_until) = (pack::use_key(id), cx.now().saturating_add(grace));
+    let used: PackUse = kv::required(&cx.txn, &key)?;
+    if keep_until > used.keep_until {
+        kv::put(&mut cx.txn, key, &PackUse { keep_until, ..used })?;
+    }
+    Ok(())
+}
+
 /// Takes a content of `size` bytes off the use of a pack. The last one removes the pack, whose chunks are
-/// kept for `grace`.
+/// kept for `grace` at least.
 pub(super) fn release(cx: &mut Context, id: &BlobId, size: u64, grace: u64) -> Result<(), Failure> {
     let key = pack::use_key(id);
     let before: PackUse = kv::required(&cx.txn, &key)?;
@@ -120,7 +130,9 @@ pub(super) fn release(cx: &mut Context, id: &BlobId, size: u64, grace: u64) -> R
     counters.packed = counters.packed.saturating_sub(1);
     counters.packed_bytes = counters.packed_bytes.saturating_sub(size);
     match (before.contents.checked_sub(1), before.bytes.checked_sub(size)) {
-        (Some(0), Some(0)) => discard(cx, id, grace),
+        (Some(0), Some(0)) => {
+            discard(cx, id, grace.max(before.keep_until.saturating_sub(cx.now())))
+        }
         (Some(contents @ 1..), Some(bytes @ 1..)) => {
             Ok(save_use(cx, id, before, PackUse { contents, bytes, ..before })?)
         }

@@ -65,6 +65,14 @@ pub(super) fn release(cx: &mut Context, head: &Head, grace: u64) -> Result<(), F
     Ok(())
 }
 
+/// As [`release`], for a content that lives on. Backups of the metadata still name its old pack.
+pub(super) fn move_out(cx: &mut Context, head: &Head, grace: u64) -> Result<(), Failure> {
+    if let Body::Packed { pack, .. } = &head.body {
+        pack::keep(cx, pack, grace)?;
+    }
+    release(cx, head, grace)
+}
+
 /// Notes the lowest number that waits, so that later scans begin behind the removed records.
 pub(super) fn note_lowest(cx: &mut Context) -> Result<(), Fatal> {
     let first = waiting::after(&cx.txn, &cx.partition.small, 0).next().transpose()?;
@@ -83,7 +91,7 @@ pub(super) fn unpack(cx: &mut Context, command: &Unpack) -> Result<Answer, Failu
     };
     let extent = [command.extent.clone().into()];
     let added = extents::check_content(cx, place.container, &blob, &extent, head.size)?;
-    release(cx, &head, command.delete_grace)?;
+    move_out(cx, &head, command.delete_grace)?;
     let body = Body::Extents(extents::write(cx, place, &[], &added)?);
     revisions::rewrite(cx, place, &Head { blob, body, ..head })?;
     Ok(Answer::Done)

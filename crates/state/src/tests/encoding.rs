@@ -111,7 +111,7 @@ fn formats_of_later_levels_stay_as_they_are() {
         ["1256613fd5bf5082", "9a93a78e803ef3ba"],
         ["ae448149097f5c11", "bcf62b55279149f7"],
         ["116e24bd3f917468", "f4c17d38261bca14"],
-        ["e56dca21dcf3468b", "4115d11df09f78fb"],
+        ["e56dca21dcf3468b", "fb8e99e86239a1c5"],
     ];
     assert_eq!(digests.collect::<Vec<_>>(), recorded);
 }

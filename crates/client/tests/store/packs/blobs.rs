@@ -6,7 +6,7 @@ use cairn_client::{
     Damage, DamageKind,
     pack::{BlobReader, NewBlob, WrittenBlob},
 };
-use meta::packs::{Door, Move};
+use meta::packs::{Door, Move, Purpose};
 use model::{Error, Extent};
 
 const SIZE: usize = 4000;
@@ -28,7 +28,8 @@ impl Scene {
     }
 
     async fn write(&self) -> (Extent, WrittenBlob) {
-        let placing = self.door.begin(&self.waiting.policy).await.unwrap();
+        let policy = self.door.policy(&self.waiting.policy).unwrap();
+        let placing = self.door.begin(policy, Purpose::Pack).await.unwrap();
         let slot = self.waiting.at.container.slot();
         let blob = NewBlob {
             account: self.waiting.account.clone(),

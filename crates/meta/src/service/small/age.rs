@@ -3,8 +3,8 @@
 //! Such a request has no blob that could be barred. Only its recorded answer keeps a repetition from
 //! being applied again, and answers may go after 60 seconds of log time. So every try names the log
 //! time of the first one, and is proposed only within 45 seconds around it. That leaves 15 seconds
-//! for the way into the log. The caller's clock plays no part: a caller that reckons wrongly is told
-//! the log time.
+//! for the way into the log: ten in the partition's queue, and one for each of three looks at the disk.
+//! The caller's clock plays no part: a caller that reckons wrongly is told the log time.
 
 use crate::{
     partition::{Partition, Refusal},

@@ -18,7 +18,7 @@ pub(super) const QUOTA: usize = 100_000;
 /// A packer whose volumes are full.
 struct Stuck;
 
-fn full<T>() -> BoxFuture<'static, Result<T, Error>> {
+pub(super) fn full<T>() -> BoxFuture<'static, Result<T, Error>> {
     Box::pin(async { Err(Error::new(ErrorKind::Exhausted, Subject::Volume, "volumes are full")) })
 }
 

@@ -111,3 +111,22 @@ fn the_audit_notices_each_missing_record() {
         assert!(!read::audit_small(&memory).is_ok_and(|faults| faults.is_empty()), "{kind:?}");
     }
 }
+
+#[test]
+fn a_pack_stays_for_the_longest_grace_of_its_moved_contents() {
+    const LONG: u64 = 1 << 36;
+    for unpacks in [false, true] {
+        let mut machine = Machine::with_waiting(&[5; 3]);
+        machine.moved(&machine.pack(1));
+        let contents = machine.smalls();
+        machine.audited(match unpacks {
+            true => Command::from(Unpack { delete_grace: LONG, ..machine.unpack(2, &contents[0]) }),
+            false => StorePack { delete_grace: LONG, ..machine.pack_of(2, &contents[..1]) }.into(),
+        });
+        let until = machine.time + LONG;
+        machine.audited(machine.unpack(3, &contents[1]));
+        machine.audited(delete("ooo"));
+        let queued = read::due_deletions(&machine.memory, 0, until, 9).unwrap();
+        assert_eq!(queued[0].key.due, until);
+    }
+}

@@ -1,0 +1,54 @@
+//! The disk of the volumes, whose free space a test can set.
+
+use disk::{Disk, Entry, File, Mode, OsDisk, Space};
+use parking_lot::Mutex;
+use std::{io, path::Path, sync::Arc};
+
+#[derive(Default)]
+pub struct VolumeDisk(Mutex<Option<Space>>);
+
+impl VolumeDisk {
+    /// From now on it has so much free of 1 GiB. The reserve of such a volume is 64 MiB.
+    pub fn set_free(&self, free: u64) {
+        *self.0.lock() = Some(Space { total: 1 << 30, free, read_only: false });
+    }
+}
+
+impl Disk for VolumeDisk {
+    fn space(&self, path: &Path) -> io::Result<Space> {
+        self.0.lock().map_or_else(|| OsDisk.space(path), Ok)
+    }
+    fn open(&self, path: &Path, mode: Mode) -> io::Result<Arc<dyn File>> {
+        OsDisk.open(path, mode)
+    }
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        OsDisk.rename(from, to)
+    }
+    fn rename_new(&self, from: &Path, to: &Path) -> io::Result<()> {
+        OsDisk.rename_new(from, to)
+    }
+    fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        OsDisk.hard_link(from, to)
+    }
+    fn remove_file(&self, path: &Path) -> io::Result<()> {
+        OsDisk.remove_file(path)
+    }
+    fn create_dir_all(&self, path: &Path) -> io::Result<()> {
+        OsDisk.create_dir_all(path)
+    }
+    fn sync_dir(&self, path: &Path) -> io::Result<()> {
+        OsDisk.sync_dir(path)
+    }
+    fn read_dir(&self, path: &Path) -> io::Result<Vec<Entry>> {
+        OsDisk.read_dir(path)
+    }
+    fn exists(&self, path: &Path) -> io::Result<bool> {
+        OsDisk.exists(path)
+    }
+    fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>> {
+        OsDisk.lock(path)
+    }
+    fn blocks(&self) -> bool {
+        true
+    }
+}
