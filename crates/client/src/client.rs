@@ -97,7 +97,8 @@ impl Client {
 
     /// The same client, which follows the rules of a gateway's protocol where S3 and Swift differ.
     /// Its reads and listings show only the revisions that the protocol shows, and any of those keeps
-    /// a container from being deleted. Its changes need feature level 2.
+    /// a container from being deleted. Its changes need feature level 2. Its `show_object` tells no
+    /// chunk method of small contents.
     ///
     /// Without rules, changes follow those of S3 and reads show every revision, as do all reads from
     /// servers of the first release. Calls that cannot follow Swift's rules are [`Error::Invalid`]

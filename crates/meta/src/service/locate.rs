@@ -25,8 +25,10 @@ impl Services {
         let (_, _, container) = container_of(&message.account, &message.container)?;
         let name: ObjectName = message.object.parse()?;
         let view = self.0.of_container(&container)?.read().await?;
-        let object = read::show_object(&*view, &container, &name, lookup_from(&message)?);
-        Ok(self.object_to(object.map_err(read_failed)?)?)
+        let lookup = lookup_from(&message)?;
+        let is_gateway = lookup.rules.is_some();
+        let object = read::show_object(&*view, &container, &name, lookup).map_err(read_failed)?;
+        Ok(if is_gateway { object.into() } else { self.object_to(object)? })
     }
 
     pub(crate) async fn locate(

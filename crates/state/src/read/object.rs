@@ -125,17 +125,20 @@ fn described(
 }
 
 /// As [`locate`], without the chunk table. It finds drained versions and small contents too; a content
-/// that waits has no method.
+/// that waits has no method. Nor has a packed one for a gateway, which would not use it: reading the
+/// pack makes the look-up a fifth slower.
 pub fn show_object(
     view: &dyn Read,
     container: &ContainerId,
     name: &ObjectName,
     lookup: impl Into<Lookup>,
 ) -> Result<Object, Failure> {
-    let (entry, head) = existing(view, container, name, lookup.into())?;
+    let lookup = lookup.into();
+    let wants_method = lookup.rules.is_none();
+    let (entry, head) = existing(view, container, name, lookup)?;
     let body = if head.is_marker() { Body::Marker } else { Body::Extents(Vec::new()) };
     let mut object = described(view, container, entry, &head, body)?;
-    if let head::Body::Packed { pack, .. } = &head.body {
+    if wants_method && let head::Body::Packed { pack, .. } = &head.body {
         object.method = pack::read(view, pack)?.map(|pack| pack.extent.method);
     }
     Ok(object)

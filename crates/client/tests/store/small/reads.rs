@@ -2,7 +2,7 @@
 
 use super::{network::Network, place, read};
 use crate::cluster::{Cluster, content, object, stones};
-use cairn_client::{ByteRange, Error, Role, TrustLevel};
+use cairn_client::{ByteRange, Error, Role, Rules, TrustLevel};
 use std::{fs, path::PathBuf, time::Duration};
 
 /// A store whose only pack holds `o` and then `p`.
@@ -127,5 +127,16 @@ async fn a_reader_follows_a_content_whose_pack_is_gone() {
     assert_eq!(read().await.unwrap(), content(100));
     stones.truncate_object(&o, 10).await.unwrap();
     assert!(matches!(read().await, Err(Error::Unavailable(_))));
+    cluster.stop().await;
+}
+
+#[tokio::test]
+async fn a_gateway_is_shown_a_packed_content_without_its_method() {
+    let cluster = packed().await;
+    let native = stones(&cluster.client).show_object(&object("o")).await.unwrap();
+    let shown =
+        stones(&cluster.client.with_rules(Rules::S3)).show_object(&object("o")).await.unwrap();
+    assert!(native.method.is_some());
+    assert_eq!((shown.method, shown.entry.hash), (None, native.entry.hash));
     cluster.stop().await;
 }
