@@ -166,12 +166,10 @@ fn a_copy_made_part_by_part_of_a_node_at_work_is_refused_and_says_what_helps() {
     copy_parts(&data, &copied, &["log"]);
     cluster.daemon(node).signal(Signal::CONT);
     writers.go_on();
-    cluster.daemon(node).freeze();
-    copy_parts(&data, &copied, &["node.json", "snapshots", "state"]);
-    cluster.daemon(node).signal(Signal::CONT);
     writers.finish(&scene);
+    cluster.stop(node);
+    copy_parts(&data, &copied, &["node.json", "snapshots", "state"]);
 
-    cluster.kill(node);
     replace(&data, &copied);
     let refusal = cluster.refused(node);
     assert!(refusal.log.contains("remove `state` from it"), "{}", refusal.log);

@@ -57,6 +57,8 @@ pack_grace = 0
 struct Past {
     mixed: Mixed,
     verified: BTreeSet<String>,
+    /// Whether a content was found in a pack.
+    packed: bool,
 }
 
 impl Past {
@@ -68,7 +70,9 @@ impl Past {
         let clients = self.mixed.start(scene, &client, CLIENTS, round);
         let life = Duration::from_millis(rand::rng().random_range(LIFE));
         eventually("the clients get somewhere", PATIENCE, || {
-            (since.elapsed() >= life && self.mixed.counts.puts() >= puts + 10).then_some(())
+            let counts = &self.mixed.counts;
+            let lively = counts.puts() >= puts + 10 && counts.fewest() >= round as usize;
+            (since.elapsed() >= life && lively).then_some(())
         });
         let cut = cut();
         clients.end(scene, LAST_WORDS);
@@ -98,6 +102,7 @@ impl Past {
                     continue;
                 }
             };
+            self.packed |= matches!(placed.small, Some(model::SmallPlace::Packed { .. }));
             for LocatedChunk { name, volume, .. } in placed.located.chunks {
                 let Some(volume) = volume else { continue };
                 if !self.verified.insert(name.to_string()) {
@@ -124,6 +129,7 @@ impl Past {
     fn assert_lively(&self, cuts: u64) {
         let counts = &self.mixed.counts;
         assert!(counts.fewest() >= cuts as usize && counts.open() > 0, "{counts:?}");
+        assert!(self.packed || cuts < CUTS, "no pack was written");
         eprintln!("{cuts} cuts: {counts:?}, {} chunks verified", self.verified.len());
     }
 }

@@ -182,7 +182,7 @@ fn a_node_put_back_to_an_older_copy_is_quarantined_and_comes_back_with_the_newes
     eventually("it acknowledges more", PATIENCE, || {
         (entries(&data) > before.map(|sequence| sequence + 100)).then_some(())
     });
-    trial.cluster.kill(NODE);
+    trial.cluster.stop(NODE);
     copy(&data, &newest);
 
     const BOOT: [&str; 3] = [
@@ -351,12 +351,11 @@ fn a_log_that_lost_its_end_is_not_taken_for_a_torn_one() {
     let scene = Scene::new();
     // A snapshot of the last entries would pass for one that another member sent.
     let mut trial = Trial::with(&scene, &CONFIG.replace("snapshot_log = \"16KiB\"", ""));
-    // The state store writes its last kilobytes down when it is synced: more than that is lost.
     for _ in 0..3 {
         trial.write();
     }
     trial.wait_for_node();
-    trial.cluster.kill(NODE);
+    trial.cluster.stop(NODE);
     let (data, newest) = (trial.cluster.data(NODE), scene.path("newest"));
     copy(&data, &newest);
     let (path, mut bytes) = segments(&data.join("log")).pop_last().unwrap();
@@ -435,7 +434,7 @@ fn a_flipped_bit_in_the_state_store_gives_no_wrong_answer_and_the_log_brings_it_
     trial.write();
     trial.wait_for_node();
     let state = trial.cluster.data(NODE).join("state");
-    trial.cluster.kill(NODE);
+    trial.cluster.stop(NODE);
     // What a file is for is in its name, apart from numbers; the largest of each kind.
     let mut kinds = BTreeMap::new();
     for path in files_below(&state) {

@@ -301,6 +301,13 @@ impl<'a> Cluster<'a> {
         self.member_mut(role).daemon = None;
     }
 
+    /// Ends a daemon in good order. A metadata node writes its state stores out then.
+    #[track_caller]
+    pub fn stop(&mut self, role: Role) {
+        assert_eq!(self.daemon(role).stop().code(), Some(0));
+        self.member_mut(role).daemon = None;
+    }
+
     /// Stops every daemon where it is, has something done, and kills them.
     #[track_caller]
     pub fn kill_all_after(&mut self, then: impl FnOnce()) {

@@ -24,7 +24,7 @@ pub struct Scene {
     logs: Arc<Mutex<Vec<PathBuf>>>,
     dir: TempDir,
     runtime: Option<tokio::runtime::Runtime>,
-    _turn: MutexGuard<'static, ()>,
+    turn: MutexGuard<'static, ()>,
 }
 
 impl Scene {
@@ -35,8 +35,13 @@ impl Scene {
             logs: Arc::default(),
             dir: tempfile::Builder::new().prefix("cairn-cluster-").tempdir().unwrap(),
             runtime: Some(tokio::runtime::Runtime::new().unwrap()),
-            _turn: turn,
+            turn,
         }
+    }
+
+    /// Lets other tests take turns during a long wait in which this one's daemons do nothing.
+    pub fn idle<T>(&mut self, wait: impl FnOnce() -> T) -> T {
+        MutexGuard::unlocked_fair(&mut self.turn, wait)
     }
 
     /// A path in it.

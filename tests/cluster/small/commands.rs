@@ -39,7 +39,8 @@ fn a_content_waits_is_packed_and_gets_chunks_of_its_own() {
 
     // Turning small contents off concerns only new ones.
     server.kill();
-    let (_server, sh) = Shell::start_with(&scene, &["--pack-after=100ms", "--small-bytes=0"]);
+    let (_server, sh) =
+        Shell::start_with(&scene, &["--pack-after=100ms", "--small-bytes=0", "--pack-grace=0"]);
     sh.store.wait_until_packed();
     sh.text("cluster status --wait 50s");
     stays(&sh, "packed");

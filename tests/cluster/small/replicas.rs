@@ -22,7 +22,7 @@ fn wait_until_raised(cluster: &Cluster) {
 #[test]
 fn the_next_leader_packs_the_contents_of_one_that_was_killed_while_packing() {
     let scene = Scene::new();
-    let mut cluster = start(&scene, &format!("{WAIT}\nvolume_silence = '1m'"), 3, &[1, 2]);
+    let mut cluster = start(&scene, WAIT, 3, &[1, 2]);
     wait_until_raised(&cluster);
     let first = Objects::put(&scene, &cluster.store, 0..65, 16_000);
 

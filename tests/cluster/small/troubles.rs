@@ -2,7 +2,7 @@
 
 use super::{Objects, PACK, PATIENCE, WAIT, crash, locate, start};
 use crate::harness::{
-    Answer, Role, Scene, Store, chunk_files, copy, empty_volume, eventually, numbered, replace,
+    Answer, Role, Scene, Store, chunk_path, copy, empty_volume, eventually, numbered, replace,
 };
 
 fn put_another(scene: &Scene, store: &Store) -> Answer {
@@ -48,13 +48,13 @@ fn a_backup_finds_the_contents_of_a_pack_that_was_merged_since() {
         (locate(store, "0")["small"] != before).then_some(())
     });
     // Chunks that are deleted later leave the disks, and the old pack stays.
-    store.cli(&["object", "locate", "c", "1", "--unpack"]).ok();
     let volume = cluster.volumes(0).remove(0);
-    let files = chunk_files(&volume).len();
+    let own = store.cli(&["object", "locate", "c", "1", "--unpack", "--json"]).json();
+    let chunks = own["chunks"].as_array().unwrap();
+    let chunk = chunks.iter().find(|chunk| chunk["volume"] == numbered(&volume).0).unwrap();
+    let file = chunk_path(&volume, chunk["chunk"].as_str().unwrap());
     store.cli(&["object", "delete", "c", "1"]).ok();
-    eventually("its chunk is gone", PATIENCE, || {
-        (chunk_files(&volume).len() < files).then_some(())
-    });
+    eventually("its chunk is gone", PATIENCE, || (!file.exists()).then_some(()));
 
     cluster.kill(node);
     replace(&cluster.data(node), &backup);
@@ -76,7 +76,7 @@ fn contents_are_packed_in_a_frozen_container_and_by_a_node_without_room() {
     let store = &cluster.store;
     wait_for_problem(store, "node_disk_low");
     let put = ["object", "put", "other", "o", &scene.path("file").display().to_string()];
-    store.cli(&put).refused_with_notes(1, &["reserve"]);
+    store.cli(&put).refused_with_notes(1, &["takes only deletes"]);
     store.wait_until_packed();
     assert_eq!(locate(store, "0")["small"]["state"], "packed");
     assert_eq!(show(store), before);
@@ -92,7 +92,7 @@ fn contents_wait_and_new_ones_are_refused_while_all_volumes_are_stopped_or_full(
         objects.check(&scene, store);
         assert_eq!(store.status()["waiting"]["contents"], 20);
     };
-    cluster.daemon(Role::Chunk(0)).stop();
+    cluster.stop(Role::Chunk(0));
     crash(&scene, &mut cluster, PACK);
     let store = &cluster.store;
     eventually("the status says why", PATIENCE, || {
@@ -101,15 +101,18 @@ fn contents_wait_and_new_ones_are_refused_while_all_volumes_are_stopped_or_full(
     put_another(&scene, store).refused_with_notes(3, &[]);
     still_wait(store);
 
-    let arguments = cluster.arguments(Role::Chunk(0));
-    let mut full = scene.daemon("full", &[arguments, &["--reserve=1PiB".to_owned()]].concat());
+    // At another address, the server would have to wait until its volumes count as silent.
+    let at_its_address =
+        |word: &String| word.replace("127.0.0.1:0", cluster.address(Role::Chunk(0)));
+    let arguments: Vec<_> = cluster.arguments(Role::Chunk(0)).iter().map(at_its_address).collect();
+    let mut full = scene.daemon("full", &[&arguments[..], &["--reserve=1PiB".to_owned()]].concat());
     full.ready();
     wait_for_problem(store, "store_full");
     put_another(&scene, store).refused_with_notes(1, &["full"]);
     still_wait(store);
 
     full.stop();
-    let _roomy = scene.daemon("roomy", arguments);
+    let _roomy = scene.daemon("roomy", &arguments);
     store.wait_until_packed();
     objects.check(&scene, store);
     eventually("small contents are taken again", PATIENCE, || {
