@@ -9,10 +9,7 @@ pub use aimed::{Aim, Blow};
 use crate::{cluster::Cluster, disk::Faults, machine::MachineCopy, random::Rng};
 use aimed::Aims;
 use model::BlobId;
-use std::{
-    collections::BTreeSet,
-    time::Duration,
-};
+use std::{collections::BTreeSet, time::Duration};
 
 /// Which faults there may be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -288,5 +285,4 @@ impl Schedule {
             self.undo.push((at, Undo::Start(machine)));
         }
     }
-
 }

@@ -25,7 +25,7 @@ pub struct Options {
     /// Faults at stages of small contents, one after the other.
     pub aims: Vec<Aim>,
     /// Whether the run is short and about small contents: few objects, no large contents, short pauses
-    /// and faults, often a single metadata node, and clocks that race while the cluster settles.
+    /// and faults, and often a single metadata node, whose clock races while the cluster settles.
     pub dense: bool,
     /// Clients at work.
     pub clients: u32,

@@ -79,6 +79,11 @@ pub(super) struct Aims {
 }
 
 impl Schedule {
+    /// Whether a fault still waits for its stage.
+    pub fn is_aiming(&self) -> bool {
+        !self.aims.left.is_empty()
+    }
+
     pub(super) fn aim(&mut self, cluster: &mut Cluster<'_>, now: Duration) {
         let Some(&Aim { blow, stage, rest }) = self.aims.left.first() else { return };
         let reached = cluster.site.observer.reached(stage);

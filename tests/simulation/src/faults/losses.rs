@@ -3,7 +3,10 @@
 use super::{Replica, Schedule, Undo};
 use crate::cluster::Cluster;
 use model::{BlobId, ChunkName, VolumeId};
-use std::{collections::{BTreeMap, BTreeSet}, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 impl Schedule {
     /// Damages a chunk where it rests, if its metachunk and those that share it can bear it.

@@ -52,6 +52,7 @@ impl Machine {
         config.partitions = 1;
         config.policies = policies();
         config.delete_grace = Duration::from_secs(2);
+        config.pack_grace = Duration::ZERO;
         config.volume_silence = Duration::from_millis(2500);
         config.volume_grace = Duration::from_secs(1);
         config.snapshot_log_bytes = 48 * 1024;

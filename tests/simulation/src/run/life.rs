@@ -44,6 +44,9 @@ const FINISH: Duration = Duration::from_secs(240);
 /// which the start of a server may wait.
 const CALM: Duration = Duration::from_secs(4);
 
+/// How long an aimed fault waits for its stage after the clients are done: packers go on.
+const AFTERMATH: Duration = Duration::from_millis(1500);
+
 /// How long everything may take to become quiet, when faults have stopped.
 const SETTLE: Duration = Duration::from_secs(300);
 
@@ -60,7 +63,8 @@ const STRAGGLING: u64 = 5;
 /// Longer than a partition keeps its answers.
 const HELD: Duration = Duration::from_secs(11 * 60);
 
-/// While a dense run settles, clocks gain so much with each look. Peers still agree on the time.
+/// While a dense run with one metadata node settles, clocks gain so much with each look. Several nodes
+/// would take that for wrong clocks, and none would lead.
 const GAIN: Duration = Duration::from_millis(400);
 
 /// Counts the clients that are done.
@@ -228,7 +232,13 @@ impl Life<'_, '_> {
             Schedule::new(menu, &self.options.aims, self.rng.fork("faults"), self.cluster);
         // Faults go on for as long as most of the work would take without them.
         let chaos = now + Duration::from_millis(u64::from(operations) * 600);
-        while self.cluster.elapsed() < chaos && *done.lock() < clients {
+        let mut worked = now;
+        while self.cluster.elapsed() < chaos {
+            if *done.lock() < clients {
+                worked = self.cluster.elapsed();
+            } else if !schedule.is_aiming() || self.cluster.elapsed() > worked + AFTERMATH {
+                break;
+            }
             schedule.step(self.cluster);
             self.until("a step", START, &mut Some(&mut schedule), step())?;
         }
@@ -257,15 +267,16 @@ impl Life<'_, '_> {
         self.client(OPERATOR, &done, |worker| async move { worker.repair_all(&given_up).await })?;
         self.until("a look at every chunk", FINISH, &mut None, |_| *done.lock() == 1)?;
         let unquiet = |cluster: &Cluster<'_>| converges::check(&cluster.counting(), &lost);
+        let races = self.options.dense && self.cluster.metas().len() == 1;
         let quiet = |cluster: &mut Cluster<'_>| {
             let looks = cluster.elapsed().as_millis().is_multiple_of(LOOK_MILLIS);
-            if looks && cluster.site.dense {
+            if looks && races {
                 cluster.advance_clocks(GAIN);
             }
             looks && unquiet(cluster).is_none()
         };
-        let within = if self.options.dense { SETTLE / 4 } else { SETTLE };
-let settled = self.until("quiet", within, &mut None, quiet);
+        let within = if races { SETTLE / 4 } else { SETTLE };
+        let settled = self.until("quiet", within, &mut None, quiet);
         if let Some(what) = converges::hashes(&self.cluster.counting()) {
             self.cluster.site.observer.violated(Invariant::Replicas, what);
         }

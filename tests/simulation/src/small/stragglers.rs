@@ -86,7 +86,10 @@ async fn pass(site: Arc<Site>, request: Request, next: Next) -> Response {
 /// later. If they are `redated`, they hide their age.
 pub async fn deliver(site: &Site, log_time: u64, redated: bool) -> Result<(), Error> {
     let kept = std::mem::take(&mut site.stragglers.0.lock().kept);
-    let connect = |meta: &String| transport::channel(site.connector.clone(), meta, &Site::key(), PATIENCE).map(MetadataClient::new);
+    let connect = |meta: &String| {
+        transport::channel(site.connector.clone(), meta, &Site::key(), PATIENCE)
+            .map(MetadataClient::new)
+    };
     let mut nodes = site.metas.iter().map(connect).collect::<Result<Vec<_>, _>>()?;
     for mut request in kept {
         if let (true, Some(object)) = (redated, &mut request.object) {
@@ -101,7 +104,7 @@ pub async fn deliver(site: &Site, log_time: u64, redated: bool) -> Result<(), Er
             _ => site.observer.count("PUT held for minutes: answered as before"),
         }
     }
-Ok(())
+    Ok(())
 }
 
 /// The leader's answer; `None` for a refusal by the log.

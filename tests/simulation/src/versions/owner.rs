@@ -142,6 +142,10 @@ impl Owner {
         if place.container == LOCKED && self.rng.below(5) < 2 {
             return (Via::Native, self.against_locks(place));
         }
+        // A change must be frequent to meet a pack that is being written.
+        if self.site.dense && self.rng.one_in(5) {
+            return (Via::Swift, Request::Post(self.unique(), None));
+        }
         let either = if self.rng.one_in(3) { Via::Native } else { Via::Swift };
         match (self.rng.below(100), self.which(place)) {
             (0..12, which) => (Via::Swift, Request::Get(which)),

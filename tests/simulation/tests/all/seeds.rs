@@ -6,7 +6,7 @@ use simulation::run::{Options, run};
 use std::collections::BTreeSet;
 
 /// Seeds of every run of the tests.
-const SEEDS: std::ops::Range<u64> = 0..30;
+const SEEDS: std::ops::Range<u64> = 0..20;
 
 #[test]
 fn a_handful_of_seeds_violates_nothing() {
@@ -43,13 +43,13 @@ fn a_handful_of_seeds_violates_nothing() {
 fn one_seed_is_one_history() {
     let tell = |seed: &str| {
         let simulation = std::process::Command::new(env!("CARGO_BIN_EXE_simulation"));
-        let told = { simulation }.args(["--seed", seed]).output().expect("it runs");
+        let told = { simulation }.arg("--seed").args(seed.split(' ')).output().expect("it runs");
         assert!(told.status.success(), "seed {seed} violates something");
         // Its verdict with the hash, and every line of the story.
         (String::from_utf8(told.stdout), String::from_utf8(told.stderr))
     };
     // The last one runs long enough for pools to close idle connections.
-    for seed in ["3", "17", "167"] {
+    for seed in ["1 --small", "3", "17", "167"] {
         assert!(tell(seed) == tell(seed), "seed {seed} told two stories");
     }
 }

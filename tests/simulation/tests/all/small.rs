@@ -2,6 +2,7 @@
 
 use crate::checkers::{fires_saying, is, lying, peaceful, tampered};
 use ::disk::Disk;
+use model::Version;
 use parking_lot::Mutex;
 use simulation::{
     cluster::Size,
@@ -10,13 +11,14 @@ use simulation::{
     invariant::Invariant,
     run::{Moment, Options, run},
     small::Stage,
+    versions::request::{Put, Request, Via},
     workload::Mischief,
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use store::Change;
 
 /// Seeds that may be needed until the rarest stage is reached.
-const SEEDS: u64 = 200;
+const SEEDS: u64 = 40;
 
 const HEAD: u8 = 0x22;
 const WAITING: u8 = 0x29;
@@ -24,6 +26,20 @@ const PACK: u8 = 0x32;
 const PACK_USE: u8 = 0x33;
 const ROSTER: u8 = 0x34;
 const WORN: u8 = 0x47;
+
+type Step = fn(&[Version]) -> (Via, Request);
+
+/// Stores an object, and changes its properties until its pack is stored.
+static CHANGES: [Step; 41] = {
+    let mut steps: [Step; 41] = [|_| (Via::Swift, Request::Post(1, None)); 41];
+    steps[0] = |_| (Via::Native, Request::Put(Put { size: 100, ..Put::default() }));
+    let mut even = 2;
+    while even < steps.len() {
+        steps[even] = |_| (Via::Swift, Request::Post(2, None));
+        even += 2;
+    }
+    steps
+};
 
 /// The dense scenario without faults.
 fn calm(metas: usize) -> Options {
@@ -34,12 +50,33 @@ fn calm(metas: usize) -> Options {
 /// Runs seeds until the fault has struck at the stage. None may violate an invariant.
 fn survives(blow: Blow, stage: Stage, metas: usize) {
     let options = Options { aims: Aim::at(stage, blow, Duration::from_millis(500)), ..calm(metas) };
+    let options = match stage {
+        Stage::ChangedMeanwhile => {
+            Options { script: &CHANGES, requests: 0, operations: 8, ..options }
+        }
+        _ => options,
+    };
     let struck = (0..SEEDS).any(|seed| {
         let verdict = run(seed, &options);
         assert_eq!(verdict.violations, [], "{blow:?} at {stage:?}, {metas} nodes, seed {seed}");
         verdict.totals.contains_key(&format!("fault at {stage:?}"))
     });
     assert!(struck, "no seed reached {stage:?} with {metas} nodes");
+}
+
+#[test]
+fn dense_seeds_violate_nothing_and_move_contents() {
+    let mut totals = BTreeMap::new();
+    for seed in 0..12 {
+        let verdict = run(seed, &Options::small());
+        assert_eq!(verdict.violations, [], "tests/simulate --seed {seed} --small");
+        totals.extend(verdict.totals);
+    }
+    for event in
+        ["stage Moved", "stage Unpacked", "stage PackRepaired", "PUT held for minutes: too old"]
+    {
+        assert!(totals.contains_key(event), "no seed had: {event}");
+    }
 }
 
 #[test]
@@ -74,8 +111,10 @@ fn fires(words: &str, invariant: Invariant, broken: Options) {
     fires_saying(words, invariant, Options { meddle: broken.meddle, ..calm(1) });
 }
 
+type Memory = BTreeMap<Vec<u8>, Vec<u8>>;
+
 /// Rewrites each batch, with a memory of values by their keys.
-fn rewriting(rewrite: fn(&mut Vec<Change>, &mut BTreeMap<Vec<u8>, Vec<u8>>)) -> Options {
+fn rewriting(rewrite: fn(&mut Vec<Change>, &mut Memory)) -> Options {
     peaceful(move |moment, cluster| {
         if let (Moment::Up, Some(stores)) = (moment, cluster.machines[0].stores()) {
             let memory = Mutex::new(BTreeMap::new());
