@@ -52,6 +52,17 @@ pub trait Read: Send + Sync {
     fn range<'a>(&'a self, from: Bound<&[u8]>, to: Bound<&[u8]>, descending: bool) -> Pairs<'a>;
 }
 
+/// How urgently a store needs [`Store::sync`] to free its memory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SyncNeed {
+    /// It has room.
+    None,
+    /// The caller should begin a sync where that may block, and can go on writing.
+    Due,
+    /// The caller should wait for a sync. Otherwise one of the next writes blocks for one.
+    Overdue,
+}
+
 /// One partition's store.
 pub trait Store: Send + Sync + 'static {
     /// A consistent view of all batches written so far.
@@ -67,10 +78,9 @@ pub trait Store: Send + Sync + 'static {
     /// Makes all batches written so far survive a loss of power.
     fn sync(&self) -> Result<(), Error>;
 
-    /// Whether many changes wait in memory. The caller should then call [`Store::sync`] where it
-    /// may block. Otherwise one of the next writes does so.
-    fn wants_sync(&self) -> bool {
-        false
+    /// Whether the changes that wait in memory call for a sync.
+    fn sync_need(&self) -> SyncNeed {
+        SyncNeed::None
     }
 
     /// As [`Store::sync`], and gives the space of removed values back if that is worth rewriting

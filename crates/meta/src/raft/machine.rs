@@ -14,7 +14,7 @@ use openraft::{
     StorageIOError, storage::RaftStateMachine,
 };
 use std::{io, sync::Arc};
-use store::{Change, Store};
+use store::{Change, Store, SyncNeed};
 use tokio::{sync::watch, task::JoinHandle};
 
 /// Key of the last applied log id. Keys that begin with a zero byte are the driver's own.
@@ -91,7 +91,10 @@ impl Machine {
             let (ahead, part) = match behind {
                 true => (
                     "newest snapshot",
-                    format!("`state` and the newest file of `snapshots/p{partition}`"),
+                    format!(
+                        "`state` and the newest file of `snapshots/p{partition}` (both, if \
+                         two have its number)"
+                    ),
                 ),
                 false => ("state", "`state`".to_owned()),
             };
@@ -227,9 +230,14 @@ impl Machine {
         Ok(())
     }
 
-    /// Syncs the store beside the next entries, if it asks for that.
-    fn sync_if_wanted(&mut self) {
-        if !self.store.wants_sync() || self.syncing.as_ref().is_some_and(|it| !it.is_finished()) {
+    /// Syncs the store beside the next entries, if it asks for that. Waits if the disk does not keep
+    /// up: otherwise a write would block this thread.
+    async fn sync_if_wanted(&mut self) {
+        let is_overdue = self.store.sync_need() == SyncNeed::Overdue;
+        if let Some(syncing) = self.syncing.take_if(|it| is_overdue || it.is_finished()) {
+            let _ = syncing.await;
+        }
+        if self.syncing.is_some() || self.store.sync_need() == SyncNeed::None {
             return;
         }
         let (partition, disk, store) = (self.partition, self.disk.clone(), self.store.clone());
@@ -305,9 +313,9 @@ impl RaftStateMachine<TypeConfig> for Machine {
                 StorageError::from(StorageIOError::apply(log_id, AnyError::new(&error)))
             })?;
             replies.push(applied);
+            self.sync_if_wanted().await;
         }
         self.changed.send_replace(self.applied.map_or(0, |id| id.index));
-        self.sync_if_wanted();
         Ok(replies)
     }
 

@@ -5,10 +5,13 @@ use super::budget::Share;
 use super::buffer::{Buffer, Buffered, Size};
 use super::flush::Flusher;
 use super::view::View;
-use crate::{Change, Error, Read, Store, check};
+use crate::{Change, Error, Read, Store, SyncNeed, check};
 use ::fjall::{AbstractTree, Keyspace};
 use parking_lot::{Mutex, RwLock};
 use std::sync::{Arc, OnceLock};
+
+/// A sync is overdue once the buffer has this much of its share, in percent.
+const OVERDUE: u64 = 120;
 
 /// A write syncs the store itself once the buffer has this much of its share, in percent.
 const OVERFULL: u64 = 150;
@@ -170,8 +173,12 @@ impl Store for Partition {
         self.flush(&mut self.flusher.lock()).map(drop)
     }
 
-    fn wants_sync(&self) -> bool {
-        self.percent() >= 100
+    fn sync_need(&self) -> SyncNeed {
+        match self.percent() {
+            ..100 => SyncNeed::None,
+            100..OVERDUE => SyncNeed::Due,
+            OVERDUE.. => SyncNeed::Overdue,
+        }
     }
 
     fn compact(&self) -> Result<(), Error> {

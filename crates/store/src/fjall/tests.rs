@@ -1,7 +1,7 @@
 //! The ways of changes from the buffer to the disk.
 
 use super::{Config, FjallDatabase};
-use crate::{Change, RESERVED_KEY, Store};
+use crate::{Change, RESERVED_KEY, Store, SyncNeed};
 use std::{fs, ops::Bound::Unbounded, os::unix::fs::MetadataExt, path::Path, sync::Arc};
 use tempfile::TempDir;
 
@@ -42,7 +42,7 @@ fn values_that_are_removed_before_a_sync_reach_no_file() {
     let first = store.snapshot();
     for key in 1..=200 {
         store.write(vec![content(key), removal(key - 1)]).unwrap();
-        assert!(!store.wants_sync());
+        assert_eq!(store.sync_need(), SyncNeed::None);
     }
     store.sync().unwrap();
     assert!(bytes_on_disk(directory.path()) < 256 << 10);
@@ -56,9 +56,11 @@ fn a_full_buffer_asks_for_a_sync_and_later_syncs_itself() {
     let directory = TempDir::new().unwrap();
     let store = open(&directory);
     store.write((0..90).map(content).collect()).unwrap();
-    assert!(store.wants_sync() && store.size() == 0);
-    store.write((90..130).map(content).collect()).unwrap();
-    assert!(!store.wants_sync() && store.size() > 2 << 20);
+    assert_eq!(store.sync_need(), SyncNeed::Due);
+    store.write((90..110).map(content).collect()).unwrap();
+    assert_eq!((store.sync_need(), store.size()), (SyncNeed::Overdue, 0));
+    store.write((110..130).map(content).collect()).unwrap();
+    assert!(store.sync_need() == SyncNeed::None && store.size() > 2 << 20);
 }
 
 #[test]
