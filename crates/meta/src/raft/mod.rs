@@ -40,6 +40,7 @@ pub type StorageError = openraft::StorageError<u64>;
 /// Bytes of log entries in one message to a follower, unless a single entry has more. The large
 /// messages of all partitions to one node have no more together. Heartbeats queue behind them, and
 /// must be answered within their interval: these bytes take a third of it at 20 Mbit/s.
+/// The price is that a node gets no more than this for each round trip and sync.
 pub const MESSAGE_BYTES: usize = 256 * 1024;
 
 /// Most commands in one batch: their numbers within it must fit in [`ORDINAL_BITS`].

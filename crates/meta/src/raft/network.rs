@@ -93,7 +93,9 @@ impl Replication {
             sent.await.map_err(|late| Unreachable::new(&late))?
         };
         let transfer = self.transfer.get_or_insert_with(|| Transfer::begin(request, send));
-        if let Some(answer) = transfer.answer(option.hard_ttl() / 3).await {
+        // The library takes no partial success before the first entry: its own deadline ends that wait.
+        let patience = heartbeat.prev_log_id.map_or(Duration::MAX, |_| option.hard_ttl() / 3);
+        if let Some(answer) = transfer.answer(patience).await {
             self.transfer = None;
             // The follower may have caught up since, and the library panics on a conflict with an
             // entry that it knows to match. The heartbeat asks again.
