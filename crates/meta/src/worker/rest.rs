@@ -17,9 +17,30 @@ const WAITING_BYTES: u64 = 1 << 20;
 /// How long a snapshot may take before the other partitions get their turn.
 const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(300);
 
+/// The earlier looks at a partition.
+#[derive(Default)]
+struct Looks {
+    /// The applied index at the last look.
+    applied: u64,
+    /// The applied index at the last attempt to give space back.
+    tried: u64,
+    /// Whether any look found small contents. They may all be deleted by now.
+    had_contents: bool,
+}
+
+impl Looks {
+    /// Looks again. Whether the partition has come to rest after small contents.
+    fn is_at_rest(&mut self, partition: &Partition) -> bool {
+        let Ok(status) = state::read::status(&*partition.local()) else { return false };
+        self.had_contents |= status.small.packs > 0 || status.small.waiting > 0;
+        let before = std::mem::replace(&mut self.applied, *partition.applied().borrow());
+        let is_idle = before == self.applied && status.small.waiting_bytes < WAITING_BYTES;
+        is_idle && self.had_contents && self.tried != self.applied
+    }
+}
+
 pub async fn run(node: Node) {
-    // The applied index of each partition at the last look, and at its last attempt.
-    let (mut seen, mut tried) = (BTreeMap::new(), BTreeMap::new());
+    let mut looks = BTreeMap::<_, Looks>::new();
     let mut is_long = false;
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
@@ -28,13 +49,13 @@ pub async fn run(node: Node) {
         let all: u64 = partitions().map(|partition| log_bytes(&node, partition)).sum();
         is_long = all > node.0.config.snapshot_log_bytes / if is_long { 16 } else { 2 };
         for partition in partitions() {
-            let (id, applied) = (partition.id(), *partition.applied().borrow());
-            if seen.insert(id, applied) == Some(applied)
-                && is_long
-                && is_worth_it(&node, partition)
-                && tried.insert(id, applied) != Some(applied)
-                && let Err(error) = give_back(&node, partition).await
-            {
+            let id = partition.id();
+            let looks = looks.entry(id).or_default();
+            if !(looks.is_at_rest(partition) && is_long && is_worth_it(&node, partition)) {
+                continue;
+            }
+            looks.tried = looks.applied;
+            if let Err(error) = give_back(&node, partition).await {
                 tracing::warn!(partition = %id, %error, "the log of an idle partition is not cut");
             }
         }
@@ -45,14 +66,10 @@ fn log_bytes(node: &Node, partition: &Partition) -> u64 {
     node.0.wal.bytes_after(partition.id().0, 0)
 }
 
-/// Whether small contents have passed, and the log is long beside the state that has to be rewritten.
+/// Whether the log is long beside the state that has to be rewritten.
 fn is_worth_it(node: &Node, partition: &Partition) -> bool {
     let (state, usual) = (partition.store().size(), node.0.config.snapshot_log_bytes);
-    let has_packed = |status: state::read::Status| {
-        status.small.packs > 0 && status.small.waiting_bytes < WAITING_BYTES
-    };
     log_bytes(node, partition) > usual.clamp(state, 2 * state).max(usual / 64)
-        && state::read::status(&*partition.local()).is_ok_and(has_packed)
 }
 
 /// Compacts the state store, and cuts the log behind two copies of a new snapshot.
