@@ -1,6 +1,7 @@
 //! Requests and answers of any protocol over HTTP: connections, bodies, ranges, conditions, times.
 
 pub mod access_log;
+pub mod ahead;
 pub mod body;
 pub mod condition;
 pub mod form_data;

@@ -1,7 +1,7 @@
 //! The body of a request: a content flows on while it is verified, a document is read whole.
 
 use crate::{
-    http::body::Payload,
+    http::{ahead::read_ahead, body::Payload},
     objects::gateway::Gateway,
     s3::refusal::{Refusal, Result},
 };
@@ -19,6 +19,9 @@ use s3::{
 };
 use std::{ops::Deref, sync::Arc, time::Duration};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+
+/// From this size on, one task computes the SHA-256 of a signed content while another encodes it.
+const OVERLAPPED_BYTES: u64 = 2 << 20;
 
 /// A document up to this size takes nothing of the gateway's budget, so that large ones never hold it
 /// up. It is smaller than the buffer of its connection.
@@ -88,7 +91,13 @@ impl Body {
             return Err(Code::MissingContentLength.because(message).into());
         }
         let decoder = Decoder::of_content(self.framing.clone(), headers, 0..=most, keep)?;
-        Ok(Incoming::new(self.raw(), decoder))
+        let mut incoming = Incoming::new(self.raw(), decoder);
+        let signed =
+            matches!(self.framing, Framing::Hashed(_) | Framing::Chunks { chain: Some(_), .. });
+        if signed && incoming.length.is_some_and(|length| length >= OVERLAPPED_BYTES) {
+            incoming.frames = read_ahead(incoming.frames);
+        }
+        Ok(incoming)
     }
 
     /// The whole body of an operation, verified. A large one waits for room in the budget.
