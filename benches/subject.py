@@ -1,0 +1,134 @@
+"""The `cairn server` that a bench measures, of any release, with a user of Swift and S3."""
+
+import argparse
+import contextlib
+import functools
+import os
+import sys
+import tempfile
+from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
+from unittest import mock
+
+sys.path.extend(str(Path(__file__).resolve().parents[1] / "tests" / name) for name in ("released", "clients/s3"))
+
+import traffic
+from processes import ENVIRONMENT, Failed, Http, Server, eventually, expect
+from wire import Request, sha256
+
+USER, KEY, ROOT = "bench:admin", "the key of the bench", "/v1/AUTH_bench"
+PROTOCOLS = SWIFT, UNSIGNED, SIGNED = "Swift", "S3", "S3, signed body"
+
+digest = functools.lru_cache(1)(sha256)
+
+
+class Subject:
+    def __init__(self, server: Server, at_once: int) -> None:
+        self.server, self.at_once, self.buckets = server, at_once, 0
+        self.data, self.s3 = Path(server.daemon.name), server.daemon.ready().get("s3", "")
+        server.cli("account", "create", "bench")
+        server.cli("user", "create", USER, "--role", "admin", "--key", KEY)
+        self.token = server.swift.login(USER, KEY)
+        self.key = server.cli("key", "create", USER) if self.s3 else None
+
+    def call(self, protocol: str, method: str, path: str, body: bytes = b"", least: int = 0) -> traffic.Call:
+        if protocol == SWIFT:
+            path, headers = ROOT + path, self.token | {"host": "bench"}
+        elif self.key:
+            payload = {"x-amz-content-sha256": digest(body) if protocol == SIGNED else "UNSIGNED-PAYLOAD"}
+            request = Request(self.s3, None, method, path, headers=payload)
+            headers = request.sign(self.key["access_key"], self.key["secret_key"]).headers
+        else:
+            raise Failed(f"{self.server.binary} does not serve S3")
+        lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
+        return traffic.Call(
+            f"{method} {path} HTTP/1.1\r\n{lines}content-length: {len(body)}\r\n\r\n".encode(), body, least
+        )
+
+    def send(self, protocol: str, calls: Iterable[traffic.Call], at_once: int = 0) -> list[float]:
+        return traffic.send(self.server.swift.url if protocol == SWIFT else self.s3, calls, at_once or self.at_once)
+
+    def spent(self, work: Callable[[], object]) -> float:
+        """The server's CPU seconds during `work`."""
+        before = self.server.daemon.cpu_seconds()
+        work()
+        return self.server.daemon.cpu_seconds() - before
+
+    def cost(self, protocol: str, method: str, paths: list[str], body: bytes = b"", least: int = 0) -> float:
+        """CPU seconds of one request."""
+        calls = [self.call(protocol, method, path, body, least) for path in paths]
+        return self.spent(lambda: self.send(protocol, calls)) / len(paths)
+
+    def fill(self, protocol: str, paths: Iterable[str], size: int, at_once: int = 0) -> list[float]:
+        """Stores other random bytes at each path, so that no compression flatters the store."""
+        return self.send(protocol, (self.call(protocol, "PUT", path, os.urandom(size)) for path in paths), at_once)
+
+    def new_bucket(self, protocol: str = SWIFT) -> str:
+        self.buckets += 1
+        self.cost(protocol, "PUT", [bucket := f"/bucket-{self.buckets}"])
+        return bucket
+
+    def count_listed(self, bucket: str) -> int:
+        count, marker = 0, ""
+        while names := self.server.swift.ok("GET", f"{ROOT}{bucket}?marker={marker}", self.token)[1].split():
+            count, marker = count + len(names), names[-1].decode()
+        return count
+
+    def wait_for_packs(self) -> None:
+        eventually("all small contents are packed", lambda: not self.waiting(), pause=0.5)
+
+    def waiting(self) -> int:
+        return int((self.server.cli("cluster", "status").get("waiting") or {}).get("contents", 0))
+
+    def wait_for_room(self, most: int) -> None:
+        eventually(f"the volumes hold at most {most} bytes", lambda: self.chunk_bytes() <= most, pause=0.5)
+
+    def chunk_bytes(self) -> int:
+        return sum(allocated(chunks, directories=False) for chunks in self.data.glob("volumes/*/chunks"))
+
+    def megabytes(self) -> tuple[int, int]:
+        """Resident memory, and its peak."""
+        words = Path(f"/proc/{self.server.daemon.process.pid}/status").read_text().split()
+        return int(words[words.index("VmRSS:") + 1]) // 1000, int(words[words.index("VmHWM:") + 1]) // 1000
+
+    def start_again(self) -> None:
+        self.server.daemon.start(self.server.binary)
+        ready = self.server.daemon.ready()
+        self.server.swift, self.s3 = Http(ready["swift"]), ready.get("s3", "")
+
+    def expect_listed(self, bucket: str, objects: int) -> None:
+        expect((listed := self.count_listed(bucket)) == objects, f"{listed} of {objects} objects are listed")
+
+
+def allocated(root: Path, directories: bool = True) -> int:
+    """Bytes that the file system has given to everything below `root`."""
+    total = 0
+    for directory, _, files in os.walk(root):
+        for name in files + ["."] * directories:
+            with contextlib.suppress(FileNotFoundError):
+                total += os.stat(f"{directory}/{name}").st_blocks * 512
+    return total
+
+
+@contextlib.contextmanager
+def started(binary: str, at_once: int, **settings: str) -> Iterator[Subject]:
+    """A server over a new store. Settings go by the environment, where a release ignores those that it lacks."""
+    with (
+        tempfile.TemporaryDirectory(prefix="cairn-bench-") as scratch,
+        mock.patch.dict(ENVIRONMENT, {f"CAIRN_{name.upper()}": value for name, value in settings.items()}),
+        Server(os.path.abspath(binary), f"{scratch}/data") as server,
+    ):
+        yield Subject(server, at_once)
+
+
+def positive(text: str) -> int:
+    if int(text) < 1:
+        raise argparse.ArgumentTypeError("must be at least 1")
+    return int(text)
+
+
+def run(main: Callable[[], None]) -> None:
+    try:
+        main()
+    except (Failed, OSError) as failure:
+        sys.exit(str(failure))

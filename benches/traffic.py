@@ -1,0 +1,98 @@
+"""Sends prepared HTTP requests over several connections from one thread.
+
+`http.client` takes longer for a small request than the server does, so its requests would hardly overlap.
+"""
+
+import contextlib
+import re
+import selectors
+import socket
+import time
+from collections.abc import Iterable
+from typing import NamedTuple
+from urllib.parse import urlsplit
+
+# The longest wait for an answer, in seconds.
+PATIENCE = 120
+
+LENGTH = re.compile(rb"\r\ncontent-length: (\d+)", re.IGNORECASE)
+
+
+class Call(NamedTuple):
+    head: bytes
+    body: bytes
+    # The answer's body must have at least so many bytes.
+    least: int
+
+
+class Connection:
+    """Carries one call at a time."""
+
+    def __init__(self, link: socket.socket) -> None:
+        link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        link.setblocking(False)
+        self.link = link
+
+    def begin(self, call: Call) -> None:
+        self.call, self.begun, self.answer = call, time.monotonic(), b""
+        self.unsent = [memoryview(call.head), memoryview(call.body)]
+        # Bytes of the answer's body that are still to come, once its head is there.
+        self.missing: int | None = None
+        self.send()
+
+    def send(self) -> None:
+        sent = self.link.sendmsg(self.unsent)
+        while self.unsent and sent >= len(self.unsent[0]):
+            sent -= len(self.unsent.pop(0))
+        if sent:
+            self.unsent[0] = self.unsent[0][sent:]
+
+    def receive(self, buffer: memoryview) -> None:
+        if not (count := self.link.recv_into(buffer)):
+            raise self.failure("the server closed the connection")
+        if self.missing is not None:
+            self.missing -= count
+            return
+        self.answer += buffer[:count]
+        if (end := self.answer.find(b"\r\n\r\n")) >= 0:
+            found = None if self.call.head.startswith(b"HEAD") else LENGTH.search(self.answer, 0, end)
+            length = int(found[1]) if found else 0
+            if not self.answer.startswith(b"HTTP/1.1 2") or length < self.call.least:
+                raise self.failure(repr(self.answer[:600]))
+            self.missing = end + 4 + length - len(self.answer)
+
+    def failure(self, cause: str) -> OSError:
+        return OSError(f"{self.call.head.splitlines()[0].decode()}: {cause}")
+
+    def awaits(self) -> int:
+        return selectors.EVENT_WRITE if self.unsent else selectors.EVENT_READ
+
+
+def send(url: str, calls: Iterable[Call], at_once: int) -> list[float]:
+    """The seconds that each call took. All must succeed."""
+    address, waiting, buffer, times = urlsplit(url), iter(calls), memoryview(bytearray(1 << 20)), []
+    with contextlib.ExitStack() as stack, selectors.DefaultSelector() as selector:
+        for _, first in zip(range(at_once), waiting, strict=False):
+            connection = Connection(
+                stack.enter_context(socket.create_connection((address.hostname, address.port or 80)))
+            )
+            connection.begin(first)
+            selector.register(connection.link, connection.awaits(), connection)
+        while selector.get_map():
+            if not (ready := selector.select(PATIENCE)):
+                raise TimeoutError(f"{url} did not answer within {PATIENCE} s")
+            for key, _ in ready:
+                connection = key.data
+                if connection.unsent:
+                    connection.send()
+                else:
+                    connection.receive(buffer)
+                if connection.missing == 0:
+                    times.append(time.monotonic() - connection.begun)
+                    if not (call := next(waiting, None)):
+                        selector.unregister(connection.link)
+                        continue
+                    connection.begin(call)
+                if connection.awaits() != key.events:
+                    selector.modify(connection.link, connection.awaits(), connection)
+    return times
