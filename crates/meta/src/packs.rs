@@ -4,6 +4,7 @@
 //! packer through [`Packing`]. A node without a packer takes no small contents.
 
 mod door;
+mod full;
 mod placing;
 
 pub use door::Door;
@@ -17,8 +18,8 @@ use crate::node::Node;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use model::{
-    AccountName, ContainerId, ContainerName, Error, ErrorKind, Liveness, ObjectName, PartitionId,
-    PolicyName, Version, Volume,
+    AccountName, ContainerId, ContainerName, Error, ErrorKind, Liveness, Method, ObjectName,
+    PartitionId, PolicyName, Version, Volume,
 };
 use parking_lot::Mutex;
 use proto::v1;
@@ -97,7 +98,13 @@ impl Node {
         let Ok(map) = self.0.registry.map() else { return false };
         let low = self.0.config.reserve_bytes.saturating_mul(2);
         let is_low = |it: &Volume| it.liveness == Liveness::Up && it.free < low;
-        map.is_full() || (self.0.room.is_low() && map.volumes.iter().any(is_low))
+        map.policy(&map.default_policy).is_ok_and(|policy| self.lacks_room_for(policy.method))
+            || (self.0.room.is_low() && map.volumes.iter().any(is_low))
+    }
+
+    fn lacks_room_for(&self, method: Method) -> bool {
+        let (map, reserve) = (self.0.registry.map(), self.0.config.reserve_bytes);
+        map.is_ok_and(|map| full::lack_room(&map.volumes, method.quorum(), reserve))
     }
 
     /// Reads a packed content for a user, as [`Packing::read`].

@@ -55,14 +55,33 @@ impl Job {
         let Some((_, first)) = draft.contents().first() else { return Ok(None) };
         let written = blobs.write(placing, first, None, parts).await?;
         let extent = written.extent().clone();
-        let stored =
-            written.conclude(store(&blobs.door, config, &extent, draft.contents())).await?;
+        let storing = async {
+            self.check_redundancy(&blobs.door, &extent)?;
+            store(&blobs.door, config, &extent, draft.contents()).await
+        };
+        let stored = written.conclude(storing).await?;
         if stored {
             count(draft.contents());
             let (partition, contents) = (blobs.door.id(), draft.contents().len());
             tracing::debug!(%partition, pack = %extent.blob, contents, "a pack is stored");
         }
         Ok(stored.then_some(extent.blob))
+    }
+
+    /// A full store repairs nothing, so no pack is replaced there by one with fewer chunks.
+    fn check_redundancy(&self, door: &Door, new: &Extent) -> Result<(), Error> {
+        if self.purpose == Purpose::Pack {
+            return Ok(());
+        }
+        let chunks = |extent: &Extent| extent.metachunks.iter().map(|row| row.durable()).min();
+        for id in &self.packs {
+            if door.pack(id)?.is_some_and(|old| chunks(&old.extent) > chunks(new)) {
+                return Err(Error::unavailable(format!(
+                    "pack {id} would have fewer chunks than before: add a volume, or bring one back"
+                )));
+            }
+        }
+        Ok(())
     }
 
     async fn gather(&self, blobs: &Blobs, config: &Config) -> Result<Draft, Error> {

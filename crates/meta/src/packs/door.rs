@@ -126,8 +126,7 @@ impl Door {
 
     /// Whether the volumes are too full for the default policy, or for a method.
     pub fn lacks_room(&self, method: Method) -> bool {
-        let map = self.node.0.registry.map();
-        self.node.volumes_are_full() || map.is_ok_and(|map| map.lacks_room_on(method.quorum()))
+        self.node.volumes_are_full() || self.node.lacks_room_for(method)
     }
 
     /// Begins a blob of a policy.

@@ -1,5 +1,6 @@
 //! Names and volumes for a blob that the packer writes.
 
+use super::full::is_full;
 use crate::{
     Services,
     node::Node,
@@ -53,8 +54,9 @@ impl Placing {
     fn map(&self) -> Result<Arc<ClusterMap>, Error> {
         let mut map = self.services.0.0.registry.map()?;
         if let Purpose::MakeRoom { .. } = self.purpose {
+            let reserve = self.services.0.0.config.reserve_bytes;
             let volumes = Arc::make_mut(&mut map).volumes.iter_mut();
-            volumes.filter(|it| it.is_full() && it.trouble.is_none()).for_each(|it| it.score = 1);
+            volumes.filter(|it| is_full(it, reserve)).for_each(|it| it.score = 1);
         }
         Ok(map)
     }

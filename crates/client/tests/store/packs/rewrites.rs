@@ -1,7 +1,7 @@
 //! Rewriting packs after a change of their policy, beside lost packs, and in a full store.
 
 use super::*;
-use model::ErrorKind;
+use model::{ErrorKind, VolumeId};
 use std::path::PathBuf;
 
 async fn files_of(cluster: &Cluster, size: usize) -> Vec<PathBuf> {
@@ -71,9 +71,22 @@ async fn a_full_store_empties_packs_into_half_of_the_reserve() {
     let door = cluster.node.doors().remove(0);
     wait_for("full volumes", || door.lacks_room(model::Method::Copies { copies: 1 })).await;
     delete(&cluster, 1000).await;
-    cluster.packer.as_ref().unwrap().empty_now().await.unwrap_err();
+    let (packer, operator) = (cluster.packer.as_ref().unwrap(), cluster.client.cluster());
+    packer.empty_now().await.unwrap_err();
 
+    // Five volumes are a quorum, but the old pack has six chunks.
+    operator.lock_volume(VolumeId(1)).await.unwrap();
+    operator.lock_volume(VolumeId(2)).await.unwrap();
+    packer.empty_now().await.unwrap_err();
     cluster.disk.set_free(33 << 20);
+    let refusal = async {
+        while !packer.empty_now().await.unwrap_err().message.contains("fewer chunks") {
+            tokio::time::sleep(SOON).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), refusal).await.unwrap();
+    operator.unlock_volume(VolumeId(1)).await.unwrap();
+    operator.unlock_volume(VolumeId(2)).await.unwrap();
     assert!(next_pack(&cluster, 3000, old).await.unwrap().makes_room());
     let refused = cluster.locate_as_first_release("3000").await.unwrap_err();
     assert_eq!(refused.kind, ErrorKind::Exhausted, "other chunks get none of the reserve");
