@@ -15,7 +15,9 @@ fn a_content_is_located_at_each_of_its_places() {
     assert_eq!(machine.source(), Some(SmallSource::Waiting { number: 1, since, bytes }));
     let pack = machine.pack(1);
     machine.moved(&pack);
-    assert_eq!(machine.show(Which::Current).method, Some(pack.extent.method));
+    let shown = read::show_object(&machine.memory, &container(), &object(), None).unwrap();
+    assert_eq!(shown.method, Some(pack.extent.method));
+    assert_eq!(machine.show(Which::Current).method, None, "a gateway is told none");
     assert_eq!(machine.source(), Some(SmallSource::Packed { extent: pack.extent, offset: 0 }));
     let content = read::small_content(&machine.memory, &container(), &object(), None).unwrap();
     let unpack = machine.unpack(2, &content.unwrap());
