@@ -8,7 +8,7 @@ use crate::{
 };
 use meta::packs::{Door, Move, Purpose, SmallContent, StoredPack};
 use model::{BlobId, Error, Extent, Policy, SmallPlace};
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 use tokio::time::Instant;
 
 /// After this time a job reads no further pack: the partition's next contents wait for its end.
@@ -56,7 +56,7 @@ impl Job {
         let written = blobs.write(placing, first, None, parts).await?;
         let extent = written.extent().clone();
         let storing = async {
-            self.check_redundancy(&blobs.door, &extent)?;
+            check_redundancy(&blobs.door, draft.contents(), &extent)?;
             store(&blobs.door, config, &extent, draft.contents()).await
         };
         let stored = written.conclude(storing).await?;
@@ -66,22 +66,6 @@ impl Job {
             tracing::debug!(%partition, pack = %extent.blob, contents, "a pack is stored");
         }
         Ok(stored.then_some(extent.blob))
-    }
-
-    /// A full store repairs nothing, so no pack is replaced there by one with fewer chunks.
-    fn check_redundancy(&self, door: &Door, new: &Extent) -> Result<(), Error> {
-        if self.purpose == Purpose::Pack {
-            return Ok(());
-        }
-        let chunks = |extent: &Extent| extent.metachunks.iter().map(|row| row.durable()).min();
-        for id in &self.packs {
-            if door.pack(id)?.is_some_and(|old| chunks(&old.extent) > chunks(new)) {
-                return Err(Error::unavailable(format!(
-                    "pack {id} would have fewer chunks than before: add a volume, or bring one back"
-                )));
-            }
-        }
-        Ok(())
     }
 
     async fn gather(&self, blobs: &Blobs, config: &Config) -> Result<Draft, Error> {
@@ -98,6 +82,10 @@ impl Job {
             if self.thin.contains(id) && wear::weight(&pack) > draft.weight() {
                 continue;
             }
+            // Waiting contents must not fail for a pack that cannot be replaced now.
+            if self.purpose == Purpose::Pack && chunks(&pack.extent) > blobs.door.open_volumes() {
+                continue;
+            }
             if let Err(error) = add_pack(&mut draft, blobs, config, &pack).await {
                 tracing::warn!(pack = %id, %error, "a worn pack cannot be read: it is emptied later");
             }
@@ -107,6 +95,31 @@ impl Job {
         }
         Ok(draft)
     }
+}
+
+/// The chunks of a pack's weakest metachunk.
+fn chunks(pack: &Extent) -> usize {
+    pack.metachunks.iter().map(|row| row.durable()).min().unwrap_or(0)
+}
+
+/// No pack is replaced by one with fewer chunks: a store that is full or short of volumes repairs nothing.
+fn check_redundancy(
+    door: &Door,
+    contents: &[(u64, SmallContent)],
+    new: &Extent,
+) -> Result<(), Error> {
+    let packs = contents.iter().filter_map(|(_, content)| match content.at.place {
+        SmallPlace::Packed { pack, .. } => Some(pack),
+        SmallPlace::Waiting { .. } => None,
+    });
+    for id in packs.collect::<BTreeSet<_>>() {
+        if door.pack(&id)?.is_some_and(|old| chunks(&old.extent) > chunks(new)) {
+            return Err(Error::unavailable(format!(
+                "pack {id} would have fewer chunks than before: add a volume, or bring one back"
+            )));
+        }
+    }
+    Ok(())
 }
 
 async fn add_pack(

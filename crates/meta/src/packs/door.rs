@@ -44,6 +44,11 @@ impl Door {
         self.partition.leads() && self.partition.level() >= state::SMALL_LEVEL
     }
 
+    /// Runs the packer's worker for ever, unless an operator has paused it.
+    pub async fn employ<W: work::Work>(&self, new: impl FnMut() -> W) {
+        self.node.clone().employ(model::Worker::Packs, || true, new).await;
+    }
+
     /// Changes whenever commands were applied.
     pub fn applied(&self) -> watch::Receiver<u64> {
         self.partition.applied()
@@ -127,6 +132,12 @@ impl Door {
     /// Whether the volumes are too full for the default policy, or for a method.
     pub fn lacks_room(&self, method: Method) -> bool {
         self.node.volumes_are_full() || self.node.lacks_room_for(method)
+    }
+
+    /// How many volumes take new chunks.
+    pub fn open_volumes(&self) -> usize {
+        let map = self.node.0.registry.map();
+        map.map_or(0, |map| map.volumes.iter().filter(|volume| volume.takes_chunks()).count())
     }
 
     /// Begins a blob of a policy.

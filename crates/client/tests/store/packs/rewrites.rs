@@ -62,6 +62,24 @@ async fn a_thin_pack_is_not_rewritten_for_a_lost_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn no_pack_is_rewritten_with_fewer_chunks() {
+    let cluster = start(patient()).await;
+    let (old, operator) = (pack(&cluster, &[3000, 9000], "EC").await, cluster.client.cluster());
+    // Five volumes are a quorum, but the old pack has six chunks.
+    operator.lock_volume(VolumeId(1)).await.unwrap();
+    operator.lock_volume(VolumeId(2)).await.unwrap();
+    delete(&cluster, 9000).await;
+    assert!(pack(&cluster, &[4000], "EC").await.is_some());
+    let _ = cluster.packer.as_ref().unwrap().empty_now().await;
+    assert_eq!(pack_of(&cluster, 3000).await, old);
+    operator.unlock_volume(VolumeId(1)).await.unwrap();
+    cluster.empty_packs().await;
+    assert_ne!(pack_of(&cluster, 3000).await, old);
+    check(&cluster.client, &[3000, 4000]).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_full_store_empties_packs_into_half_of_the_reserve() {
     let config = packer::Config { look_every: SOON, review_every: 20 * SOON, ..patient() };
     let cluster = Cluster::start_packing_with(config, |it| it.pack_grace = Duration::MAX).await;
