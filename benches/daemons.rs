@@ -119,7 +119,7 @@ pub fn volumes(directory: &Path) -> impl Iterator<Item = PathBuf> {
     (0..VOLUMES).map(|volume| directory.join(format!("volume-{volume}")))
 }
 
-fn address(daemon: &Daemon) -> anyhow::Result<String> {
+pub fn address(daemon: &Daemon) -> anyhow::Result<String> {
     let greeting: serde_json::Value = serde_json::from_str(&daemon.greeting)?;
     Ok(greeting["address"].as_str().context("a daemon says its address")?.to_owned())
 }

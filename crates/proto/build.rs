@@ -11,6 +11,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "users",
         "keys",
         "buckets",
+        "upkeep",
         "volumes",
     ]
     .map(|name| format!("{root}/cairn/v1/{name}.proto"));
@@ -22,6 +23,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         .bytes(".cairn.v1.RaftMessage.payload")
         .bytes(".cairn.v1.SnapshotPart.data")
         .bytes(".cairn.v1.SmallBytes.bytes")
+        // The order of a hash table would make the bytes of a message differ from run to run.
+        .btree_map(".cairn.v1.Census")
+        .btree_map(".cairn.v1.Passes")
         // Keys, tokens and contents are never printed.
         .skip_debug([
             ".cairn.v1.CreateAccessKeyRequest",

@@ -37,5 +37,6 @@ mod small;
 mod status;
 mod tables;
 mod trees;
+mod upkeep;
 mod users;
 mod versions;

@@ -87,6 +87,21 @@ class Cluster:
         for store in (self.new, self.old):
             expect(store.swift.ok("GET", f"{ROOT}/small/o", self.token)[1] == b"packed", "a gateway misreads a pack")
 
+    def begin_slow_drain(self) -> None:
+        """Chunk servers of the old release move the first chunks, and are replaced in the middle."""
+        self.new.cli("worker", "set", "moves", "--rate", "20KB")
+        self.new.cli("volume", "drain", "1")
+        eventually("chunks move", lambda: any(it["per_second"] for it in self.moves()), pause=0.5)
+
+    def moves(self) -> list[dict[str, int]]:
+        return [worker for worker in self.new.cli("worker", "list") if worker["worker"] == "moves"]
+
+    def finish_drain(self) -> None:
+        self.new.cli("worker", "set", "moves", "--rate", "default")
+        self.new.cli("volume", "drain", "1", "--wait", "100s")
+        self.new.cli("volume", "remove", "1")
+        print("a volume was drained while the chunk servers were replaced", flush=True)
+
     def fill_for_old_gateway(self) -> None:
         swift, token = self.old.swift, self.token
         swift.ok("PUT", f"{ROOT}/plain", token)
@@ -152,8 +167,10 @@ def upgrade(old: str, new: str, scratch: str) -> None:
         with under_load(writers):
             cluster.replace(cluster.gateways[0])
             gateways.append(cluster.old.swift)
+            cluster.begin_slow_drain()
             for chunk in cluster.chunks:
                 cluster.replace(chunk)
+            cluster.finish_drain()
         cluster.new.cli("container", "create", "late", "--keep-newest", "3", "--lock", "-a", ACCOUNT)
         cluster.compare_hashes("all daemons replaced")
         cluster.expect_all_ready()

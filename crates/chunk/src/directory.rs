@@ -5,16 +5,20 @@ mod grpc;
 pub use grpc::Directory;
 
 use crate::{
-    VolumeError,
+    OpenError, Seams, VolumeError,
     health::{Measures, Pulse},
     identity::Identity,
+    scrub::Orders,
     server::Volumes,
     volume::Volume,
 };
 use async_trait::async_trait;
 use disk::Space;
 use futures::future::join_all;
-use model::{ClusterId, Error, ErrorKind, Location, RequestId, Subject, VolumeId, VolumeReport};
+use model::{
+    ChunkName, ClusterId, Drive, Error, ErrorKind, Location, RequestId, Subject, Vitals, VolumeId,
+    VolumeReport, Worker, WorkerSetting,
+};
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
 use transport::ClusterTime;
@@ -41,6 +45,10 @@ pub struct Heard {
     pub unknown: Vec<VolumeId>,
     /// The cluster's time, in microseconds since 1970; 0 if it does not say.
     pub time: u64,
+    /// Damaged chunks that need not be told again.
+    pub noted: Vec<(VolumeId, ChunkName)>,
+    /// The settings of the scrub.
+    pub scrub: WorkerSetting,
 }
 
 /// The facts by which a volume registers.
@@ -60,6 +68,10 @@ pub struct Registration {
     pub capacity: u64,
     /// Bytes free.
     pub free: u64,
+    /// The random numbers of its last starts, the newest last.
+    pub starts: Vec<u64>,
+    /// Its disk.
+    pub drive: Drive,
 }
 
 /// The directory's answer to a registration.
@@ -76,9 +88,16 @@ pub struct Registered {
 pub struct Beat {
     /// Its identity.
     pub identity: String,
+    /// Some of the chunks that its scrub found damaged.
+    pub damaged: Vec<ChunkName>,
+    /// Its server's clock, in microseconds since 1970.
+    pub clock: u64,
     /// The rest.
     pub report: VolumeReport,
 }
+
+/// Damaged chunks in one heartbeat of a volume. They take turns, so that none hides the others.
+const TOLD_DAMAGED: usize = 100;
 
 /// Between heartbeats.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -104,19 +123,18 @@ const REFUSED_PAUSE: Duration = Duration::from_secs(30);
 pub(crate) struct Heart {
     volumes: Arc<Volumes>,
     caller: Caller,
-    states: Vec<State>,
-    /// For each volume, how many of this server are on its file system.
-    sharers: Vec<u64>,
+    states: Vec<(Arc<Volume>, State)>,
 }
 
 /// The server and the directory that it calls.
-struct Caller {
-    address: String,
-    cluster: Option<ClusterId>,
-    directory: Arc<dyn DirectoryApi>,
-    random: Arc<dyn Fn() -> [u8; 16] + Send + Sync>,
-    /// Told with every heartbeat.
-    time: ClusterTime,
+pub(crate) struct Caller {
+    pub(crate) address: String,
+    pub(crate) cluster: Option<ClusterId>,
+    pub(crate) directory: Arc<dyn DirectoryApi>,
+    pub(crate) seams: Seams,
+    /// Told with every heartbeat, as are the orders.
+    pub(crate) time: ClusterTime,
+    pub(crate) orders: Orders,
 }
 
 /// Where a volume stands with the directory.
@@ -125,7 +143,9 @@ struct State {
     pulse: Pulse,
     /// Space of its file system, when it was last known.
     measured: Option<Space>,
-    /// Its share of that.
+    /// How many volumes of this server are on that file system.
+    sharers: u64,
+    /// Its share of that space.
     space: Option<Space>,
     registered: bool,
     /// Whether it ever was registered since the start.
@@ -140,17 +160,8 @@ struct State {
 }
 
 impl Heart {
-    pub(crate) fn new(
-        volumes: Arc<Volumes>,
-        address: String,
-        cluster: Option<ClusterId>,
-        directory: Arc<dyn DirectoryApi>,
-        random: Arc<dyn Fn() -> [u8; 16] + Send + Sync>,
-        time: ClusterTime,
-    ) -> Self {
-        let (states, sharers) = (Vec::new(), Vec::new());
-        let caller = Caller { address, cluster, directory, random, time };
-        Self { volumes, caller, states, sharers }
+    pub(crate) fn new(volumes: Arc<Volumes>, caller: Caller) -> Self {
+        Self { volumes, caller, states: Vec::new() }
     }
 
     /// Beats until the directory refuses every volume.
@@ -159,15 +170,16 @@ impl Heart {
         loop {
             self.welcome().await;
             let scores = self.measure().await;
-            let (volumes, caller) = (self.volumes.all(), &self.caller);
+            let caller = &self.caller;
             // Each for itself: one that gets no answer does not hold up the others.
-            let states = self.states.iter_mut().zip(&volumes);
-            let (known, new): (Vec<_>, Vec<_>) = states.partition(|(_, v)| v.id().is_some());
-            join_all(known.into_iter().map(|(state, volume)| state.register(volume, caller))).await;
+            let (known, new): (Vec<_>, Vec<_>) =
+                self.states.iter_mut().partition(|(v, _)| v.id().is_some());
+            join_all(known.into_iter().map(|(volume, state)| state.register(volume, caller))).await;
             // New ones in order, so that their numbers are in the order they were given in.
-            for (state, volume) in new {
+            for (volume, state) in new {
                 state.register(volume, caller).await;
             }
+            self.release_removed().await;
             self.volumes.number();
             if let Some(error) = self.all_refused() {
                 return error;
@@ -183,37 +195,54 @@ impl Heart {
         }
     }
 
-    /// Takes in the volumes that are served since the last time.
+    /// Follows the volumes that are served.
     async fn welcome(&mut self) {
         let volumes = self.volumes.all();
-        if volumes.len() > self.states.len() {
-            self.states.resize_with(volumes.len(), State::default);
-            self.sharers = sharers(&volumes).await;
+        if volumes.iter().map(Arc::as_ptr).eq(self.states.iter().map(|(it, _)| Arc::as_ptr(it))) {
+            return;
+        }
+        let sharers = sharers(&volumes).await;
+        let mut before = std::mem::take(&mut self.states);
+        for (volume, sharers) in volumes.into_iter().zip(sharers) {
+            let known = before.iter().position(|(old, _)| Arc::ptr_eq(old, &volume));
+            let state = known.map(|at| before.swap_remove(at).1).unwrap_or_default();
+            self.states.push((volume, State { sharers, ..state }));
+        }
+    }
+
+    /// Lets go of volumes that the directory has removed, so that they can be wiped.
+    async fn release_removed(&mut self) {
+        for (volume, state) in &mut self.states {
+            if let Some(error) = state.refused.take_if(|it| it.kind == ErrorKind::Precondition) {
+                let reason =
+                    OpenError::Removed { path: volume.path().into(), reason: error.message };
+                self.volumes.release(volume, Some(reason)).await;
+            }
         }
     }
 
     /// Tells the directory that the server ends: its volumes are down at once, not only once they
     /// have been silent for a while.
     pub(crate) async fn say_goodbye(&mut self) {
-        let scores = vec![0; self.volumes.all().len()];
+        let scores = vec![0; self.states.len()];
         if let Err(error) = self.tell(scores, Some(STOPPING)).await {
             tracing::info!(%error, "the directory was not told that this server stops");
         }
     }
 
     fn all_refused(&self) -> Option<Error> {
-        let mut refusals = self.states.iter().map(|s| s.refused.as_ref());
+        let mut refusals = self.states.iter().map(|(_, state)| state.refused.as_ref());
         let first = refusals.next()??.clone();
         refusals.all(|r| r.is_some()).then_some(first)
     }
 
     /// Measures every volume; their scores, in their order.
     async fn measure(&mut self) -> Vec<u8> {
-        let volumes = self.volumes.all();
-        let spaces = join_all(volumes.iter().map(|v| v.space())).await;
-        let states = self.states.iter_mut().zip(&volumes).zip(spaces).zip(&self.sharers);
+        let spaces = join_all(self.states.iter().map(|(volume, _)| volume.space())).await;
+        let states = self.states.iter_mut().zip(spaces);
         states
-            .map(|(((state, volume), space), sharers)| {
+            .map(|((volume, state), space)| {
+                let sharers = state.sharers;
                 state.measured = space.or(state.measured);
                 let measured = state.measured.unwrap_or_default();
                 // Space that several could fill is counted once.
@@ -245,23 +274,35 @@ impl Heart {
     /// Tells how those are that have a number, or that all of them fail. An error means that no
     /// answer came.
     async fn tell(&mut self, scores: Vec<u8>, failure: Option<&str>) -> Result<(), Error> {
-        let volumes = self.volumes.all();
+        let Caller { directory, address, time, seams, orders, .. } = &self.caller;
         let mut beats = Vec::new();
-        for ((state, volume), score) in self.states.iter().zip(&volumes).zip(scores) {
+        for ((volume, state), score) in self.states.iter().zip(scores) {
             let (true, Some(id)) = (state.registered, volume.id()) else { continue };
             let failed = volume.health().trouble().or_else(|| failure.map(str::to_owned));
             let Space { total, free, .. } = state.space();
-            let report = VolumeReport { id, capacity: total, free, score, failed };
-            beats.push(Beat { identity: volume.identity().identity, report });
+            let vitals = Vitals {
+                latency_micros: volume.health().calls().latency_micros(),
+                scrub: Some(orders.status(volume)),
+                ..Vitals::default()
+            };
+            let report = VolumeReport { id, capacity: total, free, score, failed, vitals };
+            let finds = &mut volume.standing.lock().damaged;
+            let damaged: Vec<_> = finds.iter().take(TOLD_DAMAGED).copied().collect();
+            finds.rotate_left(damaged.len());
+            let (identity, clock) = (volume.identity().identity, (seams.now)() * 1000);
+            beats.push(Beat { identity, damaged, clock, report });
         }
         if beats.is_empty() {
             return Ok(());
         }
-        let Caller { directory, address, time, .. } = &self.caller;
         let asked = Instant::now();
         let heard = within(directory.heartbeat(address, beats)).await?;
         time.told(heard.time, asked);
-        for (state, volume) in self.states.iter_mut().zip(&volumes) {
+        orders.settings.lock().0.insert(Worker::Scrub, heard.scrub);
+        for (volume, state) in &mut self.states {
+            let is_noted =
+                |name: &ChunkName| volume.id().is_some_and(|id| heard.noted.contains(&(id, *name)));
+            volume.standing.lock().damaged.retain(|name| !is_noted(name));
             if volume.id().is_some_and(|id| heard.unknown.contains(&id)) {
                 tracing::info!(path = %volume.path().display(), "the directory asks who it is");
                 state.registered = false;
@@ -287,13 +328,15 @@ impl State {
         let Identity { identity, cluster, .. } = volume.identity();
         let cluster = cluster.or(caller.cluster);
         let registration = Registration {
-            request: *self.request.get_or_insert_with(|| RequestId((caller.random)())),
+            request: *self.request.get_or_insert_with(|| RequestId((caller.seams.random)())),
             cluster,
             identity,
             address: caller.address.clone(),
             location: volume.location().clone(),
             capacity: self.space().total,
             free: self.space().free,
+            starts: volume.standing.lock().starts.clone(),
+            drive: volume.drive.clone(),
         };
         let path = volume.path().display();
         let answer = within(caller.directory.register(registration)).await;
@@ -311,7 +354,7 @@ impl State {
         match answer {
             Ok(Registered { id, cluster }) => {
                 let before = std::mem::take(self);
-                self.pulse = before.pulse;
+                (self.pulse, self.sharers) = (before.pulse, before.sharers);
                 (self.measured, self.space) = (before.measured, before.space);
                 (self.registered, self.let_in) = (true, true);
                 match volume.adopt(id, cluster).await {

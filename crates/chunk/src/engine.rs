@@ -5,7 +5,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use disk::Space;
 use model::ChunkName;
-use std::sync::Arc;
+use std::{ops::Bound, sync::Arc};
 
 /// Keeps the chunks of one volume. Nobody outside assumes files, inodes or mtimes.
 ///
@@ -47,8 +47,18 @@ pub trait Engine: Send + Sync + 'static {
     /// Bytes of a chunk.
     async fn stat(&self, name: &ChunkName) -> Result<u64, VolumeError>;
 
-    /// Notes that a chunk was just found whole.
-    async fn note_verified(&self, name: &ChunkName);
+    /// Adds the chunks to the list that it lacks.
+    async fn complete_list(&self) -> Result<(), VolumeError>;
+
+    /// Drops a name from the list if its chunk is gone.
+    async fn forget(&self, name: &ChunkName) -> Result<(), VolumeError>;
+
+    /// Carries out an order about the trash; answers the number of chunks that it concerned. Reads,
+    /// clones and deletes find a chunk in the trash, and [`Engine::list`] does not.
+    async fn trash(&self, order: TrashOrder, names: Vec<ChunkName>) -> Result<u64, VolumeError>;
+
+    /// Names in the trash in their order, at most `limit`.
+    fn list_trash(&self, from: Bound<ChunkName>, limit: usize) -> Vec<ChunkName>;
 
     /// Chunks there are, as far as known.
     fn chunks(&self) -> u64;
@@ -58,6 +68,28 @@ pub trait Engine: Send + Sync + 'static {
 
     /// Ends the work in good order, so that the next start is quick.
     async fn close(&self);
+}
+
+/// An order about the trash.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TrashOrder {
+    /// Chunks go into it.
+    Trash,
+    /// They come back.
+    Return,
+    /// They are deleted from it.
+    Purge,
+}
+
+impl TrashOrder {
+    /// Its name in metrics.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Trash => "trash",
+            Self::Return => "return",
+            Self::Purge => "purge",
+        }
+    }
 }
 
 /// A chunk being written. Dropped before [`ChunkWriter::commit`], it leaves nothing behind.
@@ -75,6 +107,9 @@ pub trait ChunkWriter: Send {
 pub trait ChunkReader: Send + Sync {
     /// Bytes it has.
     fn bytes(&self) -> u64;
+
+    /// Drops its bytes from memory, so that the next reads come from the disk.
+    async fn uncache(&self);
 
     /// Reads exactly `bytes`, at most [`READ_BYTES`], from `offset`.
     async fn read(&self, offset: u64, bytes: usize) -> Result<Bytes, VolumeError>;

@@ -193,8 +193,9 @@ pub enum OpenError {
     },
     /// A volume was here, and now there is none.
     #[error(
-        "{path} held the volume {identity}, which is not there now; mount its disk, or, if the disk \
-         is gone for good, remove the path from {memory}"
+        "{path} held the volume {identity}, which is not there now; mount its disk and reload the \
+         server. If the disk is gone for good, run `cairn volume rebuild`, mount the new one and reload; \
+         where the path is no mount point, remove it from {memory} first"
     )]
     Vanished {
         /// The directory.
@@ -226,6 +227,14 @@ pub enum OpenError {
         other: PathBuf,
         /// Their identity.
         identity: String,
+    },
+    /// The directory has removed the volume.
+    #[error("{path}: {reason}")]
+    Removed {
+        /// The volume.
+        path: PathBuf,
+        /// The directory's words.
+        reason: String,
     },
     /// Another process serves it.
     #[error("the volume {path} is in use by another process")]

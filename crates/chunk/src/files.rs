@@ -2,9 +2,11 @@
 //!
 //! ```text
 //! volume.json        what the volume is
+//! standing.json      its last starts, and the position of its scrub
 //! lock               held by the process that serves it
 //! tmp/               chunks being written; emptied at every start
 //! chunks/00 … ff/    chunks by two digits of their blob's random bytes
+//! trash/             garbage that waits for a second look
 //! index/             the inventory, which may be thrown away
 //! ```
 //! A chunk is written under `tmp/`, synced, renamed to its name, and its directory synced:
@@ -16,6 +18,7 @@ mod kept;
 mod paths;
 mod reader;
 mod temporary;
+mod trash;
 mod writer;
 
 pub use kept::KeptCount;
@@ -24,7 +27,7 @@ pub use paths::Paths;
 use crate::{
     Seams, VolumeError,
     buffers::Buffers,
-    engine::{ChunkReader, ChunkWriter, Engine},
+    engine::{ChunkReader, ChunkWriter, Engine, TrashOrder},
     health::Health,
 };
 use async_trait::async_trait;
@@ -37,9 +40,11 @@ use parking_lot::RwLock;
 use reader::FileReader;
 use std::{
     io,
+    ops::Bound,
     sync::{Arc, atomic::AtomicU64},
 };
 use temporary::Temporary;
+use trash::Trash;
 use writer::FileWriter;
 
 /// One volume's chunks as files.
@@ -54,6 +59,7 @@ struct Shared {
     paths: Paths,
     health: Arc<Health>,
     inventory: Inventory,
+    trash: Trash,
     buffers: Buffers,
     kept: Kept,
     next_temporary: AtomicU64,
@@ -78,12 +84,14 @@ impl FileEngine {
         for entry in disk.read_dir(&temporaries)? {
             disk.remove_file(&temporaries.join(entry.name))?;
         }
+        let trash = Trash::open(&*disk, &paths.trash())?;
         let (inventory, complete) = Inventory::open(seams, &paths.index());
         let shared = Arc::new(Shared {
             disk,
             paths,
             health,
             inventory,
+            trash,
             buffers,
             kept: Kept::new(kept),
             next_temporary: AtomicU64::new(0),
@@ -192,16 +200,24 @@ impl Engine for FileEngine {
         self.run(move |shared| Ok(FileReader::open(shared, name)?.bytes())).await
     }
 
-    async fn note_verified(&self, name: &ChunkName) {
-        let name = *name;
-        let noted = self.run(move |shared| {
-            let _gate = shared.begin_change()?;
-            shared.inventory.note_verified(&name);
-            Ok(())
-        });
-        if let Err(error) = noted.await {
-            tracing::debug!(%error, "a verification is not noted");
+    async fn complete_list(&self) -> Result<(), VolumeError> {
+        for n in 0..self.shared.paths.fan_outs() {
+            self.run(move |shared| shared.walk(n).map_err(|e| shared.unlisted(e))).await?;
         }
+        Ok(())
+    }
+
+    async fn forget(&self, name: &ChunkName) -> Result<(), VolumeError> {
+        let name = *name;
+        self.run(move |shared| shared.forget(&name).map_err(|e| shared.unlisted(e))).await
+    }
+
+    async fn trash(&self, order: TrashOrder, names: Vec<ChunkName>) -> Result<u64, VolumeError> {
+        self.run(move |shared| shared.order(order, &names)).await
+    }
+
+    fn list_trash(&self, from: Bound<ChunkName>, limit: usize) -> Vec<ChunkName> {
+        self.shared.trash.list(from, limit)
     }
 
     fn chunks(&self) -> u64 {

@@ -1,4 +1,4 @@
-//! The inventory of a volume: which chunks it has, and when each was last found whole.
+//! The inventory of a volume: the names of its chunks.
 //!
 //! An index never decides whether a chunk exists: the chunk does. Losing it costs a walk.
 
@@ -10,20 +10,7 @@ pub use self::sled::SledIndexes;
 pub use memory::{MemoryIndex, MemoryIndexes};
 
 use model::ChunkName;
-use serde::{Deserialize, Serialize};
 use std::{path::Path, sync::Arc};
-
-/// What the index knows of a chunk.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Entry {
-    /// Bytes it has.
-    pub bytes: u64,
-    /// When it was stored, in milliseconds since 1970; when its write id was minted, if a walk
-    /// found it.
-    pub stored: u64,
-    /// When it was last found whole, in milliseconds since 1970; 0 if never.
-    pub verified: u64,
-}
 
 /// Why an index does not answer. It is of no use any more then, and rebuilt at the next start.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -32,12 +19,15 @@ pub struct IndexError(pub String);
 
 /// An index of chunks, in byte order of their names.
 pub trait Index: Send + Sync {
-    /// Adds or replaces an entry.
-    fn insert(&self, name: &ChunkName, entry: Entry) -> Result<(), IndexError>;
-    /// Removes an entry, if there is one.
+    /// Adds a name, unless it is there.
+    fn insert(&self, name: &ChunkName) -> Result<(), IndexError>;
+
+    /// Removes a name, if it is there.
     fn remove(&self, name: &ChunkName) -> Result<(), IndexError>;
-    /// An entry.
-    fn get(&self, name: &ChunkName) -> Result<Option<Entry>, IndexError>;
+
+    /// Whether a name is there.
+    fn contains(&self, name: &ChunkName) -> Result<bool, IndexError>;
+
     /// Names behind `after`, at most `limit`.
     fn list(&self, after: &str, limit: usize) -> Result<Vec<ChunkName>, IndexError>;
     /// Number of entries.

@@ -1,13 +1,14 @@
 //! The chunk server: volumes, the chunk format on disk, HTTP for bodies and gRPC for control.
 //!
 //! - [`server`]: a server put together, from a [`Config`]; [`volume`] is one disk of it; `opening`
-//!   leaves out those that do not open.
+//!   leaves out those that do not open, and `reload` changes the list while it serves.
 //! - [`engine`]: what a volume can do; [`files`] does it with one file per chunk.
 //! - [`http`](mod@crate::http): PUT, GET, HEAD, DELETE and COPY of bodies; [`service`]: gRPC for control.
 //! - [`rebuild`]: a lost chunk made anew from those that are left.
 //! - [`directory`]: registration and heartbeats; [`health`]: failures and the score; `watch`:
 //!   disks that hang.
 //! - [`identity`] and [`index`]: the identity of a volume, and the list of its chunks.
+//! - `scrub`: reads every chunk in its period; `standing`: its position, and the volume's starts.
 //!
 //! A chunk server is passive: it knows no objects, decides no placement and starts no traffic but
 //! its heartbeats and the reads of a rebuild it was asked for. It never replaces a chunk, and a
@@ -30,13 +31,18 @@ pub mod identity;
 pub mod index;
 mod opening;
 pub mod rebuild;
+mod reload;
+mod scrub;
 pub mod server;
 pub mod service;
+mod standing;
 mod verify;
 pub mod volume;
 mod watch;
+mod wipe;
 
 pub use config::{Config, Seams, VolumeConfig};
 pub use directory::{Beat, Directory, DirectoryApi, Heard, Registered, Registration};
 pub use error::{OpenError, VolumeError};
 pub use server::{ChunkServer, Volumes};
+pub use wipe::Unserved;

@@ -12,7 +12,7 @@ use futures::{
     FutureExt,
     future::{BoxFuture, join_all, select_all},
 };
-use model::ClusterId;
+
 use std::{
     io,
     path::{Path, PathBuf},
@@ -23,10 +23,10 @@ use tokio::time::{error::Elapsed, timeout};
 
 /// How long the start waits for a volume that the server knows. It is served later if it takes
 /// longer.
-const OPEN_WITHIN: Duration = Duration::from_secs(10);
+pub(crate) const OPEN_WITHIN: Duration = Duration::from_secs(10);
 
 /// How long an empty directory may take to become a volume: some hundred directories, each synced.
-const FORMAT_WITHIN: Duration = Duration::from_secs(60);
+pub(crate) const FORMAT_WITHIN: Duration = Duration::from_secs(60);
 
 /// A volume that is being opened: its path, and the outcome.
 type Opening = BoxFuture<'static, (PathBuf, Result<Volume, OpenError>)>;
@@ -41,18 +41,19 @@ pub(crate) struct Opened {
 }
 
 impl Opened {
-    fn leave_out(&mut self, path: &Path, error: OpenError) {
+    pub(crate) fn leave_out(&mut self, path: &Path, error: OpenError) {
+        self.left_out.retain(|(other, _)| other != path);
         let source = std::error::Error::source(&error).map(ToString::to_string);
         tracing::error!(path = %path.display(), %error, source, "a volume is left out");
         self.left_out.push((path.into(), Arc::new(error)));
     }
 
-    /// Takes in what came of a volume that was late.
+    /// Takes in the outcome of opening a volume after the start.
     pub(crate) fn settle(&mut self, path: &Path, outcome: Result<Volume, OpenError>) {
         self.left_out.retain(|(other, _)| other != path);
         match outcome {
             Ok(volume) => {
-                tracing::info!(path = %path.display(), "a volume that was late is served now");
+                tracing::info!(path = %path.display(), "a volume is served from now on");
                 self.served.push(Arc::new(volume));
             }
             Err(error) => self.leave_out(path, error),
@@ -65,8 +66,8 @@ pub(crate) struct Outcome {
     pub(crate) opened: Opened,
     /// Volumes that are left out until they are open.
     pub(crate) late: Vec<Opening>,
-    /// The cluster, if it is known.
-    pub(crate) cluster: Option<ClusterId>,
+    /// The means to open further volumes, with the cluster if that is known.
+    pub(crate) expected: Expected,
 }
 
 /// Opens the volumes of a configuration, and remembers them in the data directory.
@@ -93,12 +94,11 @@ pub(crate) async fn open(config: &Config, seams: &Seams) -> Result<Outcome, Open
     let mut opened = Opened::default();
     let found = identify(&mut expected, config, looks, &mut opened).await?;
 
-    let cluster = expected.cluster;
     let mut memory = expected.memory.clone();
-    memory.cluster = cluster;
+    memory.cluster = expected.cluster;
     let identities = found.iter().map(|(path, found)| (path.clone(), found.identity.clone()));
     memory.volumes.extend(identities);
-    let late = open_found(expected, config, found, &mut opened).await?;
+    let late = open_found(expected.clone(), config, found, &mut opened).await?;
     if opened.served.is_empty() {
         let first = opened.left_out.into_iter().next();
         let error = first.and_then(|(_, error)| Arc::into_inner(error));
@@ -108,7 +108,7 @@ pub(crate) async fn open(config: &Config, seams: &Seams) -> Result<Outcome, Open
         let (disk, dir) = (seams.disk.clone(), config.data_dir.clone());
         offload(&*seams.disk, move || memory.write(&*disk, &dir)).await?;
     }
-    Ok(Outcome { opened, late, cluster })
+    Ok(Outcome { opened, late, expected })
 }
 
 /// The result of a first look at a path, if the disk answered in time.
@@ -150,11 +150,11 @@ async fn identify(
             // Looked at again: it may have become a volume just now, under another name.
             Ok(Ok(_)) => match timeout(FORMAT_WITHIN, expected.identify(path, &found)).await {
                 Ok(identity) => identity,
-                Err(_) => Err(slow("format", path, FORMAT_WITHIN, AFTER_RESTART)),
+                Err(_) => Err(slow("format", path, FORMAT_WITHIN, AFTER_RELOAD)),
             },
             Ok(Err(error)) => Err(error),
             Err(_) if known => continue,
-            Err(_) => Err(slow("look into", path, OPEN_WITHIN, AFTER_RESTART)),
+            Err(_) => Err(slow("look into", path, OPEN_WITHIN, AFTER_RELOAD)),
         };
         match identity {
             Ok(identity) => {
@@ -246,9 +246,9 @@ fn opening(
 }
 
 /// The remedy for a new volume whose disk was slow.
-const AFTER_RESTART: &str = "see to it, and restart the server";
+pub(crate) const AFTER_RELOAD: &str = "see to it, and reload the server";
 
-fn slow(action: &'static str, path: &Path, after: Duration, then: &str) -> OpenError {
+pub(crate) fn slow(action: &'static str, path: &Path, after: Duration, then: &str) -> OpenError {
     let why = format!("it takes longer than {after:?}, so the disk is slow or hangs; {then}");
     let source = io::Error::new(io::ErrorKind::TimedOut, why);
     OpenError::Io { action, path: path.into(), source }

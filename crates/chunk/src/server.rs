@@ -1,22 +1,30 @@
 //! A chunk server, put together.
 
 use crate::{
-    Config, DirectoryApi, OpenError, Seams, VolumeError, directory,
+    Config, DirectoryApi, OpenError, Seams, VolumeConfig, VolumeError, directory,
     http::Handler,
-    opening::{self, Opened, Outcome},
+    opening::{self, OPEN_WITHIN, Opened, Outcome},
+    reload,
+    scrub::{self, Orders},
     service::Service,
-    volume::Volume,
+    volume::{Expected, Volume},
     watch,
 };
 use disk::{Disk, offload};
 use futures::{FutureExt, future::join_all};
-use model::{ClusterId, VolumeId};
+use model::VolumeId;
 use parking_lot::RwLock;
 use proto::v1::volumes_server::VolumesServer;
-use std::{collections::BTreeMap, future::Future, io, path::PathBuf, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    future::Future,
+    io,
+    path::PathBuf,
+    sync::Arc,
+};
 use transport::{CapabilityKey, ClusterTime, HttpPool};
 
-/// The volumes of a server. They come and stay; their numbers come later.
+/// The volumes of a server. Their numbers come after they do.
 pub struct Volumes {
     opened: RwLock<Opened>,
     by_id: RwLock<BTreeMap<VolumeId, Arc<Volume>>>,
@@ -29,7 +37,7 @@ impl Volumes {
         Arc::new(volumes)
     }
 
-    /// Every volume that is served. New ones are added at the end.
+    /// Every volume that is served.
     pub fn all(&self) -> Vec<Arc<Volume>> {
         self.opened.read().served.clone()
     }
@@ -54,6 +62,24 @@ impl Volumes {
         self.by_id.read().get(&id).cloned().ok_or(VolumeError::NoVolume(id))
     }
 
+    /// Changes the list.
+    pub(crate) fn change(&self, change: impl FnOnce(&mut Opened)) {
+        change(&mut self.opened.write());
+        self.number();
+    }
+
+    /// Ends the service of a volume. With a reason it counts as left out.
+    pub(crate) async fn release(&self, volume: &Arc<Volume>, reason: Option<OpenError>) {
+        tracing::info!(path = %volume.path().display(), "a volume is closed");
+        self.change(|opened| {
+            opened.served.retain(|other| !Arc::ptr_eq(other, volume));
+            reason.into_iter().for_each(|reason| opened.leave_out(volume.path(), reason));
+        });
+        if tokio::time::timeout(OPEN_WITHIN, volume.close()).await.is_err() {
+            volume.health().close();
+        }
+    }
+
     /// Brings the numbers up to date.
     pub(crate) fn number(&self) {
         // Locked first: a volume that is served since must not be dropped by an older list.
@@ -67,8 +93,9 @@ impl Volumes {
 pub struct ChunkServer {
     volumes: Arc<Volumes>,
     address: String,
-    cluster: Option<ClusterId>,
-    seams: Seams,
+    expected: Arc<Expected>,
+    /// Held during a reload.
+    reloading: Arc<tokio::sync::Mutex<()>>,
     /// The time by which capabilities expire.
     time: ClusterTime,
     /// Other servers stay away from the data directory as long as it is held.
@@ -89,7 +116,7 @@ impl ChunkServer {
     /// The same, with everything that comes from outside put in.
     pub async fn open_with(config: Config, seams: Seams) -> Result<Self, OpenError> {
         let lock = lock_data_dir(&config, &seams).await?;
-        let Outcome { opened, late, cluster } = opening::open(&config, &seams).await?;
+        let Outcome { opened, late, expected } = opening::open(&config, &seams).await?;
         let volumes = Volumes::new(opened);
         for opening in late {
             let volumes = Arc::downgrade(&volumes);
@@ -97,12 +124,33 @@ impl ChunkServer {
                 let (path, outcome) = opening.await;
                 // The server may be gone by now.
                 let Some(volumes) = volumes.upgrade() else { return };
-                volumes.opened.write().settle(&path, outcome);
-                volumes.number();
+                volumes.change(|opened| opened.settle(&path, outcome));
             });
         }
-        let time = ClusterTime::default();
-        Ok(Self { volumes, address: config.address, cluster, seams, time, _lock: lock })
+        let (time, reloading) = Default::default();
+        let (address, expected) = (config.address, Arc::new(expected));
+        Ok(Self { volumes, address, expected, reloading, time, _lock: lock })
+    }
+
+    /// Serves these volumes from now on. Those that are served and well are not disturbed; those that
+    /// failed or were left out are opened anew. An empty mount point where a volume was becomes a new
+    /// one if the old one's identity is among those `given_up`.
+    ///
+    /// # Errors
+    /// The server's memory of its volumes cannot be read or written.
+    pub async fn reload(
+        &self,
+        volumes: &[VolumeConfig],
+        given_up: &BTreeSet<String>,
+    ) -> Result<(), OpenError> {
+        let _alone = self.reloading.lock().await;
+        reload::reload(&self.volumes, Expected::clone(&self.expected), volumes, given_up).await
+    }
+
+    /// The cluster's time, in microseconds since 1970.
+    fn clock(&self) -> impl Fn() -> u64 + Send + Sync + use<> {
+        let (now, time) = (self.expected.seams.now.clone(), self.time.clone());
+        move || time.correct(now() * 1000)
     }
 
     /// The volumes that are served.
@@ -113,9 +161,8 @@ impl ChunkServer {
     /// The handler of HTTP requests for bodies of chunks, from daemons and from clients that have
     /// capabilities under `key`.
     pub fn http_handler(&self, key: CapabilityKey) -> Handler {
-        let (now, time) = (self.seams.now.clone(), self.time.clone());
-        let now = move || time.correct(now() * 1000) / 1000;
-        Handler::new(self.volumes.clone(), key, Arc::new(now))
+        let now = self.clock();
+        Handler::new(self.volumes.clone(), key, Arc::new(move || now() / 1000))
     }
 
     /// The control service. Over `pool` it reads from other servers what it rebuilds chunks of.
@@ -144,7 +191,8 @@ impl ChunkServer {
     }
 
     /// Registers the volumes and tells the directory every second how they are, until
-    /// `shutdown`, and then that they stop. A directory that does not answer is asked again.
+    /// `shutdown`, and then that they stop. A directory that does not answer is asked again. The scrubs
+    /// run meanwhile.
     ///
     /// # Errors
     /// The directory refuses every volume of this server.
@@ -153,20 +201,23 @@ impl ChunkServer {
         directory: Arc<dyn DirectoryApi>,
         shutdown: impl Future<Output = ()> + Send + 'static,
     ) -> impl Future<Output = Result<(), model::Error>> + Send + 'static {
-        let mut heart = directory::Heart::new(
-            self.volumes.clone(),
-            self.address.clone(),
-            self.cluster,
+        let orders = Orders { settings: Arc::default(), now: Arc::new(self.clock()) };
+        let caller = directory::Caller {
+            address: self.address.clone(),
+            cluster: self.expected.cluster,
             directory,
-            self.seams.random.clone(),
-            self.time.clone(),
-        );
+            seams: self.expected.seams.clone(),
+            time: self.time.clone(),
+            orders: orders.clone(),
+        };
+        let mut heart = directory::Heart::new(self.volumes.clone(), caller);
         let volumes = self.volumes.clone();
         async move {
             tokio::select! {
                 () = shutdown => {}
                 refused = heart.run() => return Err(refused),
-                never = watch::run(volumes) => match never {},
+                never = watch::run(volumes.clone()) => match never {},
+                never = scrub::run(volumes, orders) => match never {},
             }
             heart.say_goodbye().await;
             Ok(())

@@ -1,15 +1,17 @@
-//! Control over gRPC: volumes, deletes in batches, verification, rebuilds, listings.
+//! Control over gRPC: volumes, deletes in batches, verification, rebuilds, listings, the trash.
 
 use crate::{
     VolumeError,
+    engine::TrashOrder,
     rebuild::{Rebuilder, Wanted},
     server::Volumes,
-    verify::{Unverified, verify},
+    verify::{Unverified, read_footer, verify},
     volume::Volume,
 };
-use model::{ChunkName, Error, VolumeId};
+use layout::Footer;
+use model::{ChunkName, Error, VolumeId, WriteId};
 use proto::{to_status, v1};
-use std::sync::Arc;
+use std::{ops::Bound, sync::Arc};
 use tonic::{Request, Response, Status};
 use transport::HttpPool;
 
@@ -26,6 +28,19 @@ impl Service {
     /// Over volumes; chunks are rebuilt from what the pool reads.
     pub fn new(volumes: Arc<Volumes>, pool: HttpPool) -> Self {
         Self { rebuilder: Rebuilder::new(volumes.clone(), pool), volumes }
+    }
+
+    async fn order(
+        &self,
+        order: TrashOrder,
+        request: Request<v1::TrashRequest>,
+    ) -> Result<Response<v1::TrashResponse>, Status> {
+        let v1::TrashRequest { volume, chunks } = request.into_inner();
+        let names = names(&chunks).map_err(status)?;
+        let volume = self.volumes.get(VolumeId(volume)).map_err(status)?;
+        let _under_way = volume.health().admit_change().map_err(status)?;
+        let done = volume.engine().map_err(status)?.trash(order, names).await.map_err(status)?;
+        Ok(Response::new(v1::TrashResponse { done }))
     }
 }
 
@@ -55,13 +70,8 @@ impl v1::volumes_server::Volumes for Service {
         request: Request<v1::DeleteChunksRequest>,
     ) -> Result<Response<v1::DeleteChunksResponse>, Status> {
         let v1::DeleteChunksRequest { volume, chunks } = request.into_inner();
-        if chunks.len() > MAX_CHUNKS {
-            let message = format!("{} chunks in one call; at most {MAX_CHUNKS}", chunks.len());
-            return Err(status(Error::invalid(message)));
-        }
+        let names = names(&chunks).map_err(status)?;
         let volume = self.volumes.get(VolumeId(volume)).map_err(status)?;
-        let names: Result<Vec<ChunkName>, Error> = chunks.iter().map(|c| c.parse()).collect();
-        let names = names.map_err(status)?;
         // One that is being rebuilt would come to be behind the deletion's back.
         self.rebuilder.cancel(&names).await;
         let _under_way = volume.health().admit_change().map_err(status)?;
@@ -123,18 +133,84 @@ impl v1::volumes_server::Volumes for Service {
     ) -> Result<Response<v1::ListChunksResponse>, Status> {
         let v1::ListChunksRequest { volume, marker, limit } = request.into_inner();
         let volume = self.volumes.get(VolumeId(volume)).map_err(status)?;
-        let limit = match limit as usize {
-            0 => MAX_CHUNKS,
-            limit => limit.min(MAX_CHUNKS),
-        };
-        // One more than wanted tells whether there are more.
-        let listed = volume.engine().map_err(status)?.list(&marker, limit + 1).await;
-        let mut names = listed.map_err(status)?;
-        let truncated = names.len() > limit;
-        names.truncate(limit);
-        let chunks = names.iter().map(ToString::to_string).collect();
-        Ok(Response::new(v1::ListChunksResponse { chunks, truncated }))
+        let listed = volume.engine().map_err(status)?.list(&marker, one_more(limit)).await;
+        Ok(page(listed.map_err(status)?, limit))
     }
+
+    async fn list_trash(
+        &self,
+        request: Request<v1::ListChunksRequest>,
+    ) -> Result<Response<v1::ListChunksResponse>, Status> {
+        let v1::ListChunksRequest { volume, marker, limit } = request.into_inner();
+        let volume = self.volumes.get(VolumeId(volume)).map_err(status)?;
+        let from = match marker.parse() {
+            Ok(blob) => {
+                Bound::Included(ChunkName { blob, metachunk: 0, position: 0, write: WriteId(0) })
+            }
+            Err(_) if marker.is_empty() => Bound::Unbounded,
+            Err(_) => Bound::Excluded(marker.parse().map_err(status::<Error>)?),
+        };
+        Ok(page(volume.engine().map_err(status)?.list_trash(from, one_more(limit)), limit))
+    }
+
+    async fn trash_chunks(
+        &self,
+        request: Request<v1::TrashRequest>,
+    ) -> Result<Response<v1::TrashResponse>, Status> {
+        self.order(TrashOrder::Trash, request).await
+    }
+
+    async fn return_chunks(
+        &self,
+        request: Request<v1::TrashRequest>,
+    ) -> Result<Response<v1::TrashResponse>, Status> {
+        self.order(TrashOrder::Return, request).await
+    }
+
+    async fn purge_trash(
+        &self,
+        request: Request<v1::TrashRequest>,
+    ) -> Result<Response<v1::TrashResponse>, Status> {
+        self.order(TrashOrder::Purge, request).await
+    }
+
+    async fn describe_chunk(
+        &self,
+        request: Request<v1::VerifyChunkRequest>,
+    ) -> Result<Response<v1::DescribeChunkResponse>, Status> {
+        let v1::VerifyChunkRequest { volume, chunk } = request.into_inner();
+        let name: ChunkName = chunk.parse().map_err(status)?;
+        let volume = self.volumes.get(VolumeId(volume)).map_err(status)?;
+        let _under_way = volume.health().admit().map_err(status)?;
+        let reader = volume.engine().map_err(status)?.get(&name).await.map_err(status)?;
+        let footer = read_footer(&*reader).await.ok().and_then(|tail| Footer::parse(&tail).ok());
+        let written_for =
+            footer.map(|(it, _)| format!("{}/{}/{}", it.account, it.container, it.object));
+        Ok(Response::new(v1::DescribeChunkResponse { bytes: reader.bytes(), written_for }))
+    }
+}
+
+fn names(chunks: &[String]) -> Result<Vec<ChunkName>, Error> {
+    if chunks.len() > MAX_CHUNKS {
+        return Err(Error::invalid(format!(
+            "{} chunks in one call; at most {MAX_CHUNKS}",
+            chunks.len()
+        )));
+    }
+    chunks.iter().map(|chunk| chunk.parse()).collect()
+}
+
+/// One name more than a page has tells whether there are more.
+fn one_more(limit: u32) -> usize {
+    1 + if limit == 0 { MAX_CHUNKS } else { MAX_CHUNKS.min(limit as usize) }
+}
+
+fn page(mut names: Vec<ChunkName>, limit: u32) -> Response<v1::ListChunksResponse> {
+    let truncated = names.len() == one_more(limit) && names.pop().is_some();
+    Response::new(v1::ListChunksResponse {
+        chunks: names.iter().map(ToString::to_string).collect(),
+        truncated,
+    })
 }
 
 async fn describe(volume: &Volume) -> v1::list_volumes_response::Volume {

@@ -28,6 +28,7 @@ pub(crate) async fn verify(volume: &Volume, name: &ChunkName) -> Result<Footer, 
     let damaged = |error: &dyn std::fmt::Display| Unverified::Damaged(error.to_string());
     let engine = volume.engine()?;
     let reader = engine.get(name).await?;
+    reader.uncache().await;
     let footer = read_footer(&*reader).await?;
     let (footer, _) = Footer::parse(&footer).map_err(|e| damaged(&e))?;
     let mut verifier = Verifier::new(name, footer.origin);
@@ -39,13 +40,13 @@ pub(crate) async fn verify(volume: &Volume, name: &ChunkName) -> Result<Footer, 
         verifier.push(piece).map_err(|e| damaged(&e))?;
     }
     verifier.finish().map_err(|e| damaged(&e))?;
-    engine.note_verified(name).await;
+
     metrics::counter!("cairn_chunk_verifications_total").increment(1);
     Ok(footer)
 }
 
 /// The last bytes of a chunk, which its footer is among.
-async fn read_footer(reader: &dyn ChunkReader) -> Result<bytes::Bytes, VolumeError> {
+pub(crate) async fn read_footer(reader: &dyn ChunkReader) -> Result<bytes::Bytes, VolumeError> {
     let bytes = reader.bytes().min(MAX_FOOTER_BYTES as u64);
     reader.read(reader.bytes() - bytes, bytes as usize).await
 }

@@ -8,10 +8,11 @@ use crate::{
     files::{FileEngine, KeptCount, Paths},
     health::Health,
     identity::{Identity, Memory, VOLUME_FORMAT},
+    standing::Standing,
     watch,
 };
 use disk::{Disk, Mode, Space, offload};
-use model::{ClusterId, Location, VolumeId};
+use model::{ClusterId, Drive, Location, VolumeId};
 use parking_lot::{Mutex, RwLock};
 use std::{
     io,
@@ -20,6 +21,7 @@ use std::{
     time::Duration,
 };
 use tokio::time::timeout;
+use work::Meter;
 
 /// How long a volume may take to say how much space it has.
 const SPACE_WITHIN: Duration = Duration::from_secs(1);
@@ -32,6 +34,10 @@ pub struct Volume {
     identity: RwLock<Identity>,
     engine: Arc<dyn Engine>,
     health: Arc<Health>,
+    /// Its disk, as it was when it was opened.
+    pub(crate) drive: Drive,
+    pub(crate) standing: Mutex<Standing>,
+    pub(crate) scrub: Meter,
     /// Other processes stay away as long as it is held.
     lock: Mutex<Option<Box<dyn Send + Sync>>>,
 }
@@ -126,6 +132,15 @@ impl Volume {
         Ok(())
     }
 
+    /// Writes the position of its scrub. A failure only has chunks read again after the next start.
+    pub(crate) async fn save_standing(&self) {
+        let (disk, standing) = (self.disk.clone(), self.standing.lock().clone());
+        let file = Paths::new(&self.path, Paths::DIGITS).standing();
+        if let Err(error) = offload(&*self.disk, move || standing.write(&*disk, &file)).await {
+            tracing::warn!(path = %self.path.display(), %error, "the scrub's position is not saved");
+        }
+    }
+
     /// Ends its work in good order and lets other processes have it.
     pub async fn close(&self) {
         self.engine.close().await;
@@ -135,6 +150,7 @@ impl Volume {
 }
 
 /// The server's settings and memory, by which a volume is judged before it is opened.
+#[derive(Clone)]
 pub(crate) struct Expected {
     pub(crate) seams: Seams,
     pub(crate) data_dir: PathBuf,
@@ -163,6 +179,7 @@ impl Expected {
     ) -> Result<Identity, OpenError> {
         let identity = match look(&self.seams.disk, path).await? {
             Found::Volume(identity) => identity,
+            Found::Wiped => self.format(path).await?,
             // A file may lie below the mount point of a disk that is not mounted.
             _ if self.knows(path) => return Err(self.vanished(path)),
             Found::Nothing | Found::HalfFormatted => self.format(path).await?,
@@ -232,18 +249,24 @@ impl Expected {
         let seams = Seams { disk: disk.clone(), ..self.seams.clone() };
         let (path, buffers, shared) = (config.path.clone(), self.buffers.clone(), health.clone());
         let kept = self.kept.clone();
-        let (lock, engine) = offload(&*self.seams.disk, move || {
+        let hardware = self.seams.disk.clone();
+        let (lock, engine, drive, standing) = offload(&*self.seams.disk, move || {
             let lock = seams.disk.lock(&paths.lock()).map_err(|source| match source.kind() {
                 io::ErrorKind::WouldBlock => OpenError::Locked { path: path.clone() },
                 _ => OpenError::Io { action: "lock", path: paths.lock(), source },
             })?;
+            let disk::Hardware { device, model, serial } = hardware.hardware(&path);
+            let drive = Drive { path: path.display().to_string(), device, model, serial };
+            let number = u128::from_le_bytes((seams.random)()) as u64;
+            let standing =
+                Standing::start(&*seams.disk, &paths.standing(), number, (seams.now)() * 1000);
             let opened = FileEngine::open(&seams, paths, shared, buffers, kept);
             let engine = opened.map_err(|source| OpenError::Io {
                 action: "open the volume",
                 path,
                 source,
             })?;
-            Ok::<_, OpenError>((lock, engine))
+            Ok::<_, OpenError>((lock, engine, drive, standing))
         })
         .await?;
         Ok(Volume {
@@ -253,6 +276,9 @@ impl Expected {
             identity: RwLock::new(identity),
             engine: Arc::new(engine),
             health,
+            drive,
+            standing: Mutex::new(standing),
+            scrub: Meter::default(),
             lock: Mutex::new(Some(lock)),
         })
     }
@@ -270,6 +296,8 @@ pub(crate) enum Found {
     Nothing,
     /// A directory whose formatting was begun and did not end.
     HalfFormatted,
+    /// A directory that `cairn volume wipe` has emptied.
+    Wiped,
     /// A directory with something else.
     Something,
 }
@@ -288,6 +316,9 @@ fn look_now(disk: &dyn Disk, path: &Path) -> Result<Found, OpenError> {
     }
     if !disk.exists(path).map_err(io("look for"))? {
         return Ok(Found::Nothing);
+    }
+    if disk.exists(&paths.wiped()).map_err(io("look into"))? {
+        return Ok(Found::Wiped);
     }
     if disk.exists(&paths.formatting()).map_err(io("look into"))? {
         return Ok(Found::HalfFormatted);
@@ -325,7 +356,9 @@ async fn format(disk: &Arc<dyn Disk>, path: &Path, identity: &Identity) -> Resul
     let (d, p, identity) = (disk.clone(), paths, identity.clone());
     offload(&**disk, move || {
         identity.write(&*d, &p.identity())?;
-        let tidy = d.remove_file(&p.formatting()).and_then(|()| d.sync_dir(p.root()));
+        let unmark = |mark: PathBuf| if d.exists(&mark)? { d.remove_file(&mark) } else { Ok(()) };
+        let tidy = [p.wiped(), p.formatting()].into_iter().try_for_each(unmark);
+        let tidy = tidy.and_then(|()| d.sync_dir(p.root()));
         tidy.map_err(|source| OpenError::Io { action: "format", path: p.root().into(), source })
     })
     .await

@@ -74,9 +74,24 @@ pub(crate) struct Calls {
     /// By what they read.
     reads: [Progress; 3],
     changes: Progress,
+    /// The moving average of the time of reads and syncs, in microseconds.
+    latency: AtomicU64,
 }
 
 impl Calls {
+    /// How long recent reads and syncs took on average, in microseconds.
+    pub(crate) fn latency_micros(&self) -> u64 {
+        self.latency.load(Relaxed)
+    }
+
+    /// Runs a read or a sync, and weighs its time in. A sample that another thread overwrites is no loss.
+    fn timed<T>(&self, call: impl FnOnce() -> T) -> T {
+        let start = tokio::time::Instant::now();
+        let answer = call();
+        let took = start.elapsed().as_micros() as u64;
+        self.latency.store((self.latency.load(Relaxed) * 31 + took) / 32, Relaxed);
+        answer
+    }
     /// Runs a call that reads. Its end is progress for calls that need no more of the disk than it
     /// did, and says nothing of the others.
     fn read<T>(&self, what: Read, call: impl FnOnce() -> T) -> T {
@@ -201,13 +216,13 @@ impl File for WatchedFile {
         !self.calls.stand_still() && self.file.read_cached(buf, offset)
     }
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
-        self.calls.read(Read::Contents, || self.file.read_at(buf, offset))
+        self.calls.read(Read::Contents, || self.calls.timed(|| self.file.read_at(buf, offset)))
     }
     fn write_all_at(&self, bufs: &[io::IoSlice<'_>], offset: u64) -> io::Result<()> {
         self.calls.changes.run(|| self.file.write_all_at(bufs, offset))
     }
     fn sync_data(&self) -> io::Result<()> {
-        self.calls.changes.run(|| self.file.sync_data())
+        self.calls.changes.run(|| self.calls.timed(|| self.file.sync_data()))
     }
     fn start_writeback(&self, offset: u64, len: u64) -> io::Result<()> {
         self.calls.changes.run(|| self.file.start_writeback(offset, len))

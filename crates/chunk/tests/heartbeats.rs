@@ -51,7 +51,8 @@ impl DirectoryApi for Directory {
         if *self.down.lock() {
             return Err(Error::unavailable("no leader"));
         }
-        Ok(Heard { unknown: std::mem::take(&mut *self.unknown.lock()), time: *self.time.lock() })
+        let unknown = std::mem::take(&mut *self.unknown.lock());
+        Ok(Heard { unknown, time: *self.time.lock(), ..Heard::default() })
     }
 }
 

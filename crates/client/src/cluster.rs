@@ -54,13 +54,13 @@ pub struct LostObject {
     pub version: Version,
 }
 
-const DIRECTORY: Route = Route::Partition(PartitionId::DIRECTORY);
+pub(crate) const DIRECTORY: Route = Route::Partition(PartitionId::DIRECTORY);
 
 /// How long a node may take to say how it is: a healthy one answers from memory.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Nodes asked at the same time.
-const NODES_AT_ONCE: usize = 16;
+pub(crate) const NODES_AT_ONCE: usize = 16;
 
 impl Cluster {
     /// The map as the directory's leader has it now.
@@ -106,6 +106,10 @@ impl Cluster {
         }
     }
 
+    pub(crate) fn end_of_status(&self) -> Instant {
+        self.metadata.end_of_call().min(Instant::now() + STATUS_TIMEOUT)
+    }
+
     async fn status_of(&self, node: &Node) -> Result<NodeStatus, Error> {
         let send = |channel| async move {
             DirectoryClient::new(channel)
@@ -113,8 +117,7 @@ impl Cluster {
                 .get_status(v1::GetStatusRequest {})
                 .await
         };
-        let end = self.metadata.end_of_call().min(Instant::now() + STATUS_TIMEOUT);
-        let answer = self.metadata.attempt(&node.address, end, &send).await;
+        let answer = self.metadata.attempt(&node.address, self.end_of_status(), &send).await;
         let answer = answer.map_err(|refusal| match refusal.repeat {
             true => Error::unavailable(format!(
                 "metadata node {} does not answer ({}): see whether it runs and can be reached, \
@@ -129,11 +132,21 @@ impl Cluster {
     /// The objects that have too few chunks left to be read, unless a volume that is down comes
     /// back. A partition whose leader changed finds its own again within minutes.
     pub async fn lost_objects(&self) -> Result<Vec<LostObject>, Error> {
+        self.list_lost(false).await
+    }
+
+    /// The objects that the last count could not read, also those that no repair has tried yet.
+    pub async fn unreadable_objects(&self) -> Result<Vec<LostObject>, Error> {
+        self.list_lost(true).await
+    }
+
+    async fn list_lost(&self, counted: bool) -> Result<Vec<LostObject>, Error> {
         let mut lost = BTreeSet::new();
         for partition in &self.map().await?.partitions {
             let mut after = None;
             loop {
-                let request = v1::ListLostObjectsRequest { partition: partition.id.0, after };
+                let request =
+                    v1::ListLostObjectsRequest { partition: partition.id.0, after, counted };
                 let route = Route::Partition(partition.id);
                 let page =
                     ask!(self.metadata, route, Read, DirectoryClient::list_lost_objects, request)

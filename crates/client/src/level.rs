@@ -31,6 +31,9 @@ pub(crate) const UPLOADS: u32 = 6;
 /// The level of events, their causes, and jobs.
 pub(crate) const EVENTS: u32 = 8;
 
+/// The level of workers' settings, drains and garbage.
+pub(crate) const UPKEEP: u32 = 10;
+
 /// The level of a request that sets this versioning.
 pub(crate) fn of_versioning(versioning: Option<Versioning>) -> u32 {
     match versioning {

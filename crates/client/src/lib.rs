@@ -64,6 +64,7 @@
 //! | 4 | locks, `bypass_governance` |
 //! | 6 | uploads made of parts, [`Protection`], `grants` |
 //! | 8 | [`Cause`] |
+//! | 10 | [`Cluster::set_worker`], `drain_volumes`, `pause_volume`, `allow_garbage` |
 //!
 //! Reads of [`Which::Null`] and with [`ShowObject::markers`] need only servers that know level 2.
 //!
@@ -125,7 +126,8 @@
 //!
 //! - `client`, `credentials`, `within`, `account`, `container`, `list`, `object`, `put`, `get`,
 //!   `file`, `head`, `locate`, `delete`, `remove`, `revision`, `lock`, `link`, `truncate`, `drain`,
-//!   `sweep`, `refresh`, `snapshot`, `resolve`, `timings`, `cluster`, `level`, `user`: the interface.
+//!   `sweep`, `refresh`, `snapshot`, `resolve`, `timings`, `explain`, `cluster`, `survey`, `upkeep`,
+//!   `level`, `user`: the interface.
 //! - `metadata`: which server to ask, and again until the deadline; `session`: as whom.
 //! - `plan`: writing and reading a metachunk as pure state machines.
 //! - `prepare`, `writing`, `writer`, `metachunk_writer`, `lane`, `stripe`, `memory`, `source`,
@@ -163,6 +165,7 @@ mod download;
 mod drain;
 mod ending;
 mod error;
+mod explain;
 mod file;
 mod get;
 mod head;
@@ -203,10 +206,12 @@ mod source;
 mod sparse;
 mod steady;
 mod stripe;
+mod survey;
 mod sweep;
 mod table;
 mod timings;
 mod truncate;
+mod upkeep;
 mod upload;
 mod user;
 mod within;
@@ -224,13 +229,15 @@ pub use credentials::Credentials;
 pub use damage::{Damage, DamageKind, Damages};
 pub use delete::{DeleteObject, Deleted};
 pub use diagnosis::{
-    DiskStatus, Kind as ProblemKind, NodeStatus, Problem, RepairStatus, ReplicaStatus,
-    SearchStatus, WaitingStatus,
+    Advice, DiskStatus, DrainPlan, Explanation, Finding, Health, Kind as ProblemKind, NodeStatus,
+    Note, Problem, RebalancePlan, RepairStatus, ReplicaStatus, SearchStatus, StopVerdict, Survey,
+    Topic, Verdict, WaitingStatus, WorkerHealth, advice,
 };
 pub use download::Download;
 pub use drain::DrainObject;
 pub use ending::{Ending, Uploaded};
 pub use error::{Error, VolumeFailure};
+pub use explain::{Explained, Fitness};
 pub use file::UnfinishedFile;
 pub use get::{GetObject, OpenObject};
 pub use head::{HeadObject, TrustLevel};
@@ -265,15 +272,15 @@ pub use model::{
     BlobId, Body, Cause, Checksum, ChecksumAlgorithm, ChunkName, Claim, ClusterId, ClusterMap,
     Condition, Container, ContainerEntry, ContainerId, ContainerLock, ContainerName, ContentId,
     DefaultRetention, Description, DescriptionChanges, DocumentKind, Documents, Encryption,
-    ErrorKind, Event, EventId, EventKind, Extent, Frozen, Grant, Grantee, Hash, Header, Headers,
-    Job, JobCounts, JobId, JobKind, JobStep, KeyHolder, ListedName, Listing, Liveness, Location,
-    Lock, LockMode, Lookup, MAX_ACCESS_KEYS, MAX_CONDITIONS, MAX_DOCUMENT_BYTES, MAX_GRANTS,
-    MAX_PARTS, Metachunk, Method, Node, NodeId, Notes, Object, ObjectEntry, ObjectName, Part,
-    Partition, PartitionId, PartitionTable, PartsPage, Pass, Period, Permission, Policy,
+    ErrorKind, Event, EventId, EventKind, Extent, Frozen, Garbage, Grant, Grantee, Hash, Header,
+    Headers, Job, JobCounts, JobId, JobKind, JobStep, KeyHolder, ListedName, Listing, Liveness,
+    Location, Lock, LockMode, Lookup, MAX_ACCESS_KEYS, MAX_CONDITIONS, MAX_DOCUMENT_BYTES,
+    MAX_GRANTS, MAX_PARTS, Metachunk, Method, Node, NodeId, Notes, Object, ObjectEntry, ObjectName,
+    Part, Partition, PartitionId, PartitionTable, PartsPage, Pass, Period, Permission, Policy,
     PolicyName, Precondition, Properties, Protection, Removal, Retention, Revision, Role, Rules,
     Sealed, SecretKey, Slot, SmallObjects, SmallPlace, Subject, Tags, TraceId, Upload, UploadId,
     UploadsPage, UploadsQuery, User, UserKey, UserName, Version, VersionId, Versioning, Via,
-    Volume, VolumeId, Which, WriteId,
+    Volume, VolumeId, Which, Worker, WorkerChange, WorkerSetting, WriteId,
 };
 pub use transport::{
     AccessKey, BoxIo, Connect, LocalConnector, SealingKey, SecretError, TcpConnector,

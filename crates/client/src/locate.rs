@@ -17,8 +17,8 @@ use futures::{
     stream::{self, BoxStream},
 };
 use model::{
-    AccountName, Body, ChunkName, ContainerName, Extent, Object, ObjectName, SmallPlace, VolumeId,
-    Which,
+    AccountName, Body, ChunkName, ContainerName, Extent, Method, Object, ObjectName, SmallPlace,
+    VolumeId, Which,
 };
 use serde::Serialize;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -116,6 +116,8 @@ pub struct Placed {
     pub small: Option<SmallPlace>,
     /// How long a waiting content has waited for a pack.
     pub waited: Option<Duration>,
+    /// The method of a packed content's pack.
+    pub pack_method: Option<Method>,
     /// The object and its chunks. A waiting content has none. A packed one has those of the pack's
     /// metachunks that hold it, and the object has no extents.
     pub located: Located,
@@ -145,7 +147,7 @@ impl PlaceOfObject {
             find(&locate.place, &locate.object, self.which, want).await?;
         let Some(small) = small else {
             let located = locate.own_chunks(object, volumes).await?;
-            return Ok(Placed { small: None, waited: None, located });
+            return Ok(Placed { small: None, waited: None, pack_method: None, located });
         };
         let mut chunks = Vec::new();
         if let Some((pack, range)) = small.in_pack(object.entry.size) {
@@ -159,6 +161,7 @@ impl PlaceOfObject {
         Ok(Placed {
             small: Some(small.place),
             waited: small.waited,
+            pack_method: small.in_pack(object.entry.size).map(|(pack, _)| pack.method),
             located: Located { object, chunks },
         })
     }

@@ -119,7 +119,7 @@ impl RepairObject {
         Ok((answered, all))
     }
 
-    async fn ask(
+    pub(crate) async fn ask(
         &self,
         version: Option<Version>,
         from: Option<u64>,

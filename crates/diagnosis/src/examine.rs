@@ -129,7 +129,7 @@ impl Examination<'_> {
 
     fn volumes(&mut self) {
         let map = self.map;
-        for volume in &map.volumes {
+        for volume in map.volumes.iter().filter(|volume| volume.exists()) {
             match (volume.administrative, volume.liveness) {
                 (Administrative::Out, _) => self.out(volume),
                 (_, Liveness::Down) => {
@@ -275,9 +275,9 @@ fn name(volume: &Volume) -> String {
 
 /// Why nothing can be written by a policy: a write needs as many volumes as the policy is wide to
 /// exist, and a quorum of them to take chunks.
-fn unwritable(policy: &Policy, volumes: &[Volume]) -> Option<String> {
+pub(crate) fn unwritable(policy: &Policy, volumes: &[Volume]) -> Option<String> {
     let (name, method) = (&policy.name, policy.method);
-    let exist = volumes.iter().filter(|v| v.administrative != Administrative::Out).count();
+    let exist = volumes.iter().filter(|v| v.exists()).count();
     let take = volumes.iter().filter(|v| v.takes_chunks()).count();
     let needed = if exist < method.width() {
         format!("{} volumes, and there are {exist}", method.width())

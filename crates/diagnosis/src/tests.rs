@@ -1,5 +1,7 @@
 //! Made-up maps and reports, and the problems they have.
 
+mod health;
+
 use super::*;
 use Kind::*;
 use model::{
@@ -22,6 +24,8 @@ fn volume(id: u32) -> Volume {
         liveness: Liveness::Up,
         administrative: Administrative::In,
         trouble: None,
+        standing: Default::default(),
+        vitals: Default::default(),
     }
 }
 

@@ -8,9 +8,11 @@
 //! once and never retried here, because a retried fsync can claim success for lost pages.
 #![forbid(unsafe_code)]
 
+mod hardware;
 mod mounts;
 mod os;
 
+pub use hardware::Hardware;
 pub use os::OsDisk;
 
 use std::{io, path::Path, path::PathBuf, sync::Arc, time::Duration};
@@ -102,6 +104,11 @@ pub trait Disk: Send + Sync + 'static {
     fn file_system(&self, _path: &Path) -> io::Result<Option<u64>> {
         Ok(None)
     }
+    /// The device that holds `path`, as far as the machine tells.
+    fn hardware(&self, _path: &Path) -> Hardware {
+        Hardware::default()
+    }
+
     /// Takes the exclusive lock of an existing or new file; held until the guard is dropped.
     /// `WouldBlock` if another process has it.
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>>;

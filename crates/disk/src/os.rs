@@ -212,6 +212,11 @@ impl Disk for OsDisk {
         Ok(Some(btrfs.unwrap_or(directory.metadata()?.dev())))
     }
 
+    fn hardware(&self, path: &Path) -> crate::Hardware {
+        let of = |it: fs::Metadata| crate::hardware::of(Path::new("/sys"), it.dev());
+        fs::metadata(path).map(of).unwrap_or_default()
+    }
+
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>> {
         let file = fs::OpenOptions::new()
             .read(true)

@@ -31,6 +31,12 @@ pub struct Config {
     pub volume_grace: Duration,
     /// Metachunks that the partitions led by this node repair at once.
     pub repairs_at_once: usize,
+    /// How long an upload may take. Older chunks that no row names are garbage. At most
+    /// [`Self::MAX_UPLOAD_LIMIT`].
+    pub upload_limit: Duration,
+    /// Per cent of each volume that uploads leave to repairs and moves, where the cluster has more
+    /// volumes than its default policy is wide.
+    pub repair_room: u8,
     /// Memory for the state stores' caches, in bytes.
     pub cache_bytes: u64,
     /// Log written since a partition's last snapshot that calls for the next one, in bytes.
@@ -60,6 +66,9 @@ impl Config {
     /// The default and the bound of [`Self::pack_grace`].
     pub const MAX_PACK_GRACE: Duration = Duration::from_secs(2 * 24 * 3600);
 
+    /// The default and the bound of [`Self::upload_limit`]: deletions raise the fence that far.
+    pub const MAX_UPLOAD_LIMIT: Duration = Duration::from_secs(2 * 24 * 3600);
+
     /// Defaults for a node with this data directory, reached at `address`, alone.
     pub fn new(data_dir: PathBuf, address: String, default_policy: PolicyName) -> Self {
         Self {
@@ -75,6 +84,8 @@ impl Config {
             // Longer than a machine takes to start again, and short beside what a second loss costs.
             volume_grace: Duration::from_secs(15 * 60),
             repairs_at_once: 8,
+            upload_limit: Self::MAX_UPLOAD_LIMIT,
+            repair_room: 5,
             cache_bytes: 32 * 1024 * 1024,
             snapshot_log_bytes: 64 * 1024 * 1024,
             log_segment_bytes: 64 * 1024 * 1024,

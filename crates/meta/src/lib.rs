@@ -27,6 +27,7 @@
 //! | `registry` | the cluster map and the volumes' latest reports |
 //! | `service` | the gRPC services, a file for each kind of thing |
 //! | `status` | the status of this node, for operators and metrics |
+//! | `survey` | the reports of all nodes on their background work |
 //! | `volumes` | calls to chunk servers |
 //! | `worker` | work in the background on the leaders |
 #![forbid(unsafe_code)]
@@ -57,6 +58,7 @@ mod service;
 mod standing;
 mod status;
 mod stores;
+mod survey;
 #[cfg(test)]
 mod tests;
 mod volumes;

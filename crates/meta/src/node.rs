@@ -15,7 +15,7 @@ use crate::{
     room::Room,
     standing::Standing,
     witness::Boot,
-    worker::repair::Repairs,
+    worker::{Board, repair::Repairs},
 };
 use disk::Disk;
 use model::{AccountName, ContainerId, NodeId, PartitionId, Slot};
@@ -91,6 +91,7 @@ pub(crate) struct Inner {
     pub(crate) key_checker: KeyChecker,
     pub(crate) packs: Packs,
     pub(crate) repairs: Repairs,
+    pub(crate) board: Board,
     pub(crate) backlog: Backlog,
     pub(crate) policies: PoliciesInUse,
     /// For each partition, a log time before which no job is due.
@@ -161,8 +162,7 @@ impl Node {
         }
         let Opening { partitions, snapshots, .. } = opening;
         let directory = &partitions[&PartitionId::DIRECTORY];
-        let registry =
-            Registry::new(directory.store().clone(), directory.applied(), config.volume_silence);
+        let registry = Registry::new(directory.store().clone(), directory.applied(), &config);
         let (fatal, failed) = mpsc::unbounded_channel();
         let node = Self(Arc::new(Inner {
             id: identity.id,
@@ -171,6 +171,7 @@ impl Node {
             keys,
             packs: Packs::default(),
             repairs: Repairs::new(config.repairs_at_once),
+            board: Board::default(),
             policies: PoliciesInUse::default(),
             backlog: Backlog::default(),
             first_due: Mutex::default(),
@@ -249,10 +250,14 @@ impl Node {
         }
     }
 
+    /// The cluster's time, or this node's clock while that is not known.
+    pub(crate) fn time(&self) -> u64 {
+        self.cluster_time().unwrap_or_else(|| self.now())
+    }
+
     /// When a token or a capability expires that is given now, in seconds since 1970.
     pub(crate) fn expiry(&self, lifetime: Duration) -> u64 {
-        let now = self.cluster_time().unwrap_or_else(|| self.now());
-        (now / 1_000_000).saturating_add(lifetime.as_secs())
+        (self.time() / 1_000_000).saturating_add(lifetime.as_secs())
     }
 
     /// The gate that tells the callers of this node apart.
@@ -261,7 +266,7 @@ impl Node {
         // Before it is admitted, it can tell an operator why only if it takes a token.
         let time = move || match node.0.standing.admitted() {
             true => node.cluster_time(),
-            false => Some(node.cluster_time().unwrap_or_else(|| node.now())),
+            false => Some(node.time()),
         };
         Gate::new(&self.0.keys, Arc::new(move || Some(time()? / 1_000_000)))
     }

@@ -46,6 +46,16 @@ impl From<Error> for Refusal {
     }
 }
 
+/// For workers, which only try again.
+impl From<Refusal> for Error {
+    fn from(refusal: Refusal) -> Self {
+        match refusal {
+            Refusal::Failed(error) => error,
+            Refusal::NotLeader { .. } => Self::indeterminate("another node leads the partition"),
+        }
+    }
+}
+
 impl From<store::Error> for Refusal {
     fn from(error: store::Error) -> Self {
         Self::Failed(Error::internal(error.to_string()))

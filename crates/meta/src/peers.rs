@@ -3,7 +3,9 @@
 use crate::raft::MESSAGE_BYTES;
 use model::Error;
 use parking_lot::Mutex;
-use proto::v1::{peer_client::PeerClient, volumes_client::VolumesClient};
+use proto::v1::{
+    peer_client::PeerClient, upkeep_client::UpkeepClient, volumes_client::VolumesClient,
+};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::service::interceptor::InterceptedService;
@@ -61,6 +63,12 @@ impl Peers {
         Ok(PeerClient::new(self.connection(address, DEADLINE)?)
             .max_decoding_message_size(MAX_MESSAGE_BYTES)
             .max_encoding_message_size(MAX_MESSAGE_BYTES))
+    }
+
+    /// The reports on background work of the peer at an address.
+    pub fn upkeep(&self, address: &str) -> Result<UpkeepClient<PeerConnection>, Error> {
+        let connection = self.connection(address, DEADLINE)?;
+        Ok(UpkeepClient::new(connection).max_decoding_message_size(MAX_MESSAGE_BYTES))
     }
 
     /// The control service of the chunk server at an address. Reading a chunk from a busy disk

@@ -1,7 +1,12 @@
 //! This node's present view of the cluster: the map from its replica of the directory, and the
 //! latest report of every volume, which is not logged.
 
-use model::{Administrative, ClusterMap, Error, Liveness, Subject, VolumeId, VolumeReport};
+mod slow;
+
+use crate::Config;
+use model::{
+    Administrative, ClusterMap, Error, Liveness, Subject, VolumeId, VolumeReport, WorkerSettings,
+};
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use store::Store;
@@ -20,7 +25,11 @@ pub struct Registry {
     applied: watch::Receiver<u64>,
     silence: Duration,
     started: Instant,
+    /// Per cent of each volume that uploads leave free.
+    repair_room: u8,
+    slow: Mutex<slow::Slow>,
     cached: Mutex<Option<(u64, Arc<ClusterMap>)>>,
+    settings: Mutex<Option<(u64, Arc<WorkerSettings>)>>,
     current: Mutex<Option<Current>>,
     heard: Mutex<BTreeMap<VolumeId, Heard>>,
     /// By the address of a chunk server: why it leaves out volumes that it was given.
@@ -31,6 +40,7 @@ pub struct Registry {
 struct Current {
     logged: Arc<ClusterMap>,
     map: Arc<ClusterMap>,
+    for_repairs: Arc<ClusterMap>,
     at: Instant,
 }
 
@@ -38,17 +48,15 @@ struct Current {
 const CURRENT_FOR: Duration = Duration::from_millis(100);
 
 impl Registry {
-    /// Reads the map from the directory's replica here; `silence` is how long a volume may say
-    /// nothing and still count as up.
-    pub fn new(
-        directory: Arc<dyn Store>,
-        applied: watch::Receiver<u64>,
-        silence: Duration,
-    ) -> Self {
+    /// Reads the map from the directory's replica here.
+    pub fn new(directory: Arc<dyn Store>, applied: watch::Receiver<u64>, config: &Config) -> Self {
         Self {
             directory,
             applied,
-            silence,
+            silence: config.volume_silence,
+            repair_room: config.repair_room,
+            slow: Mutex::default(),
+            settings: Mutex::default(),
             started: Instant::now(),
             cached: Mutex::default(),
             current: Mutex::default(),
@@ -80,19 +88,38 @@ impl Registry {
         Ok(map)
     }
 
+    /// The settings of the workers; their defaults while the directory cannot be read.
+    pub fn settings(&self) -> Arc<WorkerSettings> {
+        let (applied, mut cached) = (*self.applied.borrow(), self.settings.lock());
+        if let Some((_, settings)) = cached.as_ref().filter(|(at, _)| *at == applied) {
+            return settings.clone();
+        }
+        let settings = state::read::worker_settings(&*self.directory.snapshot());
+        cached.insert((applied, Arc::new(settings.unwrap_or_default()))).1.clone()
+    }
+
     /// The map with the volumes' reports of at most a tenth of a second ago, for placement.
     pub fn map(&self) -> Result<Arc<ClusterMap>, Error> {
+        self.current(|current| &current.map)
+    }
+
+    /// The same for repairs and moves, which may use the room that uploads leave.
+    pub fn map_for_repairs(&self) -> Result<Arc<ClusterMap>, Error> {
+        self.current(|current| &current.for_repairs)
+    }
+
+    fn current(&self, which: fn(&Current) -> &Arc<ClusterMap>) -> Result<Arc<ClusterMap>, Error> {
         let logged = self.logged()?;
         let mut current = self.current.lock();
         if let Some(current) = &*current
             && Arc::ptr_eq(&current.logged, &logged)
             && current.at.elapsed() < CURRENT_FOR
         {
-            return Ok(current.map.clone());
+            return Ok(which(current).clone());
         }
-        let map = Arc::new(self.with_reports(ClusterMap::clone(&logged)));
-        *current = Some(Current { logged, map: map.clone(), at: Instant::now() });
-        Ok(map)
+        let for_repairs = Arc::new(self.with_reports(ClusterMap::clone(&logged)));
+        let map = keep_room(for_repairs.clone(), self.repair_room);
+        Ok(which(current.insert(Current { logged, map, for_repairs, at: Instant::now() })).clone())
     }
 
     fn with_reports(&self, mut map: ClusterMap) -> ClusterMap {
@@ -109,6 +136,7 @@ impl Registry {
             volume.free = report.free;
             volume.score = report.score;
             volume.trouble = report.failed.clone();
+            volume.vitals = report.vitals.clone();
             // If the server runs without the volume, its last report on the volume is out of date.
             if at.elapsed() > self.silence && self.leaves_out(&volume.address) {
                 volume.trouble = Some("its server leaves it out".to_owned());
@@ -117,6 +145,7 @@ impl Registry {
                 volume.liveness = Liveness::Down;
             }
         }
+        self.slow.lock().mark(&mut map.volumes);
         map
     }
 
@@ -189,6 +218,24 @@ impl Registry {
         let differs = |v: &model::Volume| {
             state_of(v.id).filter(|state| *state != v.liveness).map(|state| (v.id, state))
         };
-        Ok(map.volumes.iter().filter_map(differs).collect())
+        Ok(map.volumes.iter().filter(|v| v.exists()).filter_map(differs).collect())
     }
 }
+
+/// Closes volumes to uploads that have less than `percent` free. A cluster without more volumes than its
+/// default policy is wide keeps no room: no volume could take another's chunks.
+fn keep_room(mut map: Arc<ClusterMap>, percent: u8) -> Arc<ClusterMap> {
+    let is_tight =
+        |it: &model::Volume| it.score > 0 && it.free < it.capacity / 100 * u64::from(percent);
+    let width = map.policy(&map.default_policy).map_or(1, |policy| policy.method.width());
+    if map.volumes.iter().any(is_tight)
+        && map.volumes.iter().filter(|it| it.exists()).count() > width
+    {
+        let volumes = Arc::make_mut(&mut map).volumes.iter_mut();
+        volumes.filter(|it| is_tight(it)).for_each(|it| it.score = 0);
+    }
+    map
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,16 +1,13 @@
 //! What is asked of chunk servers.
 
-use crate::{node::Node, service::unknown_volume};
+use crate::{node::Node, peers::PeerConnection, service::unknown_volume};
 use model::{ChunkName, ClusterMap, Error, Volume, VolumeId};
-use proto::v1::{self, verify_chunk_response::Verdict};
+use proto::v1::{self, verify_chunk_response::Verdict, volumes_client::VolumesClient};
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// How long the verification of a chunk may take.
-const VERIFY: Duration = Duration::from_secs(60);
-
-/// How long the deletion of a batch of chunks may take.
-const DELETE: Duration = Duration::from_secs(60);
+/// How long a chunk server may take to verify a chunk, or to list or delete a batch.
+const PATIENCE: Duration = Duration::from_secs(60);
 
 /// How much longer than its own deadline the answer to a rebuild may take.
 const ANSWER: Duration = Duration::from_secs(10);
@@ -30,26 +27,32 @@ pub enum Found {
 }
 
 impl Node {
+    /// Makes a call to the server of a volume.
+    pub(crate) async fn ask_volume<T, F>(
+        &self,
+        volume: &Volume,
+        call: impl FnOnce(VolumesClient<PeerConnection>) -> F,
+    ) -> Result<T, Error>
+    where
+        F: Future<Output = Result<tonic::Response<T>, tonic::Status>>,
+    {
+        let answer = timeout(PATIENCE, call(self.0.peers.volumes(&volume.address)?)).await;
+        let late = |_| Error::indeterminate(format!("no answer within {PATIENCE:?}"));
+        Ok(answer.map_err(late)?.map_err(|status| proto::from_status(&status))?.into_inner())
+    }
+
     /// What a chunk's own server finds. A server that cannot be asked says nothing of the chunk.
     pub(crate) async fn verify_chunk(&self, volume: &Volume, chunk: ChunkName) -> Found {
         let request = v1::VerifyChunkRequest { volume: volume.id.0, chunk: chunk.to_string() };
-        let asked = async {
-            let mut server = self.0.peers.volumes(&volume.address)?;
-            let answer = server.verify_chunk(request).await;
-            answer.map_err(|status| proto::from_status(&status))
-        };
-        match timeout(VERIFY, asked).await {
-            Ok(Ok(answer)) => {
-                let answer = answer.into_inner();
-                match answer.verdict() {
-                    Verdict::Whole => Found::Whole,
-                    Verdict::Missing => Found::Lost(MISSING.to_owned()),
-                    Verdict::Damaged => Found::Lost(answer.reason),
-                    Verdict::Unspecified => Found::Unknown("the answer is not understood".into()),
-                }
-            }
-            Ok(Err(error)) => Found::Unknown(error.to_string()),
-            Err(_) => Found::Unknown(format!("no answer within {VERIFY:?}")),
+        match self.ask_volume(volume, |mut it| async move { it.verify_chunk(request).await }).await
+        {
+            Ok(answer) => match answer.verdict() {
+                Verdict::Whole => Found::Whole,
+                Verdict::Missing => Found::Lost(MISSING.to_owned()),
+                Verdict::Damaged => Found::Lost(answer.reason),
+                Verdict::Unspecified => Found::Unknown("the answer is not understood".into()),
+            },
+            Err(error) => Found::Unknown(error.to_string()),
         }
     }
 
@@ -77,12 +80,8 @@ impl Node {
             volume: volume.id.0,
             chunks: chunks.iter().map(ToString::to_string).collect(),
         };
-        let mut server = self.0.peers.volumes(&volume.address)?;
-        let answer = timeout(DELETE, server.delete_chunks(request)).await;
-        let late = |_| Error::indeterminate("the chunk server took too long to delete chunks");
-        let answer = answer.map_err(late)?.map_err(|status| proto::from_status(&status))?;
-        answer
-            .into_inner()
+        self.ask_volume(volume, |mut it| async move { it.delete_chunks(request).await })
+            .await?
             .failures
             .into_iter()
             .map(|failure| Ok((failure.chunk.parse()?, failure.reason)))

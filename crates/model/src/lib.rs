@@ -8,6 +8,7 @@
 
 mod access_key;
 mod bucket;
+mod census;
 mod chunk;
 mod description;
 mod error;
@@ -19,16 +20,22 @@ mod lock;
 mod map;
 mod name;
 mod object;
+mod passes;
 mod policy;
 mod protection;
 mod revision;
 mod small;
+mod standing;
 mod trace;
 mod upload;
 mod user;
+mod worker;
 
 pub use access_key::{AccessKey, AccessKeyId, MAX_ACCESS_KEYS, Sealed, SecretKey};
 pub use bucket::{Claim, DocumentKind, Documents, MAX_DOCUMENT_BYTES};
+pub use census::{
+    Census, Garbage, Load, Margin, PartitionReport, PolicyCount, Upkeep, WorkerReport,
+};
 pub use chunk::{ChunkName, Extent, Metachunk};
 pub use description::{
     Checksum, ChecksumAlgorithm, Description, DescriptionChanges, Header, Headers, Notes, Tags,
@@ -50,12 +57,15 @@ pub use object::{
     Account, Body, Container, ContainerEntry, Frozen, ListQuery, ListedName, Listing, Object,
     ObjectEntry, Precondition, Properties, Versioning,
 };
+pub use passes::{PassCounts, Passes, Stage, WorkerPass};
 pub use policy::{
     BLOCK_BYTES, MAX_CHUNK_BLOCKS, MAX_WIDTH, Method, Policy, PolicyName, SmallObjects,
 };
 pub use protection::{Encryption, Grant, Grantee, KeyHolder, MAX_GRANTS, Permission, Protection};
 pub use revision::{Condition, Lookup, MAX_CONDITIONS, Removal, Revision, Rules, VersionId, Which};
 pub use small::{MAX_SMALL_BYTES, PACKS_ACCOUNT, PACKS_CONTAINER, SmallBytes, SmallPlace};
+pub use standing::{Drive, ScrubStatus, Standing, Vitals};
 pub use trace::TraceId;
 pub use upload::{Assembly, MAX_PARTS, Part, PartsPage, Upload, UploadsPage, UploadsQuery};
 pub use user::{KeyHash, Right, Role, User, UserKey, UserName};
+pub use worker::{Unit, Worker, WorkerChange, WorkerSetting, WorkerSettings};

@@ -1,8 +1,8 @@
 //! The cluster map: what exists, where, and in which state.
 
 use crate::{
-    ClusterId, Error, ErrorKind, Location, NodeId, PartitionId, Policy, PolicyName, Slot, Subject,
-    VolumeId,
+    ClusterId, Error, ErrorKind, Location, NodeId, PartitionId, Policy, PolicyName, Slot, Standing,
+    Subject, Vitals, VolumeId,
 };
 use serde::{Deserialize, Serialize};
 
@@ -54,9 +54,34 @@ pub struct Volume {
     /// Why it does not work although its server answers: it failed, or its disk hangs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trouble: Option<String>,
+    /// Its past, and its disk.
+    #[serde(default)]
+    pub standing: Standing,
+    /// Its condition.
+    #[serde(default)]
+    pub vitals: Vitals,
 }
 
 impl Volume {
+    /// The longest pause of a volume, in seconds.
+    pub const MAX_PAUSE_SECONDS: u64 = 24 * 3600;
+
+    /// Whether it is still one of the cluster's: not removed. Writes count on its replacement.
+    pub fn exists(&self) -> bool {
+        self.standing.removed.is_none()
+    }
+
+    /// Whether it may be off without repair at `now`, in microseconds since 1970.
+    pub fn is_paused(&self, now: u64) -> bool {
+        self.standing.paused_until.is_some_and(|until| now < until)
+    }
+
+    /// Whether health does without its chunks at `now`: it is down, out or paused.
+    pub fn is_off(&self, now: u64) -> bool {
+        self.liveness == Liveness::Down
+            || self.administrative == Administrative::Out
+            || self.is_paused(now)
+    }
     /// Whether new chunks may go to it.
     pub fn takes_chunks(&self) -> bool {
         self.is_in_service() && self.score > 0
@@ -85,6 +110,8 @@ pub struct VolumeReport {
     pub score: u8,
     /// Why it does not work, if it does not: it failed, or its disk hangs.
     pub failed: Option<String>,
+    /// Its condition.
+    pub vitals: Vitals,
 }
 
 /// A metadata node.
@@ -227,6 +254,8 @@ mod tests {
             liveness: if state == '-' { Liveness::Down } else { Liveness::Up },
             administrative: Administrative::In,
             trouble: None,
+            standing: Default::default(),
+            vitals: Default::default(),
         };
         let map = |states: &str| ClusterMap {
             epoch: 1,

@@ -68,6 +68,11 @@ impl Method {
         self.data() + self.parity()
     }
 
+    /// Bytes of fragments in each chunk of a metachunk of `length` bytes, give or take a stripe's padding.
+    pub fn chunk_bytes(self, length: u64) -> u64 {
+        length.div_ceil(self.data() as u64)
+    }
+
     /// Chunks that must be durable before a write is acknowledged: k+1 for erasure codes, a
     /// majority of the copies, and two wherever there are two or more.
     pub fn quorum(self) -> usize {

@@ -7,21 +7,19 @@ use crate::{
     worker::{PACKS_AT_ONCE, Worker},
 };
 use client::Client;
-use futures::FutureExt;
+
 use meta::{
     Node,
     packs::{Attachment, Door},
 };
 use model::Error;
-use std::{future::Future, panic::AssertUnwindSafe, sync::Arc, time::Duration};
+use std::{future::Future, sync::Arc, time::Duration};
 use tokio::{
     sync::{Mutex, Semaphore},
     task::JoinSet,
     time::{sleep, timeout},
 };
-
-/// The pause after the metadata could not be read, or a worker panicked.
-const PAUSE: Duration = Duration::from_secs(10);
+use work::{Meter, Next, Work};
 
 /// The packer of a metadata node. The node takes small contents until it is dropped.
 pub struct Packer {
@@ -104,36 +102,35 @@ impl Handle {
 }
 
 impl Partition {
-    /// Works while jobs are due, and then sleeps until the next one is or a command is applied.
     async fn serve(self: Arc<Self>, look_every: Duration) {
-        let mut applied = self.door.applied();
-        loop {
-            applied.mark_unchanged();
-            match self.look().await {
-                Ok(None) => tokio::task::yield_now().await,
-                Ok(Some(quiet)) => {
-                    sleep(look_every).await;
-                    let woken = timeout(quiet.saturating_sub(look_every), applied.changed()).await;
-                    if matches!(woken, Ok(Err(_))) {
-                        // The replica has stopped.
-                        return;
-                    }
-                }
-                Err(error) => {
-                    let partition = self.door.id();
-                    tracing::error!(%partition, %error, "packing failed: it goes on in ten seconds");
-                    sleep(PAUSE).await;
-                }
-            }
-        }
+        let new = || Packing { partition: self.clone(), look_every, is_new: true };
+        self.door.employ(new).await;
     }
+}
 
-    async fn look(&self) -> Result<Option<Duration>, Error> {
-        let mut worker = self.worker.lock().await;
-        let outcome = AssertUnwindSafe(worker.look()).catch_unwind().await;
-        outcome.unwrap_or_else(|_| {
+/// The packer's steps in one partition.
+struct Packing {
+    partition: Arc<Partition>,
+    look_every: Duration,
+    /// Whether it follows a pause or a panic, after which the worker's knowledge is out of date.
+    is_new: bool,
+}
+
+impl Work for Packing {
+    /// Works on the jobs that are due, or sleeps until the next one is or a command is applied.
+    async fn step(&mut self, _: &Meter) -> Result<Next, Error> {
+        let mut applied = self.partition.door.applied();
+        applied.mark_unchanged();
+        let mut worker = self.partition.worker.lock().await;
+        if std::mem::take(&mut self.is_new) {
             worker.forget();
-            Err(Error::internal("the packer panicked"))
-        })
+        }
+        let Some(quiet) = worker.look().await? else { return Ok(Next::More) };
+        drop(worker);
+        sleep(self.look_every).await;
+        match timeout(quiet.saturating_sub(self.look_every), applied.changed()).await {
+            Ok(Err(_)) => Err(Error::unavailable("the replica has stopped")),
+            _ => Ok(Next::Wait(Duration::ZERO)),
+        }
     }
 }

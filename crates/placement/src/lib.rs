@@ -18,10 +18,15 @@
 //! domain with quotas of q in all gets floor(q) or ceil(q) chunks, at all levels at once. Their
 //! order on the line is random within each domain, so that all sets of volumes occur.
 //!
+//! [`better()`] finds a chunk of a stored metachunk that should move, for drains and rebalances.
+//!
 //! The crate does no I/O, asks no clock, and draws from nothing but the seed.
 #![forbid(unsafe_code)]
 
+mod balance;
+mod better;
 mod candidate;
+mod domains;
 mod error;
 mod place;
 mod quota;
@@ -31,6 +36,9 @@ mod spare;
 #[cfg(test)]
 mod tests;
 
+pub use balance::Balance;
+pub use better::{Better, better};
+pub use domains::Domains;
 pub use error::Error;
 pub use place::{Placement, place};
 pub use spare::replacements;

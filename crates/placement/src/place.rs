@@ -7,7 +7,7 @@ use crate::{
     seed::Sequence,
     spare::Loads,
 };
-use model::{Administrative, Method, Volume, VolumeId};
+use model::{Method, Volume, VolumeId};
 
 /// Where the chunks of a metachunk go.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -68,7 +68,7 @@ fn comb(quotas: &[u64], offset: u64) -> Vec<usize> {
 }
 
 fn too_few(volumes: &[Volume], method: Method, avoid: &[VolumeId]) -> Error {
-    let exist = volumes.iter().filter(|v| v.administrative != Administrative::Out).count();
+    let exist = volumes.iter().filter(|v| v.exists()).count();
     let take = volumes.iter().filter(|v| v.takes_chunks()).count();
     let avoided = volumes.iter().filter(|v| v.takes_chunks() && avoid.contains(&v.id)).count();
     if exist < method.width() {

@@ -21,6 +21,8 @@ fn volume(id: u32, location: &str, capacity: u64, score: u8) -> Volume {
         liveness: Liveness::Up,
         administrative: Administrative::In,
         trouble: None,
+        standing: Default::default(),
+        vitals: Default::default(),
     }
 }
 

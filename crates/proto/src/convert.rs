@@ -10,8 +10,10 @@ mod object;
 mod protection;
 mod revision;
 mod small;
+mod standing;
 #[cfg(test)]
 mod tests;
+mod upkeep;
 mod upload;
 mod user;
 
@@ -23,6 +25,7 @@ pub use revision::{
     conditions_from, conditions_to, id_from, id_to, lookup_from, rules_from, rules_to, which_from,
     which_to,
 };
+pub use upkeep::{setting_from, setting_to};
 pub use upload::{part_number, part_refs_from, upload_description_from};
 pub use user::{role_from, role_to};
 

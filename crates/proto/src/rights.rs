@@ -142,6 +142,20 @@ const TABLE: &[(&str, &[(&str, Right)])] = &[
             ("VerifyChunk", Right::Daemon),
             ("ListChunks", Right::Daemon),
             ("RebuildChunk", Right::Daemon),
+            ("DescribeChunk", Right::Daemon),
+            ("TrashChunks", Right::Daemon),
+            ("ReturnChunks", Right::Daemon),
+            ("PurgeTrash", Right::Daemon),
+            ("ListTrash", Right::Daemon),
+        ],
+    ),
+    (
+        "Upkeep",
+        &[
+            ("GetUpkeep", Right::Cluster),
+            ("SetWorker", Right::Cluster),
+            ("MarkVolume", Right::Cluster),
+            ("ListGarbage", Right::Cluster),
         ],
     ),
 ];

@@ -11,6 +11,7 @@ mod pack;
 mod queue;
 mod revision;
 mod snapshot;
+mod upkeep;
 mod upload;
 
 use model::{
@@ -42,6 +43,7 @@ pub use revision::{
 pub use snapshot::{
     CreateSnapshot, DiscardSnapshot, DropImported, ImportBody, ImportVersion, PublishSnapshot,
 };
+pub use upkeep::{AdvanceWorker, Mark, OpenVolume, SetWorker};
 pub use upload::{AbortUpload, CompleteUpload, CreateUpload, RemoveParts, Selection, StorePart};
 
 /// A mutation of a partition's state. New commands are added at the end: the log knows them by
@@ -313,6 +315,19 @@ pub enum Command {
     StorePack(Box<StorePack>),
     /// Gives a small content chunks of its own. Answers `Done`.
     Unpack(Box<Unpack>),
+    /// Records a step of a worker. Answers `Done`.
+    AdvanceWorker(Box<AdvanceWorker>),
+    /// Changes the settings of a worker. Answers `Done`.
+    SetWorker(SetWorker),
+    /// `RegisterVolume` with the numbers of the volume's starts. Answers `Volume`.
+    OpenVolume(Box<OpenVolume>),
+    /// Changes the standing of a volume. Answers `Done`.
+    MarkVolume {
+        /// The volume.
+        volume: VolumeId,
+        /// The change.
+        mark: Mark,
+    },
 }
 
 /// Changes of properties: first cleared if asked, then removed, then set.

@@ -40,6 +40,7 @@ pub(crate) mod upload;
 pub(crate) mod user;
 pub(crate) mod volume;
 pub(crate) mod waiting;
+pub(crate) mod worker;
 
 use crate::{Fatal, txn::Txn};
 use key::Key;
@@ -129,6 +130,8 @@ kinds! {
     Rebuild = 0x44,
     /// Uploads by the time from which parts of them are removed.
     Leftover = 0x45,
+    /// The passes of a worker.
+    Worker = 0x46,
     /// Packs that may be worth emptying.
     Worn = 0x47,
     Request = 0x50,
@@ -144,6 +147,7 @@ kinds! {
     AccessKey = 0x6A,
     UserAccessKey = 0x6B,
     MasterKey = 0x6C,
+    WorkerSetting = 0x6E,
     /// A setting of a container that only gateways understand.
     Document = 0x70,
     /// A change of an object that waits for delivery.

@@ -39,9 +39,11 @@ mod truncate;
 mod upload;
 mod user;
 mod volume;
+mod worker;
 
 use crate::{
-    Answer, Batch, Command, Entry, FEATURE_LEVEL, Failure, Fatal, Reply, VERSIONS_LEVEL,
+    Answer, Batch, Command, Entry, FEATURE_LEVEL, Failure, Fatal, Reply, UPKEEP_LEVEL,
+    VERSIONS_LEVEL,
     kv::partition::Partition,
     txn::{Changes, Txn},
 };
@@ -81,6 +83,16 @@ impl Context<'_> {
     /// Whether heads say which version is current and which revision is the null revision.
     fn has_links(&self) -> bool {
         self.partition.feature_level >= VERSIONS_LEVEL
+    }
+
+    /// Whether volumes have a standing, and queued repairs count all lost volumes.
+    fn has_upkeep(&self) -> bool {
+        self.partition.feature_level >= UPKEEP_LEVEL
+    }
+
+    /// The end of a pause of so many seconds; `None` for none.
+    fn end_of_pause(&self, seconds: u64) -> Option<u64> {
+        (seconds > 0).then(|| self.passed().saturating_add(seconds.saturating_mul(1_000_000)))
     }
 
     /// Whether a key exists.
@@ -162,12 +174,10 @@ fn execute(cx: &mut Context, command: &Command) -> Result<Answer, Failure> {
         Command::Swap(command) => chunk::swap(cx, command),
         Command::RaiseFeatureLevel { level } => raise_feature_level(cx, *level),
         Command::InitCluster(command) => cluster::init(cx, command),
-        Command::RegisterVolume(command) => volume::register(cx, command),
-        Command::SetLiveness { volume, liveness } => {
-            volume::change(cx, *volume, |record| record.liveness = *liveness)
-        }
+        Command::RegisterVolume(command) => volume::register(cx, command, &[], None),
+        Command::SetLiveness { volume, liveness } => volume::set_liveness(cx, *volume, *liveness),
         Command::SetAdministrative { volume, administrative } => {
-            volume::change(cx, *volume, |record| record.administrative = *administrative)
+            volume::set_administrative(cx, *volume, *administrative)
         }
         Command::SetPolicy { policy, make_default } => {
             cluster::set_policy(cx, policy, *make_default)
@@ -226,6 +236,10 @@ fn execute(cx: &mut Context, command: &Command) -> Result<Answer, Failure> {
         Command::RecordJob(command) => job::record(cx, command),
         Command::StorePack(command) => pack::store(cx, command),
         Command::Unpack(command) => small::unpack(cx, command),
+        Command::AdvanceWorker(command) => worker::advance(cx, command),
+        Command::SetWorker(command) => worker::set(cx, command),
+        Command::OpenVolume(it) => volume::register(cx, &it.volume, &it.starts, it.drive.as_ref()),
+        Command::MarkVolume { volume, mark } => volume::mark(cx, *volume, *mark),
     }
 }
 
@@ -235,5 +249,8 @@ fn raise_feature_level(cx: &mut Context, level: u32) -> Result<Answer, Failure> 
         return Err(Fatal::FeatureLevel { level, known: FEATURE_LEVEL }.into());
     }
     cx.partition.feature_level = cx.partition.feature_level.max(level);
+    if cx.has_upkeep() {
+        volume::date_all(cx)?;
+    }
     Ok(Answer::Done)
 }

@@ -6,6 +6,7 @@ mod account;
 mod audit;
 mod bucket;
 mod cluster;
+mod compare;
 mod container;
 mod cursor;
 mod expiry;
@@ -22,8 +23,10 @@ mod revisions;
 mod scan;
 mod small;
 mod status;
+mod tables;
 mod upload;
 mod user;
+mod worker;
 
 pub use crate::kv::{
     owner::Owner, pack::PackUse, partition::SmallCounters, repair::Repair, scan::VolumeScan,
@@ -34,6 +37,7 @@ pub use account::{list_accounts, list_containers, show_account};
 pub use audit::{audit_small, small_contents};
 pub use bucket::{claim, document};
 pub use cluster::{cluster_map, volume_by_identity};
+pub use compare::{Comparison, Held, Stray, Verdict, compare, judge, judge_queued};
 pub use container::{
     find_container, find_containers, list_objects, list_snapshot_target, named_policies,
     show_container, show_snapshot_target,
@@ -41,8 +45,8 @@ pub use container::{
 pub use expiry::{ExpiryCursor, ExpiryPage, expired, expiry_entries};
 pub use job::{due_jobs, events, jobs, jobs_of};
 pub use lost::{
-    RepairRow, lost_volumes, queued_chunks, queued_repair, queued_repairs, rebuilds, repair_row,
-    repaired_version,
+    RepairRow, entry_for, least_survivable, lost_volumes, queued_chunks, queued_positions,
+    queued_repair, rebuilds, repair_row, repaired_version,
 };
 pub use named::named_chunks;
 pub use object::{
@@ -64,8 +68,10 @@ pub use small::{
     waiting, waiting_content,
 };
 pub use status::{Status, compute_state_hash, recorded_reply, state_hash, status};
+pub use tables::{TableCursor, TablePage, tables};
 pub use upload::{list_parts, list_uploads, replaced_part_bytes};
 pub use user::{find_user, list_users};
+pub use worker::{passes, worker_settings};
 
 /// Most entries of a page.
 pub const MAX_PAGE_ENTRIES: u32 = 10_000;

@@ -5,6 +5,7 @@ use crate::{
     network::{Flakiness, SimConnect, address},
     observer::Observer,
     random::Rng,
+    run::Options,
     small::{settings::Settings, stragglers::Stragglers},
 };
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
@@ -51,12 +52,13 @@ pub struct Size {
 
 impl Cluster<'_> {
     /// A cluster whose machines have just been switched on for the first time.
-    pub fn new(size: &Size, dense: bool, rng: &Rng, observer: &Observer) -> Self {
+    pub fn new(size: &Size, options: &Options, rng: &Rng, observer: &Observer) -> Self {
+        let (dense, ages) = (options.dense, options.months > 0);
         let mut sim = turmoil::Builder::new()
             .rng_seed(rng.fork("network").next())
             .epoch(std::time::UNIX_EPOCH + Duration::from_secs(EPOCH_SECONDS))
             .simulation_duration(FOREVER)
-            .tick_duration(if dense { LONG_TICK } else { TICK })
+            .tick_duration(if dense || ages { LONG_TICK } else { TICK })
             .min_message_latency(Duration::from_millis(1))
             .max_message_latency(SLOWEST)
             .tcp_capacity(1024)
@@ -74,6 +76,7 @@ impl Cluster<'_> {
             connector: Arc::new(SimConnect::default()),
             flakiness: Flakiness::default(),
             dense,
+            ages,
             small: Settings::new(rng.fork("small"), dense),
             stragglers: Stragglers::default(),
             metas: metas.iter().map(|meta| address(meta)).collect(),

@@ -229,8 +229,11 @@ impl SimDisk {
         to: &Path,
     ) -> io::Result<()> {
         world.names.rename(from, to)?;
-        let observer = world.observer.clone();
+        let (observer, name) = (world.observer.clone(), world.name.clone());
         drop(world);
+        if to.parent().is_some_and(|dir| dir.ends_with("trash")) {
+            observer.file_removed(&name, from);
+        }
         observer.file_renamed(&self.platter, from, to);
         Ok(())
     }

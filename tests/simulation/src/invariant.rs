@@ -21,6 +21,7 @@ pub mod parts;
 pub mod placed;
 pub mod readable;
 pub mod replicas;
+pub mod tidy;
 pub mod used;
 pub mod whole;
 

@@ -50,6 +50,8 @@ pub struct Site {
     pub flakiness: Flakiness,
     /// Whether the scenario is [dense](crate::run::Options::dense).
     pub dense: bool,
+    /// Whether the cluster lives for [months](crate::run::Options::months).
+    pub ages: bool,
     /// The settings for small contents.
     pub small: Settings,
     /// The PUTs that are held back.

@@ -21,19 +21,27 @@ const PROGRESS: u64 = 100;
 
 const USAGE: &str = "usage: tests/simulate COUNT [--from SEED] [--threads N]   run COUNT seeds
        tests/simulate --seed SEED                        run one, and tell what happens
-       --small with either: short runs about small contents and packs";
+       --small with either: short runs about small contents and packs
+       --years with either: three years with a dead disk each month";
 
-/// The flag of the dense scenario.
-const SMALL: &str = "--small";
+/// The flags of the scenarios other than the usual one.
+const SCENARIOS: [&str; 2] = ["--small", "--years"];
+
+/// The flag of a scenario.
+type Scenario = Option<&'static str>;
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let small = arguments.iter().any(|argument| argument == SMALL);
-    let options = if small { Options::small() } else { Options::default() };
+    let scenario = SCENARIOS.into_iter().find(|flag| arguments.iter().any(|it| it == flag));
+    let options = match scenario {
+        None => Options::default(),
+        Some("--small") => Options::small(),
+        Some(_) => Options::years(),
+    };
     match Request::parse(&arguments) {
-        Some(Request::Tell(seed)) => tell(seed, options),
-        Some(Request::One(seed)) => one(seed, &options),
-        Some(Request::Many { from, count, threads }) => many(from, count, threads, small),
+        Some(Request::Tell(seed)) => tell(seed, options, scenario),
+        Some(Request::One(seed)) => one(seed, &options, scenario),
+        Some(Request::Many { from, count, threads }) => many(from, count, threads, scenario),
         None => {
             eprintln!("{USAGE}");
             ExitCode::from(2)
@@ -64,7 +72,7 @@ impl Request {
                 "--one" => return number().map(Self::One),
                 "--from" => from = number()?,
                 "--threads" => threads = number()?,
-                SMALL => {}
+                flag if SCENARIOS.contains(&flag) => {}
                 text => count = Some(text.parse().ok()?),
             }
         }
@@ -72,21 +80,21 @@ impl Request {
     }
 }
 
-fn tell(seed: u64, options: Options) -> ExitCode {
+fn tell(seed: u64, options: Options, scenario: Scenario) -> ExitCode {
     // What the code under test says of itself, if RUST_LOG asks for it.
     let wanted = tracing_subscriber::EnvFilter::from_default_env();
     let told = tracing_subscriber::fmt().with_writer(std::io::stderr).without_time();
     let _ = told.with_env_filter(wanted).with_ansi(false).try_init();
-    let verdict = run(seed, &Options { tell: Some(true), ..options.clone() });
-    report(&verdict, options.dense);
+    let verdict = run(seed, &Options { tell: Some(true), ..options });
+    report(&verdict, scenario);
     if verdict.violations.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 /// Runs a seed, and says what came of it on its last line.
-fn one(seed: u64, options: &Options) -> ExitCode {
+fn one(seed: u64, options: &Options, scenario: Scenario) -> ExitCode {
     let verdict = run(seed, options);
     if !verdict.violations.is_empty() {
-        report(&verdict, options.dense);
+        report(&verdict, scenario);
     }
     match serde_json::to_string(&Tally::of(&verdict)) {
         Ok(line) => println!("{line}"),
@@ -96,11 +104,11 @@ fn one(seed: u64, options: &Options) -> ExitCode {
 }
 
 /// Runs a seed in a process of its own.
-fn apart(seed: u64, small: bool) -> Result<Tally, String> {
+fn apart(seed: u64, scenario: Scenario) -> Result<Tally, String> {
     let run = || {
         let program = std::env::current_exe()?;
         let mut command = Command::new(program);
-        command.args(["--one", &seed.to_string()]).args(small.then_some(SMALL));
+        command.args(["--one", &seed.to_string()]).args(scenario);
         command.stderr(Stdio::inherit()).output()
     };
     let output = run().map_err(|error| format!("seed {seed} cannot be run: {error}"))?;
@@ -166,7 +174,7 @@ impl Tally {
     }
 
     /// The last lines, and whether all is well.
-    fn close(&self, from: u64, count: u64, seconds: f64, small: bool) -> ExitCode {
+    fn close(&self, from: u64, count: u64, seconds: f64, scenario: Scenario) -> ExitCode {
         let Self { done, violated, events, simulated, operations, answered, .. } = self;
         println!("operations {operations:?}; definite answers {answered:?}");
         for (kind, counts) in &self.requests {
@@ -177,7 +185,7 @@ impl Tally {
         }
         println!("{} seeds raised the level while clients worked", self.raised_late);
         for (seed, invariants) in violated {
-            println!("seed {seed} violates {invariants:?}: {}", command(*seed, small));
+            println!("seed {seed} violates {invariants:?}: {}", command(*seed, scenario));
         }
         println!(
             "simulation: {done} of {count} seeds from {from} on, {} with a violation; {events} \
@@ -191,7 +199,7 @@ impl Tally {
     }
 }
 
-fn many(from: u64, count: u64, threads: u64, small: bool) -> ExitCode {
+fn many(from: u64, count: u64, threads: u64, scenario: Scenario) -> ExitCode {
     let started = Instant::now();
     let seconds = || started.elapsed().as_secs_f64();
     let (next, tally) = (AtomicU64::new(0), Mutex::new(Tally::default()));
@@ -203,7 +211,7 @@ fn many(from: u64, count: u64, threads: u64, small: bool) -> ExitCode {
                     if n >= count {
                         return;
                     }
-                    let ran = apart(from + n, small);
+                    let ran = apart(from + n, scenario);
                     let mut tally = tally.lock();
                     match ran {
                         Ok(one) => tally.add(one),
@@ -222,15 +230,18 @@ fn many(from: u64, count: u64, threads: u64, small: bool) -> ExitCode {
             });
         }
     });
-    tally.into_inner().close(from, count, seconds(), small)
+    tally.into_inner().close(from, count, seconds(), scenario)
 }
 
 /// The command that tells the story of a seed.
-fn command(seed: u64, small: bool) -> String {
-    format!("tests/simulate --seed {seed}{}", if small { " --small" } else { "" })
+fn command(seed: u64, scenario: Scenario) -> String {
+    format!(
+        "tests/simulate --seed {seed}{}",
+        scenario.map_or(String::new(), |flag| format!(" {flag}"))
+    )
 }
 
-fn report(verdict: &Verdict, small: bool) {
+fn report(verdict: &Verdict, scenario: Scenario) {
     let Verdict { seed, violations, hash, events, simulated, operations, .. } = verdict;
     println!(
         "seed {seed}: {} violations, {events} events in {simulated:.1?}, operations {operations:?}, \
@@ -245,6 +256,6 @@ fn report(verdict: &Verdict, small: bool) {
         println!("  and {more} more");
     }
     if !violations.is_empty() {
-        println!("  to see it again: {}", command(*seed, small));
+        println!("  to see it again: {}", command(*seed, scenario));
     }
 }

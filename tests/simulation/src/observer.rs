@@ -275,6 +275,18 @@ impl Observer {
         self.0.lock().of_parts.clone()
     }
 
+    /// The chunks on the disks that are not lost, those in the trash too.
+    pub fn files(&self) -> Vec<(VolumeId, ChunkName)> {
+        let site =
+            |site: &mut VolumeSite| Some((site.id()?, site.platter.clone(), site.root.clone()));
+        let sites: Vec<_> =
+            self.0.lock().volumes.iter_mut().filter(|it| !it.lost).filter_map(site).collect();
+        let chunks = |(id, platter, root): (VolumeId, Platter, PathBuf)| {
+            platter.files(&root).into_iter().filter_map(move |file| Some((id, chunk_at(&file)?.1)))
+        };
+        sites.into_iter().flat_map(chunks).collect()
+    }
+
     /// The disk and the file of a chunk.
     pub fn whereabouts(&self, volume: VolumeId, chunk: &ChunkName) -> Option<(Platter, PathBuf)> {
         let state = &mut *self.0.lock();
@@ -306,7 +318,7 @@ impl VolumeSite {
 /// The volume's directory and the chunk of a file that is one.
 fn chunk_at(path: &Path) -> Option<(PathBuf, ChunkName)> {
     let chunk = path.file_name()?.to_str()?.parse().ok()?;
-    let chunks = path.parent()?.parent()?;
-    let root = (chunks.file_name()? == "chunks").then(|| chunks.parent())??;
+    let is_shelf = |dir: &&Path| dir.ends_with("chunks") || dir.ends_with("trash");
+    let root = path.ancestors().find(is_shelf)?.parent()?;
     Some((root.to_owned(), chunk))
 }

@@ -27,6 +27,9 @@ pub struct Options {
     /// Whether the run is short and about small contents: few objects, no large contents, short pauses
     /// and faults, and often a single metadata node, whose clock races while the cluster settles.
     pub dense: bool,
+    /// Months of a cluster's life, each with a dead disk and a round of work, and without an operator's
+    /// help. With none there is one round, after which an operator has everything repaired.
+    pub months: u32,
     /// Clients at work.
     pub clients: u32,
     /// What each of them does.
@@ -68,6 +71,7 @@ impl Default for Options {
             menu: Menu::ALL,
             aims: Vec::new(),
             dense: false,
+            months: 0,
             clients: 3,
             operations: 25,
             owners: 2,
@@ -86,6 +90,13 @@ impl Options {
     /// The [dense](Self::dense) scenario.
     pub fn small() -> Self {
         Self { dense: true, clients: 2, operations: 14, owners: 1, requests: 24, ..Self::default() }
+    }
+
+    /// Three years.
+    pub fn years() -> Self {
+        let size = Some(Size { metas: 3, volumes: vec![2; 4], gateways: 0 });
+        let menu = Menu { losses: false, ..Menu::ALL };
+        Self { months: 36, menu, size, clients: 2, operations: 8, owners: 0, ..Self::default() }
     }
 }
 
@@ -192,5 +203,5 @@ fn run_here(seed: u64, options: &Options) -> Verdict {
 fn raise_after(seed: u64, options: &Options) -> Option<Duration> {
     let mut rng = Rng::new(seed).fork("raise");
     let (seeds, millis) = if options.dense { (10, 0..500) } else { (3, 500..5000) };
-    rng.one_in(seeds).then(|| Duration::from_millis(rng.within(millis)))
+    (options.months == 0 && rng.one_in(seeds)).then(|| Duration::from_millis(rng.within(millis)))
 }

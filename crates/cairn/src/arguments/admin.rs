@@ -1,6 +1,6 @@
 //! The cluster, its volumes, policies and secret.
 
-use super::{Access, UserAccess};
+use super::{Access, HealthArgs, Moving, UserAccess};
 use crate::config::{Bytes, Span};
 use clap::{Args, Subcommand};
 use std::path::PathBuf;
@@ -32,6 +32,16 @@ Example: cairn cluster status --wait 30s && echo the cluster is healthy")]
         #[arg(long, value_name = "TIME")]
         wait: Option<Span>,
     },
+    /// Tell how many more losses the objects survive, and how old the proof is
+    #[command(after_help = "\
+The numbers come from a count of all chunk tables. The exit code is 0 if every object can be read and
+the options' demands are met, and 1 if not, or if no count proves it.
+
+Examples:
+  cairn cluster health --require-tolerance 2 --wait 30m
+  cairn cluster health --without paris.r2
+  cairn cluster health --may-stop chunk4 --wait 10m && ssh chunk4 reboot")]
+    Health(HealthArgs),
     /// List the objects that have too few chunks left to be read
     #[command(after_help = "\
 An object is listed once a repair of it has failed for want of chunks. It can be read again if a
@@ -90,6 +100,38 @@ pub enum VolumeAction {
         /// Their numbers
         #[arg(value_name = "VOLUME", required = true)]
         volumes: Vec<u32>,
+    },
+    /// Move all chunks off volumes
+    #[command(after_help = "\
+The volumes serve reads until they are empty. `cairn volume show` tells how many chunks are left, and
+`cairn volume unlock` ends the drain. It is refused if the other volumes are too few or too full: add
+the new disk first.
+
+Example: cairn volume drain 7 --wait 1d && cairn volume remove 7")]
+    Drain {
+        /// Their numbers
+        #[arg(value_name = "VOLUME", required = true)]
+        volumes: Vec<u32>,
+        #[command(flatten)]
+        moving: Moving,
+    },
+    /// Take an empty volume out of the cluster
+    #[command(after_help = "\
+Then take its path out of the chunk server's settings, reload the server, and pull the disk.
+
+Example: cairn volume remove 7")]
+    Remove {
+        /// Its number
+        volume: u32,
+    },
+    /// Erase a volume that the cluster has given up, so that its disk can serve again
+    #[command(after_help = "\
+Run it on the disk's machine. The chunk server makes a new volume there at its next reload or start.
+
+Example: cairn volume wipe /disks/c")]
+    Wipe {
+        /// The volume's directory
+        path: PathBuf,
     },
     /// Give a lost volume up and make its chunks anew on others
     #[command(after_help = "\

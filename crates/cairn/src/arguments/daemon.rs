@@ -44,6 +44,13 @@ pub struct Founding {
     /// Metachunks that this node has repaired at once [default: 8]
     #[arg(long, value_name = "NUMBER", env = "CAIRN_REPAIRS_AT_ONCE", hide_env_values = true)]
     pub repairs_at_once: Option<usize>,
+    /// Per cent of each volume that uploads leave to repairs and moves, 0 to 50 [default: 5]
+    #[arg(long, value_name = "PERCENT", env = "CAIRN_REPAIR_ROOM", hide_env_values = true)]
+    pub repair_room: Option<u8>,
+    /// How long an upload may take, at most 2d: older chunks without an owner are garbage
+    /// [default: 2d]
+    #[arg(long, value_name = "TIME", env = "CAIRN_UPLOAD_LIMIT", hide_env_values = true)]
+    pub upload_limit: Option<Span>,
     /// Contents up to this size, at most 128KiB, are stored with the metadata and packed later; 0
     /// writes all contents as chunks at once [default: 16KiB]
     #[arg(long, value_name = "SIZE", env = "CAIRN_SMALL_BYTES", hide_env_values = true)]

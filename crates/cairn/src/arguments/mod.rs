@@ -8,6 +8,7 @@ mod lock;
 mod object;
 mod s3;
 mod transfer;
+mod upkeep;
 mod user;
 
 pub use admin::{
@@ -27,6 +28,10 @@ pub use object::{
 };
 pub use s3::S3Settings;
 pub use transfer::{GetArgs, PutArgs, Range};
+pub use upkeep::{
+    GarbageAction, GarbageCommand, HealthArgs, HostAction, HostCommand, Moving, RebalanceCommand,
+    WorkerAction, WorkerCommand, WorkerSettings,
+};
 pub use user::{GivenKey, UserAccess, UserAction, UserCommand, Who};
 
 use crate::config::Span;
@@ -119,6 +124,14 @@ pub enum Command {
     Cluster(ClusterCommand),
     /// Look at volumes, take them out of use and back
     Volume(VolumeCommand),
+    /// Drain or pause all volumes of a host
+    Host(HostCommand),
+    /// Spread chunks over hosts, racks and new disks
+    Rebalance(RebalanceCommand),
+    /// List, pause and pace the background work
+    Worker(WorkerCommand),
+    /// Look at chunks without an owner
+    Garbage(GarbageCommand),
     /// Look at storage policies and define them
     Policy(PolicyCommand),
     /// Create, show, change and delete users

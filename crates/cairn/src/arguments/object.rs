@@ -61,6 +61,9 @@ A small content has no chunks while it waits in the metadata. Afterwards it shar
 
 Example: cairn object locate photos 2026/cat.jpg --check")]
     Locate(LocateArgs),
+    /// Show the state of each chunk of an object, and the losses that it survives
+    #[command(after_help = "Example: cairn object explain photos 2026/cat.jpg")]
+    Explain(ObjectArgs),
     /// Verify every chunk of an object, and make those anew that are missing or damaged
     #[command(after_help = "\
 Of a large object of Swift's clients it is the manifest that is repaired; of each segment a byte is read.
@@ -190,6 +193,7 @@ impl ObjectAction {
             | Self::Truncate { object, .. }
             | Self::Head { object, .. }
             | Self::Locate(LocateArgs { object, .. })
+            | Self::Explain(object)
             | Self::Repair { object, .. }
             | Self::MakeCurrent { object, .. }
             | Self::Lock(LockArgs { object, .. })
@@ -214,6 +218,7 @@ impl ObjectAction {
             | Self::Truncate { object, .. }
             | Self::Head { object, .. }
             | Self::Locate(LocateArgs { object, .. })
+            | Self::Explain(object)
             | Self::Repair { object, .. }
             | Self::MakeCurrent { object, .. }
             | Self::Lock(LockArgs { object, .. })

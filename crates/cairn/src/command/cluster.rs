@@ -1,6 +1,6 @@
 //! `cairn cluster`.
 
-use super::{jobs::Jobs, session};
+use super::{health, jobs::Jobs, session};
 use crate::{
     arguments::{ClusterAction, ClusterCommand},
     failure::Exit,
@@ -107,6 +107,7 @@ struct Volumes {
 pub async fn run(command: ClusterCommand, output: Output) -> anyhow::Result<Exit> {
     let (check, wait) = match command.action {
         ClusterAction::Status { check, wait } => (check, wait),
+        ClusterAction::Health(args) => return health::run(&command.access, &args, output).await,
         ClusterAction::Lost => {
             let client = session::open(&command.access, output).await?;
             output.list(&client.cluster().lost_objects().await?, lost)?;
@@ -169,7 +170,7 @@ async fn upgrade(cluster: &Cluster, without: &[NodeId], output: Output) -> anyho
     Ok(())
 }
 
-fn lost(objects: &[LostObject]) -> String {
+pub fn lost(objects: &[LostObject]) -> String {
     let mut table = Table::new(&["ACCOUNT", "CONTAINER", "OBJECT", "VERSION"]);
     for LostObject { account, container, object, version } in objects {
         let names = [account.to_string(), container.to_string(), object.to_string()];
@@ -189,7 +190,7 @@ impl Status {
         let leaders = leaders(reports.iter().filter_map(|r| r.status.as_ref().ok()));
         let mut volumes = Volumes::default();
         let (mut capacity, mut free) = (0u64, 0u64);
-        for volume in &map.volumes {
+        for volume in map.volumes.iter().filter(|volume| volume.exists()) {
             match volume.administrative {
                 Administrative::Out => {
                     volumes.out += 1;

@@ -5,13 +5,17 @@ mod account;
 mod cluster;
 mod container;
 mod each;
+mod garbage;
 mod given;
+mod health;
+mod host;
 mod jobs;
 mod kept;
 mod key;
 mod listing;
 mod locks;
 mod manual;
+mod moves;
 mod object;
 mod policy;
 mod rebuild;
@@ -19,6 +23,9 @@ mod secret;
 mod session;
 mod user;
 mod volume;
+mod waiting;
+mod wipe;
+mod worker;
 
 use crate::{
     arguments::{Cli, Command},
@@ -35,6 +42,10 @@ pub async fn run(command: Command, output: Output) -> anyhow::Result<Exit> {
         Command::Object(command) => return object::run(command, output).await,
         Command::Cluster(command) => return cluster::run(command, output).await,
         Command::Volume(command) => return volume::run(command, output).await,
+        Command::Host(command) => return host::run(command, output).await,
+        Command::Rebalance(command) => return moves::rebalance(command, output).await,
+        Command::Worker(command) => return worker::run(command, output).await,
+        Command::Garbage(command) => garbage::run(command, output).await?,
         Command::Policy(command) => policy::run(command, output).await?,
         Command::User(command) => user::run(command, output).await?,
         Command::Key(command) => key::run(command, output).await?,

@@ -47,8 +47,7 @@ pub async fn run(command: PolicyCommand, output: Output) -> anyhow::Result<()> {
 }
 
 fn table(views: &[View<'_>], map: &ClusterMap) -> String {
-    let exist =
-        map.volumes.iter().filter(|v| v.administrative != model::Administrative::Out).count();
+    let exist = map.volumes.iter().filter(|v| v.exists()).count();
     let mut table = Table::new(&["POLICY", "METHOD", ">CHUNK", "SMALL OBJECTS", "NOTE"]);
     for View { policy, default } in views {
         let chunk = u64::from(policy.chunk_blocks) * model::BLOCK_BYTES;

@@ -1,15 +1,16 @@
 //! `cairn volume`.
 
-use super::{rebuild, session};
+use super::{moves, rebuild, session, wipe};
 use crate::{
     arguments::{VolumeAction, VolumeCommand},
     failure::Exit,
-    output::{Output, Table, size},
+    output::{Output, Table, printable, size, time},
 };
-use client::Client;
+use client::{Client, Survey};
 use diagnosis::{Rebuild, leaders};
-use model::{Administrative, ClusterMap, ErrorKind, Liveness, Subject, Volume, VolumeId};
+use model::{Administrative, ClusterMap, ErrorKind, Liveness, Load, Subject, Volume, VolumeId};
 use serde::Serialize;
+use std::time::Duration;
 
 pub async fn run(command: VolumeCommand, output: Output) -> anyhow::Result<Exit> {
     let client = session::open(&command.access, output).await?;
@@ -21,8 +22,10 @@ pub async fn run(command: VolumeCommand, output: Output) -> anyhow::Result<Exit>
         VolumeAction::Show { volume } => {
             let map = client.cluster().map().await?;
             let volume = std::slice::from_ref(known(&map, VolumeId(volume))?);
-            for volume in shown(&client, &map, volume).await {
-                output.show(&volume, text)?;
+            let survey = last_count(&client).await;
+            for shown in shown(&client, &map, volume).await {
+                let load = survey.as_ref().map(|survey| survey.load(shown.volume.id));
+                output.show(&Counted { shown, load }, text)?;
             }
         }
         VolumeAction::Lock { volumes } => {
@@ -39,6 +42,20 @@ pub async fn run(command: VolumeCommand, output: Output) -> anyhow::Result<Exit>
                 output.show(&done, |d| format!("volume {} takes new chunks", d.volume))?;
             }
         }
+        VolumeAction::Drain { volumes, moving } => {
+            let volumes = checked(&client, volumes).await?;
+            return moves::drain(&client.cluster(), &volumes, &moving, output).await;
+        }
+        VolumeAction::Remove { volume } => {
+            let volume = known(&*client.cluster().map().await?, VolumeId(volume))?.id;
+            output.note("counting the chunks ...");
+            client.cluster().remove_volume(volume).await?;
+            let done = Changed { volume, administrative: Administrative::Out };
+            output.show(&done, |d| {
+                format!("volume {} is out and empty: its disk may be pulled", d.volume)
+            })?;
+        }
+        VolumeAction::Wipe { path } => wipe::run(&client.cluster(), &path, output).await?,
         VolumeAction::Rebuild { volume, force, no_wait } => {
             let map = client.cluster().map().await?;
             let volume = known(&map, VolumeId(volume))?;
@@ -58,10 +75,29 @@ struct Shown<'a> {
     rebuild: Option<Rebuild>,
 }
 
+/// A new count where that costs little. Only operators may ask, and only nodes of this release count.
+async fn last_count(client: &Client) -> Option<Survey> {
+    let mut survey = client.cluster().survey().await.ok()?;
+    if survey.is_cheap() {
+        survey = client.cluster().count(Duration::from_secs(2)).await.ok()?;
+    }
+    (survey.uncounted() == 0).then_some(survey)
+}
+
+/// A volume, and the chunks that the metadata names on it.
+#[derive(Serialize)]
+struct Counted<'a> {
+    #[serde(flatten)]
+    shown: Shown<'a>,
+    /// Null without a count.
+    load: Option<Load>,
+}
+
 /// Volumes with their rebuilds. Only operators may ask for these, and all may list volumes.
 async fn shown<'a>(client: &Client, map: &ClusterMap, volumes: &'a [Volume]) -> Vec<Shown<'a>> {
     let is_out = |volume: &Volume| volume.administrative == Administrative::Out;
-    let is_whole = |volume: &Volume| volume.liveness == Liveness::Up && !is_out(volume);
+    let is_whole =
+        |volume: &Volume| !volume.exists() || (volume.liveness == Liveness::Up && !is_out(volume));
     let reports = match volumes.iter().all(is_whole) {
         true => None,
         false => client.cluster().status().await.ok(),
@@ -101,7 +137,7 @@ async fn checked(client: &Client, volumes: Vec<u32>) -> anyhow::Result<Vec<Volum
     volumes.into_iter().map(|volume| Ok(known(&map, VolumeId(volume))?.id)).collect()
 }
 
-fn known(map: &ClusterMap, id: VolumeId) -> anyhow::Result<&Volume> {
+pub fn known(map: &ClusterMap, id: VolumeId) -> anyhow::Result<&Volume> {
     map.volume(id).ok_or_else(|| {
         let why = format!("there is no volume {id}; `cairn volume list` shows those there are");
         anyhow::Error::new(model::Error::new(ErrorKind::NotFound, Subject::Volume, why))
@@ -111,6 +147,7 @@ fn known(map: &ClusterMap, id: VolumeId) -> anyhow::Result<&Volume> {
 /// `up` or `down`, and what the operator wants of it.
 pub fn state(volume: &Volume) -> String {
     let liveness = match volume.liveness {
+        _ if !volume.exists() => return "removed".to_owned(),
         Liveness::Up => "up",
         Liveness::Down => "down",
     };
@@ -165,7 +202,24 @@ fn table(volumes: &[Shown<'_>]) -> String {
     table.render() + if trouble.is_empty() { "" } else { "\n" } + &trouble
 }
 
-fn text(Shown { volume, rebuild }: &Shown<'_>) -> String {
+/// The lines that a volume has only at times.
+fn details(volume: &Volume, load: Option<Load>) -> String {
+    let chunks = load.map(|Load { chunks, bytes }| match (volume.administrative, chunks) {
+        (Administrative::Draining, 0) => "none left: it may be removed".to_owned(),
+        (Administrative::Draining, _) => format!("{chunks} left, {}", size::human(bytes)),
+        _ => format!("{chunks} in use, {}", size::human(bytes)),
+    });
+    let disk = volume.standing.drive.as_ref().map(|drive| {
+        let fields = [&drive.path, &drive.model, &drive.serial].map(String::as_str);
+        fields.into_iter().filter(|it| !it.is_empty()).collect::<Vec<_>>().join(", ")
+    });
+    let read = volume.vitals.scrub.as_ref().and_then(|scrub| scrub.read_since);
+    let read = read.map(|since| format!("in full since {}", time::second(since / 1_000_000)));
+    let lines = [("disk", disk), ("chunks", chunks), ("read", read)].into_iter();
+    lines.filter_map(|(label, text)| Some(format!("{label:<10}{}\n", printable(&text?)))).collect()
+}
+
+fn text(Counted { shown: Shown { volume, rebuild }, load }: &Counted<'_>) -> String {
     let rebuild = rebuild.as_ref().map(|r| format!("rebuild   {}\n", progress(r)));
     format!(
         "volume    {}\nstate     {}\nscore     {}\nfree      {} ({})\ncapacity  {} ({})\n\
@@ -180,6 +234,6 @@ fn text(Shown { volume, rebuild }: &Shown<'_>) -> String {
         volume.location,
         volume.address,
         volume.identity,
-        rebuild.unwrap_or_default(),
+        details(volume, *load) + &rebuild.unwrap_or_default(),
     ) + &volume.trouble.as_ref().map_or(String::new(), |why| format!("trouble   {why}\n"))
 }

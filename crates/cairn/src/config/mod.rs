@@ -84,6 +84,13 @@ impl Metadata {
         {
             return Err(usage!("a cluster has 1 to 4096 partitions, not {partitions}"));
         }
+        if let Some(room @ 51..) = founding.repair_room {
+            return Err(usage!("the room for repairs is 0 to 50 per cent, not {room}"));
+        }
+        let limits = Duration::from_secs(1)..=meta::Config::MAX_UPLOAD_LIMIT;
+        if founding.upload_limit.is_some_and(|limit| !limits.contains(&limit.0)) {
+            return Err(usage!("the upload limit must be from 1s to 2d"));
+        }
         small::check(&founding)?;
         Ok(Self { founding, default_policy, policies })
     }
@@ -101,6 +108,8 @@ impl Metadata {
             volume_silence,
             volume_grace,
             repairs_at_once,
+            repair_room,
+            upload_limit,
             small_bytes,
             pack_grace,
             cache,
@@ -119,6 +128,8 @@ impl Metadata {
             volume_silence: volume_silence.map_or(default.volume_silence, |s| s.0),
             volume_grace: volume_grace.map_or(default.volume_grace, |s| s.0),
             repairs_at_once: repairs_at_once.unwrap_or(default.repairs_at_once),
+            repair_room: repair_room.unwrap_or(default.repair_room),
+            upload_limit: upload_limit.map_or(default.upload_limit, |s| s.0),
             small_bytes: small_bytes.map_or(default.small_bytes, |b| b.0),
             pack_grace: pack_grace.map_or(default.pack_grace, |s| s.0),
             cache_bytes: cache.map_or(default.cache_bytes, |b| b.0),

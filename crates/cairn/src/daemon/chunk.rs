@@ -4,6 +4,7 @@ use super::{
     data_dir::DataDir,
     listen,
     process::{self, Process},
+    reload::Reload,
     stop::Stop,
     volumes,
     welcome::Ready,
@@ -15,7 +16,7 @@ use std::sync::Arc;
 use transport::{App, Health, HttpPool, Secret, TcpConnector, Warnings};
 
 /// Builds the server, serves it until it is told to end, and ends it in order.
-pub async fn run(config: Chunk, output: Output) -> anyhow::Result<()> {
+pub async fn run(config: Chunk, reload: Reload, output: Output) -> anyhow::Result<()> {
     let data = DataDir::open(&config.data)?;
     let keys = Secret::read(&config.secret)?.keys();
     let (listener, address) = listen::bind(&config.address, "--listen").await?;
@@ -35,13 +36,19 @@ pub async fn run(config: Chunk, output: Output) -> anyhow::Result<()> {
     let mut process = Process::start(listener, app, stop.clone())?;
     let mut heartbeats = volumes::keep_known(&server, &directory, std::future::ready(()), &stop);
 
+    let failed = async {
+        tokio::select! {
+            error = volumes::refused(&mut heartbeats) => error,
+            never = reload.serve(&server, &directory, &config.volumes) => never,
+        }
+    };
     let start = async {
         volumes::wait_until_known(&server, &directory, &address).await;
         let mut ready = Ready::new("chunk", address.clone(), data.path().to_path_buf());
         ready.volumes = server.volumes().all().iter().map(|v| v.path().to_path_buf()).collect();
         ready.say(output).context("standard output is gone")
     };
-    let outcome = process.run(start, volumes::refused(&mut heartbeats)).await;
+    let outcome = process.run(start, failed).await;
     process
         .end(async {
             volumes::forget(heartbeats).await;

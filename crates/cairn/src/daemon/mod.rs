@@ -11,6 +11,7 @@ mod operator;
 mod packing;
 mod process;
 mod raise;
+mod reload;
 mod server;
 mod stop;
 mod volumes;
@@ -24,6 +25,7 @@ use crate::{
     config::{self, File},
     output::Output,
 };
+use reload::Reload;
 
 /// The log filter of daemons unless they are told another. Without it libraries log too much: an
 /// index that is rebuilt reports every step.
@@ -43,7 +45,11 @@ fn settings(global: &Global, common: &Common, log: &str) -> anyhow::Result<(File
 pub async fn server(global: &Global, args: ServerArgs, output: Output) -> anyhow::Result<()> {
     let log = if crate::output::stderr_is_terminal() { QUIET_LOG } else { LOG };
     let (file, _log) = settings(global, &args.common, log)?;
-    Box::pin(server::run(config::Server::new(args, file)?, output)).await
+    let config = config::Server::new(args.clone(), file)?;
+    let reload = Reload::new(move || {
+        Ok(config::Server::new(args.clone(), File::load(&args.common)?)?.volumes)
+    })?;
+    Box::pin(server::run(config, reload, output)).await
 }
 
 /// `cairn meta`.
@@ -55,7 +61,11 @@ pub async fn meta(global: &Global, args: MetaArgs, output: Output) -> anyhow::Re
 /// `cairn chunk`.
 pub async fn chunk(global: &Global, args: ChunkArgs, output: Output) -> anyhow::Result<()> {
     let (file, _log) = settings(global, &args.common, LOG)?;
-    chunk::run(config::Chunk::new(args, file)?, output).await
+    let config = config::Chunk::new(args.clone(), file)?;
+    let reload = Reload::new(move || {
+        Ok(config::Chunk::new(args.clone(), File::load(&args.common)?)?.volumes)
+    })?;
+    Box::pin(chunk::run(config, reload, output)).await
 }
 
 /// `cairn gateway`.

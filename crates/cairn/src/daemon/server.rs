@@ -7,6 +7,7 @@ use super::{
     packing::Packing,
     process::{self, Process},
     raise,
+    reload::Reload,
     stop::Stop,
     volumes,
     welcome::Ready,
@@ -16,7 +17,7 @@ use ::meta::{Node, Services};
 use anyhow::Context;
 use chunk::{ChunkServer, Directory};
 use client::{Client, Credentials};
-use model::{Administrative, ClusterMap};
+use model::ClusterMap;
 use std::{path::PathBuf, sync::Arc, time::Duration};
 use transport::{App, Connect, Health, HttpPool, LocalConnector, TcpConnector};
 
@@ -24,7 +25,7 @@ use transport::{App, Connect, Health, HttpPool, LocalConnector, TcpConnector};
 const VOLUMES_WAIT: Duration = Duration::from_secs(30);
 
 /// Builds all roles, serves them until told to end, and ends them in order.
-pub async fn run(config: Server, output: Output) -> anyhow::Result<()> {
+pub async fn run(config: Server, reload: Reload, output: Output) -> anyhow::Result<()> {
     let data = DataDir::open(&config.data)?;
     let created = !data.path().join("meta").exists();
     if created {
@@ -73,6 +74,12 @@ pub async fn run(config: Server, output: Output) -> anyhow::Result<()> {
     let mut heartbeats = volumes::keep_known(&server, &directory, ready, &stop);
 
     let fronts = parking_lot::Mutex::new(None);
+    let failed = async {
+        tokio::select! {
+            error = volumes::refused(&mut heartbeats) => error,
+            never = reload.serve(&server, &directory, &config.volumes) => never,
+        }
+    };
     let start = async {
         node.found().await?;
         meta::wait_until_ready(node.clone()).await;
@@ -109,7 +116,7 @@ pub async fn run(config: Server, output: Output) -> anyhow::Result<()> {
         ready.say(output).context("standard output is gone")
     };
     let outcome = tokio::select! {
-        outcome = process.run(start, volumes::refused(&mut heartbeats)) => outcome,
+        outcome = process.run(start, failed) => outcome,
         error = meta::fatal(failures) => return Err(error),
     };
     let serving = fronts.lock().take();
@@ -131,7 +138,7 @@ pub async fn run(config: Server, output: Output) -> anyhow::Result<()> {
 /// Why objects are not kept as the default policy says.
 fn too_wide(map: &ClusterMap) -> Option<String> {
     let policy = map.policy(&map.default_policy).ok()?;
-    let exist = map.volumes.iter().filter(|v| v.administrative != Administrative::Out).count();
+    let exist = map.volumes.iter().filter(|v| v.exists()).count();
     let (name, width) = (&policy.name, policy.method.width());
     (width > exist).then(|| {
         format!(

@@ -15,23 +15,25 @@ pub async fn open(
     volumes: &[Volume],
     reserve_bytes: Option<u64>,
 ) -> anyhow::Result<ChunkServer> {
-    let volumes = volumes
-        .iter()
-        .map(|volume| {
-            let path = std::path::absolute(&volume.path)
-                .with_context(|| format!("{} is not a path", volume.path.display()))?;
-            Ok(VolumeConfig { path, location: volume.location.clone() })
-        })
-        .collect::<anyhow::Result<_>>()?;
     let config = Config {
         data_dir: data_dir.to_path_buf(),
-        volumes,
+        volumes: configs(volumes)?,
         address: address.to_owned(),
         cluster: None,
         reserve_bytes,
         format: true,
     };
     Ok(ChunkServer::open(config, Arc::new(OsDisk)).await?)
+}
+
+/// The settings of volumes as the server takes them.
+pub fn configs(volumes: &[Volume]) -> anyhow::Result<Vec<VolumeConfig>> {
+    let config = |volume: &Volume| {
+        let path = std::path::absolute(&volume.path)
+            .with_context(|| format!("{} is not a path", volume.path.display()))?;
+        Ok(VolumeConfig { path, location: volume.location.clone() })
+    };
+    volumes.iter().map(config).collect()
 }
 
 /// Keeps the volumes known to the directory, from when `ready` is until told to stop.
@@ -72,10 +74,11 @@ pub async fn forget(heartbeats: JoinHandle<Result<(), model::Error>>) {
 
 /// Returns once the directory knows every volume at this address.
 pub async fn wait_until_known(server: &ChunkServer, directory: &Directory, address: &str) {
-    let ours: BTreeSet<String> =
-        server.volumes().all().iter().map(|v| v.identity().identity).collect();
     loop {
         if let Ok(map) = directory.map().await {
+            // A volume that the cluster has removed is closed meanwhile.
+            let ours: BTreeSet<String> =
+                server.volumes().all().iter().map(|v| v.identity().identity).collect();
             let here = |v: &&model::Volume| {
                 v.address == address
                     && v.liveness == model::Liveness::Up

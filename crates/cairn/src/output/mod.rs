@@ -2,12 +2,14 @@
 //! on standard error. Nothing else in the crate prints.
 #![allow(clippy::print_stdout, clippy::print_stderr)]
 
+mod advice;
 mod progress;
-pub mod size;
 mod table;
 pub mod time;
 mod transfers;
 
+pub use advice::Advised;
+pub use diagnosis::words as size;
 pub use progress::Progress;
 pub use table::{Table, printable};
 pub use transfers::{Transfer, Transfers};

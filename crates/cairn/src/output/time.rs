@@ -1,5 +1,7 @@
 //! Points in time for people.
 
+pub use diagnosis::words::span;
+
 /// Microseconds since 1970 as `2026-01-31T12:00:00Z` (RFC 3339, UTC, whole seconds).
 pub fn rfc3339(micros: u64) -> String {
     let seconds = micros / 1_000_000;
@@ -12,16 +14,6 @@ pub fn rfc3339(micros: u64) -> String {
 /// The same of seconds since 1970.
 pub fn second(seconds: u64) -> String {
     rfc3339(seconds.saturating_mul(1_000_000))
-}
-
-/// So many seconds, to two units.
-pub fn span(seconds: u64) -> String {
-    match (seconds / 86_400, seconds % 86_400 / 3600, seconds % 3600 / 60, seconds % 60) {
-        (0, 0, 0, s) => format!("{s}s"),
-        (0, 0, m, s) => format!("{m}m {s}s"),
-        (0, h, m, _) => format!("{h}h {m}m"),
-        (d, h, ..) => format!("{d}d {h}h"),
-    }
 }
 
 /// The date of a day counted from 1970-01-01, by counting whole eras of 400 years from a year

@@ -158,6 +158,8 @@ impl DirectoryApi for Directory {
             location: registration.location.to_string(),
             capacity: registration.capacity,
             free: registration.free,
+            starts: registration.starts,
+            drive: Some(registration.drive.into()),
         };
         let answer = self.register_once(&request).await?;
         Ok(Registered {
@@ -188,12 +190,19 @@ impl DirectoryApi for Directory {
         let mut newest: Option<(String, v1::HeartbeatResponse)> = None;
         // Nodes that just started, or are of older versions, do not know it.
         let mut time = 0;
+        // Each node answers for the partitions that it leads.
+        let mut noted = Vec::new();
         let mut last = Error::unavailable("no metadata node answered in time");
         while let Ok(Some(answer)) = timeout_at(end, answers.next()).await {
             match answer.map_err(|e| Error::internal(e.to_string())).flatten() {
                 Ok(answer) => {
                     end = end.min(Instant::now() + PATIENCE);
                     time = answer.1.time.max(time);
+                    let of_node = answer.1.noted.iter();
+                    noted.extend(
+                        of_node
+                            .filter_map(|it| Some((VolumeId(it.volume), it.chunk.parse().ok()?))),
+                    );
                     if newest.as_ref().is_none_or(|(_, newest)| newest.epoch < answer.1.epoch) {
                         newest = Some(answer);
                     }
@@ -209,7 +218,13 @@ impl DirectoryApi for Directory {
             return Err(last);
         };
         self.learn(&node, newest.epoch).await;
-        Ok(Heard { unknown: newest.unknown.into_iter().map(VolumeId).collect(), time })
+        let scrub = newest.scrub.as_ref().map(proto::convert::setting_from).unwrap_or_default();
+        Ok(Heard {
+            unknown: newest.unknown.into_iter().map(VolumeId).collect(),
+            time,
+            noted,
+            scrub,
+        })
     }
 }
 
@@ -221,6 +236,9 @@ fn report(beat: Beat) -> v1::heartbeat_request::Report {
         free: beat.report.free,
         score: beat.report.score.into(),
         failed: beat.report.failed.unwrap_or_default(),
+        vitals: Some(beat.report.vitals.into()),
+        damaged: beat.damaged.iter().map(ToString::to_string).collect(),
+        clock: beat.clock,
     }
 }
 

@@ -3,7 +3,7 @@
 use super::{FileReader, Shared, Temporary};
 use crate::{
     VolumeError,
-    engine::{ChunkReader, READ_BYTES},
+    engine::{ChunkReader, READ_BYTES, TrashOrder},
     error::is_full,
 };
 use disk::{Mode, Space};
@@ -64,7 +64,7 @@ impl Shared {
     }
 
     /// Makes a new name durable.
-    pub(super) fn settle(&self, name: &ChunkName, bytes: u64) -> Result<(), VolumeError> {
+    pub(super) fn settle(&self, name: &ChunkName) -> Result<(), VolumeError> {
         let started = std::time::Instant::now();
         if let Err(e) = self.disk.sync_dir(&self.paths.fan_out(name)) {
             // The name is there and may stay or not: nobody was told of it. If space is short, the
@@ -80,7 +80,7 @@ impl Shared {
         }
         metrics::histogram!("cairn_chunk_sync_seconds", "what" => "directory")
             .record(started.elapsed());
-        self.inventory.insert(name, bytes);
+        self.inventory.insert(name);
         Ok(())
     }
 
@@ -94,9 +94,9 @@ impl Shared {
         }
         let gate = self.begin_change()?;
         let source = FileReader::open(self, *from)?;
-        match self.disk.hard_link(&self.paths.chunk(from), &self.paths.chunk(to)) {
+        match self.wherever(from, |path| self.disk.hard_link(path, &self.paths.chunk(to))) {
             Ok(()) => {
-                self.settle(to, source.bytes())?;
+                self.settle(to)?;
                 Ok(source.bytes())
             }
             Err(e) => match e.kind() {
@@ -129,6 +129,9 @@ impl Shared {
 
     pub(super) fn delete(&self, names: &[ChunkName]) -> Vec<Result<bool, VolumeError>> {
         let mut answers: Vec<_> = names.iter().map(|name| self.unlink(name)).collect();
+        for (name, answer) in names.iter().zip(&mut answers).filter(|it| self.trash.has(it.0)) {
+            *answer = self.order(TrashOrder::Purge, &[*name]).map(|purged| purged > 0);
+        }
         // One sync per directory; also where nothing was found, as the delete that removed it
         // may not have lived to sync.
         let mut directories = BTreeMap::<PathBuf, Vec<usize>>::new();
@@ -161,7 +164,10 @@ impl Shared {
                 self.inventory.remove(name);
                 Ok(true)
             }
-            Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(false),
+            Err(e) if e.kind() == io::ErrorKind::NotFound => {
+                self.inventory.remove(name);
+                Ok(false)
+            }
             // Not of our making, and no reason to distrust the disk.
             Err(e) if e.kind() == io::ErrorKind::IsADirectory => {
                 tracing::warn!(chunk = %name, volume = %self.root().display(), "a directory is in its place");
@@ -217,7 +223,7 @@ impl Shared {
         &self,
         name: &ChunkName,
     ) -> Result<Arc<dyn disk::File>, VolumeError> {
-        let opened = self.disk.open(&self.paths.chunk(name), Mode::Read);
+        let opened = self.wherever(name, |path| self.disk.open(path, Mode::Read));
         opened.map_err(|e| self.read_failed(*name, e))
     }
 }

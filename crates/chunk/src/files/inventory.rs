@@ -1,10 +1,9 @@
 //! The index of a volume, and the walk that rebuilds it.
 
-use super::{FileReader, Shared};
+use super::Shared;
 use crate::{
-    Seams,
-    engine::ChunkReader,
-    index::{Entry, Index, IndexError},
+    Seams, VolumeError,
+    index::{Index, IndexError},
 };
 use disk::offload;
 use model::ChunkName;
@@ -18,7 +17,6 @@ pub(super) struct Inventory {
     index: RwLock<Option<Arc<dyn Index>>>,
     /// Why it cannot list; nothing once it can.
     unknown: Mutex<Option<String>>,
-    now: Arc<dyn Fn() -> u64 + Send + Sync>,
 }
 
 impl Inventory {
@@ -36,11 +34,7 @@ impl Inventory {
             Some(why) => tracing::info!(index = %dir.display(), "the index {why}"),
             None => {}
         }
-        let inventory = Self {
-            index: RwLock::new(index),
-            unknown: Mutex::new(unknown),
-            now: seams.now.clone(),
-        };
+        let inventory = Self { index: RwLock::new(index), unknown: Mutex::new(unknown) };
         (inventory, complete)
     }
 
@@ -58,21 +52,12 @@ impl Inventory {
         }
     }
 
-    pub(super) fn insert(&self, name: &ChunkName, bytes: u64) {
-        let entry = Entry { bytes, stored: (self.now)(), verified: 0 };
-        self.with(|index| index.insert(name, entry));
+    pub(super) fn insert(&self, name: &ChunkName) {
+        self.with(|index| index.insert(name));
     }
 
     pub(super) fn remove(&self, name: &ChunkName) {
         self.with(|index| index.remove(name));
-    }
-
-    pub(super) fn note_verified(&self, name: &ChunkName) {
-        let verified = (self.now)();
-        self.with(|index| match index.get(name)? {
-            Some(entry) => index.insert(name, Entry { verified, ..entry }),
-            None => Ok(()),
-        });
     }
 
     pub(super) fn list(&self, after: &str, limit: usize) -> Result<Vec<ChunkName>, String> {
@@ -95,13 +80,8 @@ impl Inventory {
         self.index.write().take();
     }
 
-    /// Adds a chunk that a walk found.
-    fn found(&self, name: &ChunkName, bytes: u64) {
-        let entry = Entry { bytes, stored: name.write.millis(), verified: 0 };
-        self.with(|index| match index.get(name)? {
-            Some(_) => Ok(()),
-            None => index.insert(name, entry),
-        });
+    fn lacks(&self, name: &ChunkName) -> bool {
+        self.with(|index| index.contains(name)) == Some(false)
     }
 }
 
@@ -137,21 +117,37 @@ pub(super) async fn rebuild(shared: Arc<Shared>, complete: bool) {
 }
 
 impl Shared {
-    fn walk(self: &Arc<Self>, n: u32) -> std::io::Result<()> {
+    /// Adds the files of one directory that the index lacks. It opens none of them.
+    pub(super) fn walk(&self, n: u32) -> std::io::Result<()> {
         for entry in self.disk.read_dir(&self.paths.nth_fan_out(n))? {
             let Ok(name) = entry.name.parse::<ChunkName>() else {
-                tracing::warn!(n, name = entry.name, "what is this among the chunks?");
+                tracing::warn!(n, name = entry.name, "unexpected file in a chunk directory");
                 continue;
             };
             let Ok(_gate) = self.begin_change() else { return Ok(()) };
-            // One that cannot be opened is damaged, not absent.
-            let bytes = FileReader::open(self, name).map_or(0, |reader| reader.bytes());
-            self.inventory.found(&name, bytes);
-            // A delete unlinks first and then removes the entry; if it did both before the
-            // entry was added, the chunk is gone now, and the entry must go too.
-            if !self.disk.exists(&self.paths.chunk(&name))? {
-                self.inventory.remove(&name);
+            // A chunk that is deleted meanwhile may leave its name behind. That only costs a look:
+            // the scrub drops names without a file.
+            if self.inventory.lacks(&name) {
+                self.inventory.insert(&name);
             }
+        }
+        Ok(())
+    }
+
+    pub(super) fn unlisted(&self, error: std::io::Error) -> VolumeError {
+        VolumeError::Index {
+            path: self.root(),
+            reason: format!("cannot be compared with the files: {error}"),
+        }
+    }
+
+    /// Drops a name from the index if its file is gone.
+    pub(super) fn forget(&self, name: &ChunkName) -> std::io::Result<()> {
+        let Ok(_gate) = self.begin_change() else { return Ok(()) };
+        self.inventory.remove(name);
+        // It may have come back from the trash just now.
+        if self.disk.exists(&self.paths.chunk(name))? {
+            self.inventory.insert(name);
         }
         Ok(())
     }

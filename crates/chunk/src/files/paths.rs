@@ -36,6 +36,31 @@ impl Paths {
         self.root.join("formatting")
     }
 
+    /// There after `cairn volume wipe`: the directory may become a new volume.
+    pub fn wiped(&self) -> PathBuf {
+        self.root.join("wiped")
+    }
+
+    /// The volume's starts, and the position of its scrub.
+    pub fn standing(&self) -> PathBuf {
+        self.root.join("standing.json")
+    }
+
+    /// Garbage that waits for a second look.
+    pub fn trash(&self) -> PathBuf {
+        self.root.join("trash")
+    }
+
+    /// A chunk's file in the trash.
+    pub fn trashed(&self, name: &ChunkName) -> PathBuf {
+        self.trash().join(name.to_string())
+    }
+
+    /// The directory of the fan-out's directories.
+    pub fn chunks(&self) -> PathBuf {
+        self.root.join("chunks")
+    }
+
     /// Held by the process that serves the volume.
     pub fn lock(&self) -> PathBuf {
         self.root.join("lock")
@@ -51,6 +76,11 @@ impl Paths {
         self.root.join("index")
     }
 
+    /// Everything that a volume stores, but for its identity and its lock.
+    pub fn contents(&self) -> [PathBuf; 5] {
+        [self.chunks(), self.trash(), self.temporaries(), self.index(), self.standing()]
+    }
+
     /// Directories of the fan-out.
     pub fn fan_outs(&self) -> u32 {
         1 << (4 * u32::from(self.digits))
@@ -59,7 +89,7 @@ impl Paths {
     /// One directory of the fan-out.
     pub fn nth_fan_out(&self, n: u32) -> PathBuf {
         let digits = usize::from(self.digits);
-        self.root.join("chunks").join(format!("{n:0digits$x}"))
+        self.chunks().join(format!("{n:0digits$x}"))
     }
 
     /// The directory of a chunk, by the first of the blob's random bytes: the two before them

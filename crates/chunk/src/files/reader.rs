@@ -83,6 +83,13 @@ impl ChunkReader for FileReader {
         self.bytes
     }
 
+    async fn uncache(&self) {
+        let file = self.file.clone();
+        if let Err(error) = offload(&*self.shared.disk, move || file.start_writeback(0, 0)).await {
+            tracing::debug!(chunk = %self.name, %error, "a chunk stays in the cache");
+        }
+    }
+
     async fn read(&self, offset: u64, bytes: usize) -> Result<Bytes, VolumeError> {
         let reader = self.clone();
         let bytes = bytes.min(READ_BYTES);

@@ -71,7 +71,7 @@ impl Temporary {
             }
             Err(e) => return Err(shared.change_failed("name a chunk", e)),
         }
-        shared.settle(name, self.bytes)
+        shared.settle(name)
     }
 }
 

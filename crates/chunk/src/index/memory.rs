@@ -1,17 +1,17 @@
 //! An index in memory, for simulations and tests.
 
-use super::{Entry, Index, IndexError, OpenIndex, Opened};
+use super::{Index, IndexError, OpenIndex, Opened};
 use model::ChunkName;
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, ops::Bound, path::Path, sync::Arc};
 
 /// An index that is gone with its process.
 #[derive(Debug, Default)]
-pub struct MemoryIndex(Mutex<BTreeMap<String, (ChunkName, Entry)>>);
+pub struct MemoryIndex(Mutex<BTreeMap<String, ChunkName>>);
 
 impl Index for MemoryIndex {
-    fn insert(&self, name: &ChunkName, entry: Entry) -> Result<(), IndexError> {
-        self.0.lock().insert(name.to_string(), (*name, entry));
+    fn insert(&self, name: &ChunkName) -> Result<(), IndexError> {
+        self.0.lock().insert(name.to_string(), *name);
         Ok(())
     }
 
@@ -20,14 +20,14 @@ impl Index for MemoryIndex {
         Ok(())
     }
 
-    fn get(&self, name: &ChunkName) -> Result<Option<Entry>, IndexError> {
-        Ok(self.0.lock().get(&name.to_string()).map(|(_, entry)| *entry))
+    fn contains(&self, name: &ChunkName) -> Result<bool, IndexError> {
+        Ok(self.0.lock().contains_key(&name.to_string()))
     }
 
     fn list(&self, after: &str, limit: usize) -> Result<Vec<ChunkName>, IndexError> {
         let entries = self.0.lock();
         let behind = (Bound::Excluded(after), Bound::Unbounded);
-        Ok(entries.range::<str, _>(behind).take(limit).map(|(_, (name, _))| *name).collect())
+        Ok(entries.range::<str, _>(behind).take(limit).map(|(_, name)| *name).collect())
     }
 
     fn count(&self) -> u64 {

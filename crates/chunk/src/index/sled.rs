@@ -4,7 +4,7 @@
 //! good order is thrown away and rebuilt by a walk; and it may panic over damaged files, so
 //! panics are caught.
 
-use super::{Entry, Index, IndexError, OpenIndex, Opened, mark};
+use super::{Index, IndexError, OpenIndex, Opened, mark};
 use disk::{Disk, OsDisk};
 use model::ChunkName;
 use std::{
@@ -28,6 +28,9 @@ const CACHE_BYTES: u64 = 2 << 20;
 /// Milliseconds between flushes. What a crash loses is rebuilt in any case, so there is no need
 /// to wake the disk often.
 const FLUSH_EVERY_MS: u64 = 10_000;
+
+/// The value of every name. The first release reads three numbers there, and uses none of them.
+const UNUSED: &[u8] = &[0; 3];
 
 struct SledIndex {
     db: sled::Db,
@@ -91,9 +94,8 @@ fn guard<T>(work: impl FnOnce() -> sled::Result<T>) -> Result<T, IndexError> {
 }
 
 impl Index for SledIndex {
-    fn insert(&self, name: &ChunkName, entry: Entry) -> Result<(), IndexError> {
-        let value = postcard::to_stdvec(&entry).map_err(failed)?;
-        let before = guard(|| self.db.insert(name.to_string(), value))?;
+    fn insert(&self, name: &ChunkName) -> Result<(), IndexError> {
+        let before = guard(|| self.db.insert(name.to_string(), UNUSED))?;
         if before.is_none() {
             self.count.fetch_add(1, Ordering::Relaxed);
         }
@@ -107,9 +109,8 @@ impl Index for SledIndex {
         Ok(())
     }
 
-    fn get(&self, name: &ChunkName) -> Result<Option<Entry>, IndexError> {
-        let value = guard(|| self.db.get(name.to_string()))?;
-        value.map(|v| postcard::from_bytes(&v).map_err(failed)).transpose()
+    fn contains(&self, name: &ChunkName) -> Result<bool, IndexError> {
+        guard(|| self.db.contains_key(name.to_string()))
     }
 
     fn list(&self, after: &str, limit: usize) -> Result<Vec<ChunkName>, IndexError> {
@@ -149,7 +150,6 @@ mod tests {
     fn name(n: u8) -> ChunkName {
         ChunkName { blob: BlobId([n; 16]), metachunk: 0, position: 1, write: WriteId(5) }
     }
-    const ENTRY: Entry = Entry { bytes: 7, stored: 8, verified: 0 };
 
     #[test]
     fn what_was_closed_is_believed_and_what_was_not_is_begun_anew() {
@@ -158,7 +158,7 @@ mod tests {
         let opened = SledIndexes.open(&path).unwrap();
         assert!(!opened.complete);
         for n in [3, 1, 2, 2] {
-            opened.index.insert(&name(n), ENTRY).unwrap();
+            opened.index.insert(&name(n)).unwrap();
         }
         opened.index.remove(&name(3)).unwrap();
         opened.index.close().unwrap();
@@ -167,7 +167,7 @@ mod tests {
         let opened = SledIndexes.open(&path).unwrap();
         assert!(opened.complete);
         assert_eq!(opened.index.count(), 2);
-        assert_eq!(opened.index.get(&name(1)).unwrap(), Some(ENTRY));
+        assert!(opened.index.contains(&name(1)).unwrap());
         assert_eq!(opened.index.list("", 10).unwrap(), [name(1), name(2)]);
         assert_eq!(opened.index.list(&name(1).to_string(), 10).unwrap(), [name(2)]);
         drop(opened);
@@ -183,7 +183,7 @@ mod tests {
         let path = dir.path().join("index");
         let opened = SledIndexes.open(&path).unwrap();
         for n in 0..200 {
-            opened.index.insert(&name(n), ENTRY).unwrap();
+            opened.index.insert(&name(n)).unwrap();
         }
         opened.index.close().unwrap();
         drop(opened);
@@ -192,6 +192,6 @@ mod tests {
         }
         let opened = SledIndexes.open(&path).unwrap();
         assert!(!opened.complete);
-        opened.index.insert(&name(1), ENTRY).unwrap();
+        opened.index.insert(&name(1)).unwrap();
     }
 }

@@ -322,6 +322,8 @@ impl DirectoryApi for Directory {
             location: registration.location.to_string(),
             capacity: registration.capacity,
             free: registration.free,
+            starts: registration.starts,
+            drive: None,
         };
         let answer = self.0.clone().register_volume(request).await;
         let answer = answer.map_err(|status| proto::from_status(&status))?.into_inner();
@@ -337,6 +339,7 @@ impl DirectoryApi for Directory {
             free: beat.report.free,
             score: beat.report.score.into(),
             failed: beat.report.failed.unwrap_or_default(),
+            ..Default::default()
         };
         let volumes = beats.into_iter().map(report).collect();
         let request =
@@ -344,7 +347,7 @@ impl DirectoryApi for Directory {
         let answer = self.0.clone().heartbeat(request).await;
         let answer = answer.map_err(|status| proto::from_status(&status))?.into_inner();
         let unknown = answer.unknown.into_iter().map(VolumeId).collect();
-        Ok(Heard { unknown, time: answer.time })
+        Ok(Heard { unknown, time: answer.time, ..Heard::default() })
     }
 }
 

@@ -24,8 +24,7 @@ pub async fn answer(gateway: &Gateway) -> Outcome {
         }
         false => json!({ "name": policy.name.as_str(), "aliases": policy.name.as_str() }),
     };
-    let in_use = |v: &&client::Volume| v.administrative != client::Administrative::Out;
-    let volumes = map.volumes.iter().filter(in_use).count();
+    let volumes = map.volumes.iter().filter(|volume| volume.exists()).count();
     let usable = map.policies.iter().filter(|policy| policy.method.width() <= volumes);
     let mut info = json!({
         "swift": {

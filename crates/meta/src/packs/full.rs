@@ -35,6 +35,8 @@ mod tests {
             liveness: Liveness::Up,
             administrative: Administrative::In,
             trouble: None,
+            standing: Default::default(),
+            vitals: Default::default(),
         }
     }
 

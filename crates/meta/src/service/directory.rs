@@ -3,13 +3,16 @@
 use super::{Services, mismatched, refuse, status::status_to};
 use crate::partition::Refusal;
 use model::{
-    Administrative, ClusterId, ClusterMap, Error, ErrorKind, PartitionId, Policy, Subject,
-    VolumeId, VolumeReport,
+    Administrative, ChunkName, ClusterId, ClusterMap, Error, ErrorKind, PartitionId, Policy,
+    Subject, Vitals, VolumeId, VolumeReport, Worker,
 };
-use proto::v1::{self, directory_server::Directory};
-use state::{Answer, Command, FEATURE_LEVEL, RegisterVolume};
-use std::sync::Arc;
+use proto::v1::{self, directory_server::Directory, heartbeat_response::Noted};
+use state::{Answer, Command, FEATURE_LEVEL, OpenVolume, RegisterVolume, UPKEEP_LEVEL};
+use std::{collections::BTreeSet, sync::Arc};
 use tonic::{Request, Response, Status};
+
+/// A chunk server whose clock is further off is named.
+const CLOCK_SLACK_SECONDS: i64 = 5;
 
 impl Services {
     async fn map(&self, leader: bool) -> Result<Arc<ClusterMap>, Refusal> {
@@ -62,7 +65,7 @@ impl Services {
             )
             .into());
         }
-        let command = Command::RegisterVolume(RegisterVolume {
+        let volume = RegisterVolume {
             identity: message.identity,
             address: message.address,
             location: message.location.parse()?,
@@ -70,7 +73,14 @@ impl Services {
             free: message.free,
             // Nothing is heard of it elsewhere, as was just seen.
             take_over: true,
-        });
+        };
+        let command = match self.0.directory().level() >= UPKEEP_LEVEL {
+            true => {
+                let (starts, drive) = (message.starts, message.drive.map(Into::into));
+                Command::OpenVolume(Box::new(OpenVolume { volume, starts, drive }))
+            }
+            false => Command::RegisterVolume(volume),
+        };
         let answer = self.propose(self.0.directory(), &message.request_id, command).await?;
         let Answer::Volume { id } = answer else { return Err(mismatched(answer)) };
         let report = VolumeReport {
@@ -79,6 +89,7 @@ impl Services {
             free: message.free,
             score: 100,
             failed: None,
+            vitals: Vitals::default(),
         };
         self.0.0.registry.hear(report);
         Ok(v1::RegisterVolumeResponse { id: id.0, cluster: map.cluster.0.to_vec() })
@@ -87,31 +98,81 @@ impl Services {
     fn hear(&self, message: v1::HeartbeatRequest) -> Result<v1::HeartbeatResponse, Error> {
         let map = self.0.0.registry.logged()?;
         self.0.0.registry.hear_left_out(&message.address, message.left_out);
-        let mut unknown = Vec::new();
+        let (mut unknown, mut noted, time) = (Vec::new(), Vec::new(), self.0.cluster_time());
         for report in message.volumes {
-            let known = map
-                .volume(VolumeId(report.id))
-                .is_some_and(|v| v.identity == report.identity && v.address == message.address);
-            if !known {
+            let id = VolumeId(report.id);
+            let is_known = map.volume(id).is_some_and(|v| {
+                v.exists() && v.identity == report.identity && v.address == message.address
+            });
+            if !is_known {
                 unknown.push(report.id);
                 continue;
             }
+            // It registered before the cluster was raised, so its starts and its disk are not recorded.
+            let is_unopened = |it: &model::Volume| it.standing.drive.is_none();
+            if report.clock > 0
+                && self.0.directory().level() >= UPKEEP_LEVEL
+                && map.volume(id).is_some_and(is_unopened)
+            {
+                unknown.push(report.id);
+            }
+            let mut vitals: Vitals = report.vitals.map(Into::into).unwrap_or_default();
+            let ahead = time
+                .filter(|_| report.clock > 0)
+                .map_or(0, |time| report.clock.wrapping_sub(time) as i64);
+            vitals.clock_ahead_seconds =
+                Some(ahead / 1_000_000).filter(|it| it.abs() > CLOCK_SLACK_SECONDS).unwrap_or(0);
             self.0.0.registry.hear(VolumeReport {
-                id: VolumeId(report.id),
+                id,
                 capacity: report.capacity,
                 free: report.free,
                 score: report.score.min(100) as u8,
                 failed: (!report.failed.is_empty()).then_some(report.failed),
+                vitals,
             });
+            let dealt_with = self.hear_damage(id, &report.damaged)?;
+            noted.extend(dealt_with.iter().map(|it| Noted { volume: id.0, chunk: it.to_string() }));
         }
-        let time = self.0.cluster_time().unwrap_or(0);
-        Ok(v1::HeartbeatResponse { epoch: map.epoch, unknown, time })
+        let scrub = self.0.0.registry.settings().of(Worker::Scrub);
+        let scrub = Some(proto::convert::setting_to(Worker::Scrub, scrub));
+        Ok(v1::HeartbeatResponse {
+            epoch: map.epoch,
+            unknown,
+            time: time.unwrap_or(0),
+            noted,
+            scrub,
+        })
+    }
+
+    /// Takes in a scrub's finds in the partitions that this node leads; answers those that are dealt with.
+    fn hear_damage(
+        &self,
+        volume: VolumeId,
+        finds: &[String],
+    ) -> Result<BTreeSet<ChunkName>, Error> {
+        let inbox = &self.0.0.board.inbox;
+        let noted = inbox.take_noted(volume);
+        for find in finds {
+            let chunk: ChunkName = find.parse()?;
+            let partition = self.0.of_slot(chunk.blob.slot())?;
+            if partition.leads() && !noted.contains(&chunk) {
+                inbox.add(partition.id(), (chunk, volume));
+            }
+        }
+        Ok(noted)
     }
 
     async fn set_volume_state(&self, message: v1::SetVolumeRequest) -> Result<v1::Empty, Refusal> {
         let administrative = Administrative::try_from(message.administrative())?;
-        if administrative == Administrative::Draining {
-            return Err(Error::invalid("a volume can be locked, unlocked and set out").into());
+        let level = self.0.directory().level();
+        if administrative == Administrative::Draining && level < UPKEEP_LEVEL {
+            // Leaders of older releases would move nothing.
+            self.0.directory().check_leads()?;
+            return Err(Error::unavailable(format!(
+                "{} {UPKEEP_LEVEL}, and the cluster is at {level}: run `cairn cluster upgrade`",
+                proto::NEEDS_LEVEL
+            ))
+            .into());
         }
         if administrative == Administrative::Out && !message.force {
             self.check_lost(VolumeId(message.id)).await?;

@@ -8,6 +8,7 @@ use state::{
     Failure,
     read::{self, SmallContent},
 };
+use std::ops::Bound;
 use store::Read;
 
 /// A page ends with this many metachunks, or with the one that brings it to this many objects.
@@ -24,10 +25,24 @@ impl Services {
             Some(after) => Some((BlobId::try_from(&after.blob[..])?, after.metachunk)),
             None => None,
         };
-        let places = self.0.0.repairs.progress(partition.id()).unreadable(after, PAGE);
+        let places = match message.counted {
+            true => {
+                let counted = self.0.0.board.counts.last(partition.id());
+                let from = (after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
+                counted.iter().flat_map(|it| it.lost.range(from)).take(PAGE).copied().collect()
+            }
+            false => self.0.0.repairs.progress(partition.id()).unreadable(after, PAGE),
+        };
         let (mut objects, mut next) = (Vec::new(), None);
         for (count, (blob, metachunk)) in (1..).zip(places) {
-            objects.extend(objects_of(&*view, &blob, metachunk).map_err(read_failed)?);
+            // One that was repaired meanwhile is not lost.
+            let entry = match message.counted {
+                true => read::entry_for(&*view, blob, metachunk),
+                false => read::queued_repair(&*view, &blob, metachunk),
+            };
+            if let Some(entry) = entry.map_err(read_failed)? {
+                objects.extend(objects_of(&*view, &entry).map_err(read_failed)?);
+            }
             if count == PAGE || objects.len() >= PAGE {
                 next = Some(v1::LostMetachunk { blob: blob.0.to_vec(), metachunk });
                 break;
@@ -38,12 +53,12 @@ impl Services {
     }
 }
 
-/// The objects with bytes in a metachunk. One that was repaired or deleted meanwhile is not lost, and
-/// the hidden target of an unfinished snapshot is nobody's object yet.
-fn objects_of(view: &dyn Read, blob: &BlobId, metachunk: u32) -> Result<Vec<Object>, Failure> {
-    let Some(repair) = read::queued_repair(view, blob, metachunk)? else { return Ok(Vec::new()) };
+/// The objects with bytes in a metachunk. The hidden target of an unfinished snapshot is nobody's
+/// object yet.
+fn objects_of(view: &dyn Read, repair: &read::Repair) -> Result<Vec<Object>, Failure> {
+    let (blob, metachunk) = (&repair.blob, repair.metachunk);
     let Some(pack) = read::find_pack(view, blob)? else {
-        let Some(version) = read::repaired_version(view, &repair)? else { return Ok(Vec::new()) };
+        let Some(version) = read::repaired_version(view, repair)? else { return Ok(Vec::new()) };
         return Ok(Vec::from_iter(named(view, &repair.container, &repair.object, version)?));
     };
     let mut objects = Vec::new();

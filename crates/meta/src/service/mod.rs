@@ -27,9 +27,11 @@ mod small;
 mod snapshot;
 mod status;
 mod sweep;
+mod upkeep;
 mod uploads;
 mod users;
 
+pub(crate) use objects::COMMAND_DAMAGES;
 pub(crate) use prepare::unknown_volume;
 
 use crate::{
@@ -51,7 +53,7 @@ impl Services {
         use v1::{
             buckets_server::BucketsServer, directory_server::DirectoryServer,
             keys_server::KeysServer, metadata_server::MetadataServer, peer_server::PeerServer,
-            uploads_server::UploadsServer, users_server::UsersServer,
+            upkeep_server::UpkeepServer, uploads_server::UploadsServer, users_server::UsersServer,
         };
         let services = Self(node);
         tonic::service::Routes::new(MetadataServer::new(services.clone()))
@@ -59,6 +61,7 @@ impl Services {
             .add_service(UploadsServer::new(services.clone()))
             .add_service(UsersServer::new(services.clone()))
             .add_service(KeysServer::new(services.clone()))
+            .add_service(UpkeepServer::new(services.clone()))
             .add_service(BucketsServer::new(services.clone()))
             .add_service(
                 PeerServer::new(services)
@@ -121,6 +124,9 @@ fn grows(command: &Command) -> bool {
             | Command::RecordJob(_)
             | Command::RaiseFeatureLevel { .. }
             | Command::RegisterVolume(_)
+            | Command::OpenVolume(_)
+            | Command::MarkVolume { .. }
+            | Command::SetWorker(_)
             | Command::SetAdministrative { .. }
             | Command::SetPolicy { .. }
             | Command::RefreshAccount { .. }

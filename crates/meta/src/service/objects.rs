@@ -10,7 +10,7 @@ use state::{Command, Damage, UpdateObject};
 const MAX_DAMAGES: usize = 1024;
 
 /// Damages in one command, which has room for them however long the object's name is.
-pub(super) const COMMAND_DAMAGES: usize = 128;
+pub(crate) const COMMAND_DAMAGES: usize = 128;
 
 impl Services {
     pub(super) fn grace(&self) -> u64 {

@@ -7,7 +7,7 @@ use crate::{
 };
 use futures::future::join_all;
 use model::{BlobId, ChunkName, ContainerId, Error, Extent, Metachunk, ObjectName, Version};
-use proto::v1::{self, pack_chunk::State};
+use proto::v1::{self, check_chunks_response::Queued, pack_chunk::State};
 use state::{
     Command, Damage,
     read::{self, Outline, SmallSource},
@@ -101,7 +101,11 @@ impl Services {
             v1::CheckChunksResponse { version: object.version.0, ..Default::default() };
         for blob in &object.blobs {
             answer.stuck += progress.stuck_of(blob);
-            answer.waiting += read::queued_repairs(&*view, blob).map_err(read_failed)?;
+            let queued = read::queued_positions(&*view, blob).map_err(read_failed)?;
+            answer.waiting += queued.len() as u64;
+            let told =
+                |(metachunk, positions)| Queued { blob: blob.0.to_vec(), metachunk, positions };
+            answer.queued.extend(queued.into_iter().filter(|_| from.is_none()).map(told));
         }
         drop(view);
         let Some(from) = from else { return Ok(answer) };

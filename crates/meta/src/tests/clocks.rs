@@ -90,7 +90,11 @@ async fn objects_live_until_their_time_has_come_by_the_clock() {
     for (object, delete_at) in [("due", now()), ("later", now() + HOUR)] {
         put(&node, object, delete_at, Precondition::None, None).await.unwrap();
     }
-    let expiry = tokio::spawn(worker::expiry::run(node.clone(), data(&node)));
+    let expiry = tokio::spawn({
+        let lead = worker::Lead { node: node.clone(), partition: data(&node) };
+        let new = move || worker::expiry::Expiry::new(lead.clone());
+        node.clone().employ(model::Worker::Expiry, || true, new)
+    });
     wait_for("what is due is gone", || !exists(&node, "due")).await;
     assert!(exists(&node, "later"), "its time has come by log time only");
     set_ahead(&cluster, HOUR + 1);

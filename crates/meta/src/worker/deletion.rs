@@ -1,22 +1,19 @@
 //! Deletes the chunks of what was deleted, once their time has come. An entry leaves the queue
 //! only when every chunk of it is gone, so none is forgotten across restarts and dead volumes.
 
-use crate::{
-    node::Node,
-    partition::{Partition, Refusal},
-    volumes::known,
-    worker::repair::GIVE_UP_GRACE,
+use super::{IDLE, Lead, failed};
+use crate::{node::Node, partition::Partition, volumes::known, worker::repair::GIVE_UP_GRACE};
+use model::{Administrative, ChunkName, ClusterMap, Error, Liveness, VolumeId};
+use state::{
+    Command, Postponed,
+    read::{self, DueDeletion, Verdict},
 };
-use model::{Administrative, ChunkName, Error, Liveness, VolumeId};
-use state::{Command, DeletionKey, Postponed, read::DueDeletion};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
 use tokio::task::JoinSet;
-
-/// How often the queue is looked at.
-const EVERY: Duration = Duration::from_secs(1);
+use work::{Meter, Next, Work};
 
 /// Entries taken from the queue at once.
 const BATCH: usize = 256;
@@ -31,24 +28,11 @@ pub(crate) const SHORT_GRACE: Duration = Duration::from_secs(3);
 /// When chunks that were not deleted are tried again.
 const RETRY: Duration = Duration::from_secs(30);
 
+/// The longest wait for a volume that is down.
+const LONGEST_RETRY: Duration = Duration::from_secs(24 * 3600);
+
 /// Chunks that are left, with the reason.
 type Left = BTreeMap<(VolumeId, ChunkName), String>;
-
-pub async fn run(node: Node, partition: Partition) {
-    loop {
-        tokio::time::sleep(EVERY).await;
-        while partition.leads() {
-            match round(&node, &partition).await {
-                Ok(true) => {}
-                Ok(false) => break,
-                Err(refusal) => {
-                    tracing::debug!(partition = %partition.id(), ?refusal, "deletions wait");
-                    break;
-                }
-            }
-        }
-    }
-}
 
 /// Entries of the queue to work on.
 pub(crate) struct Due {
@@ -61,12 +45,12 @@ pub(crate) struct Due {
 /// only, because users who delete to make room wait for it.
 pub(crate) async fn next(node: &Node, partition: &Partition) -> Result<Due, Error> {
     let view = partition.local();
-    let failed = |e: state::Failure| Error::internal(e.to_string());
-    let log_time = state::read::status(&*view).map_err(failed)?.log_time;
+
+    let log_time = read::status(&*view).map_err(failed)?.log_time;
     let mut turn = partition.turn().await;
     // When it is due was reckoned in log time, which this node's clock may be behind.
     let now = partition.time(node.now()).max(log_time);
-    let due = |from, upto| state::read::due_deletions(&*view, from, upto, BATCH).map_err(failed);
+    let due = |from, upto| read::due_deletions(&*view, from, upto, BATCH).map_err(failed);
     let entries = due(turn.deletions, now)?;
     // Entries queued from now on are due at log time or later. Entries that are there and not due
     // yet are due after this node's clock, which may be behind log time.
@@ -98,14 +82,27 @@ pub(crate) async fn next(node: &Node, partition: &Partition) -> Result<Due, Erro
     Ok(Due { entries, upto })
 }
 
-/// Works on one batch of the queue; false if nothing is due.
-async fn round(node: &Node, partition: &Partition) -> Result<bool, Refusal> {
-    let Due { entries: due, upto } = next(node, partition).await?;
-    if due.is_empty() {
-        return Ok(false);
+pub(super) struct Deletions(pub(super) Lead);
+
+impl Work for Deletions {
+    async fn step(&mut self, meter: &Meter) -> Result<Next, Error> {
+        let Due { entries, upto } = next(&self.0.node, &self.0.partition).await?;
+        if entries.is_empty() {
+            return Ok(IDLE);
+        }
+        meter.count(entries.len() as u64);
+        work_off(&self.0, entries, upto).await?;
+        Ok(Next::More)
     }
+}
+
+/// Deletes the chunks of some entries, and postpones those that are left beyond `upto`.
+async fn work_off(lead: &Lead, due: Vec<DueDeletion>, upto: u64) -> Result<(), Error> {
+    let node = &lead.node;
+    let mut left = last_copies(lead, &due)?;
     let mut by_volume: BTreeMap<VolumeId, Vec<ChunkName>> = BTreeMap::new();
-    for (volume, chunk) in due.iter().flat_map(|deletion| &deletion.chunks) {
+    for (volume, chunk) in due.iter().flat_map(|it| &it.chunks).filter(|it| !left.contains_key(it))
+    {
         by_volume.entry(*volume).or_default().push(*chunk);
     }
     // All volumes at once: a slow one keeps no other waiting.
@@ -116,31 +113,60 @@ async fn round(node: &Node, partition: &Partition) -> Result<bool, Refusal> {
             async move { delete(&node, volume, &chunks).await }
         })
         .collect();
-    let mut left = Left::new();
     while let Some(ended) = volumes.join_next().await {
         left.append(&mut ended.map_err(|e| Error::internal(e.to_string()))?);
     }
     for ((volume, chunk), reason) in &left {
         tracing::debug!(%volume, %chunk, reason, "a chunk is left to delete");
     }
+    let (map, now) = (node.0.registry.logged()?, node.time());
+    // A full store takes entries early, and needs the room of a volume as soon as that is back.
+    let is_early = upto > lead.log_time();
+    let wait = |volume: &VolumeId| if is_early { RETRY } else { patience(&map, *volume, now) };
     let (mut done, mut postponed) = (Vec::new(), Vec::new());
     for deletion in due {
         let is_left = |place: &&(VolumeId, ChunkName)| left.contains_key(*place);
         let volumes: BTreeSet<VolumeId> =
             deletion.chunks.iter().filter(is_left).map(|(volume, _)| *volume).collect();
-        match volumes.is_empty() {
-            true => done.push(deletion.key),
-            false => postponed.push(later(upto, deletion.key, volumes)),
+        match volumes.iter().map(wait).min() {
+            None => done.push(deletion.key),
+            Some(wait) => {
+                let (due, volumes) = (upto + wait.as_micros() as u64, Vec::from_iter(volumes));
+                postponed.push(Postponed { key: deletion.key, due, volumes });
+            }
         }
     }
     metrics::counter!("cairn_deletions_total").increment(done.len() as u64);
-    partition.propose(node.now(), None, Command::DeletionsDone { done, postponed }).await?;
-    Ok(true)
+    lead.propose(Command::DeletionsDone { done, postponed }).await?;
+    Ok(())
 }
 
-fn later(upto: u64, key: DeletionKey, volumes: BTreeSet<VolumeId>) -> Postponed {
-    let due = upto + RETRY.as_micros() as u64;
-    Postponed { key, due, volumes: volumes.into_iter().collect() }
+/// The chunks that were replaced, and whose replacements are lost or silent now. Repair may need them.
+fn last_copies(lead: &Lead, due: &[DueDeletion]) -> Result<Left, Error> {
+    let (view, map) = (lead.partition.local(), lead.node.0.registry.map()?);
+    let is_up = |id| map.volume(id).is_some_and(|it| it.liveness == Liveness::Up);
+    let mut left = Left::new();
+    for chunks in due.iter().flat_map(|it| it.chunks.chunk_by(|a, b| a.1.blob == b.1.blob)) {
+        if read::blob_owner(&*view, &chunks[0].1.blob).map_err(failed)?.is_none() {
+            continue;
+        }
+        for &(volume, chunk) in chunks.iter().filter(|(volume, _)| is_up(*volume)) {
+            match read::judge_queued(&*view, chunk, volume).map_err(failed)? {
+                Verdict::LastCopy => lead.node.0.repairs.spares.add(chunk, volume),
+                Verdict::Replaced(_, on) if !is_up(on) => {}
+                _ => continue,
+            }
+            left.insert((volume, chunk), "it may be the last copy".to_owned());
+        }
+    }
+    Ok(left)
+}
+
+/// The wait before the next try on a volume: as long as it has been down. Every repaired chunk leaves
+/// an entry for its dead volume, and all of them are tried for as long as that is not given up.
+fn patience(map: &ClusterMap, volume: VolumeId, now: u64) -> Duration {
+    let since = map.volume(volume).and_then(|volume| volume.standing.down_since);
+    Duration::from_micros(now.saturating_sub(since.unwrap_or(now))).clamp(RETRY, LONGEST_RETRY)
 }
 
 /// Deletes chunks of one volume; gives those that are left.

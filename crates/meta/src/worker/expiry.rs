@@ -4,6 +4,7 @@
 //! stopped, so that what must wait (frozen containers have it so) keeps nothing behind it waiting.
 //! The command looks at each version again.
 
+use super::{IDLE, Lead};
 use crate::{
     node::Node,
     partition::{Partition, Refusal},
@@ -12,12 +13,7 @@ use model::{ContainerId, Error, ObjectName, Subject, Version};
 use state::{Answer, Command, Expire, MAX_EXPIRED, read::ExpiryCursor};
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
-
-/// How often the index is looked at.
-const EVERY: Duration = Duration::from_secs(1);
-
-/// Rounds of one look.
-const ROUNDS: usize = 32;
+use work::{Meter, Next, Work};
 
 /// How often all that is due is looked at again, what had to wait among it.
 const PASS: Duration = Duration::from_secs(10);
@@ -35,30 +31,27 @@ impl Pass {
     }
 }
 
-pub async fn run(node: Node, partition: Partition) {
-    let mut pass = Pass::new();
-    loop {
-        tokio::time::sleep(EVERY).await;
-        for _ in 0..ROUNDS {
-            if !partition.leads() {
-                pass = Pass::new();
-                break;
-            }
-            match round(&node, &partition, &mut pass).await {
-                Ok(true) => {}
-                Ok(false) => {
-                    if pass.began.elapsed() >= PASS {
-                        pass = Pass::new();
-                    }
-                    break;
-                }
-                Err(refusal) => {
-                    tracing::debug!(partition = %partition.id(), ?refusal, "expiry waits");
-                    pass = Pass::new();
-                    break;
-                }
-            }
+pub(crate) struct Expiry {
+    lead: Lead,
+    pass: Pass,
+}
+
+impl Expiry {
+    pub(crate) fn new(lead: Lead) -> Self {
+        Self { lead, pass: Pass::new() }
+    }
+}
+
+impl Work for Expiry {
+    async fn step(&mut self, _: &Meter) -> Result<Next, Error> {
+        let more = round(&self.lead.node, &self.lead.partition, &mut self.pass).await;
+        if matches!(more, Ok(true)) {
+            return Ok(Next::More);
         }
+        if more.is_err() || self.pass.began.elapsed() >= PASS {
+            self.pass = Pass::new();
+        }
+        Ok(more.map(|_| IDLE)?)
     }
 }
 

@@ -61,7 +61,7 @@ fn show(node: &Node) -> Result<(), Error> {
         (_, Liveness::Up) => "up",
     };
     for name in ["up", "down", "unheard", "out"] {
-        let count = map.volumes.iter().filter(|v| state(v) == name).count();
+        let count = map.volumes.iter().filter(|v| v.exists() && state(v) == name).count();
         gauge!("cairn_volumes", "state" => name).set(count as f64);
     }
     let used = || map.volumes.iter().filter(|v| v.administrative != Administrative::Out);

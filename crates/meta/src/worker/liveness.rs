@@ -1,34 +1,37 @@
 //! Writes into the directory which volumes answer, when that changes.
 
-use crate::node::Node;
-use model::Liveness;
+use super::Lead;
+use model::Error;
 use state::Command;
 use std::time::Duration;
 use tokio::time::Instant;
+use work::{Meter, Next, Work};
 
 /// How often the volumes' last words are looked at.
 const EVERY: Duration = Duration::from_millis(500);
 
-pub async fn run(node: Node) {
-    let mut leading_since = None;
-    loop {
-        tokio::time::sleep(EVERY).await;
-        if !node.directory().leads() {
-            leading_since = None;
-            continue;
-        }
-        let since = *leading_since.get_or_insert_with(Instant::now);
-        let Ok(changes) = node.0.registry.disagreements(since) else { continue };
-        for (volume, liveness) in changes {
+pub(super) struct Liveness {
+    lead: Lead,
+    leading_since: Instant,
+}
+
+impl Liveness {
+    pub(super) fn new(lead: Lead) -> Self {
+        Self { lead, leading_since: Instant::now() }
+    }
+}
+
+impl Work for Liveness {
+    async fn step(&mut self, _: &Meter) -> Result<Next, Error> {
+        for (volume, liveness) in self.lead.node.0.registry.disagreements(self.leading_since)? {
             match liveness {
-                Liveness::Down => tracing::warn!(%volume, "a volume does not answer: it is down"),
-                Liveness::Up => tracing::info!(%volume, "a volume answers again: it is up"),
+                model::Liveness::Down => {
+                    tracing::warn!(%volume, "a volume does not answer: it is down");
+                }
+                model::Liveness::Up => tracing::info!(%volume, "a volume answers again: it is up"),
             }
-            let command = Command::SetLiveness { volume, liveness };
-            if let Err(refusal) = node.directory().propose(node.now(), None, command).await {
-                tracing::warn!(?refusal, "the volume's state could not be written");
-                break;
-            }
+            self.lead.propose(Command::SetLiveness { volume, liveness }).await?;
         }
+        Ok(Next::Wait(EVERY))
     }
 }

@@ -1,5 +1,5 @@
 //! Which volumes count as lost: those that are out, and those that are down for longer than the
-//! grace period.
+//! grace period and not paused.
 
 use crate::node::Node;
 use model::{Administrative, ClusterMap, Error, Liveness, VolumeId};
@@ -37,18 +37,18 @@ impl Losses {
     /// Looks at the volumes. Those in `before` were lost when last looked at, by whichever node,
     /// and are so until they are up.
     pub fn look(&self, node: &Node, before: &[VolumeId]) -> Result<Outlook, Error> {
-        let map = node.0.registry.map()?;
+        let map = node.0.registry.map_for_repairs()?;
         let logged = node.0.registry.logged()?;
         let down = |id| logged.volume(id).is_some_and(|v| v.liveness == Liveness::Down);
         let mut since = self.since.lock();
         since.retain(|id, _| down(*id));
-        let grace = node.0.config.volume_grace;
+        let (grace, now) = (node.0.config.volume_grace, node.time());
         let mut lost = BTreeSet::new();
         for volume in &logged.volumes {
             let id = volume.id;
             let long = down(id) && {
                 let at = *since.entry(id).or_insert_with(Instant::now);
-                at.elapsed() >= grace || before.contains(&id)
+                (at.elapsed() >= grace && !volume.is_paused(now)) || before.contains(&id)
             };
             if long || volume.administrative == Administrative::Out {
                 lost.insert(id);
@@ -102,6 +102,8 @@ mod tests {
             liveness: if state == '+' { Liveness::Up } else { Liveness::Down },
             administrative: if state == 'x' { Administrative::Out } else { Administrative::In },
             trouble: None,
+            standing: Default::default(),
+            vitals: Default::default(),
         });
         ClusterMap {
             epoch: 1,

@@ -1,81 +1,158 @@
-//! Work in the background. Each worker is bounded, continues where it stopped after a restart, and
-//! acts only for partitions that this node leads. The keeper, `rest`, the log watch and the gauges
-//! work on every node.
+//! Work in the background. Each worker takes bounded steps in the runner of the crate [`work`], and
+//! continues where it stopped after a restart. Most act only for partitions that this node leads; the
+//! keeper's loops work on every node.
 
+mod board;
+pub(crate) mod census;
+pub(crate) mod compare;
+pub(crate) mod damage;
 pub(crate) mod deletion;
 pub(crate) mod expiry;
 mod gauges;
+mod health_gauges;
 mod job_gauges;
 pub(crate) mod keeper;
 mod liveness;
 mod losses;
+mod moves;
 mod outbox;
 mod parts;
+mod removal;
 pub(crate) mod repair;
 pub(crate) mod rest;
 mod search;
 
-use crate::{hang, node::Node};
-use futures::FutureExt;
-use model::PartitionId;
-use std::{future::Future, panic::AssertUnwindSafe, time::Duration};
+pub(crate) use board::Board;
 
-/// Pause before a worker that panicked begins anew.
-const PAUSE: Duration = Duration::from_secs(10);
+use crate::{
+    hang,
+    node::Node,
+    partition::{Partition, Refusal},
+};
+use model::{Error, PartitionId, Passes, Worker};
+use state::{AdvanceWorker, Command, UPKEEP_LEVEL};
+use std::{future::Future, time::Duration};
+use tokio::task::JoinSet;
+use work::{Meter, Next, Work};
+
+/// The answer of a worker without work: it looks again in a second.
+const IDLE: Next = Next::Wait(Duration::from_secs(1));
+
+/// A partition at the node that leads it.
+#[derive(Clone)]
+pub(crate) struct Lead {
+    pub(crate) node: Node,
+    pub(crate) partition: Partition,
+}
+
+impl Lead {
+    async fn propose(&self, command: Command) -> Result<state::Answer, Refusal> {
+        self.partition.propose(self.node.now(), None, command).await
+    }
+
+    /// The log time now, in microseconds.
+    fn log_time(&self) -> u64 {
+        self.partition.time(self.node.now())
+    }
+
+    /// Whether the level allows workers to record their passes.
+    fn has_upkeep(&self) -> bool {
+        self.partition.level() >= UPKEEP_LEVEL
+    }
+
+    /// Writes the record of a worker's passes, unless another leader has written it since it was read.
+    async fn advance(&self, worker: Worker, passes: &mut Passes) -> Result<(), Refusal> {
+        let command = AdvanceWorker { worker, passes: passes.clone() };
+        self.propose(Command::AdvanceWorker(Box::new(command))).await?;
+        passes.steps += 1;
+        Ok(())
+    }
+
+    /// Runs a long read on a thread that may block. A node runs one at a time.
+    async fn read_long<T: Send + 'static>(
+        &self,
+        read: impl FnOnce() -> Result<T, state::Failure> + Send + 'static,
+    ) -> Result<T, Error> {
+        let _turn = self.node.0.board.long_reads.lock().await;
+        disk::offload(&*self.node.0.seams.disk, read).await.map_err(failed)
+    }
+}
 
 impl Node {
     /// Runs the workers until `shutdown` is ready.
     pub async fn run(&self, shutdown: impl Future<Output = ()>) {
-        let mut workers = tokio::task::JoinSet::new();
-        workers.spawn(keep_running("keeper", keeper::run, self.clone()));
-        workers.spawn(keep_running("rest", rest::run, self.clone()));
-        workers.spawn(keep_running("log watch", hang::run, self.clone()));
-        workers.spawn(keep_running("liveness", liveness::run, self.clone()));
-        workers.spawn(keep_running("gauges", gauges::run, self.clone()));
-        workers.spawn(keep_running("job gauges", job_gauges::run, self.clone()));
+        let mut crew = Crew { node: self.clone(), tasks: JoinSet::new() };
+        crew.everywhere(keeper::run);
+        crew.everywhere(rest::run);
+        crew.everywhere(hang::run);
+        crew.everywhere(gauges::run);
+        crew.everywhere(job_gauges::run);
+        crew.everywhere(health_gauges::run);
+        crew.at_leader(Worker::Liveness, self.directory(), liveness::Liveness::new);
+        crew.at_leader(Worker::Removal, self.directory(), removal::Removal);
         for partition in self.0.partitions.values() {
-            let both = || (self.clone(), partition.clone());
-            workers.spawn(keep_running("outbox", |(n, p)| outbox::run(n, p), both()));
-            workers.spawn(keep_running("deletion", |(n, p)| deletion::run(n, p), both()));
+            crew.at_leader(Worker::Outbox, partition, outbox::Outbox::new);
+            crew.at_leader(Worker::Deletions, partition, deletion::Deletions);
             if partition.id() != PartitionId::DIRECTORY {
-                workers.spawn(keep_running("expiry", |(n, p)| expiry::run(n, p), both()));
-                workers.spawn(keep_running("parts", |(n, p)| parts::run(n, p), both()));
-                workers.spawn(keep_running("repair", |(n, p)| repair::run(n, p), both()));
+                crew.at_leader(Worker::Expiry, partition, expiry::Expiry::new);
+                crew.at_leader(Worker::Parts, partition, parts::Parts::new);
+                crew.at_leader(Worker::Repair, partition, repair::Repair::new);
+                crew.at_leader(Worker::Moves, partition, moves::Moves::new);
+                crew.at_leader(Worker::Census, partition, census::Walk::new);
+                crew.at_leader(Worker::Comparison, partition, compare::Comparison::new);
+                crew.at_leader(Worker::Scrub, partition, damage::Confirmation);
             }
         }
         shutdown.await;
-        workers.shutdown().await;
+        crew.tasks.shutdown().await;
+    }
+
+    /// Runs a worker for ever: while `on_duty` holds and no operator has paused it.
+    pub(crate) async fn employ<W: Work>(
+        self,
+        worker: Worker,
+        on_duty: impl Fn() -> bool,
+        new: impl FnMut() -> W,
+    ) {
+        let meter = self.0.board.hire(worker);
+        let is_paused = || self.0.registry.settings().pause(worker, self.time()).is_some();
+        work::run(worker, meter, || on_duty() && !is_paused(), new).await;
     }
 }
 
-/// Runs a worker, and begins it anew if it panics: without its keeper, say, a node's log would grow
-/// until the disk is full, and nobody would notice.
-async fn keep_running<T: Clone, F: Future<Output = ()>>(
-    worker: &'static str,
-    run: impl Fn(T) -> F,
-    on: T,
-) {
-    while AssertUnwindSafe(run(on.clone())).catch_unwind().await.is_err() {
-        tracing::error!(worker, "a background worker panicked: it begins anew in ten seconds");
-        tokio::time::sleep(PAUSE).await;
+/// The tasks of a node's workers.
+struct Crew {
+    node: Node,
+    tasks: JoinSet<()>,
+}
+
+impl Crew {
+    fn at_leader<W: Work + 'static>(&mut self, worker: Worker, of: &Partition, new: fn(Lead) -> W) {
+        let (lead, of) = (Lead { node: self.node.clone(), partition: of.clone() }, of.clone());
+        let work = self.node.clone().employ(worker, move || of.leads(), move || new(lead.clone()));
+        self.tasks.spawn(work);
+    }
+
+    fn everywhere<F: Future<Output = ()> + Send + 'static>(&mut self, run: fn(Node) -> F) {
+        let node = self.node.clone();
+        let new = move || Loop { node: node.clone(), run };
+        self.tasks.spawn(self.node.clone().employ(Worker::Keeper, || true, new));
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use std::sync::{
-        Arc,
-        atomic::{AtomicU32, Ordering},
-    };
+/// A loop of the keeper. It is never paused, so it needs no steps.
+struct Loop<F> {
+    node: Node,
+    run: fn(Node) -> F,
+}
 
-    #[tokio::test(start_paused = true)]
-    async fn a_worker_that_panics_begins_anew() {
-        let runs = Arc::<AtomicU32>::default();
-        let run = |runs: Arc<AtomicU32>| async move {
-            assert!(runs.fetch_add(1, Ordering::Relaxed) > 1, "it panics twice");
-        };
-        keep_running("test", run, runs.clone()).await;
-        assert_eq!(runs.load(Ordering::Relaxed), 3);
+impl<F: Future<Output = ()> + Send> Work for Loop<F> {
+    async fn step(&mut self, _: &Meter) -> Result<Next, Error> {
+        (self.run)(self.node.clone()).await;
+        Ok(IDLE)
     }
+}
+
+fn failed(failure: state::Failure) -> Error {
+    Error::internal(failure.to_string())
 }

@@ -1,5 +1,6 @@
 //! Tells accounts what their containers hold.
 
+use super::Lead;
 use crate::{
     node::Node,
     partition::{Partition, Refusal},
@@ -11,6 +12,8 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
+use tokio::sync::watch;
+use work::{Meter, Next, Work};
 
 /// States delivered in one command: as many as fit in it if all names are as long as they may be.
 const BATCH: usize = 400;
@@ -25,27 +28,30 @@ const GATHER: Duration = Duration::from_millis(300);
 /// How long the creation or deletion of a container waits for its account to know.
 const WAIT: Duration = Duration::from_secs(1);
 
-/// How long until an account whose partition could not be reached is tried again.
-const PAUSE: Duration = Duration::from_secs(1);
+pub(super) struct Outbox {
+    lead: Lead,
+    applied: watch::Receiver<u64>,
+    /// Whether the outbox was found empty, and nothing was applied since.
+    is_empty: bool,
+}
 
-pub async fn run(node: Node, partition: Partition) {
-    let mut applied = partition.applied();
-    loop {
-        if applied.changed().await.is_err() {
-            return;
+impl Outbox {
+    pub(super) fn new(lead: Lead) -> Self {
+        Self { applied: lead.partition.applied(), lead, is_empty: false }
+    }
+}
+
+impl Work for Outbox {
+    async fn step(&mut self, _: &Meter) -> Result<Next, Error> {
+        if self.is_empty {
+            self.applied.changed().await.map_err(|_| Error::unavailable("the replica stopped"))?;
+            self.is_empty = false;
+            return Ok(Next::Wait(GATHER));
         }
-        tokio::time::sleep(GATHER).await;
-        applied.mark_unchanged();
-        while partition.leads() {
-            match node.deliver(&partition).await {
-                Ok(false) => break,
-                Ok(true) => {}
-                Err(refusal) => {
-                    tracing::debug!(partition = %partition.id(), ?refusal, "an outbox waits");
-                    tokio::time::sleep(PAUSE).await;
-                }
-            }
-        }
+        self.applied.mark_unchanged();
+        let delivered = self.lead.node.deliver(&self.lead.partition).await?;
+        self.is_empty = !delivered;
+        Ok(if delivered { Next::More } else { Next::Wait(Duration::ZERO) })
     }
 }
 

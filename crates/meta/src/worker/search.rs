@@ -1,12 +1,12 @@
 //! Searches a partition's metadata for chunks on lost volumes, and queues them for repair. Each
 //! search goes on where it was, whoever leads.
 
-use super::losses::Outlook;
+use super::{failed, losses::Outlook};
 use crate::{
     node::Node,
     partition::{Partition, Refusal},
 };
-use model::{Error, VolumeId};
+use model::VolumeId;
 use state::{
     Command, MAX_LOST, RecordScan, ScanStep,
     read::{self, VolumeScan},
@@ -15,15 +15,26 @@ use state::{
 /// Chunks found in one step: as many as a command has room for, however long names are.
 const STEP_CHUNKS: usize = 128;
 
+/// How far the fence must be past a volume's removal: more than the clocks of partitions differ by.
+const REMEMBERED_MICROS: u64 = 3600 * 1_000_000;
+
 /// Tells the partition which volumes are lost, and takes the next step of each search; true if
 /// there are more.
 pub async fn step(node: &Node, partition: &Partition, outlook: &Outlook) -> Result<bool, Refusal> {
-    let (before, scans) = {
+    let (before, scans, fence) = {
         let view = partition.local();
         let before = read::lost_volumes(&*view).map_err(failed)?;
-        (before, read::volume_scans(&*view).map_err(failed)?)
+        let fence = read::status(&*view).map_err(failed)?.fence;
+        (before, read::volume_scans(&*view).map_err(failed)?, fence)
     };
-    let mut lost: Vec<VolumeId> = outlook.lost.iter().copied().collect();
+    // An upload that names a removed volume is queued for repair, until the fence refuses it.
+    let is_forgotten = |id: &VolumeId| {
+        let removed = outlook.map.volume(*id).and_then(|volume| volume.standing.removed);
+        removed.is_some_and(|at| at.saturating_add(REMEMBERED_MICROS) / 1000 < fence)
+            && scans.iter().all(|scan| scan.volume != *id || scan.finished.is_some())
+    };
+    let mut lost: Vec<VolumeId> =
+        outlook.lost.iter().copied().filter(|id| !is_forgotten(id)).collect();
     if lost.len() > MAX_LOST {
         // The youngest are those whose chunks were not made anew long ago.
         let (count, left) = (lost.len(), lost.len() - MAX_LOST);
@@ -31,7 +42,7 @@ pub async fn step(node: &Node, partition: &Partition, outlook: &Outlook) -> Resu
         lost.drain(..left);
     }
     if before != lost {
-        tracing::info!(partition = %partition.id(), ?lost, "the lost volumes are others now");
+        tracing::info!(partition = %partition.id(), ?lost, "the set of lost volumes changed");
         let command = Command::SetLost { volumes: lost.clone() };
         partition.propose(node.now(), None, command).await?;
     }
@@ -90,8 +101,4 @@ async fn record(
     let command = Command::RecordScan(RecordScan { volume, step });
     partition.propose(node.now(), None, command).await?;
     Ok(())
-}
-
-fn failed(failure: state::Failure) -> Error {
-    Error::internal(failure.to_string())
 }

@@ -45,6 +45,8 @@ impl TryFrom<v1::Volume> for Volume {
             score: narrow(m.score.min(100), "score")?,
             liveness: if m.up { Liveness::Up } else { Liveness::Down },
             trouble: (!m.trouble.is_empty()).then_some(m.trouble),
+            standing: m.standing.map(Into::into).unwrap_or_default(),
+            vitals: m.vitals.map(Into::into).unwrap_or_default(),
         })
     }
 }
@@ -62,6 +64,8 @@ impl From<Volume> for v1::Volume {
             up: v.liveness == Liveness::Up,
             administrative: v1::Administrative::from(v.administrative).into(),
             trouble: v.trouble.unwrap_or_default(),
+            standing: Some(v.standing.into()),
+            vitals: Some(v.vitals.into()),
         }
     }
 }

@@ -6,18 +6,18 @@
 //! or field.
 
 use super::{
-    Command, Commit, CommitExtent, CommitMode, Content, ImportBody, LockContainer, PutAccessKey,
-    Reserved, Rows, ScanStep, StoreObject,
+    Command, Commit, CommitExtent, CommitMode, Content, ImportBody, LockContainer, Mark,
+    PutAccessKey, Reserved, Rows, ScanStep, StoreObject,
 };
 use crate::kv::partition::{
     DOCUMENTS_LEVEL, EVENTS_LEVEL, KEYS_LEVEL, LOCKS_LEVEL, NEWEST_LEVEL, SMALL_LEVEL,
-    UPLOADS_LEVEL, VERSIONS_LEVEL,
+    UPKEEP_LEVEL, UPLOADS_LEVEL, VERSIONS_LEVEL,
 };
 use model::{
     Administrative, Cause, Checksum, ChecksumAlgorithm, Condition, ContainerLock, Description,
     DocumentKind, Frozen, Grant, Grantee, Header, Headers, JobKind, JobStep, KeyHolder, Liveness,
     LockMode, Method, Period, Permission, Precondition, Protection, Retention, Role, Rules,
-    Versioning, Via, Which,
+    Versioning, Via, Which, Worker,
 };
 
 impl Command {
@@ -144,6 +144,13 @@ impl Command {
             Self::Unpack(command) => {
                 SMALL_LEVEL.max(method(command.extent.method)).max(reserved(command.reserved))
             }
+            Self::AdvanceWorker(command) => worker(command.worker),
+            Self::SetWorker(command) => worker(command.worker),
+            Self::OpenVolume(_)
+            | Self::MarkVolume {
+                mark: Mark::Pause(_) | Mark::AllowGarbage | Mark::Remove { .. },
+                ..
+            } => UPKEEP_LEVEL,
             Self::RecordJob(command) => {
                 let (JobKind::Lifecycle | JobKind::Notifications) = command.kind;
                 let (JobStep::Hold { .. } | JobStep::End { .. }) = command.step;
@@ -327,5 +334,13 @@ fn role(role: Role) -> u32 {
         | Role::Reader
         | Role::Member
         | Role::Service => 0,
+    }
+}
+
+fn worker(worker: Worker) -> u32 {
+    use Worker::*;
+    match worker {
+        Repair | Moves | Census | Comparison | Scrub | Removal | Deletions | Expiry | Parts
+        | Packs | Outbox | Liveness | Keeper => UPKEEP_LEVEL,
     }
 }

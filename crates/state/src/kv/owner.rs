@@ -3,10 +3,11 @@
 use super::{
     Key, Kind, Record, get,
     head::{self, Extent},
-    pack, part,
+    key::Parts,
+    misshapen, pack, part,
 };
-use crate::{Fatal, PartId, added};
-use model::{BlobId, ContainerId, ObjectName, Version};
+use crate::{Damage, Fatal, PartId, added};
+use model::{BlobId, ChunkName, ContainerId, ObjectName, Version, VolumeId};
 use serde::{Deserialize, Serialize};
 use store::Read;
 
@@ -45,6 +46,13 @@ impl Owner {
         self.container.is_of_packs()
     }
 
+    /// One of its chunks as commands name it.
+    pub fn damage(&self, volume: VolumeId, chunk: &ChunkName) -> Damage {
+        let ChunkName { blob, metachunk, position, write } = *chunk;
+        let (container, object, version) = (self.container, self.object.clone(), self.version);
+        Damage { container, object, version, blob, metachunk, position, volume, write }
+    }
+
     /// The extent of a blob, if this part, pack or version has one.
     pub(crate) fn extent(&self, view: &dyn Read, blob: &BlobId) -> Result<Option<Extent>, Fatal> {
         if self.is_pack() {
@@ -58,8 +66,17 @@ impl Owner {
     }
 }
 
+pub(crate) fn all() -> Key {
+    Key::new(Kind::Owner)
+}
+
 pub(crate) fn key(blob: &BlobId) -> Key {
-    Key::new(Kind::Owner).bytes(&blob.0)
+    all().bytes(&blob.0)
+}
+
+pub(crate) fn parse(key: &[u8]) -> Result<BlobId, Fatal> {
+    let mut parts = Parts::of(key);
+    parts.fixed().and_then(|id| parts.end(BlobId(id))).ok_or_else(|| misshapen(key))
 }
 
 /// The owner that a command means by a blob of a version: the pack with this blob, whichever object is

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use store::Read;
 
 /// The highest feature level that this build knows.
-pub const FEATURE_LEVEL: u32 = 9;
+pub const FEATURE_LEVEL: u32 = 10;
 
 /// The level from which the store decides about versions, and writes records of format 2.
 pub const VERSIONS_LEVEL: u32 = 2;
@@ -33,6 +33,9 @@ pub const EVENTS_LEVEL: u32 = 8;
 
 /// The level of small contents and packs.
 pub const SMALL_LEVEL: u32 = 9;
+
+/// The level of workers' passes and settings, and of the standing of volumes.
+pub const UPKEEP_LEVEL: u32 = 10;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Partition {

@@ -1,9 +1,9 @@
 //! Metachunks with lost chunks, by the losses they still survive. A pointer leads from the
 //! metachunk to its entry, so that there is never more than one.
 
-use super::{Key, Kind, Record, key::Parts, misshapen};
-use crate::{Fatal, RepairKey};
-use model::{BlobId, ContainerId, ObjectName, Version};
+use super::{Key, Kind, Record, key::Parts, misshapen, owner::Owner};
+use crate::{Damage, Fatal, RepairKey};
+use model::{BlobId, ChunkName, ContainerId, ObjectName, Version, VolumeId};
 use serde::{Deserialize, Serialize};
 
 /// A metachunk with lost chunks.
@@ -27,6 +27,14 @@ pub struct Repair {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Pointer(pub(crate) RepairKey);
+
+impl Repair {
+    /// A chunk of the metachunk as commands name it.
+    pub fn damage(&self, volume: VolumeId, chunk: &ChunkName) -> Damage {
+        let (container, object, version) = (self.container, self.object.clone(), self.version);
+        Owner { container, object, version, part: None }.damage(volume, chunk)
+    }
+}
 
 impl Record for Repair {}
 impl Record for Pointer {}

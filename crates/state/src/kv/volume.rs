@@ -1,7 +1,8 @@
 //! Volumes by number, and their numbers by identity (in the directory alone).
 
 use super::{Key, Kind, Record};
-use model::{Administrative, Liveness, Location, VolumeId};
+use crate::added;
+use model::{Administrative, Liveness, Location, Standing, VolumeId};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,12 +15,33 @@ pub(crate) struct VolumeRecord {
     pub(crate) free: u64,
     pub(crate) liveness: Liveness,
     pub(crate) administrative: Administrative,
+    /// Format 2.
+    #[serde(skip)]
+    pub(crate) past: Past,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Past {
+    /// The random number of its last start, if it registered with one.
+    pub(crate) start: Option<u64>,
+    pub(crate) standing: Standing,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Number(pub(crate) VolumeId);
 
-impl Record for VolumeRecord {}
+impl Record for VolumeRecord {
+    const FORMAT: u8 = 2;
+
+    fn encode(&self) -> postcard::Result<Vec<u8>> {
+        added::encode(self, self.past.clone())
+    }
+
+    fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
+        added::read_rest(&mut self.past, format, bytes)
+    }
+}
+
 impl Record for Number {}
 
 impl From<VolumeRecord> for model::Volume {
@@ -36,6 +58,8 @@ impl From<VolumeRecord> for model::Volume {
             liveness: record.liveness,
             administrative: record.administrative,
             trouble: None,
+            standing: record.past.standing,
+            vitals: Default::default(),
         }
     }
 }

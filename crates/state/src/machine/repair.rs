@@ -49,6 +49,8 @@ pub(super) fn queue(
     data: usize,
     lost: u32,
 ) -> Result<(), Fatal> {
+    // Volumes that are lost together are searched one by one: the risk must not wait for that.
+    let lost = if cx.has_upkeep() { lost | on_lost_volumes(cx, row) } else { lost };
     let before = take(cx, &place.blob, place.metachunk)?;
     let (old, positions, queued) = match &before {
         Some((key, record)) => (Some(*key), record.positions | lost, record.queued),

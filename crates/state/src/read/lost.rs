@@ -33,6 +33,20 @@ pub fn repair_row(view: &dyn Read, repair: &Repair) -> Result<Option<RepairRow>,
     Ok(row.map(|row| RepairRow { origin: extent.origin, method: extent.method, row }))
 }
 
+/// An entry for a metachunk as the repair queue would have it, without positions; `None` if its blob
+/// has no owner.
+pub fn entry_for(view: &dyn Read, blob: BlobId, metachunk: u32) -> Result<Option<Repair>, Failure> {
+    Ok(super::blob_owner(view, &blob)?.map(|Owner { container, object, version, .. }| Repair {
+        container,
+        object,
+        version,
+        blob,
+        metachunk,
+        positions: 0,
+        queued: 0,
+    }))
+}
+
 /// The version that an entry of the repair queue is about; `None` for a pack, and for a part that no
 /// version has.
 pub fn repaired_version(view: &dyn Read, repair: &Repair) -> Result<Option<Version>, Failure> {
@@ -64,14 +78,27 @@ pub fn queued_repair(
     Ok(kv::get(view, repair::key(pointer.0).as_bytes())?)
 }
 
-/// Metachunks of a blob in the repair queue.
-pub fn queued_repairs(view: &dyn Read, blob: &BlobId) -> Result<u64, Failure> {
-    let mut count = 0;
+/// The metachunks of a blob that are in the repair queue, each with its lost positions as bits.
+pub fn queued_positions(view: &dyn Read, blob: &BlobId) -> Result<BTreeMap<u32, u32>, Failure> {
+    let mut queued = BTreeMap::new();
     for pair in kv::scan(view, &repair::pointers(blob)) {
-        pair?;
-        count += 1;
+        let (key, value) = pair?;
+        let repair::Pointer(at) = kv::decode(&key, &value)?;
+        let entry: Repair = kv::required(view, &repair::key(at))?;
+        queued.insert(entry.metachunk, entry.positions);
     }
-    Ok(count)
+    Ok(queued)
+}
+
+/// The losses that the weakest entry of the repair queue survives: -1 if it is beyond repair.
+pub fn least_survivable(view: &dyn Read) -> Result<Option<i32>, Failure> {
+    if Partition::read(view)?.repairs == 0 {
+        return Ok(None);
+    }
+    if kv::scan(view, &repair::all().u8(u8::MAX)).next().transpose()?.is_some() {
+        return Ok(Some(-1));
+    }
+    Ok(super::repairs(view, None, 1)?.first().map(|first| first.key.survivable.into()))
 }
 
 /// How many chunks each volume has of the metachunks in the first `limit` entries of the repair

@@ -75,7 +75,7 @@ fn every_command_reads_back() {
     numbers.sort_unstable();
     numbers.dedup();
     // A new command needs a sample: it is at the end, and this number grows.
-    assert_eq!(numbers, (0..71).collect::<Vec<u8>>());
+    assert_eq!(numbers, (0..75).collect::<Vec<u8>>());
 }
 
 #[test]
@@ -112,6 +112,7 @@ fn formats_of_later_levels_stay_as_they_are() {
         ["ae448149097f5c11", "bcf62b55279149f7"],
         ["116e24bd3f917468", "f4c17d38261bca14"],
         ["e56dca21dcf3468b", "fb8e99e86239a1c5"],
+        ["cc2866196c815ad0", "46c676f5b41ac6dc"],
     ];
     assert_eq!(digests.collect::<Vec<_>>(), recorded);
 }
@@ -258,6 +259,8 @@ fn read_as_all(key: &[u8], value: &[u8]) {
     let _ = kv::decode::<kv::pack::Pack>(key, value);
     let _ = kv::decode::<kv::pack::PackUse>(key, value);
     let _ = kv::decode::<kv::roster::Page>(key, value);
+    let _ = kv::decode::<kv::worker::Progress>(key, value);
+    let _ = kv::decode::<kv::worker::Setting>(key, value);
     let _ = user::name(value);
     let _ = kv::decode::<Present>(key, value);
 }

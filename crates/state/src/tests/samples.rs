@@ -3,6 +3,7 @@
 mod buckets;
 mod levels;
 mod small;
+mod upkeep;
 mod uploads;
 
 pub(super) use levels::{of_level, partition_at};

@@ -1,6 +1,6 @@
 //! 4. No chunk is removed that committed metadata names.
 //!
-//! Whenever a chunk's file is removed, by whomever, no partition may name it in the newest
+//! Whenever a chunk's file is removed or goes to the trash, by whomever, no partition may name it in the newest
 //! state that any of its replicas has reached. (A chunk that goes and is committed later is for
 //! invariant 3.)
 

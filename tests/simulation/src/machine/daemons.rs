@@ -59,6 +59,9 @@ impl Machine {
         config.log_segment_bytes = 64 * 1024;
         config.reserve_bytes = 1024 * 1024;
         config.small_bytes = site.small.small_bytes;
+        if site.ages {
+            config.upload_limit = Duration::from_secs(8);
+        }
         let client = connect(site, &rng.lock(), Part::Operator).map_err(chain)?;
         let clock = self.0.clock.clone();
         let seams = meta::Seams {

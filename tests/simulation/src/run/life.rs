@@ -1,5 +1,7 @@
 //! The life of a cluster: it comes up, clients work while things go wrong, and all is well again.
 
+mod years;
+
 use super::{Moment, Options, raise_after};
 use crate::{
     cluster::{Cluster, Size},
@@ -83,9 +85,13 @@ pub(super) fn live(
         volumes: (0..4).map(|_| 1 + rng.below(2)).collect(),
         gateways: options.owners as usize,
     });
-    let mut cluster = Cluster::new(&size, options.dense, &rng, observer);
-    let mut life = Life { cluster: &mut cluster, options, history, rng: &rng, simulated };
+    let mut cluster = Cluster::new(&size, options, &rng, observer);
+    let mut life =
+        Life { cluster: &mut cluster, options, history, rng: rng.clone(), simulated, month: 0 };
     life.start(raise_after(seed, options).is_none())?;
+    if options.months > 0 {
+        return life.age();
+    }
     life.work(raise_after(seed, options), seed.is_multiple_of(NOTIFYING))?;
     life.finish()?;
     if seed % STRAGGLING == 1 {
@@ -98,8 +104,10 @@ struct Life<'a, 'b> {
     cluster: &'a mut Cluster<'b>,
     options: &'a Options,
     history: &'a History,
-    rng: &'a Rng,
+    rng: Rng,
     simulated: &'a mut Duration,
+    /// From 1 on, in a life that has months.
+    month: u32,
 }
 
 impl Life<'_, '_> {
@@ -142,8 +150,9 @@ impl Life<'_, '_> {
 
     fn worker(&mut self, name: &str) -> Result<Worker, String> {
         let part = match name {
-            FOUNDER | UPGRADER | OPERATOR | COURIER | TRUSTED => Part::Operator,
+            FOUNDER | UPGRADER | COURIER | TRUSTED => Part::Operator,
             LAST => Part::LastLook,
+            _ if name.starts_with(OPERATOR) => Part::Operator,
             _ => Part::User,
         };
         let site = self.cluster.site.clone();
@@ -161,7 +170,7 @@ impl Life<'_, '_> {
 
     /// The owner that works on the host of the nth client, if there are so many.
     fn owner(&self, name: &str, n: u32) -> Result<Option<Owner>, String> {
-        let new = || Owner::new(name, &self.cluster.site, self.rng, self.options.mischief);
+        let new = || Owner::new(name, &self.cluster.site, &self.rng, self.options.mischief);
         (n < self.options.owners).then(new).transpose().map_err(|error| error.to_string())
     }
 
@@ -207,7 +216,7 @@ impl Life<'_, '_> {
         let done = Flag::default();
         let Options { mut clients, operations, requests, script, menu, .. } = *self.options;
         for n in 0..clients {
-            let name = format!("client-{n}");
+            let name = format!("client-{}", self.month * self.options.clients + n);
             let owner = OptionFuture::from(
                 self.owner(&name, n)?.map(|it| it.work(script, requests, notifies)),
             );
@@ -262,7 +271,9 @@ impl Life<'_, '_> {
         self.until("the last look", FINISH, &mut None, |_| *done.lock() == 1)?;
         self.meddle(Moment::Looked);
         let done = Flag::default();
-        let lost = self.cluster.site.observer.lost_volumes();
+        // After months of care by the workers alone, no volume is left to give up.
+        let lost =
+            if self.month == 0 { self.cluster.site.observer.lost_volumes() } else { Vec::new() };
         let given_up = lost.clone();
         self.client(OPERATOR, &done, |worker| async move { worker.repair_all(&given_up).await })?;
         self.until("a look at every chunk", FINISH, &mut None, |_| *done.lock() == 1)?;

@@ -6,7 +6,7 @@ use crate::{
     observer::Observer,
     versions,
 };
-use client::{Error, ListedName, PolicyName, Repaired, Role, Versioning, VolumeId};
+use client::{Error, ListedName, PolicyName, Repaired, Role, Survey, Versioning, VolumeId};
 use futures::future::{join_all, try_join_all};
 use std::time::Duration;
 use tokio::time::sleep;
@@ -87,6 +87,46 @@ impl Worker {
         };
         try_join_all(RIVALS.into_iter().chain([ACCOUNT]).map(of_account)).await?;
         observer.ledger().signing = true;
+        Ok(())
+    }
+
+    /// Has the workers make their passes within seconds.
+    pub async fn shorten_periods(&self) -> Result<(), Error> {
+        let cluster = self.client.cluster();
+        for (worker, seconds) in [
+            (client::Worker::Comparison, 3),
+            (client::Worker::Scrub, 5),
+            (client::Worker::Removal, 20),
+        ] {
+            let change =
+                client::WorkerChange { period_seconds: Some(Some(seconds)), ..Default::default() };
+            insist(|| cluster.set_worker(worker, change)).await;
+        }
+        Ok(())
+    }
+
+    /// Begins the drain of a volume.
+    pub async fn drain_volume(&self, volume: VolumeId) -> Result<(), Error> {
+        let (cluster, volumes) = (self.client.cluster(), [volume]);
+        insist(|| cluster.drain_volumes(&volumes)).await;
+        Ok(())
+    }
+
+    /// Counts until a survey is in order, which is told the time of the first. Then ends a drain.
+    pub async fn await_order(
+        &self,
+        drained: Option<VolumeId>,
+        in_order: impl Fn(&Survey, u64) -> bool,
+    ) -> Result<(), Error> {
+        let cluster = self.client.cluster();
+        let since = insist(|| cluster.survey()).await.time;
+        while !in_order(&insist(|| cluster.count(PAUSE)).await, since) {
+            sleep(5 * PAUSE).await;
+        }
+        let map = insist(|| cluster.map()).await;
+        if let Some(volume) = drained.filter(|id| map.volume(*id).is_some_and(|it| it.exists())) {
+            insist(|| cluster.unlock_volume(volume)).await;
+        }
         Ok(())
     }
 

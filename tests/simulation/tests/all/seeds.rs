@@ -59,3 +59,10 @@ fn different_seeds_are_different_histories() {
     let hash = |seed| run(seed, &Options::default()).hash;
     assert_ne!(hash(5), hash(6));
 }
+
+#[test]
+fn months_of_dead_disks_and_garbage_need_no_operator() {
+    let verdict = run(1, &Options { months: 2, ..Options::years() });
+    assert!(verdict.violations.is_empty(), "{:#?}", verdict.violations);
+    assert_eq!([verdict.totals["strays"], verdict.totals["volumes drained"]], [2, 1]);
+}

@@ -11,6 +11,7 @@ use model::{
     VolumeId,
 };
 use serde::Serialize;
+use std::time::Duration;
 
 /// Where an object is, as machines see it.
 #[derive(Serialize)]
@@ -57,7 +58,7 @@ struct ChunkView<'a> {
 /// The place of a small content.
 #[derive(Serialize)]
 #[serde(tag = "state", rename_all = "lowercase")]
-enum Small {
+pub enum Small {
     Waiting { seconds: u64 },
     Packed { pack: BlobId, offset: u64 },
 }
@@ -81,13 +82,7 @@ pub async fn run(place: &Place, args: &LocateArgs) -> anyhow::Result<()> {
         locate.ask_servers(args.check || args.chunk_info).await?;
     let map = client.cluster().cached_map().await?;
     let mut view = View::of(account, &container, &located, &map);
-    view.small = match small {
-        Some(SmallPlace::Waiting { .. }) => {
-            Some(Small::Waiting { seconds: waited.unwrap_or_default().as_secs() })
-        }
-        Some(SmallPlace::Packed { pack, offset }) => Some(Small::Packed { pack, offset }),
-        None => None,
-    };
+    view.small = Small::of(small, waited);
     if !args.chunk_info {
         view.chunks.iter_mut().for_each(|chunk| chunk.footer = None);
     }
@@ -95,7 +90,16 @@ pub async fn run(place: &Place, args: &LocateArgs) -> anyhow::Result<()> {
 }
 
 impl Small {
-    fn text(&self) -> String {
+    pub fn of(place: Option<SmallPlace>, waited: Option<Duration>) -> Option<Self> {
+        Some(match place? {
+            SmallPlace::Waiting { .. } => {
+                Self::Waiting { seconds: waited.unwrap_or_default().as_secs() }
+            }
+            SmallPlace::Packed { pack, offset } => Self::Packed { pack, offset },
+        })
+    }
+
+    pub fn text(&self) -> String {
         match self {
             Self::Waiting { seconds } => {
                 format!("It waits in the metadata for a pack, for {} now.\n", time::span(*seconds))

@@ -3,6 +3,7 @@
 mod change;
 mod current;
 mod delete;
+mod explain;
 mod get;
 mod head;
 mod link;
@@ -85,6 +86,7 @@ pub async fn run(command: ObjectCommand, output: Output) -> anyhow::Result<Exit>
             upkeep::purge(&place, &container, &object, keep).await
         }
         ObjectAction::Locate(args) => locate::run(&place, &args).await,
+        ObjectAction::Explain(args) => explain::run(&place, &args).await,
         ObjectAction::Repair { object, wait, no_wait } => {
             let wait = if no_wait { Duration::ZERO } else { wait.0 };
             repair::run(&place, &object, wait).await

@@ -75,11 +75,18 @@ async fn a_metadata_node_that_hangs_does_not_hold_up_the_next_heartbeat() {
         connector.add(name, App::new(key.clone(), routes, None, Arc::new(|| Ok(())), None));
     }
     let directory = Directory::new(Arc::new(connector), key, NODES.map(str::to_owned).into());
-    let report = VolumeReport { id: VolumeId(1), capacity: 10, free: 10, score: 100, failed: None };
-    let beat = Beat { identity: "one".into(), report };
+    let report = VolumeReport {
+        id: VolumeId(1),
+        capacity: 10,
+        free: 10,
+        score: 100,
+        failed: None,
+        vitals: Default::default(),
+    };
+    let beat = Beat { identity: "one".into(), report, clock: 0, damaged: Vec::new() };
     let start = Instant::now();
     let heard = directory.heartbeat("127.0.0.1:7000", vec![beat]).await;
-    assert_eq!(heard, Ok(Heard { unknown: Vec::new(), time: 7 }));
+    assert_eq!(heard, Ok(Heard { time: 7, ..Heard::default() }));
     assert!(start.elapsed() < Duration::from_secs(1), "{:?}", start.elapsed());
     assert_eq!(directory.state.lock().epoch, 5, "it has learned the nodes of the new map");
 }

@@ -5,7 +5,7 @@ use crate::{
     partition::Partition,
     service::Services,
 };
-use model::{Administrative, ClusterMap, Error, MAX_SMALL_BYTES, PartitionId, Policy};
+use model::{ClusterMap, Error, MAX_SMALL_BYTES, PartitionId, Policy};
 use state::SMALL_LEVEL;
 
 /// Most bytes of a request with its content, so that its command fits an entry of the log.
@@ -110,7 +110,7 @@ impl Services {
 /// only for want of volumes, so counting them is enough.
 pub(super) fn pack_tolerance(map: &ClusterMap, policy: &Policy) -> Option<u32> {
     let method = policy.method;
-    let exist = map.volumes.iter().filter(|v| v.administrative != Administrative::Out);
+    let exist = map.volumes.iter().filter(|v| v.exists());
     let take = map.volumes.iter().filter(|v| v.takes_chunks()).take(method.width()).count();
     let placeable = exist.take(method.width()).count() == method.width() && take >= method.quorum();
     placeable.then(|| (take - method.data()) as u32)

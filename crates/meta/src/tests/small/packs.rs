@@ -66,6 +66,7 @@ async fn a_low_metadata_disk_frees_rewritten_packs_only_if_volumes_are_low_too()
         wait_for("the reports", || {
             for id in (1..=6).map(VolumeId) {
                 node.0.registry.hear(VolumeReport {
+                    vitals: Default::default(),
                     id,
                     capacity: free,
                     free,

@@ -145,8 +145,14 @@ impl Taker {
 
     /// Reports the score of a volume; 0 if it is full.
     pub(super) fn score(&self, volume: u32, score: u8) {
-        let report =
-            VolumeReport { id: VolumeId(volume), capacity: 1, free: 1, score, failed: None };
+        let report = VolumeReport {
+            id: VolumeId(volume),
+            capacity: 1,
+            free: 1,
+            score,
+            failed: None,
+            vitals: Default::default(),
+        };
         self.services.0.0.registry.hear(report);
     }
 

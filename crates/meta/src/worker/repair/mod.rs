@@ -4,25 +4,35 @@
 //! be made was announced to the partition before, so whoever leads next gives up what it finds
 //! announced, and begins again.
 
+mod claims;
 mod entry;
+mod line;
+mod making;
 mod postponed;
 mod progress;
+mod spares;
 mod targets;
 
 pub use progress::Progress;
+pub(super) use {
+    claims::Place,
+    line::Rank,
+    making::{Making, Outcome},
+};
 
 use super::{
+    IDLE, Lead, failed,
     losses::{Losses, Outlook},
     search,
 };
-use crate::{
-    node::Node,
-    partition::{Partition, Refusal},
-};
-use entry::{Ended, Place, Work};
+use crate::partition::Refusal;
+use claims::Claims;
+use entry::Ended;
+use line::Line;
 use model::{Error, Liveness, VolumeId};
 use parking_lot::Mutex;
 use postponed::{Postponed, Start};
+use spares::Spares;
 use state::{
     Command, RepairKey,
     read::{self, QueuedRepair},
@@ -32,12 +42,13 @@ use std::{
     sync::Arc,
     time::Duration,
 };
-use tokio::{sync::Semaphore, task::JoinSet, time::timeout};
+use tokio::{task::JoinSet, time::timeout};
+use work::{Meter, Next, Work};
 
-/// How often the queue, and the volumes, are looked at.
+/// How often the queue, and the volumes, are looked at while repairs are under way.
 const EVERY: Duration = Duration::from_secs(1);
 
-/// Entries of the queue read at once.
+/// Entries of the queue read at once, at most.
 const PAGE: usize = 256;
 
 /// Entries looked at in one go for one that can be worked on now.
@@ -54,10 +65,14 @@ pub const GIVE_UP_GRACE: Duration = Duration::from_secs(10);
 pub struct Repairs {
     /// Volumes that are down.
     pub losses: Losses,
-    /// How many metachunks are at work at once. A partition has no more in line than that, and
-    /// the line is fair: none waits for another's whole queue.
+    /// How many metachunks are at work at once. A partition has no more of one risk in line.
     at_once: usize,
-    permits: Arc<Semaphore>,
+    /// The line of all partitions, by risk.
+    pub(super) line: Line,
+    /// The metachunks at work, by repairs and by moves.
+    pub(super) claims: Claims,
+    /// Chunks that no row names, and that may be the last of their places.
+    pub(super) spares: Spares,
     progress: Mutex<BTreeMap<model::PartitionId, Arc<Progress>>>,
 }
 
@@ -65,34 +80,13 @@ impl Repairs {
     /// With so many metachunks at work at once.
     pub fn new(at_once: usize) -> Self {
         let at_once = at_once.max(1);
-        let permits = Arc::new(Semaphore::new(at_once));
-        Self { losses: Losses::default(), at_once, permits, progress: Mutex::default() }
+        let (losses, claims, spares, progress) = Default::default();
+        Self { losses, at_once, line: Line::new(at_once), claims, spares, progress }
     }
 
     /// The progress of a partition.
     pub fn progress(&self, partition: model::PartitionId) -> Arc<Progress> {
         self.progress.lock().entry(partition).or_default().clone()
-    }
-}
-
-pub async fn run(node: Node, partition: Partition) {
-    let mut worker = Worker::new(node, partition);
-    loop {
-        let mut again = false;
-        if !worker.partition.leads() {
-            worker.forget();
-        } else {
-            match worker.round().await {
-                Ok(more) => again = more,
-                Err(refusal) => {
-                    tracing::debug!(partition = %worker.partition.id(), ?refusal, "repairs wait");
-                }
-            }
-        }
-        match again {
-            true => tokio::task::yield_now().await,
-            false => tokio::time::sleep(EVERY).await,
-        }
     }
 }
 
@@ -106,57 +100,59 @@ enum Look {
     Full,
 }
 
-struct Worker {
-    node: Node,
-    partition: Partition,
+pub(super) struct Repair {
+    lead: Lead,
     progress: Arc<Progress>,
     tasks: JoinSet<Ended>,
-    /// Metachunks at work, with the chunks announced for them.
-    active: BTreeMap<Place, (Work, Start)>,
+    /// Metachunks at work or in line, with the losses that they survive.
+    active: BTreeMap<Place, (u8, Start)>,
     postponed: Postponed,
     /// Where the last look at the queue ended, if that was not its end.
     resume: Option<RepairKey>,
     up: BTreeSet<VolumeId>,
     lost: BTreeSet<VolumeId>,
+    /// How many spares had been found at the last look.
+    spares: u64,
+    meter: Meter,
 }
 
-impl Worker {
-    fn new(node: Node, partition: Partition) -> Self {
-        let progress = node.0.repairs.progress(partition.id());
+/// Another node leads, or repairs are paused: they begin anew.
+impl Drop for Repair {
+    fn drop(&mut self) {
+        self.progress.clear();
+    }
+}
+
+impl Work for Repair {
+    async fn step(&mut self, meter: &Meter) -> Result<Next, Error> {
+        self.meter = meter.clone();
+        Ok(if self.round().await? { Next::More } else { IDLE })
+    }
+}
+
+impl Repair {
+    pub(super) fn new(lead: Lead) -> Self {
         Self {
-            node,
-            partition,
-            progress,
+            progress: lead.node.0.repairs.progress(lead.partition.id()),
+            lead,
             tasks: JoinSet::new(),
             active: BTreeMap::new(),
             postponed: Postponed::default(),
             resume: None,
             up: BTreeSet::new(),
             lost: BTreeSet::new(),
+            spares: 0,
+            meter: Meter::default(),
         }
-    }
-
-    /// Another node leads: it begins anew.
-    fn forget(&mut self) {
-        if self.active.is_empty() && self.up.is_empty() {
-            return;
-        }
-        self.tasks = JoinSet::new();
-        self.active.clear();
-        self.postponed = Postponed::default();
-        self.resume = None;
-        self.up.clear();
-        self.lost.clear();
-        self.progress.clear();
     }
 
     /// Begins what can be begun, and waits a moment for what ends; true if there is more to do
     /// at once.
     async fn round(&mut self) -> Result<bool, Refusal> {
-        let before = read::lost_volumes(&*self.partition.local()).map_err(failed)?;
-        let outlook = self.node.0.repairs.losses.look(&self.node, &before)?;
+        let before = read::lost_volumes(&*self.lead.partition.local()).map_err(failed)?;
+        let outlook = self.lead.node.0.repairs.losses.look(&self.lead.node, &before)?;
         self.note_changes(&outlook);
-        let searching = search::step(&self.node, &self.partition, &outlook).await?;
+        let searching = search::step(&self.lead.node, &self.lead.partition, &outlook).await?;
         self.give_up_orphans().await?;
         self.progress.edit(|counts| counts.paused.clone_from(&outlook.paused));
         if outlook.paused.is_none() {
@@ -166,8 +162,8 @@ impl Worker {
         let pause = if searching { Duration::ZERO } else { EVERY };
         let turn = async {
             while let Some(ended) = self.tasks.join_next().await {
-                self.take(ended);
-                if outlook.paused.is_none() && self.partition.leads() {
+                self.take(ended)?;
+                if outlook.paused.is_none() && self.lead.partition.leads() {
                     self.begin(&outlook)?;
                 }
             }
@@ -177,11 +173,13 @@ impl Worker {
         Ok(searching || !self.tasks.is_empty())
     }
 
-    /// What waits for a volume is tried again when one comes, or is given up for lost.
+    /// Waiting repairs are tried again when a volume comes or is given up, or a spare is found.
     fn note_changes(&mut self, outlook: &Outlook) {
         let volumes = outlook.map.volumes.iter().filter(|v| v.liveness == Liveness::Up);
         let up: BTreeSet<VolumeId> = volumes.map(|v| v.id).collect();
-        if !up.is_subset(&self.up) || !outlook.lost.is_subset(&self.lost) {
+        let spares = self.lead.node.0.repairs.spares.found();
+        let has_sources = std::mem::replace(&mut self.spares, spares) != spares;
+        if has_sources || !up.is_subset(&self.up) || !outlook.lost.is_subset(&self.lost) {
             self.postponed.volumes_changed();
         }
         self.up = up;
@@ -192,8 +190,9 @@ impl Worker {
     /// outcome that was never known.
     async fn give_up_orphans(&self) -> Result<(), Refusal> {
         // What this replica has not heard of yet is found the next time.
-        let announced = read::rebuilds(&*self.partition.local(), MAX_GIVEN_UP).map_err(failed)?;
-        let ours: BTreeSet<_> = self.active.values().flat_map(|(work, _)| work.chunks()).collect();
+        let announced =
+            read::rebuilds(&*self.lead.partition.local(), MAX_GIVEN_UP).map_err(failed)?;
+        let ours = self.lead.node.0.repairs.claims.announced();
         let orphans = announced.into_iter().map(|(chunk, _)| chunk);
         let chunks: Vec<_> = orphans.filter(|chunk| !ours.contains(chunk)).collect();
         if chunks.is_empty() {
@@ -201,7 +200,7 @@ impl Worker {
         }
         let delete_grace = GIVE_UP_GRACE.as_micros() as u64;
         let command = Command::EndRebuilds { chunks, delete_grace };
-        self.partition.propose(self.node.now(), None, command).await?;
+        self.lead.propose(command).await?;
         Ok(())
     }
 
@@ -235,24 +234,28 @@ impl Worker {
         outlook: &Outlook,
         seen: &mut BTreeSet<Place>,
     ) -> Result<Look, Refusal> {
-        let mut looked_at = 0;
+        let (mut looked_at, at_once) = (0, self.lead.node.0.repairs.at_once);
         loop {
+            // Mostly the first entries are those at work, and the next one is all that is needed.
+            let limit = (at_once + 1).max(looked_at).min(PAGE);
             let page = {
-                let view = self.partition.local();
-                read::repairs(&*view, after, PAGE).map_err(failed)?
+                let view = self.lead.partition.local();
+                read::repairs(&*view, after, limit).map_err(failed)?
             };
             let Some(last) = page.last().map(|queued| queued.key) else { return Ok(Look::End) };
             after = Some(last);
             looked_at += page.len();
             for queued in page {
-                let place = Place::of(&queued);
+                let place = Place::of(&queued.repair);
                 seen.insert(place);
                 if self.active.contains_key(&place)
                     || self.postponed.waits(&place, queued.repair.positions)
                 {
                     continue;
                 }
-                if self.active.len() >= self.node.0.repairs.at_once {
+                // Entries of less risk may wait in line for long, and must not keep this one out.
+                let ahead = self.active.values().filter(|it| it.0 <= queued.key.survivable);
+                if ahead.count() >= at_once {
                     return Ok(Look::Full);
                 }
                 self.start(queued, outlook);
@@ -264,41 +267,32 @@ impl Worker {
     }
 
     fn start(&mut self, queued: QueuedRepair, outlook: &Outlook) {
-        let work = Work::default();
         let start = self.postponed.start(queued.repair.positions);
-        self.active.insert(Place::of(&queued), (work.clone(), start));
+        self.active.insert(Place::of(&queued.repair), (queued.key.survivable, start));
         self.show_activity();
         let entry = entry::Entry {
-            node: self.node.clone(),
-            partition: self.partition.clone(),
+            lead: self.lead.clone(),
             progress: self.progress.clone(),
+            meter: self.meter.clone(),
             outlook: outlook.clone(),
             queued,
-            work,
         };
-        let permits = self.node.0.repairs.permits.clone();
-        self.tasks.spawn(async move {
-            let _permit = permits.acquire_owned().await;
-            entry.repair().await
-        });
+        self.tasks.spawn(entry.repair());
     }
 
-    fn take(&mut self, ended: Result<Ended, tokio::task::JoinError>) {
-        match ended {
-            Ok(ended) => {
-                if let Some((_, start)) = self.active.remove(&ended.place) {
-                    self.progress.ended(ended.place, ended.verdict);
-                    self.postponed.note(ended.place, start, ended.verdict);
-                }
-            }
-            Err(error) => {
-                // A defect: which one it was is not known, so all are begun again.
-                tracing::error!(partition = %self.partition.id(), %error, "a repair ended badly");
-                self.tasks = JoinSet::new();
-                self.active.clear();
-            }
+    fn take(&mut self, ended: Result<Ended, tokio::task::JoinError>) -> Result<(), Error> {
+        let ended = ended.map_err(|error| {
+            // A defect: which repair it was is not known, so all are begun again.
+            self.tasks = JoinSet::new();
+            self.active.clear();
+            Error::internal(format!("a repair ended badly: {error}"))
+        })?;
+        if let Some((_, start)) = self.active.remove(&ended.place) {
+            self.progress.ended(ended.place, ended.verdict);
+            self.postponed.note(ended.place, start, ended.verdict);
         }
         self.show_activity();
+        Ok(())
     }
 
     fn show_activity(&self) {
@@ -308,8 +302,4 @@ impl Worker {
             counts.postponed = postponed;
         });
     }
-}
-
-fn failed(failure: state::Failure) -> Error {
-    Error::internal(failure.to_string())
 }

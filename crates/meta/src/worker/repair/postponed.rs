@@ -1,6 +1,6 @@
 //! Repairs that are not tried for a while.
 
-use super::entry::{Place, Verdict};
+use super::{Place, entry::Verdict};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,

@@ -1,6 +1,6 @@
 //! What the repair of a partition did, for operators.
 
-use super::entry::{Place, Verdict};
+use super::{Place, entry::Verdict};
 use model::BlobId;
 use parking_lot::Mutex;
 use std::{

@@ -17,6 +17,8 @@ fn map(shape: &[(u8, u8)]) -> ClusterMap {
         liveness: if *state == 1 { Liveness::Down } else { Liveness::Up },
         administrative: if *state == 2 { Administrative::Out } else { Administrative::In },
         trouble: None,
+        standing: Default::default(),
+        vitals: Default::default(),
     });
     ClusterMap {
         epoch: 1,

@@ -30,6 +30,9 @@ pub(in crate::tests) fn partition_at(level: u32) -> Machine {
     if level == crate::SMALL_LEVEL {
         super::small::prepare(&mut machine);
     }
+    if level == crate::UPKEEP_LEVEL {
+        super::upkeep::prepare(&mut machine);
+    }
     if level == crate::KEYS_LEVEL {
         machine.ok(users::init_cluster());
         machine.ok(users::create("a:u", model::Role::Writer));
@@ -48,6 +51,7 @@ pub(in crate::tests) fn of_level(level: u32) -> Vec<Command> {
         7 => super::buckets::documents(),
         8 => super::buckets::jobs(),
         9 => super::small::commands(),
+        10 => super::upkeep::commands(),
         _ => panic!("level {level} needs samples"),
     }
 }

@@ -1,4 +1,4 @@
-//! Sizes for people.
+//! Sizes, counts and spans of time for people.
 
 /// A number of bytes with a binary unit: exact below 1 KiB, three significant digits above.
 pub fn human(bytes: u64) -> String {
@@ -29,6 +29,16 @@ pub fn percent(part: u64, whole: u64) -> String {
     match whole {
         0 => "-".to_owned(),
         _ => format!("{:.0} %", part as f64 * 100.0 / whole as f64),
+    }
+}
+
+/// So many seconds, to two units.
+pub fn span(seconds: u64) -> String {
+    match (seconds / 86_400, seconds % 86_400 / 3600, seconds % 3600 / 60, seconds % 60) {
+        (0, 0, 0, s) => format!("{s}s"),
+        (0, 0, m, s) => format!("{m}m {s}s"),
+        (0, h, m, _) => format!("{h}h {m}m"),
+        (d, h, ..) => format!("{d}d {h}h"),
     }
 }
 

@@ -1,0 +1,123 @@
+//! The cost of a cluster's background work.
+//!
+//! `cargo bench -p cairn --bench upkeep [-- rebuild|walk|pace]`
+//!
+//! - `rebuild`: one of twelve volumes is destroyed, and rebuilt without a command while a client reads.
+//! - `walk`: a census and a comparison of many objects.
+//! - `pace`: PUT and GET while comparison and scrub are paused, and at their usual pace.
+//!
+//! Environment: `UPKEEP_MIXED` (20000 objects of the rebuild), `UPKEEP_WALKED` (1000000), `UPKEEP_ROUNDS` (5),
+//! `TMPDIR` (where everything is kept).
+#![allow(clippy::print_stdout)]
+
+#[path = "../daemons.rs"]
+#[allow(dead_code, reason = "other benches use the rest")]
+mod daemons;
+mod floor;
+#[path = "../measure.rs"]
+mod measure;
+mod rebuild;
+mod walk;
+
+use bytes::Bytes;
+use client::{Client, InContainer};
+use daemons::{Daemon, address, cpu_seconds, program};
+use futures::{TryStreamExt, stream};
+use std::{path::PathBuf, process::Command, time::Duration};
+use transport::Secret;
+
+/// Longer than any count takes.
+const PATIENCE: Duration = Duration::from_secs(600);
+
+fn main() -> anyhow::Result<()> {
+    let named: Vec<_> = std::env::args().skip(1).filter(|it| !it.starts_with('-')).collect();
+    let wanted = |part: &str| named.is_empty() || named.iter().any(|it| it == part);
+    tokio::runtime::Runtime::new()?.block_on(async {
+        if wanted("rebuild") {
+            rebuild::run().await?;
+        }
+        if wanted("pace") {
+            walk::pace().await?;
+        }
+        if wanted("walk") {
+            walk::run().await?;
+        }
+        Ok(())
+    })
+}
+
+/// A metadata node, and a chunk server for each volume: the reads of a process are those of its volume.
+struct Site {
+    client: Client,
+    objects: InContainer,
+    meta: Daemon,
+    servers: Vec<(PathBuf, Daemon)>,
+    _directory: tempfile::TempDir,
+}
+
+impl Site {
+    async fn start(volumes: usize, flags: &str) -> anyhow::Result<Self> {
+        let directory = tempfile::tempdir()?;
+        let path = |name: &str| directory.path().join(name);
+        let secret =
+            Secret::new(blake3::hash(directory.path().as_os_str().as_encoded_bytes()).into());
+        secret.write(&path("secret"))?;
+        let daemon = |role: &str, data: &str| {
+            let mut command = Command::new(program());
+            command.args([role, "--listen", "127.0.0.1:0", "--json", "--log", "error"]);
+            command.arg("--secret").arg(path("secret")).arg("--data").arg(path(data));
+            command
+        };
+        let meta = Daemon::start(daemon("meta", "meta").args(flags.split(' ')))?;
+        let mut servers = Vec::new();
+        for number in 0..volumes {
+            let (mut command, volume) =
+                (daemon("chunk", &format!("chunk{number}")), path(&format!("volume{number}")));
+            command.args([
+                "--meta",
+                &address(&meta)?,
+                "--volume",
+                &format!("{}=host{number}.a", volume.display()),
+            ]);
+            servers.push((volume, Daemon::start(&mut command)?));
+        }
+        let client = Client::builder()
+            .seed(&address(&meta)?)
+            .access_key(secret.access_key())
+            .connect()
+            .await?;
+        let objects = client.container(&"bench".parse()?, &"c".parse()?);
+        Ok(Self { client, objects, meta, servers, _directory: directory })
+    }
+
+    /// The CPU seconds of the metadata node, and of the chunk servers.
+    fn cpu(&self) -> anyhow::Result<[f64; 2]> {
+        let servers = self.servers.iter().map(|(_, it)| cpu_seconds(it.pid()));
+        Ok([cpu_seconds(self.meta.pid())?, servers.sum::<anyhow::Result<f64>>()?])
+    }
+
+    /// Stores an object for each number, which is its name.
+    async fn put(
+        &self,
+        numbers: std::ops::Range<usize>,
+        at_once: usize,
+        content: impl Fn(usize) -> Bytes,
+    ) -> anyhow::Result<()> {
+        let content = &content;
+        let put = |number: usize| async move {
+            self.objects.put_object(&number.to_string().parse()?, content(number)).await?;
+            anyhow::Ok(())
+        };
+        stream::iter(numbers.map(Ok)).try_for_each_concurrent(at_once, put).await
+    }
+
+    async fn get(&self, number: usize) -> anyhow::Result<Bytes> {
+        Ok(self.objects.get_object(&number.to_string().parse()?).await?.bytes().await?)
+    }
+}
+
+fn noise(length: usize) -> Bytes {
+    let mut bytes = vec![0; length];
+    blake3::Hasher::new().finalize_xof().fill(&mut bytes);
+    bytes.into()
+}

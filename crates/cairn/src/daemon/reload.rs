@@ -1,0 +1,78 @@
+//! Disks come and go while a chunk server runs: SIGUSR1 has it read its volumes' settings again.
+
+use super::{meta::LOOK_EVERY, volumes};
+use crate::{config::Volume, failure::chain};
+use anyhow::Context;
+use chunk::{ChunkServer, Directory};
+use model::{Administrative, ClusterMap};
+use std::collections::BTreeSet;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+/// The signal, and the way to the settings.
+pub struct Reload {
+    signal: Signal,
+    settings: Box<dyn Fn() -> anyhow::Result<Vec<Volume>> + Send + Sync>,
+}
+
+impl Reload {
+    /// Listens from now on: a signal that nobody listens for ends the process.
+    pub fn new(
+        settings: impl Fn() -> anyhow::Result<Vec<Volume>> + Send + Sync + 'static,
+    ) -> anyhow::Result<Self> {
+        let signal = signal(SignalKind::user_defined1()).context("signals cannot be heard")?;
+        Ok(Self { signal, settings: Box::new(settings) })
+    }
+
+    /// Reloads at each signal. `started_with` are the volumes that the server was opened with.
+    pub async fn serve<T>(
+        mut self,
+        server: &ChunkServer,
+        directory: &Directory,
+        started_with: &[Volume],
+    ) -> T {
+        // A start cannot know whether the cluster has given up the volume that was at an empty path.
+        while !server.volumes().left_out().is_empty() {
+            if let Ok(map) = directory.map().await {
+                let given_up = given_up(&map);
+                if !given_up.is_empty() {
+                    tell(reload(server, started_with, &given_up).await);
+                }
+                break;
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+        while self.signal.recv().await.is_some() {
+            let given_up = directory.map().await.map(|map| given_up(&map)).unwrap_or_default();
+            tell(async { reload(server, &(self.settings)()?, &given_up).await }.await);
+        }
+        std::future::pending().await
+    }
+}
+
+/// The identities of the volumes that are out.
+fn given_up(map: &ClusterMap) -> BTreeSet<String> {
+    let out = map.volumes.iter().filter(|volume| volume.administrative == Administrative::Out);
+    out.map(|volume| volume.identity.clone()).collect()
+}
+
+/// Answers how many volumes are served.
+async fn reload(
+    server: &ChunkServer,
+    wanted: &[Volume],
+    given_up: &BTreeSet<String>,
+) -> anyhow::Result<usize> {
+    server.reload(&volumes::configs(wanted)?, given_up).await?;
+    Ok(server.volumes().all().len())
+}
+
+fn tell(outcome: anyhow::Result<usize>) {
+    match outcome {
+        Ok(volumes) => {
+            tracing::info!(volumes, "the volumes are reloaded; other settings need a restart")
+        }
+        Err(error) => tracing::error!(
+            error = chain(&error),
+            "the reload failed: mend the cause, and reload again"
+        ),
+    }
+}

@@ -1,0 +1,36 @@
+//! A value together with the sentences that `diagnosis` has for it.
+
+use super::printable;
+use diagnosis::{Advice, Topic, advice};
+use serde::Serialize;
+
+/// Machines get both.
+#[derive(Serialize)]
+pub struct Advised<T> {
+    #[serde(flatten)]
+    pub value: T,
+    pub advice: Advice,
+}
+
+impl<T> Advised<T> {
+    pub fn new(value: T, topic: Topic<'_>) -> Self {
+        Self { value, advice: advice(topic) }
+    }
+
+    /// The verdict, then the notes.
+    pub fn text(&self) -> String {
+        format!("{}\n{}", printable(&self.advice.verdict), self.notes())
+    }
+
+    /// A line for each note, and one for its step.
+    pub fn notes(&self) -> String {
+        let mut text = String::new();
+        for note in &self.advice.notes {
+            text += &format!("{:<10}{}\n", note.label, printable(&note.text));
+            text.extend(
+                note.step.iter().map(|step| format!("{:<10}next: {}\n", "", printable(step))),
+            );
+        }
+        text
+    }
+}

@@ -1,0 +1,144 @@
+//! The effect of a drain or a rebalance, before it begins.
+
+use crate::{Survey, VolumeName, health::is_target};
+use model::{Administrative, Liveness, Load, PolicyName, Volume, VolumeId, Worker};
+use placement::Balance;
+use serde::Serialize;
+use std::collections::BTreeMap;
+
+/// The effect of draining some volumes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct DrainPlan {
+    /// The volumes.
+    pub volumes: Vec<VolumeName>,
+    /// Their chunks.
+    #[serde(flatten)]
+    pub load: Load,
+    /// The limit of the moves in bytes a second for each volume; 0 is none.
+    pub rate: u64,
+    /// How long it takes at that rate.
+    pub seconds: Option<u64>,
+    /// How full the other volumes will be, in per cent.
+    pub fill_after: u64,
+    /// A policy that the remaining hosts cannot keep so that it survives the loss of one of them,
+    /// although the present ones can.
+    pub crowds: Option<PolicyName>,
+    /// Why it is refused.
+    pub obstacle: Option<Obstacle>,
+}
+
+/// The reason for which volumes cannot be drained.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum Obstacle {
+    /// Some partitions have no count.
+    Uncounted,
+    /// A volume is down or out: its chunks can only be rebuilt.
+    Lost {
+        /// The volume.
+        volume: VolumeId,
+    },
+    /// Too few volumes would be left.
+    Volumes {
+        /// For this policy.
+        policy: PolicyName,
+        /// Its width.
+        needed: usize,
+        /// The volumes that would be left.
+        left: usize,
+    },
+    /// The others lack room.
+    Bytes {
+        /// So many bytes.
+        lacking: u64,
+    },
+}
+
+/// The effect of a rebalance, at most: chunks that find no better place stay.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub struct RebalancePlan {
+    /// Bytes that move to even the volumes out.
+    pub bytes: u64,
+    /// Bytes of all chunks.
+    pub total_bytes: u64,
+    /// Metachunks that will survive the loss of any host and rack, and do not now.
+    pub crowded: u64,
+    /// How full the fullest volume is, in per cent.
+    pub fullest: u64,
+    /// The same afterwards.
+    pub fullest_after: u64,
+}
+
+impl Survey {
+    /// The effect of draining volumes, beside those that are draining already.
+    pub fn drain_plan(&self, ids: &[VolumeId]) -> DrainPlan {
+        let named = || self.map.volumes.iter().filter(|volume| ids.contains(&volume.id));
+        let before = || self.volumes().filter(|volume| is_target(volume));
+        let others = || before().filter(|volume| !ids.contains(&volume.id));
+        let mut load = Load::default();
+        named().for_each(|volume| load += self.load(volume.id));
+        let draining = self.volumes().filter(|it| it.administrative == Administrative::Draining);
+        let earlier = draining.filter(|it| !ids.contains(&it.id)).map(|it| self.load(it.id).bytes);
+        let bytes = load.bytes + earlier.sum::<u64>();
+        let (capacity, free) =
+            others().fold((0, 0), |sum, it| (sum.0 + it.capacity, sum.1 + it.free));
+
+        let is_lost = |it: &&Volume| {
+            it.liveness == Liveness::Down || it.administrative == Administrative::Out
+        };
+        let (left, widest) = (others().count(), self.widest());
+        let obstacle = match (named().find(is_lost), widest) {
+            _ if self.uncounted() > 0 => Some(Obstacle::Uncounted),
+            (Some(volume), _) => Some(Obstacle::Lost { volume: volume.id }),
+            (_, Some((policy, method))) if left < method.width() => {
+                Some(Obstacle::Volumes { policy, needed: method.width(), left })
+            }
+            _ => (bytes > free).then(|| Obstacle::Bytes { lacking: bytes - free }),
+        };
+        let mut counts = self.censuses().flat_map(|census| &census.policies);
+        let crowds =
+            counts.find(|it| spreads(before(), it.method) && !spreads(others(), it.method));
+        let rate = self.settings.rate(Worker::Moves);
+        // Each source and each target has the rate.
+        let largest = named().map(|volume| self.load(volume.id).bytes).max().unwrap_or(0);
+        DrainPlan {
+            volumes: named().map(Into::into).collect(),
+            load,
+            rate,
+            seconds: largest.max(load.bytes / left.max(1) as u64).checked_div(rate),
+            fill_after: percent(capacity.saturating_sub(free) + bytes, capacity),
+            crowds: crowds.map(|count| count.policy.clone()),
+            obstacle,
+        }
+    }
+
+    /// The effect of a rebalance.
+    pub fn rebalance_plan(&self) -> RebalancePlan {
+        let balances: Vec<_> =
+            self.censuses().map(|it| Balance::new(&self.map.volumes, &it.volumes)).collect();
+        let surplus =
+            |it: &Volume| balances.iter().map(|balance| balance.surplus(it.id)).sum::<u64>();
+        let serving = || self.volumes().filter(|volume| is_target(volume));
+        let used = |it: &Volume| it.capacity.saturating_sub(it.free);
+        let mean = percent(serving().map(used).sum(), serving().map(|it| it.capacity).sum());
+        let after = |it: &Volume| percent(used(it).saturating_sub(surplus(it)), it.capacity);
+        RebalancePlan {
+            bytes: serving().map(surplus).sum(),
+            total_bytes: self.volumes().map(|volume| self.load(volume.id).bytes).sum(),
+            crowded: self.crowded(),
+            fullest: serving().map(|it| percent(used(it), it.capacity)).max().unwrap_or(0),
+            fullest_after: serving().map(after).fold(mean, u64::max),
+        }
+    }
+}
+
+/// Whether some volumes can take a metachunk so that it survives the loss of any of their hosts.
+fn spreads<'a>(volumes: impl Iterator<Item = &'a Volume>, method: model::Method) -> bool {
+    let mut hosts = BTreeMap::<_, usize>::new();
+    volumes.for_each(|volume| *hosts.entry(volume.location.host()).or_default() += 1);
+    hosts.values().map(|count| method.parity().min(*count)).sum::<usize>() >= method.width()
+}
+
+fn percent(part: u64, whole: u64) -> u64 {
+    (part as f64 * 100.0 / whole.max(1) as f64).round() as u64
+}

@@ -1,0 +1,62 @@
+//! The bytes that volumes have beyond or below their shares.
+
+use model::{Administrative, Liveness, Load, Volume, VolumeId};
+use std::collections::BTreeMap;
+
+/// A volume gives chunks away if it has this much more than its share.
+const SLACK: f64 = 1.05;
+
+/// The bytes of one partition on the volumes that are in service, against shares by capacity.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Balance(BTreeMap<VolumeId, Share>);
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+struct Share {
+    /// The bytes that the volume has.
+    has: f64,
+    /// The bytes that it should have.
+    due: f64,
+    /// The part of its bytes that it has too many at first; 0 if that is within the slack.
+    gives: f64,
+}
+
+impl Balance {
+    /// Of the loads that a census counted.
+    pub fn new(volumes: &[Volume], loads: &BTreeMap<VolumeId, Load>) -> Self {
+        let serves = |it: &&Volume| {
+            it.administrative == Administrative::In
+                && it.liveness == Liveness::Up
+                && !it.vitals.slow
+        };
+        let has = |it: &Volume| loads.get(&it.id).map_or(0.0, |load| load.bytes as f64);
+        let sum = |of: &dyn Fn(&Volume) -> f64| volumes.iter().filter(serves).map(of).sum::<f64>();
+        let fill = sum(&has) / sum(&|it| it.capacity as f64).max(1.0);
+        let share = |it: &Volume| {
+            let (has, due) = (has(it), fill * it.capacity as f64);
+            let gives = if has > due * SLACK { (has - due) / has } else { 0.0 };
+            (it.id, Share { has, due, gives })
+        };
+        Self(volumes.iter().filter(serves).map(share).collect())
+    }
+
+    /// The bytes that a volume gives away at most.
+    pub fn surplus(&self, volume: VolumeId) -> u64 {
+        self.0.get(&volume).map_or(0, |share| (share.gives * share.has) as u64)
+    }
+
+    /// Whether a chunk is among those that its volume offers, by a `lot` between 0 and 1. More are
+    /// offered than have to go, because some find no place.
+    pub(crate) fn offers(&self, volume: VolumeId, lot: f64) -> bool {
+        self.0.get(&volume).is_some_and(|it| it.has > it.due && lot < 2.0 * it.gives)
+    }
+
+    /// How full a volume would be with so many more bytes, where its share is 1.
+    pub(crate) fn fill(&self, volume: VolumeId, more: f64) -> Option<f64> {
+        self.0.get(&volume).map(|share| (share.has + more) / share.due.max(1.0))
+    }
+
+    pub(crate) fn moved(&mut self, from: VolumeId, to: VolumeId, bytes: f64) {
+        self.0.entry(from).and_modify(|share| share.has -= bytes);
+        self.0.entry(to).and_modify(|share| share.has += bytes);
+    }
+}

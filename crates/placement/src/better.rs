@@ -1,0 +1,139 @@
+//! Better places for the chunks of a stored metachunk.
+
+use crate::{Balance, Domains, candidate::LEVELS, replacements, seed::Sequence};
+use model::{Administrative, Liveness, Metachunk, Method, Volume, VolumeId};
+
+/// The next change of a metachunk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Better {
+    /// All its chunks may stay.
+    Stay,
+    /// The chunk of a position goes to a volume.
+    Move(u8, VolumeId),
+    /// A chunk has to leave a draining volume, and no volume can take it.
+    Stuck,
+}
+
+/// Finds one chunk that should move. A chunk on a draining volume goes where repair would put it.
+///
+/// With a `balance`, a chunk also leaves a domain whose loss would break the metachunk, or a volume that
+/// has more than its share. Such a move never raises the most chunks that the metachunk has in one
+/// site, rack or host. `volumes` are in the order of their numbers.
+pub fn better(
+    (volumes, domains): (&[Volume], &Domains),
+    method: Method,
+    row: &Metachunk,
+    balance: Option<&mut Balance>,
+    seed: u64,
+) -> Better {
+    let known =
+        |id: VolumeId| volumes.binary_search_by_key(&id, |v| v.id).ok().map(|at| &volumes[at]);
+    let readable = (0u8..).zip(&row.volumes).filter_map(|(position, id)| {
+        Some((position, known((*id)?).filter(|it| it.liveness == Liveness::Up)?))
+    });
+    let bytes = method.chunk_bytes(row.length) as f64;
+    let draining = readable.clone().find(|(_, it)| it.administrative == Administrative::Draining);
+    if let Some((position, from)) = draining {
+        let keep: Vec<_> =
+            row.volumes.iter().flatten().copied().filter(|id| *id != from.id).collect();
+        let found = replacements(volumes, method, &keep, &[from.id], 1, seed);
+        let Some(&to) = found.first() else { return Better::Stuck };
+        balance.into_iter().for_each(|balance| balance.moved(from.id, to, bytes));
+        return Better::Move(position, to);
+    }
+    let Some(balance) = balance else { return Better::Stay };
+
+    let most: [usize; LEVELS] = std::array::from_fn(|level| domains.most(level, &row.volumes));
+    let mut random = Sequence::new(seed);
+    for (position, from) in readable {
+        let crowded = (0..LEVELS).find_map(|level| {
+            let bound = domains.bound(level, method).filter(|bound| most[level] > *bound)?;
+            (domains.beside(level, from.id, &row.volumes) > bound).then_some((level, bound))
+        });
+        let lot = random.below(1 << 32) as f64 / (1u64 << 32) as f64;
+        if crowded.is_none() && !balance.offers(from.id, lot) {
+            continue;
+        }
+        let mut others = row.volumes.clone();
+        others[usize::from(position)] = None;
+        let mut limits = most;
+        crowded.into_iter().for_each(|(level, bound)| limits[level] = bound);
+        let fits = |to: &&Volume| {
+            to.takes_chunks()
+                && !row.volumes.contains(&Some(to.id))
+                && (0..LEVELS).all(|level| domains.beside(level, to.id, &others) < limits[level])
+        };
+        let filled =
+            volumes.iter().filter(fits).filter_map(|to| Some((balance.fill(to.id, bytes)?, to.id)));
+        let Some((fill, to)) = filled.min_by(|a, b| a.0.total_cmp(&b.0)) else { continue };
+        // Otherwise the next rebalance would move the chunk back.
+        let evens = balance.fill(from.id, -bytes).is_some_and(|left| fill <= left);
+        if crowded.is_some() || evens {
+            balance.moved(from.id, to, bytes);
+            return Better::Move(position, to);
+        }
+    }
+    Better::Stay
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::{Load, WriteId};
+    use std::collections::BTreeMap;
+
+    const METHOD: Method = Method::Copies { copies: 3 };
+
+    /// Two on each host, with room for 1000 chunks of 1 MB.
+    fn volumes(rows: &[Metachunk]) -> (Vec<Volume>, BTreeMap<VolumeId, Load>) {
+        let mut loads = BTreeMap::<_, Load>::new();
+        for id in rows.iter().flat_map(|row| row.volumes.iter().flatten()) {
+            *loads.entry(*id).or_default() += Load { chunks: 1, bytes: 1_000_000 };
+        }
+        let volume = |id: u32| Volume {
+            id: VolumeId(id),
+            identity: String::new(),
+            address: String::new(),
+            location: format!("host{}.v{id}", id.div_ceil(2)).parse().unwrap(),
+            capacity: 1_000_000_000,
+            free: 1_000_000_000 - loads.get(&VolumeId(id)).map_or(0, |it| it.bytes),
+            score: 50,
+            liveness: Liveness::Up,
+            administrative: Administrative::In,
+            trouble: None,
+            standing: Default::default(),
+            vitals: Default::default(),
+        };
+        ((1..=8).map(volume).collect(), loads)
+    }
+
+    #[test]
+    fn a_rebalance_fills_a_new_host_and_puts_no_two_copies_on_one() {
+        let row = |n: u32| {
+            let volumes =
+                (0..3).map(|host| Some(VolumeId(1 + 2 * host + (n >> host & 1)))).collect();
+            Metachunk { length: 1_000_000, write: WriteId(1), volumes, rewritten: Vec::new() }
+        };
+        let mut rows: Vec<_> = (0..1600).map(row).collect();
+        let (before, loads) = volumes(&rows);
+        let (domains, mut balance) = (Domains::new(&before), Balance::new(&before, &loads));
+        for (seed, row) in (0..).zip(&mut rows) {
+            assert_eq!(better((&before, &domains), METHOD, row, None, seed), Better::Stay);
+            if let Better::Move(position, to) =
+                better((&before, &domains), METHOD, row, Some(&mut balance), seed)
+            {
+                row.volumes[usize::from(position)] = Some(to);
+            }
+            let mut hosts: Vec<_> =
+                row.volumes.iter().flatten().map(|id| id.0.div_ceil(2)).collect();
+            hosts.sort_unstable();
+            assert!(hosts.windows(2).all(|pair| pair[0] != pair[1]), "{row:?}");
+        }
+        // From 80 % full on six volumes to about 60 % on eight.
+        let chunks: Vec<_> = volumes(&rows).1.values().map(|load| load.chunks).collect();
+        assert!(
+            chunks.len() == 8 && chunks.iter().all(|it| (450..=680).contains(it)),
+            "{chunks:?}"
+        );
+    }
+}

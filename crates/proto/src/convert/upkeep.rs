@@ -1,0 +1,238 @@
+//! Reports on background work, and the settings of workers.
+
+use super::{missing, standing::alike};
+use crate::v1::{self, census, passes, upkeep_report as report};
+use model::{
+    BlobId, Census, Error, Load, Margin, PartitionId, PartitionReport, PassCounts, Passes,
+    PolicyCount, Stage, Upkeep, VolumeId, Worker, WorkerPass, WorkerReport, WorkerSetting,
+    WorkerSettings,
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+alike!(Margin, census::Margin: losses, metachunks);
+
+/// A worker's settings as a message.
+pub fn setting_to(worker: Worker, setting: WorkerSetting) -> v1::WorkerSetting {
+    let WorkerSetting { paused_until, rate, period_seconds, requested } = setting;
+    v1::WorkerSetting { worker: worker.to_string(), paused_until, rate, period_seconds, requested }
+}
+
+/// The settings in a message.
+pub fn setting_from(m: &v1::WorkerSetting) -> WorkerSetting {
+    let v1::WorkerSetting { paused_until, rate, period_seconds, requested, .. } = *m;
+    WorkerSetting { paused_until, rate, period_seconds, requested }
+}
+
+impl From<Upkeep> for v1::UpkeepReport {
+    fn from(it: Upkeep) -> Self {
+        let worker = |WorkerReport { worker, busy, per_second, trouble }| report::Worker {
+            worker: worker.to_string(),
+            busy,
+            per_second,
+            trouble,
+        };
+        Self {
+            time: it.time,
+            settings: it.settings.0.into_iter().map(|(of, set)| setting_to(of, set)).collect(),
+            workers: it.workers.into_iter().map(worker).collect(),
+            partitions: it.partitions.into_iter().map(Into::into).collect(),
+        }
+    }
+}
+
+/// Workers of later releases are left out.
+impl TryFrom<v1::UpkeepReport> for Upkeep {
+    type Error = Error;
+
+    fn try_from(m: v1::UpkeepReport) -> Result<Self, Error> {
+        let setting = |m: &v1::WorkerSetting| Some((m.worker.parse().ok()?, setting_from(m)));
+        let worker = |report::Worker { worker, busy, per_second, trouble }| {
+            Some(WorkerReport { worker: worker.parse().ok()?, busy, per_second, trouble })
+        };
+        Ok(Self {
+            time: m.time,
+            settings: WorkerSettings(m.settings.iter().filter_map(setting).collect()),
+            workers: m.workers.into_iter().filter_map(worker).collect(),
+            partitions: m
+                .partitions
+                .into_iter()
+                .map(TryInto::try_into)
+                .collect::<Result<_, _>>()?,
+        })
+    }
+}
+
+impl From<PartitionReport> for report::Partition {
+    fn from(it: PartitionReport) -> Self {
+        Self {
+            partition: it.partition.0,
+            term: it.term,
+            census: it.census.map(Into::into),
+            current: it.current,
+            counting: it.counting,
+            off: set_to(it.off),
+            queued: it.queued,
+            comparison: Some(it.comparison.into()),
+            moves: Some(it.moves.into()),
+        }
+    }
+}
+
+impl TryFrom<report::Partition> for PartitionReport {
+    type Error = Error;
+
+    fn try_from(m: report::Partition) -> Result<Self, Error> {
+        Ok(Self {
+            partition: PartitionId(m.partition),
+            term: m.term,
+            census: m.census.map(TryInto::try_into).transpose()?,
+            current: m.current,
+            counting: m.counting,
+            off: set_from(m.off),
+            queued: m.queued,
+            comparison: m.comparison.unwrap_or_default().try_into()?,
+            moves: m.moves.unwrap_or_default().try_into()?,
+        })
+    }
+}
+
+impl From<Census> for v1::Census {
+    fn from(it: Census) -> Self {
+        let policy = |count: PolicyCount| census::Policy {
+            policy: count.policy.to_string(),
+            method: count.method.to_string(),
+            metachunks: count.metachunks,
+            lost: count.lost,
+            crowded: count.crowded,
+            now: Some(count.now.into()),
+            without: count.without.into_iter().map(|(name, it)| (name, it.into())).collect(),
+        };
+        let load =
+            |(VolumeId(volume), Load { chunks, bytes })| census::Load { volume, chunks, bytes };
+        Self {
+            began: it.began,
+            took: it.took,
+            off: set_to(it.off),
+            policies: it.policies.into_iter().map(policy).collect(),
+            volumes: it.volumes.into_iter().map(load).collect(),
+        }
+    }
+}
+
+impl TryFrom<v1::Census> for Census {
+    type Error = Error;
+
+    fn try_from(m: v1::Census) -> Result<Self, Error> {
+        let policy = |m: census::Policy| {
+            Ok(PolicyCount {
+                policy: m.policy.parse()?,
+                method: m.method.parse()?,
+                metachunks: m.metachunks,
+                lost: m.lost,
+                crowded: m.crowded,
+                now: m.now.ok_or_else(|| missing("margin"))?.into(),
+                without: m.without.into_iter().map(|(name, it)| (name, it.into())).collect(),
+            })
+        };
+        let load =
+            |census::Load { volume, chunks, bytes }| (VolumeId(volume), Load { chunks, bytes });
+        Ok(Self {
+            began: m.began,
+            took: m.took,
+            off: set_from(m.off),
+            policies: m.policies.into_iter().map(policy).collect::<Result<_, Error>>()?,
+            volumes: m.volumes.into_iter().map(load).collect(),
+        })
+    }
+}
+
+impl From<Passes> for v1::Passes {
+    fn from(it: Passes) -> Self {
+        Self {
+            steps: it.steps,
+            current: it.current.map(Into::into),
+            last: it.last.map(Into::into),
+            trashed_at: it.trashed_at,
+            settled: map_to(it.settled),
+            alarms: map_to(it.alarms),
+        }
+    }
+}
+
+impl TryFrom<v1::Passes> for Passes {
+    type Error = Error;
+
+    fn try_from(m: v1::Passes) -> Result<Self, Error> {
+        Ok(Self {
+            steps: m.steps,
+            current: m.current.map(TryInto::try_into).transpose()?,
+            last: m.last.map(TryInto::try_into).transpose()?,
+            trashed_at: m.trashed_at,
+            settled: map_from(m.settled),
+            alarms: map_from(m.alarms),
+        })
+    }
+}
+
+impl From<WorkerPass> for passes::Pass {
+    fn from(it: WorkerPass) -> Self {
+        let PassCounts { chunks, missing, trashed, purged, kept, moved, stuck } = it.counts;
+        let stage = match it.stage {
+            Stage::Review => passes::Stage::Review,
+            Stage::Purge => passes::Stage::Purge,
+            Stage::Walk => passes::Stage::Walk,
+        };
+        Self {
+            epoch: it.epoch,
+            began: it.began,
+            stage: stage.into(),
+            position: it.position.0.to_vec(),
+            chunks,
+            missing,
+            trashed,
+            purged,
+            kept,
+            moved,
+            stuck,
+            skipped: set_to(it.skipped),
+            held: map_to(it.held),
+        }
+    }
+}
+
+impl TryFrom<passes::Pass> for WorkerPass {
+    type Error = Error;
+
+    fn try_from(m: passes::Pass) -> Result<Self, Error> {
+        let passes::Pass { chunks, missing, trashed, purged, kept, moved, stuck, .. } = m;
+        Ok(Self {
+            epoch: m.epoch,
+            began: m.began,
+            stage: match m.stage() {
+                passes::Stage::Review => Stage::Review,
+                passes::Stage::Purge => Stage::Purge,
+                passes::Stage::Walk => Stage::Walk,
+            },
+            position: BlobId::try_from(&m.position[..])?,
+            counts: PassCounts { chunks, missing, trashed, purged, kept, moved, stuck },
+            skipped: set_from(m.skipped),
+            held: map_from(m.held),
+        })
+    }
+}
+
+fn set_to(volumes: BTreeSet<VolumeId>) -> Vec<u32> {
+    volumes.into_iter().map(|id| id.0).collect()
+}
+
+fn set_from(volumes: Vec<u32>) -> BTreeSet<VolumeId> {
+    volumes.into_iter().map(VolumeId).collect()
+}
+
+fn map_to(volumes: BTreeMap<VolumeId, u64>) -> BTreeMap<u32, u64> {
+    volumes.into_iter().map(|(id, number)| (id.0, number)).collect()
+}
+
+fn map_from(volumes: BTreeMap<u32, u64>) -> BTreeMap<VolumeId, u64> {
+    volumes.into_iter().map(|(id, number)| (VolumeId(id), number)).collect()
+}

@@ -1,0 +1,28 @@
+//! The passes and the settings of workers.
+
+use crate::{
+    Failure,
+    kv::{
+        self,
+        worker::{self, Progress, Setting},
+    },
+};
+use model::{Passes, Worker, WorkerSettings};
+use store::Read;
+
+/// The record of a worker's passes in this partition.
+pub fn passes(view: &dyn Read, worker: Worker) -> Result<Passes, Failure> {
+    let found: Option<Progress> = kv::get(view, worker::key(worker).as_bytes())?;
+    Ok(found.map(|record| record.passes).unwrap_or_default())
+}
+
+/// The settings of all workers, from the directory.
+pub fn worker_settings(view: &dyn Read) -> Result<WorkerSettings, Failure> {
+    let mut settings = WorkerSettings::default();
+    for pair in kv::scan(view, &worker::settings()) {
+        let (key, value) = pair?;
+        let Setting { worker, setting, .. } = kv::decode(&key, &value)?;
+        settings.0.insert(worker, setting);
+    }
+    Ok(settings)
+}

@@ -1,0 +1,31 @@
+# Alert rules for Prometheus. Scrape /metrics of every metadata node.
+groups:
+  - name: cairn
+    rules:
+      - alert: CairnNoToleranceLeft
+        expr: min by (policy) (cairn_survives) < 1 and min by (policy) (cairn_survives) < min by (policy) (cairn_survives_at_best)
+        labels: {severity: critical}
+        annotations: {summary: "Objects of {{ $labels.policy }} survive no further loss: see `cairn cluster health`"}
+      - alert: CairnLessThanWhole
+        expr: min by (policy) (cairn_survives) < min by (policy) (cairn_survives_at_best)
+        for: 1h
+        labels: {severity: warning}
+        annotations: {summary: "Objects of {{ $labels.policy }} lack chunks: see `cairn cluster health`"}
+      - alert: CairnProofTooOld
+        expr: max by (kind) (cairn_proof_age_seconds) > 2 * max by (kind) (cairn_worker_period_seconds)
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "The last {{ $labels.kind }} is older than twice its period: see `cairn worker list`"}
+      - alert: CairnFinding
+        expr: max by (kind) (cairn_findings{kind!~"problem|draining|volume_empty|host_paused"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.kind }}: `cairn cluster health` names the next step"}
+      - alert: CairnProblem
+        expr: max by (kind) (cairn_problems) > 0
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.kind }}: see `cairn cluster status`"}
+      - alert: CairnDamagedSmallContent
+        expr: cairn_pack_damaged_contents_total > 0
+        labels: {severity: critical}
+        annotations: {summary: "A small content is damaged: the log of {{ $labels.instance }} names it"}
