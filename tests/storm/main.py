@@ -1,0 +1,165 @@
+"""Breaks a cluster for minutes under a mixed load, heals it, and verifies every object, counter and chunk."""
+
+import argparse
+import contextlib
+import json
+import random
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from collections import Counter
+from pathlib import Path
+
+from hosts import HOSTS, ISOLATED, Cluster, Disk, run
+from processes import Daemon, Failed, eventually, expect
+from rolling import TREE, build
+from writers import ACCOUNT, Writer, expect_account
+
+
+class Faults:
+    """Each fault ends before the next begins. Data are destroyed only while every object is whole."""
+
+    def __init__(self, cluster: Cluster, seed: int) -> None:
+        self.cluster, self.random, self.replaced = cluster, random.Random(seed), 0
+        self.kinds = [self.kill, self.kill, self.freeze, self.flip_bits, self.remove_disk]
+        self.kinds += [self.partition, self.fill_disk, self.fail_disk] * ISOLATED
+
+    def last(self) -> None:
+        time.sleep(self.random.uniform(2, 12))
+
+    def daemon(self) -> Daemon:
+        return self.random.choice([*self.cluster.metas, *self.cluster.chunks, self.cluster.gateway])
+
+    def disk(self) -> tuple[int, Disk]:
+        host = self.random.randrange(HOSTS)
+        return host, self.random.choice(self.cluster.disks[host])
+
+    def heal(self) -> None:
+        eventually("the scrub is asked", lambda: not self.cluster.store.run("worker", "run", "scrub").returncode)
+        self.cluster.store.cli("cluster", "health", "--require-tolerance", "2", "--wait", "200s")
+
+    def kill(self) -> None:
+        (daemon := self.daemon()).kill()
+        self.last()
+        self.cluster.restart(daemon)
+        daemon.ready()
+
+    def freeze(self) -> None:
+        (process := self.daemon().process).send_signal(signal.SIGSTOP)
+        self.last()
+        process.send_signal(signal.SIGCONT)
+
+    def partition(self) -> None:
+        run(f"ip link set to{(host := self.random.randrange(HOSTS))} nomaster")
+        self.last()
+        run(f"ip link set to{host} master hub")
+
+    def fill_disk(self) -> None:
+        filler = self.disk()[1].path / "filler"
+        subprocess.run(["fallocate", "-l", "1G", filler], capture_output=True, check=False)
+        self.last()
+        filler.unlink()
+
+    def fail_disk(self) -> None:
+        self.heal()
+        host, disk = self.disk()
+        disk.fail()
+        self.last()
+        (server := self.cluster.chunks[host]).stop()
+        disk.mend()
+        self.cluster.restart(server)
+        server.ready()
+
+    def flip_bits(self) -> None:
+        self.heal()
+        for chunk in self.random.sample(chunks := self.disk()[1].chunks(), min(20, len(chunks))):
+            with contextlib.suppress(FileNotFoundError), chunk.open("r+b") as file:
+                byte = file.read(1)[0]
+                file.seek(0)
+                file.write(bytes([byte ^ 1]))
+        self.cluster.store.cli("worker", "run", "scrub", "--wait", "200s")
+
+    def remove_disk(self) -> None:
+        self.heal()
+        host, disk = self.disk()
+        disk.destroy()
+        self.last()
+        self.replaced += 1
+        disks = self.cluster.disks[host]
+        disks[disks.index(disk)] = Disk(self.cluster.scratch / f"new{self.replaced}")
+        self.cluster.write_settings(host)
+        self.cluster.chunks[host].process.send_signal(signal.SIGUSR1)
+        disk.pull()
+
+
+def verify_chunks(cluster: Cluster, objects: list[tuple[str, str]]) -> str:
+    """Every named chunk is on its disk, the census counts just these, and the others go."""
+    store = cluster.store
+    eventually("all is packed", lambda: not store.cli("cluster", "health")["waiting"], pause=1)
+    store.cli("worker", "set", "packs", "--pause", "1h")
+    for worker in ("scrub", "comparison"):
+        store.cli("worker", "run", worker, "--wait", "200s")
+    store.cli("cluster", "health", "--require-tolerance", "2", "--wait", "200s")
+    located = (store.cli("object", "locate", *names, "-a", ACCOUNT)["chunks"] for names in objects)
+    named = {(chunk["volume"], chunk["chunk"]) for chunks in located for chunk in chunks}
+    disks = {json.loads((disk.path / "volume.json").read_text())["id"]: disk for disk in cluster.all_disks()}
+
+    def files() -> set[tuple[int, str]]:
+        return {(volume, chunk.name) for volume, disk in disks.items() for chunk in disk.chunks()}
+
+    expect(named <= files(), f"chunks are missing: {list(named - files())[:10]}")
+    counted = Counter({volume: store.cli("volume", "show", str(volume))["load"]["chunks"] for volume in disks})
+    expect(counted == Counter(volume for volume, _ in named), f"the census counts {counted} of {len(named)} chunks")
+    eventually("the garbage is gone", lambda: files() == named, pause=2)
+    return f"{len(named)} chunks"
+
+
+def storm(binary: str, scratch: Path, seconds: float, seed: int) -> None:
+    with contextlib.ExitStack() as stack:
+        cluster = Cluster(binary, scratch, stack)
+        store, faults, done = cluster.store, Faults(cluster, seed), Counter[str]()
+        store.cli("worker", "set", "comparison", "--period", "20s")
+        store.cli("account", "create", ACCOUNT)
+        key = store.cli("user", "create", f"{ACCOUNT}:admin", "--role", "admin")["key"]
+        token = store.swift.login(f"{ACCOUNT}:admin", key)
+        writers = [Writer(number, seed, store.swift, token) for number in range(4)]
+        for writer in writers:
+            writer.start()
+        end = time.monotonic() + seconds
+        while time.monotonic() < end:
+            for fault in faults.random.sample(faults.kinds, len(faults.kinds)):
+                time.sleep(2)
+                print(f"{fault.__name__}, after {sum(it.counts.total() for it in writers)} requests", flush=True)
+                done[fault.__name__] += 1
+                fault()
+        for writer in writers:
+            writer.ending.set()
+        for writer in writers:
+            writer.join()
+        faults.heal()
+        print(f"faults: {dict(done)}\nrequests: {dict(sum((it.counts for it in writers), Counter[str]()))}", flush=True)
+        sizes = {(it.container, name): size for it in writers for name, size in it.verify().items()}
+        expect_account(store.swift, token, list(sizes.values()))
+        print(f"verified: {len(sizes)} objects, their counters, and {verify_chunks(cluster, list(sizes))}")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser("tests/chaos", description=__doc__)
+    parser.add_argument("--binary", type=Path, help="by default it is built from this tree")
+    parser.add_argument("--minutes", type=float, default=5, help="of faults, at least (default: 5)")
+    parser.add_argument("--seed", type=int, default=random.randrange(10**6), help="of faults and contents")
+    options = parser.parse_args()
+    binary, scratch = options.binary or build(TREE, TREE / "target"), tempfile.mkdtemp(prefix="cairn-chaos-")
+    print(f"seed {options.seed}", flush=True)
+    try:
+        storm(str(binary.resolve()), Path(scratch), options.minutes * 60, options.seed)
+    except Failed as failure:
+        sys.exit(f"FAILED: {failure}\nLogs are in {scratch}")
+    shutil.rmtree(scratch)
+
+
+if __name__ == "__main__":
+    main()
