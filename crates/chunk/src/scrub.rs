@@ -118,6 +118,10 @@ impl Work for Scrub<'_> {
         let after = pass.after.map(|name| name.to_string()).unwrap_or_default();
         let names = self.volume.engine()?.list(&after, PAGE).await?;
         if names.is_empty() {
+            // A complete pass vouches for every chunk that is not in the repair queue.
+            if waiting > 0 {
+                return Ok(Next::Wait(LOOK_EVERY));
+            }
             let mut standing = self.volume.standing.lock();
             standing.last = standing.pass.take();
         }
