@@ -57,9 +57,9 @@ fn a_gibibyte_goes_up_and_down_in_128_mebibytes() {
 /// Eight uploads send nine chunks each. What the server gathers of them is bounded for all
 /// together.
 #[test]
-fn a_chunk_server_takes_many_streams_in_a_hundred_megabytes() {
+fn a_chunk_server_takes_many_streams_in_eighty_megabytes_beside_its_code() {
     const STREAMS: usize = 8;
-    const BYTES: u64 = 100_000_000;
+    const BYTES: u64 = 80_000_000;
     let scene = Scene::new();
     let mut cluster = Cluster::start(&scene, 1, &[9]);
     let client = cluster.store.client(PATIENCE);
@@ -74,7 +74,9 @@ fn a_chunk_server_takes_many_streams_in_a_hundred_megabytes() {
         assert_eq!(stored.unwrap().total, bytes.len() as u64);
     }
     let status = format!("/proc/{}/status", cluster.daemon(Role::Chunk(0)).pid());
-    let peak = high_water(&status).unwrap() * 1024;
+    // Optimised code takes about 20 MB, and that of this build twice as much.
+    let code = kibibytes(&status, "RssFile:").unwrap();
+    let peak = (high_water(&status).unwrap() - code) * 1024;
     eprintln!("the chunk server had {} MB resident at most", peak / 1_000_000);
     assert!(peak <= BYTES, "the chunk server had {peak} bytes");
 }
@@ -122,7 +124,11 @@ impl Peak {
 
 /// The high-water mark of resident memory, in KiB.
 fn high_water(status: &str) -> Option<u64> {
+    kibibytes(status, "VmHWM:")
+}
+
+fn kibibytes(status: &str, label: &str) -> Option<u64> {
     let status = std::fs::read_to_string(status).ok()?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
+    let line = status.lines().find_map(|line| line.strip_prefix(label))?;
     line.trim().strip_suffix("kB")?.trim().parse().ok()
 }
