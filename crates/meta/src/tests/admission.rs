@@ -151,6 +151,7 @@ async fn refused(cluster: &Cluster, partitions: u32) -> String {
     let address = cluster.addresses[0].clone();
     let mut config = Config::new(cluster.path(0), address, "EC42".parse().unwrap());
     config.partitions = partitions;
+    cluster.wait_for_log(0).await;
     let error = Node::open(config, seams(), keys()).await.err().expect("refused");
     let source = std::error::Error::source(&error).map(ToString::to_string);
     format!("{error}: {}", source.unwrap_or_default())

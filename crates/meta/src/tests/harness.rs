@@ -100,6 +100,14 @@ impl Cluster {
         self.path(n)
     }
 
+    /// Waits until no earlier start holds a node's log: one that was refused lets go of it on another thread.
+    pub(super) async fn wait_for_log(&self, n: usize) {
+        if let Ok(lock) = std::fs::File::open(self.path(n).join("log/LOCK")) {
+            wait_for("its log is closed", || lock.try_lock().is_ok()).await;
+            lock.unlock().unwrap();
+        }
+    }
+
     pub(super) async fn open(&self, n: usize) -> Served {
         self.open_as(n, &self.addresses[n]).await
     }
@@ -118,6 +126,7 @@ impl Cluster {
         let disk = NodeDisk { free: self.free.clone(), gate: self.gates[n].clone() };
         let disk = Arc::new(disk);
         let seams = Seams { disk, clock: Arc::new(clock), ..seams() };
+        self.wait_for_log(n).await;
         let (node, _) = Node::open(config, seams, keys()).await.unwrap();
         let routes = Services::routes(node.clone());
         let app = App::new(node.gate(), routes, None, Arc::new(|| Ok(())), None);
