@@ -33,8 +33,8 @@ pub enum Fitness {
 }
 
 impl Client {
-    /// Asks for every chunk of an object, or of a version of it, without reading the bytes. The call
-    /// changes nothing.
+    /// Asks for every chunk of an object, or of a version of it. Only the chunks of a pack are read and
+    /// verified. The call changes nothing.
     pub async fn explain_object(
         &self,
         account: &AccountName,

@@ -1,4 +1,4 @@
-//! How safe the data are. Health claims only what a count has proved.
+//! Computes from the partitions' censuses how many more lost volumes each policy's objects survive.
 //!
 //! Where volumes went silent or chunks were lost since a count, its numbers give way to lower bounds.
 

@@ -52,7 +52,7 @@ Examples:
   cairn worker set moves --rate 200MB
   cairn worker set comparison --pause 6h")]
     Set(WorkerSettings),
-    /// Have a worker make a pass now, without the limit of its rate
+    /// Have a worker make a pass now; comparison and scrub make it without their limits
     #[command(after_help = "Example: cairn worker run comparison --wait 1h")]
     Run {
         /// census, comparison or scrub
