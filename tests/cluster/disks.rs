@@ -146,9 +146,14 @@ fn a_full_store_says_so_and_is_written_again_soon_after_deletes() {
     // By the leader that places chunks, or by the volumes, whoever notices first.
     let full = ["full", "kept in reserve"].into_iter().find(|words| refused.error.contains(words));
     refused.refused_with_notes(1, &[full.unwrap_or("full")]);
+    // The refused upload may have left room for smaller ones.
+    let (smaller, mut number) = (scene.file("smaller", &content(2, 1_000_000)), 0);
     eventually("the status says so", PATIENCE, || {
+        number += 1;
+        let name = format!("smaller-{number}");
+        store.cli(&["object", "put", "stones", &name, &smaller.display().to_string()]);
         let problems = store.status()["problems"].to_string();
-        problems.contains("takes only deletes").then_some(())
+        problems.contains("the store is full and takes only deletes").then_some(())
     });
     // It still serves, and says so.
     let (code, health) = get(ready["address"].as_str().unwrap(), "/health/ready");
