@@ -6,9 +6,11 @@
 mod door;
 mod full;
 mod placing;
+mod redundancy;
 
 pub use door::Door;
 pub use placing::{Placing, Purpose};
+pub use redundancy::Redundancy;
 pub use state::{
     Move, SmallVersion,
     read::{PackUse, SmallContent, SmallSource, StoredPack, WaitingContent},

@@ -76,14 +76,16 @@ impl Job {
             }
             tokio::task::yield_now().await;
         }
-        let began = Instant::now();
+        let (began, offered) = (Instant::now(), blobs.door.redundancy_for(self.policy.method)?);
         for id in self.packs.iter().chain(&self.thin) {
             let Some(pack) = blobs.door.pack(id)? else { continue };
             if self.thin.contains(id) && wear::weight(&pack) > draft.weight() {
                 continue;
             }
             // Waiting contents must not fail for a pack that cannot be replaced now.
-            if self.purpose == Purpose::Pack && chunks(&pack.extent) > blobs.door.open_volumes() {
+            if self.purpose == Purpose::Pack
+                && !offered.covers(blobs.door.redundancy_of(&pack.extent)?)
+            {
                 continue;
             }
             if let Err(error) = add_pack(&mut draft, blobs, config, &pack).await {
@@ -97,12 +99,7 @@ impl Job {
     }
 }
 
-/// The chunks of a pack's weakest metachunk.
-fn chunks(pack: &Extent) -> usize {
-    pack.metachunks.iter().map(|row| row.durable()).min().unwrap_or(0)
-}
-
-/// No pack is replaced by one with fewer chunks: a store that is full or short of volumes repairs nothing.
+/// No pack is replaced by a weaker one: a store that is full or short of hosts or volumes mends nothing.
 fn check_redundancy(
     door: &Door,
     contents: &[(u64, SmallContent)],
@@ -112,10 +109,13 @@ fn check_redundancy(
         SmallPlace::Packed { pack, .. } => Some(pack),
         SmallPlace::Waiting { .. } => None,
     });
+    let new = door.redundancy_of(new)?;
     for id in packs.collect::<BTreeSet<_>>() {
-        if door.pack(&id)?.is_some_and(|old| chunks(&old.extent) > chunks(new)) {
+        if let Some(old) = door.pack(&id)?
+            && !new.covers(door.redundancy_of(&old.extent)?)
+        {
             return Err(Error::unavailable(format!(
-                "pack {id} would have fewer chunks than before: add a volume, or bring one back"
+                "pack {id} would have fewer chunks or hosts than before: add a volume, or bring one back"
             )));
         }
     }

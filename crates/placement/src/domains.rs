@@ -53,6 +53,16 @@ impl Domains {
         })
     }
 
+    /// Whether a metachunk survives the loss of any one host.
+    pub fn survives_a_host(&self, method: Method, row: &[Option<VolumeId>]) -> bool {
+        row.iter().flatten().count() >= method.data() + self.most(LEVELS - 1, row)
+    }
+
+    /// Whether the volumes that take chunks can take a metachunk that survives that.
+    pub fn spreads_over_hosts(&self, method: Method) -> bool {
+        self.bound(LEVELS - 1, method).is_some()
+    }
+
     /// The chunks that one domain of a level may have, if the domains can take a metachunk that way.
     pub(crate) fn bound(&self, level: usize, method: Method) -> Option<usize> {
         let bound = method.parity();

@@ -58,7 +58,7 @@ pub struct Founding {
     /// The longest wait of a small content before its pack is begun, 100ms to 5m [default: 1m]
     #[arg(long, value_name = "TIME", env = "CAIRN_PACK_AFTER", hide_env_values = true)]
     pub pack_after: Option<Span>,
-    /// How long a rewritten pack stays for backups of the metadata, at most 2d [default: 2d]
+    /// How long a rewritten pack stays for backups of the metadata, from --delete-grace to 2d [default: 2d]
     #[arg(long, value_name = "TIME", env = "CAIRN_PACK_GRACE", hide_env_values = true)]
     pub pack_grace: Option<Span>,
     /// Memory for the caches of the metadata [default: 32MiB]

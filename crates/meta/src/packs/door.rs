@@ -1,6 +1,6 @@
 //! The small contents and packs of one partition.
 
-use super::{Placing, Purpose};
+use super::{Placing, Purpose, Redundancy};
 use crate::{
     node::Node,
     partition::{Partition, Refusal},
@@ -134,10 +134,14 @@ impl Door {
         self.node.volumes_are_full() || self.node.lacks_room_for(method)
     }
 
-    /// How many volumes take new chunks.
-    pub fn open_volumes(&self) -> usize {
-        let map = self.node.0.registry.map();
-        map.map_or(0, |map| map.volumes.iter().filter(|volume| volume.takes_chunks()).count())
+    /// The redundancy of a pack's weakest metachunk.
+    pub fn redundancy_of(&self, pack: &Extent) -> Result<Redundancy, Error> {
+        Ok(Redundancy::of(&self.node.0.registry.map()?.volumes, pack))
+    }
+
+    /// The redundancy that a pack would get now.
+    pub fn redundancy_for(&self, method: Method) -> Result<Redundancy, Error> {
+        Ok(Redundancy::offered(&self.node.0.registry.map()?.volumes, method))
     }
 
     /// Begins a blob of a policy.

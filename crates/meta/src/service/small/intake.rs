@@ -5,7 +5,7 @@ use crate::{
     partition::Partition,
     service::Services,
 };
-use model::{ClusterMap, Error, MAX_SMALL_BYTES, PartitionId, Policy};
+use model::{ClusterMap, Error, MAX_SMALL_BYTES, PartitionId, Policy, Worker};
 use state::SMALL_LEVEL;
 
 /// Most bytes of a request with its content, so that its command fits an entry of the log.
@@ -23,6 +23,7 @@ pub(super) enum AsChunks {
     /// Too few volumes take chunks of the policy. `Prepare` tells the details.
     Unplaceable,
     PackFailed,
+    PacksPaused,
     DiskShort,
     LogBacklog,
     PackBacklog,
@@ -36,6 +37,7 @@ impl AsChunks {
             Self::TooLarge => "too_large",
             Self::Unplaceable => "unplaceable",
             Self::PackFailed => "pack_failed",
+            Self::PacksPaused => "packs_paused",
             Self::DiskShort => "disk_short",
             Self::LogBacklog => "log_backlog",
             Self::PackBacklog => "pack_backlog",
@@ -87,6 +89,8 @@ impl Services {
             Err(AsChunks::Unplaceable)
         } else if !self.0.takes_small(&offer.policy.name) {
             Err(AsChunks::PackFailed)
+        } else if node.registry.settings().pause(Worker::Packs, self.0.time()).is_some() {
+            Err(AsChunks::PacksPaused)
         } else if waiting >= MAX_WAITING_BYTES {
             Err(AsChunks::PackBacklog)
         } else if !node.room.has_ample(LATER_COPIES * waiting).await {
