@@ -6,8 +6,8 @@
 //! - `walk`: a census and a comparison of many objects.
 //! - `pace`: PUT and GET while comparison and scrub are paused, and at their usual pace.
 //!
-//! Environment: `UPKEEP_MIXED` (20000 objects of the rebuild), `UPKEEP_WALKED` (1000000), `UPKEEP_ROUNDS` (5),
-//! `TMPDIR` (where everything is kept).
+//! Environment: `UPKEEP_MIXED` (20000 objects of the rebuild), `UPKEEP_SMALLEST` (raises their sizes to so many
+//! bytes), `UPKEEP_WALKED` (1000000), `UPKEEP_ROUNDS` (5), `TMPDIR` (where everything is kept).
 #![allow(clippy::print_stdout)]
 
 #[path = "../daemons.rs"]

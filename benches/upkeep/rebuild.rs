@@ -51,6 +51,8 @@ fn work(site: &Site) -> anyhow::Result<Vec<[f64; 2]>> {
 
 pub async fn run() -> anyhow::Result<()> {
     let (objects, bytes) = (setting("UPKEEP_MIXED", 20_000)?, noise(LARGEST));
+    let smallest = setting("UPKEEP_SMALLEST", 0)?.min(LARGEST);
+    let size_of = |number| size_of(number).max(smallest);
     let mut site =
         Site::start(12, "--default-policy EC63 --volume-grace 1s --pack-after 2s --pack-grace 0")
             .await?;
@@ -81,7 +83,7 @@ pub async fn run() -> anyhow::Result<()> {
     let before = work(&site)?;
     drop(server);
     std::fs::remove_dir_all(&volume)?;
-    let pause = || tokio::time::sleep(Duration::from_millis(250));
+    let pause = || tokio::time::sleep(Duration::from_millis(500));
     let (mut cpu, mut began, mut reads) = (site.cpu()?, Instant::now(), 0);
     while !cluster
         .status()

@@ -186,7 +186,7 @@ impl<'a> Stripes<'a> {
         }
         let is_it = |s: &&Source| usize::from(s.name.position) == position;
         let source = self.wanted.sources.iter().find(is_it)?.clone();
-        Some(BlockStream::new(self.pool, source, self.wanted.origin, stripe.number()))
+        Some(BlockStream::new(self.pool, source, self.wanted, stripe.number()))
     }
 
     fn arrived(&mut self, position: usize, result: Result<Fragment, Loss>) -> Vec<Command> {

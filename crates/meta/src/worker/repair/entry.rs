@@ -1,6 +1,6 @@
 //! The repair of one metachunk.
 
-use super::{Making, Outcome, Place, Progress, Rank, targets::choose};
+use super::{Making, Outcome, Place, Progress, Rank, shares::DRAWS, targets::choose};
 use crate::{
     volumes::Found,
     worker::{Lead, losses::Outlook},
@@ -10,13 +10,17 @@ use state::{
     Command, Whole,
     read::{self, QueuedRepair, Repair},
 };
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
+use tokio::time::timeout;
 use work::Meter;
+
+/// A repair that waits longer for its rate gives up its turn: a weaker metachunk may need it.
+const PACED_TURN: Duration = Duration::from_secs(1);
 
 /// When to try again: the earlier, the greater.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verdict {
-    /// It is whole, or has a new place in the queue.
+    /// It is whole, or is to get in line again at once.
     Done,
     /// When a volume comes back, comes new, or is given up for lost.
     WaitsForVolume,
@@ -118,9 +122,12 @@ impl Entry {
             from.len() >= found.method.data() || from.iter().any(|it| it.0.position == *position)
         };
         let (can, cannot): (Vec<u8>, Vec<u8>) = assessed.lost.iter().copied().partition(enough);
-        let seed = u64::from_le_bytes(node.0.seams.bytes());
-        let targets = choose(map, found.method, &found.row, &can, seed);
-        let Some(&(position, target)) = targets.first() else {
+        let draw = |_| {
+            let seed = u64::from_le_bytes(node.0.seams.bytes());
+            choose(map, found.method, &found.row, &can, seed).first().copied()
+        };
+        let drawn: Vec<_> = (0..DRAWS).filter_map(draw).collect();
+        let Some((position, target)) = node.0.repairs.shares.least(map, &drawn) else {
             return Ok(assessed.verdict().max(match cannot.is_empty() {
                 true => {
                     self.fail("every volume that takes chunks has one of the metachunk already");
@@ -132,12 +139,16 @@ impl Entry {
                 }
             }));
         };
+        let bytes = found.method.chunk_bytes(found.row.length);
         // A metachunk that survives no further loss is worth any load.
         if from.len() > found.method.data() {
-            let (pace, bytes) = (node.0.board.pace(Worker::Repair, Some(target)), found.row.length);
             let rate = || node.0.registry.settings().rate(Worker::Repair);
-            pace.take(found.method.chunk_bytes(bytes), rate).await;
+            let pace = node.0.board.pace(Worker::Repair, Some(target));
+            if timeout(PACED_TURN, pace.take(bytes, rate)).await.is_err() {
+                return Ok(Verdict::Done);
+            }
         }
+        node.0.repairs.shares.give(target, bytes);
         let Outcome::Named(bytes) = making.make(&claim, &from, (position, target)).await? else {
             // It is looked at again, a little later.
             return Ok(Verdict::Failed);

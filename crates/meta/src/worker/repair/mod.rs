@@ -10,6 +10,7 @@ mod line;
 mod making;
 mod postponed;
 mod progress;
+mod shares;
 mod spares;
 mod targets;
 
@@ -32,6 +33,7 @@ use line::Line;
 use model::{Error, Liveness, VolumeId};
 use parking_lot::Mutex;
 use postponed::{Postponed, Start};
+use shares::Shares;
 use spares::Spares;
 use state::{
     Command, RepairKey,
@@ -73,6 +75,7 @@ pub struct Repairs {
     pub(super) claims: Claims,
     /// Chunks that no row names, and that may be the last of their places.
     pub(super) spares: Spares,
+    shares: Shares,
     progress: Mutex<BTreeMap<model::PartitionId, Arc<Progress>>>,
 }
 
@@ -80,8 +83,8 @@ impl Repairs {
     /// With so many metachunks at work at once.
     pub fn new(at_once: usize) -> Self {
         let at_once = at_once.max(1);
-        let (losses, claims, spares, progress) = Default::default();
-        Self { losses, at_once, line: Line::new(at_once), claims, spares, progress }
+        let (losses, claims, spares, shares, progress) = Default::default();
+        Self { losses, at_once, line: Line::new(at_once), claims, spares, shares, progress }
     }
 
     /// The progress of a partition.
@@ -96,8 +99,8 @@ enum Look {
     End,
     /// After so many entries, at this one.
     More(RepairKey),
-    /// There is no room for more repairs.
-    Full,
+    /// Behind this entry, because there is no room for more repairs.
+    Full(Option<RepairKey>),
 }
 
 pub(super) struct Repair {
@@ -109,6 +112,8 @@ pub(super) struct Repair {
     postponed: Postponed,
     /// Where the last look at the queue ended, if that was not its end.
     resume: Option<RepairKey>,
+    /// The entry behind which the next repair waits for room.
+    front: Option<RepairKey>,
     up: BTreeSet<VolumeId>,
     lost: BTreeSet<VolumeId>,
     /// How many spares had been found at the last look.
@@ -139,6 +144,7 @@ impl Repair {
             active: BTreeMap::new(),
             postponed: Postponed::default(),
             resume: None,
+            front: None,
             up: BTreeSet::new(),
             lost: BTreeSet::new(),
             spares: 0,
@@ -164,7 +170,7 @@ impl Repair {
             while let Some(ended) = self.tasks.join_next().await {
                 self.take(ended)?;
                 if outlook.paused.is_none() && self.lead.partition.leads() {
-                    self.begin(&outlook)?;
+                    self.go_on(&outlook)?;
                 }
             }
             Ok::<_, Refusal>(())
@@ -208,8 +214,9 @@ impl Repair {
     /// behind them a part each time, lest many that nothing can be done about hide the rest.
     fn begin(&mut self, outlook: &Outlook) -> Result<(), Refusal> {
         let mut seen = BTreeSet::new();
+        self.front = None;
         match self.look(None, outlook, &mut seen)? {
-            Look::Full => {}
+            Look::Full(front) => self.front = front,
             Look::End => {
                 self.resume = None;
                 self.postponed.retain(&seen);
@@ -219,12 +226,27 @@ impl Repair {
                 let from = self.resume.filter(|resume| *resume > end).unwrap_or(end);
                 self.resume = match self.look(Some(from), outlook, &mut seen)? {
                     Look::More(end) => Some(end),
-                    Look::Full => Some(from),
+                    Look::Full(front) => {
+                        self.front = front;
+                        Some(from)
+                    }
                     Look::End => None,
                 };
             }
         }
         Ok(())
+    }
+
+    /// Fills the room of a repair that has ended. The queue's start is left to the next round: a look
+    /// there passes the remains of every entry that is done.
+    fn go_on(&mut self, outlook: &Outlook) -> Result<(), Refusal> {
+        if let Some(front) = self.front
+            && let Look::Full(front) = self.look(Some(front), outlook, &mut BTreeSet::new())?
+        {
+            self.front = front;
+            return Ok(());
+        }
+        self.begin(outlook)
     }
 
     /// Begins repairs of a part of the queue.
@@ -243,9 +265,9 @@ impl Repair {
                 read::repairs(&*view, after, limit).map_err(failed)?
             };
             let Some(last) = page.last().map(|queued| queued.key) else { return Ok(Look::End) };
-            after = Some(last);
             looked_at += page.len();
             for queued in page {
+                let before = after.replace(queued.key);
                 let place = Place::of(&queued.repair);
                 seen.insert(place);
                 if self.active.contains_key(&place)
@@ -256,7 +278,7 @@ impl Repair {
                 // Entries of less risk may wait in line for long, and must not keep this one out.
                 let ahead = self.active.values().filter(|it| it.0 <= queued.key.survivable);
                 if ahead.count() >= at_once {
-                    return Ok(Look::Full);
+                    return Ok(Look::Full(before));
                 }
                 self.start(queued, outlook);
             }

@@ -1,4 +1,7 @@
-use super::*;
+use super::{
+    super::shares::{DRAWS, Shares},
+    *,
+};
 use model::{
     Administrative, ClusterId, NodeId, Partition, PartitionId, PartitionTable, Volume, WriteId,
 };
@@ -44,6 +47,25 @@ fn the_volume_of_a_damaged_chunk_takes_it_again_where_there_is_no_other() {
     assert_eq!(choose(&map, method, &row, &[1], 7), [(1, VolumeId(2))]);
     let both = choose(&map, method, &row, &[1, 2], 7);
     assert_eq!(both, [(1, VolumeId(2)), (2, VolumeId(3))], "none takes the other's place");
+}
+
+#[test]
+fn bytes_are_shared_by_weight_although_few_chunks_have_most() {
+    let mut map = map(&[(1, 0), (2, 0), (3, 0), (4, 0), (5, 0)]);
+    map.volumes[4].capacity *= 2;
+    let (shares, mut given) = (Shares::default(), BTreeMap::<_, u64>::new());
+    for number in 0..1000 {
+        let draw = |at| {
+            choose(&map, Method::Copies { copies: 1 }, &row(vec![None]), &[0], number * DRAWS + at)
+                [0]
+        };
+        let bytes = if number % 10 == 0 { 1000 } else { 1 };
+        let (_, volume) = shares.least(&map, &Vec::from_iter((0..DRAWS).map(draw))).unwrap();
+        shares.give(volume, bytes);
+        *given.entry(volume.0).or_default() += bytes;
+    }
+    *given.get_mut(&5).unwrap() /= 2;
+    assert!(given.values().all(|bytes| bytes.abs_diff(100_900 / 6) < 2500), "{given:?}");
 }
 
 #[test]
