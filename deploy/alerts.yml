@@ -11,6 +11,11 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations: {summary: "Objects of {{ $labels.policy }} lack chunks: see `cairn cluster health`"}
+      - alert: CairnNotCounted
+        expr: cairn_proof_age_seconds{kind="census"} != cairn_proof_age_seconds{kind="census"} # NaN
+        for: 1h
+        labels: {severity: warning}
+        annotations: {summary: "A partition has no count, so the safety of its objects is unknown: see `cairn cluster health`"}
       - alert: CairnProofTooOld
         expr: max by (kind) (cairn_proof_age_seconds) > 2 * max by (kind) (cairn_worker_period_seconds)
         for: 10m

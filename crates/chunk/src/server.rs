@@ -153,6 +153,11 @@ impl ChunkServer {
         move || time.correct(now() * 1000)
     }
 
+    /// The address that it registers its volumes with.
+    pub fn address(&self) -> &str {
+        &self.address
+    }
+
     /// The volumes that are served.
     pub fn volumes(&self) -> &Arc<Volumes> {
         &self.volumes

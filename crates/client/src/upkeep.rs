@@ -78,14 +78,21 @@ impl Cluster {
     /// Sets out a volume that no chunk table names. Once it is pulled, the cluster removes it.
     ///
     /// # Errors
-    /// A conflict if it has chunks in use, or if the policies need it.
+    /// A conflict if it has chunks in use, if the policies need it, or while objects are lost.
     pub async fn remove_volume(&self, id: VolumeId) -> Result<(), Error> {
-        let plan = self.count_to_the_end().await?.drain_plan(&[id]);
+        let survey = self.count_to_the_end().await?;
+        let plan = survey.drain_plan(&[id]);
         if plan.load.chunks > 0 {
             return Err(conflict(format!(
                 "volume {id} has {} in use: `cairn volume drain {id}` moves them away; if its disk is \
                  dead, `cairn volume rebuild {id}` rebuilds them",
                 words::count(plan.load.chunks, "chunk")
+            )));
+        }
+        if !survey.can_spare(id) {
+            return Err(conflict(format!(
+                "volume {id} stays: it may have the last copies of objects that cannot be read. \
+                 `cairn cluster health --lost` lists them; bring their volumes back, or delete them"
             )));
         }
         match plan.obstacle {

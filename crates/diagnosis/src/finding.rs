@@ -143,7 +143,7 @@ impl Survey {
         let (volume, chunks) = (|| VolumeName::from(it), self.load(it.id).chunks);
         let out = it.administrative == Administrative::Out;
         let leaves = out || it.administrative == Administrative::Draining;
-        if leaves && chunks == 0 && self.is_exact() {
+        if leaves && self.can_spare(it.id) && self.is_exact() {
             found.push(Finding::VolumeEmpty { volume: volume(), out });
         } else if it.liveness == Liveness::Down && !it.is_paused(self.time) {
             let (since, why) = (it.standing.down_since, it.trouble.clone());

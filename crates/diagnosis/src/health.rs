@@ -125,6 +125,13 @@ impl Health {
         !matches!(self.verdict, Verdict::Unknown { .. } | Verdict::Lost { .. })
     }
 
+    /// The rows that hold for the whole cluster. While a partition has no count, these are only those
+    /// that lack chunks: the missing count can make them no better.
+    pub fn proved(&self) -> impl Iterator<Item = &PolicyHealth> {
+        let is_partial = matches!(self.verdict, Verdict::Unknown { uncounted: 1.. });
+        self.policies.iter().filter(move |row| !is_partial || row.now.losses < row.at_best)
+    }
+
     /// Whether every object survives so many more lost volumes, or as many as its policy ever does.
     pub fn tolerates(&self, losses: u32) -> bool {
         self.holds(losses, self.policies.iter().map(|row| row.now.losses))

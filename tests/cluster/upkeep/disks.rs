@@ -195,3 +195,30 @@ fn an_older_copy_of_a_volume_counts_only_once_it_is_compared() {
     settle(&scene, &cluster.store, &volumes);
     assert_eq!(chunk_files(&volumes[0]).len(), 15);
 }
+
+#[test]
+fn a_disk_moves_to_another_machine_with_its_chunks() {
+    let scene = Scene::new();
+    let mut cluster = cluster(&scene, "", 1, &[1, 1, 1]);
+    put(&scene, &cluster.store, "THREECOPIES", 0..10);
+    let mut volumes = cluster.all_volumes();
+    let (id, moved) = (numbered(&volumes[0]), scene.path("moved"));
+    cluster.kill(Role::Chunk(0));
+    std::fs::rename(std::mem::replace(&mut volumes[0], moved.clone()), &moved).unwrap();
+    let files = chunk_files(&moved);
+    let line = format!(
+        "chunk --listen 127.0.0.1:0 --meta {} --secret {} --data {} --volume {}=other.a",
+        cluster.address(Role::Meta(0)),
+        scene.path("secret").display(),
+        scene.path("other").display(),
+        moved.display()
+    );
+    let mut other = scene.daemon("other", &line.split(' ').map(Into::into).collect::<Vec<_>>());
+    other.ready();
+    health_when(&cluster.store, "the new host", |it| it["domains"].to_string().contains("other"));
+    settle(&scene, &cluster.store, &volumes);
+    assert!(numbered(&moved) == id && chunk_files(&moved) == files);
+    cluster.kill(Role::Chunk(1));
+    cluster.kill(Role::Chunk(2));
+    check(&scene, &cluster.store, 0..10);
+}

@@ -1,8 +1,19 @@
 //! Chunks without an owner go to the trash and then away; no other chunk does.
 
 use super::*;
-use crate::harness::{Load, free_addresses};
+use crate::harness::{Drive, Format, Load, free_addresses};
 use std::{io::Write, net::TcpStream, time::Instant};
+
+/// Links a chunk's file under old names that no metadata have.
+fn add_strays(file: &Path, count: u16) {
+    let name: client::ChunkName = file.file_name().unwrap().to_str().unwrap().parse().unwrap();
+    for number in 0..count {
+        let mut stray = client::ChunkName { write: client::WriteId::new(1, 0), ..name };
+        stray.blob.0[4..6].copy_from_slice(&number.to_be_bytes());
+        stray.blob.0[6] ^= 1;
+        std::fs::hard_link(file, file.with_file_name(stray.to_string())).unwrap();
+    }
+}
 
 #[test]
 fn the_chunks_of_killed_writers_and_gateways_go_while_others_write() {
@@ -66,13 +77,8 @@ fn much_garbage_waits_for_the_operator_and_a_crash_costs_no_named_chunk() {
     let (volume, id) = (&volumes[0], numbered(&volumes[0]));
     cluster.kill(Role::Chunk(0));
     let file = chunk_files(volume).remove(0);
-    let name: client::ChunkName = file.file_name().unwrap().to_str().unwrap().parse().unwrap();
-    for number in 0..1500u16 {
-        let mut stray = client::ChunkName { write: client::WriteId::new(1, 0), ..name };
-        stray.blob.0[4..6].copy_from_slice(&number.to_be_bytes());
-        stray.blob.0[6] ^= 1;
-        std::fs::hard_link(&file, file.with_file_name(stray.to_string())).unwrap();
-    }
+    add_strays(&file, 1500);
+    add_strays(&chunk_files(&volumes[2])[0], 10);
     std::fs::remove_file(chunk_files(&volumes[1]).remove(0)).unwrap();
     // The indexes are built anew while the first pass begins.
     cluster.restart(&[Role::Chunk(0)]);
@@ -83,9 +89,10 @@ fn much_garbage_waits_for_the_operator_and_a_crash_costs_no_named_chunk() {
     // Further passes neither take more nor purge.
     let (files, trash) = (chunk_files(volume).len(), trash_of(volume));
     for _ in 0..4 {
-        run(store, "worker run comparison --wait 50s").ok();
+        compare(store);
     }
     assert!(files >= 505 && chunk_files(volume).len() == files && trash_of(volume) == trash);
+    assert_eq!(chunk_files(&volumes[2]).len() + trash_of(&volumes[2]), 15, "nor on another volume");
     let listed = run(store, &format!("garbage list {id} --json")).lines();
     assert!(
         listed.len() >= 500 && listed.iter().all(|it| it["bytes"].as_u64() > Some(30_000)),
@@ -95,4 +102,77 @@ fn much_garbage_waits_for_the_operator_and_a_crash_costs_no_named_chunk() {
     settle(&scene, store, &volumes);
     health_when(store, "the brake is free", |health| !finds(health, "garbage_held"));
     check(&scene, store, 0..5);
+}
+
+#[test]
+fn a_named_chunk_in_the_trash_is_read_and_put_back_and_stops_purging() {
+    let scene = Scene::new();
+    let mut cluster =
+        cluster(&scene, "upload_limit = \"2s\"\ndefault_policy = \"SINGLE\"", 1, &[1]);
+    put(&scene, &cluster.store, "SINGLE", 0..1);
+    let volume = &cluster.all_volumes()[0];
+    let file = chunk_files(volume).remove(0);
+
+    cluster.kill(Role::Chunk(0));
+    add_strays(&file, 1);
+    cluster.restart(&[Role::Chunk(0)]);
+    eventually("the stray is in the trash", PATIENCE, || {
+        compare(&cluster.store);
+        (trash_of(volume) == 1).then_some(())
+    });
+
+    cluster.kill(Role::Chunk(0));
+    std::fs::rename(&file, volume.join("trash").join(file.file_name().unwrap())).unwrap();
+    cluster.restart(&[Role::Chunk(0)]);
+    let store = &cluster.store;
+    store.wait_until_healthy();
+    check(&scene, store, 0..1);
+    run(store, "worker set comparison --period 1s").ok();
+    health_when(store, "the alarm", |health| finds(health, "named_in_trash"));
+    compare(store);
+    compare(store);
+    assert!(file.exists() && trash_of(volume) == 1);
+    run(store, &format!("garbage allow {}", numbered(volume))).ok();
+    eventually("the stray is purged", PATIENCE, || (trash_of(volume) == 0).then_some(()));
+    check(&scene, store, 0..1);
+}
+
+#[test]
+fn a_comparison_right_after_a_power_cut_takes_no_committed_chunk() {
+    let scene = Scene::new();
+    let Some(drive) = Drive::new(&scene, Format::Ext4) else { return };
+    let config = format!(
+        "{CONFIG}reserve = \"16MiB\"\nupload_limit = \"2s\"\ndefault_policy = \"SINGLE\"\n"
+    );
+    let mut cluster = Cluster::start_in(&scene, drive.path(), &config, 1, &[1]);
+    run(&cluster.store, "worker set comparison --period 1s").ok();
+    put(&scene, &cluster.store, "SINGLE", 0..20);
+    cluster.kill_all_after(|| drive.cut());
+    drive.restore().unwrap();
+    // A stray shows when the comparison has judged the volume.
+    let volumes = cluster.all_volumes();
+    let committed = chunk_files(&volumes[0]);
+    add_strays(&committed[0], 1);
+    cluster.restart(&cluster.roles());
+    settle(&scene, &cluster.store, &volumes);
+    assert!(committed.len() == 20 && committed.iter().all(|file| file.exists()));
+    check(&scene, &cluster.store, 0..20);
+}
+
+#[test]
+fn a_volume_whose_index_is_half_built_is_left_out_of_the_comparison() {
+    let scene = Scene::new();
+    let mut cluster = cluster(&scene, "default_policy = \"SINGLE\"", 1, &[1]);
+    put(&scene, &cluster.store, "SINGLE", 0..20);
+    let volume = &cluster.all_volumes()[0];
+    cluster.kill(Role::Chunk(0));
+    // The new index ends at a directory that cannot be listed.
+    let directories = (0x80..=0xff).map(|number| volume.join(format!("chunks/{number:02x}")));
+    let blocked = { directories }.find(|it| std::fs::remove_dir(it).is_ok()).unwrap();
+    std::fs::write(&blocked, "").unwrap();
+    cluster.restart(&[Role::Chunk(0)]);
+    cluster.store.wait_until_healthy();
+    run(&cluster.store, "worker run comparison --wait 50s").refused_with_notes(1, &["left out"]);
+    assert!(trash_of(volume) == 0 && cluster.store.status()["repairs_queued"] == 0);
+    check(&scene, &cluster.store, 0..20);
 }

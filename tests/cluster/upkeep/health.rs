@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::harness::get;
-use std::os::unix::fs::FileExt;
 
 #[test]
 fn health_follows_the_loss_and_the_return_of_hosts() {
@@ -82,6 +81,8 @@ fn a_new_leader_counts_anew_and_a_paused_host_is_not_repaired() {
         finds(&health, "host_paused") && cluster.store.status()["repairs_queued"] == 0,
         "{health}"
     );
+    let skipped = format!("left out volume {}", numbered(&cluster.all_volumes()[0]));
+    run(&cluster.store, "worker run comparison --wait 50s").refused_with_notes(1, &[&skipped]);
     run(&cluster.store, "host resume host0").ok();
     settle(&scene, &cluster.store, &cluster.all_volumes()[1..]);
 }
@@ -103,14 +104,7 @@ fn chunks_that_rot_or_vanish_unread_are_mended_by_the_scrub() {
     // Three chunks of each object: one more than it survives at once.
     for position in 0..3 {
         let files: Vec<_> = (0..20).map(|object| file(object, position).unwrap()).collect();
-        for path in &files[1..] {
-            std::fs::File::options()
-                .write(true)
-                .open(path)
-                .unwrap()
-                .write_all_at(b"rot!", 5000)
-                .unwrap();
-        }
+        files[1..].iter().for_each(|file| rot(file));
         std::fs::remove_file(&files[0]).unwrap();
         for (object, old) in (0..).zip(&files) {
             eventually("the chunk is made anew", PATIENCE, || {
@@ -122,6 +116,30 @@ fn chunks_that_rot_or_vanish_unread_are_mended_by_the_scrub() {
     settle(&scene, store, &volumes);
     run(store, "worker run scrub --wait 50s").ok();
     assert!(!text(store, "object explain c 0").contains("not yet"));
+}
+
+#[test]
+fn an_object_beyond_repair_is_counted_as_lost_and_keeps_its_last_chunks() {
+    let scene = Scene::new();
+    let mut cluster = cluster(&scene, "upload_limit = \"2s\"", 1, &[6]);
+    put(&scene, &cluster.store, "EC42", 0..1);
+    let volumes = cluster.all_volumes();
+    let files: Vec<_> = volumes.iter().flat_map(|it| chunk_files(it)).collect();
+    put(&scene, &cluster.store, "EC42", 1..5);
+    cluster.kill(Role::Chunk(0));
+    files[..3].iter().for_each(|file| std::fs::remove_file(file).unwrap());
+    cluster.restart(&[Role::Chunk(0)]);
+    let store = &cluster.store;
+    store.wait_until_healthy();
+    run(store, "worker set comparison --period 1s").ok();
+    assert_eq!(verdict(store, "lost")["verdict"]["metachunks"], 1);
+    let lost: Value = serde_json::from_str(&text(store, "cluster health --lost --json")).unwrap();
+    assert_eq!(lost["object"], "0");
+    compare(store);
+    assert!(files[3..].iter().all(|file| file.exists()));
+    run(store, "object delete c 0").ok();
+    settle(&scene, store, &volumes);
+    check(&scene, store, 1..5);
 }
 
 #[test]
@@ -138,7 +156,7 @@ fn workers_are_listed_and_refuse_settings_that_they_would_ignore() {
     put(&scene, store, "THREECOPIES", 0..2);
     assert!(text(store, "worker set deletions --pause 1h").contains("paused for"));
     run(store, "object delete c 0").ok();
-    run(store, "worker run comparison --wait 50s").ok();
+    compare(store);
     assert!(finds(&verdict(store, "whole"), "worker_paused"));
     assert_ne!(store.status()["deletions_queued"], 0);
     run(store, "worker set deletions --resume").ok();

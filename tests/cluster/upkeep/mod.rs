@@ -4,7 +4,9 @@ mod disks;
 mod garbage;
 mod health;
 mod moves;
+mod packs;
 mod risk;
+mod steps;
 
 use crate::harness::{
     Answer, Cluster, Role, Scene, Store, chunk_files, content, eventually, leader_of, names,
@@ -15,6 +17,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::Value;
 use std::{
     ops::Range,
+    os::unix::fs::FileExt,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -115,6 +118,19 @@ fn leader(scene: &Scene, cluster: &Cluster) -> Role {
     Role::Meta(
         cluster.meta_at(&eventually("a leader", PATIENCE, || leader_of(scene, &client, "c"))),
     )
+}
+
+/// Changes bytes of a chunk behind its server's back.
+fn rot(file: &Path) {
+    std::fs::File::options().write(true).open(file).unwrap().write_all_at(b"rot!", 5000).unwrap();
+}
+
+/// Waits for a comparison that leaves out no volume.
+#[track_caller]
+fn compare(store: &Store) {
+    eventually("all volumes are compared", PATIENCE, || {
+        (run(store, "worker run comparison --wait 50s").code == Some(0)).then_some(())
+    });
 }
 
 fn trash_of(volume: &Path) -> usize {

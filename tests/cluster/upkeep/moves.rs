@@ -1,7 +1,8 @@
 //! Drains and rebalances, beside writers, links and crashes.
 
 use super::*;
-use crate::harness::Load;
+use crate::harness::{Load, Mount};
+use std::io::Write;
 
 #[test]
 fn a_drain_survives_the_deaths_of_leader_source_and_target() {
@@ -94,7 +95,70 @@ fn a_moved_chunk_whose_copy_is_lost_is_not_deleted() {
     health_when(&cluster.store, "repair gives up", |health| {
         health["advice"].to_string().contains("too few chunks")
     });
+    run(&cluster.store, &format!("volume remove {id}")).refused_with_notes(6, &["last copies"]);
     run(&cluster.store, "worker set deletions --resume").ok();
     verdict(&cluster.store, "whole");
     check(&scene, &cluster.store, 0..1);
+}
+
+#[test]
+fn a_moved_chunk_whose_copy_is_damaged_is_not_deleted() {
+    let scene = Scene::new();
+    let cluster = cluster(&scene, "default_policy = \"SINGLE\"", 1, &[2]);
+    let (store, mut volumes) = (&cluster.store, cluster.all_volumes());
+    put(&scene, store, "SINGLE", 0..1);
+    volumes.sort_by_key(|volume| chunk_files(volume).is_empty());
+    run(store, "worker set deletions --pause 1h").ok();
+    run(store, &format!("volume drain {} --wait 50s", numbered(&volumes[0]))).ok();
+    rot(&chunk_files(&volumes[1])[0]);
+    run(store, "worker set deletions --resume").ok();
+    settle(&scene, store, &volumes);
+    check(&scene, store, 0..1);
+}
+
+#[test]
+fn an_upload_that_began_before_its_volume_was_drained_and_removed_becomes_whole() {
+    let scene = Scene::new();
+    let cluster = cluster(&scene, "", 1, &[7]);
+    let (store, mut volumes) = (&cluster.store, cluster.all_volumes());
+    run(store, "policy set SMALL ec/algo=rs_vand,k=4,m=2 --chunk-blocks 2 --default").ok();
+    let (bytes, mut writer) =
+        (content(1, 8 << 20), store.spawn(&["object", "put", "c", "late", "-"]));
+    writer.stdin.as_mut().unwrap().write_all(&bytes).unwrap();
+    let leaving = eventually("the upload has chunks", PATIENCE, || {
+        volumes.iter().position(|volume| !chunk_files(volume).is_empty())
+    });
+    let id = numbered(&volumes.remove(leaving));
+    run(store, &format!("volume drain {id} --wait 50s")).ok();
+    run(store, &format!("volume remove {id}")).ok();
+    drop(writer.stdin.take());
+    Answer::finish(writer).ok();
+    let client = store.client(PATIENCE);
+    eventually("no row names the volume", PATIENCE, || {
+        let survey = scene.run(client.cluster().count(PATIENCE)).ok()?;
+        (survey.is_exact() && survey.load(id).chunks == 0).then_some(())
+    });
+    settle(&scene, store, &volumes);
+    assert!(run(store, "object get c late -").ok().out == bytes);
+}
+
+#[test]
+fn the_room_for_repairs_is_refused_to_uploads_and_open_to_moves() {
+    let scene = Scene::new();
+    let Some(disk) = Mount::new(&scene, "disk", 600) else { return };
+    let config =
+        format!("{CONFIG}reserve = \"16MiB\"\nrepair_room = 50\ndefault_policy = \"SINGLE\"\n");
+    let cluster = Cluster::start_in(&scene, disk.path(), &config, 1, &[2]);
+    let (store, volumes) = (&cluster.store, cluster.all_volumes());
+    put(&scene, store, "SINGLE", 0..20);
+    let ballast = std::fs::File::create(disk.path().join("ballast")).unwrap();
+    rustix::fs::fallocate(ballast, rustix::fs::FallocateFlags::empty(), 0, 300 << 20).unwrap();
+    eventually("the store is full", PATIENCE, || {
+        text(store, "cluster status").contains("the store is full").then_some(())
+    });
+    let file = scene.file("more", &bytes_of(20));
+    run(store, &format!("object put c 20 {}", file.display())).refused_with_notes(1, &["full"]);
+    run(store, &format!("volume drain {} --wait 50s", numbered(&volumes[0]))).ok();
+    assert_eq!(chunk_files(&volumes[1]).len(), 20);
+    check(&scene, store, 0..20);
 }

@@ -53,3 +53,21 @@ fn after_three_of_twelve_volumes_the_weakest_are_repaired_first() {
     assert!(medians[0] < medians[1] && medians[1] < medians[2], "{medians:?}");
     settle(&scene, &cluster.store, &volumes[3..]);
 }
+
+#[test]
+fn a_low_rate_does_not_hold_up_metachunks_that_survive_nothing() {
+    let scene = Scene::new();
+    let mut cluster =
+        cluster(&scene, "volume_grace = \"1s\"\nrepairs_at_once = 1", 1, &[1, 1, 4, 4, 2]);
+    put(&scene, &cluster.store, "EC42", 0..60);
+    run(&cluster.store, "worker set repair --rate 1").ok();
+    cluster.kill(Role::Chunk(0));
+    eventually("repairs wait for their rate", PATIENCE, || {
+        (cluster.store.status()["repairs_queued"].as_u64() > Some(5)).then_some(())
+    });
+    cluster.kill(Role::Chunk(1));
+    cluster.wait_until_down(2);
+    health_when(&cluster.store, "the weakest are repaired", |health| {
+        health["exact"] == true && health["verdict"]["survives"] == 1
+    });
+}

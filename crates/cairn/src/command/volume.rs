@@ -25,7 +25,8 @@ pub async fn run(command: VolumeCommand, output: Output) -> anyhow::Result<Exit>
             let survey = last_count(&client).await;
             for shown in shown(&client, &map, volume).await {
                 let load = survey.as_ref().map(|survey| survey.load(shown.volume.id));
-                output.show(&Counted { shown, load }, text)?;
+                let is_spare = survey.as_ref().is_some_and(|it| it.can_spare(shown.volume.id));
+                output.show(&Counted { shown, load, is_spare }, text)?;
             }
         }
         VolumeAction::Lock { volumes } => {
@@ -91,6 +92,8 @@ struct Counted<'a> {
     shown: Shown<'a>,
     /// Null without a count.
     load: Option<Load>,
+    #[serde(skip)]
+    is_spare: bool,
 }
 
 /// Volumes with their rebuilds. Only operators may ask for these, and all may list volumes.
@@ -203,9 +206,9 @@ fn table(volumes: &[Shown<'_>]) -> String {
 }
 
 /// The lines that a volume has only at times.
-fn details(volume: &Volume, load: Option<Load>) -> String {
+fn details(volume: &Volume, load: Option<Load>, is_spare: bool) -> String {
     let chunks = load.map(|Load { chunks, bytes }| match (volume.administrative, chunks) {
-        (Administrative::Draining, 0) => "none left: it may be removed".to_owned(),
+        (Administrative::Draining, _) if is_spare => "none left: it may be removed".to_owned(),
         (Administrative::Draining, _) => format!("{chunks} left, {}", size::human(bytes)),
         _ => format!("{chunks} in use, {}", size::human(bytes)),
     });
@@ -219,7 +222,7 @@ fn details(volume: &Volume, load: Option<Load>) -> String {
     lines.filter_map(|(label, text)| Some(format!("{label:<10}{}\n", printable(&text?)))).collect()
 }
 
-fn text(Counted { shown: Shown { volume, rebuild }, load }: &Counted<'_>) -> String {
+fn text(Counted { shown: Shown { volume, rebuild }, load, is_spare }: &Counted<'_>) -> String {
     let rebuild = rebuild.as_ref().map(|r| format!("rebuild   {}\n", progress(r)));
     format!(
         "volume    {}\nstate     {}\nscore     {}\nfree      {} ({})\ncapacity  {} ({})\n\
@@ -234,6 +237,6 @@ fn text(Counted { shown: Shown { volume, rebuild }, load }: &Counted<'_>) -> Str
         volume.location,
         volume.address,
         volume.identity,
-        details(volume, *load) + &rebuild.unwrap_or_default(),
+        details(volume, *load, *is_spare) + &rebuild.unwrap_or_default(),
     ) + &volume.trouble.as_ref().map_or(String::new(), |why| format!("trouble   {why}\n"))
 }

@@ -19,13 +19,28 @@ pub async fn run(command: WorkerCommand, output: Output) -> anyhow::Result<Exit>
             return Err(usage!("a pass of the moves is a rebalance: run `cairn rebalance`"));
         }
         WorkerAction::Run { worker, wait } => {
-            (pass(&cluster, worker, wait, output).await?, Some(worker))
+            let survey = pass(&cluster, worker, wait, output).await?;
+            if wait.is_some() && worker == Worker::Comparison {
+                check_complete(&survey)?;
+            }
+            (survey, Some(worker))
         }
     };
     let mut workers = survey.worker_health();
     workers.retain(|it| only.is_none_or(|only| it.worker == only));
     output.list(&workers, |workers| table(workers, survey.time))?;
     Ok(Exit::Ok)
+}
+
+fn check_complete(survey: &Survey) -> anyhow::Result<()> {
+    let skipped = survey.worker(Worker::Comparison).volumes;
+    let numbers: Vec<_> = skipped.iter().map(ToString::to_string).collect();
+    anyhow::ensure!(
+        skipped.is_empty(),
+        "the comparison left out volume {}: run it again when all are up and have built their indexes",
+        numbers.join(", ")
+    );
+    Ok(())
 }
 
 async fn set(cluster: &Cluster, settings: &WorkerSettings) -> anyhow::Result<Survey> {

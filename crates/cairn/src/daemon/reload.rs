@@ -4,7 +4,7 @@ use super::{meta::LOOK_EVERY, volumes};
 use crate::{config::Volume, failure::chain};
 use anyhow::Context;
 use chunk::{ChunkServer, Directory};
-use model::{Administrative, ClusterMap};
+use model::{Administrative, ClusterMap, Liveness};
 use std::collections::BTreeSet;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -33,7 +33,7 @@ impl Reload {
         // A start cannot know whether the cluster has given up the volume that was at an empty path.
         while !server.volumes().left_out().is_empty() {
             if let Ok(map) = directory.map().await {
-                let given_up = given_up(&map);
+                let given_up = given_up(server, &map);
                 if !given_up.is_empty() {
                     tell(reload(server, started_with, &given_up).await);
                 }
@@ -42,17 +42,21 @@ impl Reload {
             tokio::time::sleep(LOOK_EVERY).await;
         }
         while self.signal.recv().await.is_some() {
-            let given_up = directory.map().await.map(|map| given_up(&map)).unwrap_or_default();
+            let given_up =
+                directory.map().await.map(|map| given_up(server, &map)).unwrap_or_default();
             tell(async { reload(server, &(self.settings)()?, &given_up).await }.await);
         }
         std::future::pending().await
     }
 }
 
-/// The identities of the volumes that are out.
-fn given_up(map: &ClusterMap) -> BTreeSet<String> {
-    let out = map.volumes.iter().filter(|volume| volume.administrative == Administrative::Out);
-    out.map(|volume| volume.identity.clone()).collect()
+/// The identities of the volumes that are out, or that another server has now.
+fn given_up(server: &ChunkServer, map: &ClusterMap) -> BTreeSet<String> {
+    let is_gone = |volume: &&model::Volume| {
+        volume.administrative == Administrative::Out
+            || volume.liveness == Liveness::Up && volume.address != server.address()
+    };
+    map.volumes.iter().filter(is_gone).map(|volume| volume.identity.clone()).collect()
 }
 
 /// Answers how many volumes are served.

@@ -95,7 +95,21 @@ fn a_partition_without_a_count_proves_nothing() {
     assert!(survey.health().is_readable() && !survey.health().tolerates_without("host1", 0));
     survey.partitions.pop_first();
     assert!(!survey.health().is_readable());
+    assert_eq!(survey.health().proved().count(), 0);
     assert_eq!(survey.drain_plan(&[VolumeId(1)]).obstacle, Some(Obstacle::Uncounted));
+}
+
+#[test]
+fn missing_chunks_are_proved_by_one_partition() {
+    let mut survey = survey(&with_down(1), &with_down(1));
+    survey.partitions.pop_first();
+    assert_eq!(survey.health().proved().map(|row| row.now.losses).collect::<Vec<_>>(), [1]);
+}
+
+#[test]
+fn an_empty_volume_is_kept_while_a_metachunk_is_lost() {
+    let can_spare = |down| survey(&with_down(down), &with_down(down)).can_spare(VolumeId(9));
+    assert!(can_spare(0b11) && !can_spare(0b111));
 }
 
 #[test]

@@ -81,6 +81,13 @@ pub(super) struct Confirmed {
     pub(super) unknown: BTreeSet<Chunk>,
 }
 
+impl Confirmed {
+    /// Whether a chunk is lost, or could not be verified.
+    pub(super) fn has(&self, chunk: &Chunk) -> bool {
+        self.lost.contains(chunk) || self.unknown.contains(chunk)
+    }
+}
+
 impl Lead {
     /// Has chunks verified that rows name, and queues those that are missing or damaged.
     pub(super) async fn confirm_damage(&self, chunks: &[Chunk]) -> Result<Confirmed, Error> {

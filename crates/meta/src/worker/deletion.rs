@@ -99,7 +99,9 @@ impl Work for Deletions {
 /// Deletes the chunks of some entries, and postpones those that are left beyond `upto`.
 async fn work_off(lead: &Lead, due: Vec<DueDeletion>, upto: u64) -> Result<(), Error> {
     let node = &lead.node;
-    let mut left = last_copies(lead, &due)?;
+    // One map for both steps: no chunk is deleted unchecked because its volume came back between them.
+    let map = node.0.registry.logged()?;
+    let mut left = last_copies(lead, &map, &due).await?;
     let mut by_volume: BTreeMap<VolumeId, Vec<ChunkName>> = BTreeMap::new();
     for (volume, chunk) in due.iter().flat_map(|it| &it.chunks).filter(|it| !left.contains_key(it))
     {
@@ -109,8 +111,8 @@ async fn work_off(lead: &Lead, due: Vec<DueDeletion>, upto: u64) -> Result<(), E
     let mut volumes: JoinSet<Left> = by_volume
         .into_iter()
         .map(|(volume, chunks)| {
-            let node = node.clone();
-            async move { delete(&node, volume, &chunks).await }
+            let (node, map) = (node.clone(), map.clone());
+            async move { delete(&node, &map, volume, &chunks).await }
         })
         .collect();
     while let Some(ended) = volumes.join_next().await {
@@ -119,7 +121,7 @@ async fn work_off(lead: &Lead, due: Vec<DueDeletion>, upto: u64) -> Result<(), E
     for ((volume, chunk), reason) in &left {
         tracing::debug!(%volume, %chunk, reason, "a chunk is left to delete");
     }
-    let (map, now) = (node.0.registry.logged()?, node.time());
+    let now = node.time();
     // A full store takes entries early, and needs the room of a volume as soon as that is back.
     let is_early = upto > lead.log_time();
     let wait = |volume: &VolumeId| if is_early { RETRY } else { patience(&map, *volume, now) };
@@ -141,25 +143,45 @@ async fn work_off(lead: &Lead, due: Vec<DueDeletion>, upto: u64) -> Result<(), E
     Ok(())
 }
 
-/// The chunks that were replaced, and whose replacements are lost or silent now. Repair may need them.
-fn last_copies(lead: &Lead, due: &[DueDeletion]) -> Result<Left, Error> {
-    let (view, map) = (lead.partition.local(), lead.node.0.registry.map()?);
-    let is_up = |id| map.volume(id).is_some_and(|it| it.liveness == Liveness::Up);
-    let mut left = Left::new();
-    for chunks in due.iter().flat_map(|it| it.chunks.chunk_by(|a, b| a.1.blob == b.1.blob)) {
-        if read::blob_owner(&*view, &chunks[0].1.blob).map_err(failed)?.is_none() {
-            continue;
-        }
-        for &(volume, chunk) in chunks.iter().filter(|(volume, _)| is_up(*volume)) {
-            match read::judge_queued(&*view, chunk, volume).map_err(failed)? {
-                Verdict::LastCopy => lead.node.0.repairs.spares.add(chunk, volume),
-                Verdict::Replaced(_, on) if !is_up(on) => {}
-                _ => continue,
-            }
-            left.insert((volume, chunk), "it may be the last copy".to_owned());
+/// The chunks that were replaced, and whose replacements are not verified now. Repair may need them.
+async fn last_copies(lead: &Lead, map: &ClusterMap, due: &[DueDeletion]) -> Result<Left, Error> {
+    let (heard, spares) = (lead.node.0.registry.map()?, &lead.node.0.repairs.spares);
+    let (mut kept, mut replaced) = (Vec::new(), Vec::new());
+    for (old, verdict) in verdicts(&*lead.partition.local(), map, due).map_err(failed)? {
+        match verdict {
+            Verdict::LastCopy => kept.push(old),
+            Verdict::Replaced(by, on) if is_up(&heard, on) => replaced.push((old, (by, on))),
+            Verdict::Replaced(..) => kept.push(old),
+            _ => {}
         }
     }
-    Ok(left)
+    let replacements: Vec<_> = replaced.iter().map(|(_, by)| *by).collect();
+    let doubts = lead.confirm_damage(&replacements).await?;
+    kept.extend(replaced.into_iter().filter(|(_, by)| doubts.has(by)).map(|(old, _)| old));
+    kept.iter().for_each(|(volume, chunk)| spares.add(*chunk, *volume));
+    Ok(kept.into_iter().map(|old| (old, "it may be the last copy".to_owned())).collect())
+}
+
+/// Judges the chunks that could be deleted now, and whose blobs still exist.
+fn verdicts(
+    view: &dyn store::Read,
+    map: &ClusterMap,
+    due: &[DueDeletion],
+) -> Result<BTreeMap<(VolumeId, ChunkName), Verdict>, state::Failure> {
+    let mut verdicts = BTreeMap::new();
+    for chunks in due.iter().flat_map(|it| it.chunks.chunk_by(|a, b| a.1.blob == b.1.blob)) {
+        if read::blob_owner(view, &chunks[0].1.blob)?.is_none() {
+            continue;
+        }
+        for &(volume, chunk) in chunks.iter().filter(|(volume, _)| is_up(map, *volume)) {
+            verdicts.insert((volume, chunk), read::judge_queued(view, chunk, volume)?);
+        }
+    }
+    Ok(verdicts)
+}
+
+fn is_up(map: &ClusterMap, volume: VolumeId) -> bool {
+    map.volume(volume).is_some_and(|it| it.liveness == Liveness::Up)
 }
 
 /// The wait before the next try on a volume: as long as it has been down. Every repaired chunk leaves
@@ -170,10 +192,10 @@ fn patience(map: &ClusterMap, volume: VolumeId, now: u64) -> Duration {
 }
 
 /// Deletes chunks of one volume; gives those that are left.
-async fn delete(node: &Node, volume: VolumeId, chunks: &[ChunkName]) -> Left {
+async fn delete(node: &Node, map: &ClusterMap, volume: VolumeId, chunks: &[ChunkName]) -> Left {
     let mut left = Left::new();
     for chunks in chunks.chunks(REQUEST_CHUNKS) {
-        match delete_some(node, volume, chunks).await {
+        match delete_some(node, map, volume, chunks).await {
             Ok(failures) => {
                 left.extend(failures.into_iter().map(|(chunk, why)| ((volume, chunk), why)));
             }
@@ -189,11 +211,11 @@ async fn delete(node: &Node, volume: VolumeId, chunks: &[ChunkName]) -> Left {
 /// not know (its map may be older than the entry) may have them.
 async fn delete_some(
     node: &Node,
+    map: &ClusterMap,
     volume: VolumeId,
     chunks: &[ChunkName],
 ) -> Result<Vec<(ChunkName, String)>, Error> {
-    let map = node.0.registry.logged()?;
-    let known = known(&map, volume)?;
+    let known = known(map, volume)?;
     match (known.administrative, known.liveness) {
         (Administrative::Out, Liveness::Down) => Ok(Vec::new()),
         (_, Liveness::Down) => Err(Error::unavailable(format!("volume {volume} is down"))),

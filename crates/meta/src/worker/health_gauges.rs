@@ -14,10 +14,11 @@ pub async fn run(node: Node) {
     let mut policies = BTreeMap::new();
     loop {
         tokio::time::sleep(EVERY).await;
-        match node.survey().await {
-            Ok(survey) => show(&survey.health(), &mut policies),
-            Err(error) => tracing::debug!(%error, "the health of the cluster is not known"),
-        }
+        let health = node.survey().await.map(|survey| survey.health());
+        let health = health
+            .inspect_err(|error| tracing::debug!(%error, "the health of the cluster is not known"));
+        show_policies(health.as_ref().ok(), &mut policies);
+        health.iter().for_each(show_upkeep);
     }
 }
 
@@ -33,11 +34,11 @@ fn describe() {
     describe_gauge!("cairn_findings", "Findings of `cairn cluster health`, by kind");
 }
 
-/// `policies` has the values of the last time: a policy without objects loses its numbers.
-fn show(health: &Health, policies: &mut BTreeMap<PolicyName, (f64, f64)>) {
+/// `policies` has the values of the last time. They become NaN without objects, or without a survey.
+fn show_policies(health: Option<&Health>, policies: &mut BTreeMap<PolicyName, (f64, f64)>) {
     policies.values_mut().for_each(|values| *values = (f64::NAN, f64::NAN));
     // A policy that was redefined has several rows. The weakest one counts.
-    for row in &health.policies {
+    for row in health.into_iter().flat_map(Health::proved) {
         let (now, best) = policies.entry(row.policy.clone()).or_insert((f64::NAN, f64::NAN));
         if now.is_nan() || f64::from(row.now.losses) < *now {
             (*now, *best) = (row.now.losses.into(), row.at_best.into());
@@ -47,6 +48,9 @@ fn show(health: &Health, policies: &mut BTreeMap<PolicyName, (f64, f64)>) {
         gauge!("cairn_survives", "policy" => policy.to_string()).set(*now);
         gauge!("cairn_survives_at_best", "policy" => policy.to_string()).set(*best);
     }
+}
+
+fn show_upkeep(health: &Health) {
     for worker in &health.workers {
         let (Some(period), name) = (worker.period_seconds, worker.worker.name()) else { continue };
         if worker.worker.has_passes() {

@@ -2,6 +2,7 @@
 //! breaks goes in where a simulation meets the code under test: disks, stores, clients.
 
 use ::disk::Disk;
+use chunk::files::Paths;
 use parking_lot::Mutex;
 use simulation::{
     cluster::Cluster,
@@ -296,4 +297,23 @@ fn missing_and_stale_entries_of_the_expiry_index_do_not_fit_the_heads() {
 fn counters_that_are_not_written_do_not_fit_the_heads() {
     let forgetful = tampered(None, |change| !is(CONTAINER, change));
     fires_saying("the container counts", Invariant::Indexed, forgetful);
+}
+
+#[test]
+fn garbage_that_the_comparison_leaves_is_seen() {
+    let littered = peaceful(|moment, cluster| {
+        // No fence passes this write id.
+        let write = model::WriteId(u64::MAX);
+        let stray =
+            model::ChunkName { blob: model::BlobId([7; 16]), metachunk: 0, position: 0, write };
+        for machine in cluster.chunk_servers().iter().filter(|_| moment == Moment::Up) {
+            let paths = Paths::new(&machine.volumes()[0], Paths::DIGITS);
+            ::disk::replace_file(&machine.platter().boot(), &paths.chunk(&stray), b"")
+                .expect("it is written");
+        }
+    });
+    let options =
+        Options { months: 1, menu: Menu::NONE, meddle: littered.meddle, ..Options::years() };
+    let violations = run(1, &options).violations;
+    assert!(violations.iter().any(|it| it.what.contains("which nothing names")), "{violations:#?}");
 }

@@ -24,8 +24,8 @@ use work::{Meter, Next, Work};
 /// The first pass of a partition waits so long at most: an upgrade can be taken back meanwhile.
 const FIRST_PASS: Duration = Duration::from_secs(3600);
 
-/// The least time between passes for a volume that could not be listed.
-const RETRY: Duration = Duration::from_secs(10);
+/// The least time between passes for a volume that could not be listed: an older copy, and any other.
+const RETRY: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(6 * 3600));
 
 /// Rows that a step reads at least.
 const STEP_ROWS: usize = 4096;
@@ -101,7 +101,10 @@ impl Comparison {
         let needs_pass = |volume: &model::Volume| {
             volume.liveness == Liveness::Up
                 && (volume.standing.garbage_allowed > epoch
-                    || passes.doubts(volume) && (volume.standing.reverted > epoch || idle >= RETRY))
+                    || passes.doubts(volume)
+                        && (volume.standing.reverted > epoch || idle >= RETRY.0)
+                    || idle >= RETRY.1
+                        && last.is_some_and(|last| last.skipped.contains(&volume.id)))
         };
         let is_time = match last {
             // Waits for the trash, or passes in quick succession would never purge it.

@@ -1,7 +1,10 @@
 //! The second look at the trash, and orders to chunk servers about it.
 
 use super::listing::Shelf;
-use crate::{volumes::known, worker::Lead};
+use crate::{
+    volumes::known,
+    worker::{Lead, failed},
+};
 use futures::future::join_all;
 use model::{BlobId, ChunkName, ClusterMap, Error, Passes, Stage, VolumeId, WorkerPass};
 use proto::v1;
@@ -33,6 +36,7 @@ pub(super) async fn step(
         return Ok(None);
     };
     let view = lead.partition.read().await?;
+    let has_repairs = read::status(&*view).map_err(failed)?.repairs > 0;
     let judge = move |(chunk, volume)| Ok((chunk, volume, read::judge(&*view, chunk, volume)?));
     let judged: Vec<_> =
         lead.read_long(move || held.chunks.into_iter().map(judge).collect()).await?;
@@ -46,7 +50,10 @@ pub(super) async fn step(
                 named.entry(volume).or_default().push(chunk);
             }
             Verdict::Pending => {}
-            Verdict::Orphan if pass.held.contains_key(&volume) => {}
+            // The other chunks of the objects that the brake holds are on any volume.
+            Verdict::Orphan if !pass.held.is_empty() => {}
+            // Restored metadata may name packs that were merged into this one, and are gone.
+            Verdict::Orphan if chunk.blob.is_pack() && has_repairs => {}
             Verdict::LastCopy => lead.node.0.repairs.spares.add(chunk, volume),
             Verdict::Replaced(by, on) => replaced.push((chunk, volume, (by, on))),
             Verdict::Orphan => garbage.entry(volume).or_default().push(chunk),
@@ -63,7 +70,7 @@ pub(super) async fn step(
         let replacements: Vec<_> = replaced.iter().map(|(.., by)| *by).collect();
         let doubts = lead.confirm_damage(&replacements).await?;
         for (chunk, volume, by) in replaced {
-            match doubts.lost.contains(&by) || doubts.unknown.contains(&by) {
+            match doubts.has(&by) {
                 true => lead.node.0.repairs.spares.add(chunk, volume),
                 false => garbage.entry(volume).or_default().push(chunk),
             }
