@@ -113,7 +113,12 @@ def verify_chunks(cluster: Cluster, objects: list[tuple[str, str]]) -> str:
     expect(named <= files(), f"chunks are missing: {list(named - files())[:10]}")
     counted = Counter({volume: store.cli("volume", "show", str(volume))["load"]["chunks"] for volume in disks})
     expect(counted == Counter(volume for volume, _ in named), f"the census counts {counted} of {len(named)} chunks")
-    eventually("the garbage is gone", lambda: files() == named, pause=2)
+    try:
+        eventually("the garbage is gone", lambda: files() == named, pause=2)
+    except Failed as failure:
+        left, gone = sorted(files() - named), sorted(named - files())
+        (cluster.scratch / "workers.json").write_text(json.dumps(store.cli("worker", "list")))
+        raise Failed(f"{failure}; {len(left)} are left: {left[:20]}, {len(gone)} went: {gone[:20]}") from None
     return f"{len(named)} chunks"
 
 
