@@ -13,6 +13,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "buckets",
         "upkeep",
         "volumes",
+        "members",
+        "recovery",
     ]
     .map(|name| format!("{root}/cairn/v1/{name}.proto"));
     println!("cargo::rerun-if-changed={root}");
@@ -23,15 +25,20 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         .bytes(".cairn.v1.RaftMessage.payload")
         .bytes(".cairn.v1.SnapshotPart.data")
         .bytes(".cairn.v1.SmallBytes.bytes")
+        .bytes(".cairn.v1.BackupPart.data")
         // The order of a hash table would make the bytes of a message differ from run to run.
         .btree_map(".cairn.v1.Census")
         .btree_map(".cairn.v1.Passes")
+        .btree_map(".cairn.v1.Circle")
         // Keys, tokens and contents are never printed.
         .skip_debug([
             ".cairn.v1.CreateAccessKeyRequest",
             ".cairn.v1.LoginRequest",
             ".cairn.v1.LoginResponse",
             ".cairn.v1.PutUserRequest",
+            ".cairn.v1.RedeemTokenRequest",
+            ".cairn.v1.RedeemTokenResponse",
+            ".cairn.v1.BackupPart",
             ".cairn.v1.SmallBytes",
         ])
         .compile_fds(descriptors)?;

@@ -1,22 +1,14 @@
-//! Metadata nodes that their cluster does not find at their address: one that was started at
-//! another, and a copy beside the original. They are refused, and the others go on.
+//! Metadata nodes at other addresses than the known ones: those that moved, and a copy beside the original.
 
 use crate::harness::{
-    Cluster, Load, Refusal, Role, Scene, caught_up, copy, eventually, free_addresses,
+    Cluster, Load, Numbered, Refusal, Role, Scene, caught_up, copy, eventually, free_addresses,
 };
 use rustix::process::Signal;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(180);
 
 const NODE: Role = Role::Meta(1);
-
-fn writes_go_on(load: &Load) {
-    let since = Instant::now();
-    eventually("writes are acknowledged", PATIENCE, || {
-        (load.fewest_acknowledged(since) >= 5).then_some(())
-    });
-}
 
 /// The settings of the node with one text in place of another.
 fn with(cluster: &Cluster, this: &str, that: &str) -> Vec<String> {
@@ -32,7 +24,7 @@ fn refused(scene: &Scene, arguments: &[String], says: &[&str]) {
 }
 
 #[test]
-fn a_metadata_node_elsewhere_or_twice_is_refused_and_no_write_fails() {
+fn a_metadata_node_may_move_and_may_not_run_twice() {
     let scene = Scene::new();
     let mut cluster = Cluster::start(&scene, 3, &[3]);
     let client = cluster.store.client(PATIENCE);
@@ -52,26 +44,38 @@ fn a_metadata_node_elsewhere_or_twice_is_refused_and_no_write_fails() {
     refused(&scene, &arguments, &[&format!("it runs already, at {known}"), "is a copy"]);
 
     let load = Load::start(&scene, &client, 2, "THREECOPIES", 1);
-    writes_go_on(&load);
+    load.goes_on();
     refused(&scene, &arguments, &[&format!("it runs already, at {known}")]);
-    writes_go_on(&load);
+    load.goes_on();
 
     cluster.kill(NODE);
-    let next_step = format!("Start it with `--listen {known}`");
-    refused(&scene, &with(&cluster, &known, &elsewhere), &[&elsewhere, &next_step]);
-    writes_go_on(&load);
-
-    // Peers in the settings that are no members are named, and do no harm.
-    let peers = cluster.arguments(NODE).iter().find(|a| a.contains(',')).unwrap().clone();
-    let mut alone = scene.daemon("alone", &with(&cluster, &peers, &known));
-    alone.ready();
-    assert!(alone.life().contains("the setting `peers`"), "{}", alone.life());
-    alone.kill();
-
+    cluster.edit(NODE, &known, &elsewhere);
     cluster.restart(&[NODE]);
-    writes_go_on(&load);
+    // The majority needs it at its new address.
+    cluster.kill(Role::Meta(0));
+    load.goes_on();
     let done = load.finish(&scene);
-    eventually("the node is back", PATIENCE, is_back);
-    assert_eq!(done.counts().1, 0, "writes failed");
+    eventually("the node is known there", PATIENCE, || caught_up(&scene, &client, &elsewhere));
     done.check(&scene, &client);
+}
+
+#[test]
+fn all_addresses_change_at_once() {
+    let scene = Scene::new();
+    let mut cluster = Cluster::start(&scene, 3, &[3]);
+    let objects = Numbered::store(&scene, &cluster.store.client(PATIENCE), 0..12);
+    let (roles, addresses) = (cluster.roles(), free_addresses(3));
+    let mut credentials = std::fs::read_to_string(&cluster.store.credentials).unwrap();
+    roles.iter().for_each(|&role| cluster.kill(role));
+    for (number, new) in addresses.iter().enumerate() {
+        let old = cluster.address(Role::Meta(number)).to_owned();
+        roles.iter().for_each(|&role| cluster.edit(role, &old, new));
+        credentials = credentials.replace(&old, new);
+    }
+    std::fs::write(&cluster.store.credentials, credentials).unwrap();
+    cluster.restart(&roles);
+    cluster.store.wait_until_healthy();
+    let client = cluster.store.client(PATIENCE);
+    Numbered::check(&scene, &client, &objects);
+    Numbered::store(&scene, &client, 12..24);
 }

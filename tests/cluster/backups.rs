@@ -1,99 +1,13 @@
-//! The way that the README gives to copy the metadata of a store at work, and to put them back.
+//! Copies of the directories of metadata nodes, which are put back.
 
-use crate::harness::{Cluster, Role, Scene, content, copy, eventually, names, replace};
-use client::{Client, Source};
-use parking_lot::Mutex;
+use crate::harness::{Cluster, Numbered, Role, Scene, Writers, copy, replace};
 use rustix::process::Signal;
 use std::{
     path::{Path, PathBuf},
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
     time::Duration,
 };
-use tokio::task::JoinHandle;
 
 const PATIENCE: Duration = Duration::from_secs(180);
-
-/// Writers at work, each in a container of its own.
-const WRITERS: usize = 4;
-
-/// Bytes of an object.
-const SIZE: usize = 20_000;
-
-/// An object: its writer, and its number there.
-type Object = (usize, u64);
-
-/// Writers that store one new object after the other.
-struct Writers {
-    acknowledged: Arc<Mutex<Vec<Object>>>,
-    stop: Arc<AtomicBool>,
-    tasks: Vec<JoinHandle<()>>,
-}
-
-fn place(object: Object) -> (String, String, u64) {
-    let (writer, number) = object;
-    (format!("kept{writer}"), number.to_string(), ((writer as u64) << 32) | number)
-}
-
-impl Writers {
-    fn start(scene: &Scene, client: &Client) -> Self {
-        let (acknowledged, stop) = (Arc::<Mutex<Vec<Object>>>::default(), Arc::default());
-        let tasks = (0..WRITERS).map(|writer| {
-            let (client, acknowledged) = (client.clone(), acknowledged.clone());
-            let stop: Arc<AtomicBool> = Arc::clone(&stop);
-            scene.runtime().spawn(async move {
-                for number in 0.. {
-                    if stop.load(Ordering::Relaxed) {
-                        return;
-                    }
-                    let (container, object, seed) = place((writer, number));
-                    let (account, container, object) = names(&container, &object);
-                    let source = Source::from(content(seed, SIZE));
-                    let put = client.put_object(&account, &container, &object, source);
-                    if put.policy("THREECOPIES".parse().unwrap()).await.is_ok() {
-                        acknowledged.lock().push((writer, number));
-                    }
-                }
-            })
-        });
-        let tasks = tasks.collect();
-        Self { acknowledged, stop, tasks }
-    }
-
-    /// The objects acknowledged by now.
-    fn done(&self) -> Vec<Object> {
-        self.acknowledged.lock().clone()
-    }
-
-    #[track_caller]
-    fn go_on(&self) {
-        let enough = self.done().len() + 10 * WRITERS;
-        let look = || (self.done().len() >= enough).then_some(());
-        eventually("objects are stored", PATIENCE, look);
-    }
-
-    fn finish(self, scene: &Scene) {
-        self.stop.store(true, Ordering::Relaxed);
-        scene.run(async {
-            for task in self.tasks {
-                task.await.unwrap();
-            }
-        });
-    }
-}
-
-#[track_caller]
-fn check(scene: &Scene, client: &Client, objects: &[Object]) {
-    for &object in objects {
-        let (container, name, seed) = place(object);
-        let (account, container, name) = names(&container, &name);
-        let read = async { client.get_object(&account, &container, &name).await?.bytes().await };
-        let read = scene.run(read).unwrap_or_else(|error| panic!("{object:?} is lost: {error}"));
-        assert!(read[..] == content(seed, SIZE)[..], "{object:?} is another");
-    }
-}
 
 /// Copies the metadata while all nodes stand still, under steady writes; loses all of it later, and
 /// puts the copies back.
@@ -103,7 +17,7 @@ fn put_back(nodes: usize) {
     let client = cluster.store.client(PATIENCE);
     let metas: Vec<_> = (0..nodes).map(Role::Meta).collect();
     let copies: Vec<_> = (0..nodes).map(|n| scene.path(format!("copy{n}"))).collect();
-    let writers = Writers::start(&scene, &client);
+    let writers = Writers::start(&scene, &client, 0);
     writers.go_on();
 
     metas.iter().for_each(|&meta| cluster.daemon(meta).freeze());
@@ -123,12 +37,11 @@ fn put_back(nodes: usize) {
     }
     cluster.restart(&metas);
     let client = cluster.store.client(PATIENCE);
-    check(&scene, &client, &kept);
-    let writers = Writers::start(&scene, &client);
+    Numbered::check(&scene, &client, &kept);
+    let writers = Writers::start(&scene, &client, 1 << 20);
     writers.go_on();
-    let new = writers.done();
-    writers.finish(&scene);
-    check(&scene, &client, &new);
+    let new = writers.finish(&scene);
+    Numbered::check(&scene, &client, &new);
 }
 
 #[test]
@@ -159,7 +72,7 @@ fn a_copy_made_part_by_part_of_a_node_at_work_is_refused_and_says_what_helps() {
     let client = cluster.store.client(PATIENCE);
     let node = Role::Meta(0);
     let (data, copied): (PathBuf, PathBuf) = (cluster.data(node), scene.path("copied"));
-    let writers = Writers::start(&scene, &client);
+    let writers = Writers::start(&scene, &client, 0);
     writers.go_on();
     cluster.daemon(node).freeze();
     let kept = writers.done();
@@ -175,5 +88,5 @@ fn a_copy_made_part_by_part_of_a_node_at_work_is_refused_and_says_what_helps() {
     assert!(refusal.log.contains("remove `state` from it"), "{}", refusal.log);
     std::fs::remove_dir_all(data.join("state")).unwrap();
     cluster.restart(&[node]);
-    check(&scene, &cluster.store.client(PATIENCE), &kept);
+    Numbered::check(&scene, &cluster.store.client(PATIENCE), &kept);
 }

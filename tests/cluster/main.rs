@@ -23,6 +23,7 @@ mod library;
 mod listings;
 mod locks;
 mod losses;
+mod members;
 mod memory;
 mod operations;
 mod packages;

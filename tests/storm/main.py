@@ -127,6 +127,7 @@ def storm(binary: str, scratch: Path, seconds: float, seed: int) -> None:
         cluster = Cluster(binary, scratch, stack)
         store, faults, done = cluster.store, Faults(cluster, seed), Counter[str]()
         store.cli("worker", "set", "comparison", "--period", "20s")
+        store.cli("worker", "set", "backup", "--pause", "1d")  # the last check knows only the writers' chunks
         store.cli("account", "create", ACCOUNT)
         key = store.cli("user", "create", f"{ACCOUNT}:admin", "--role", "admin")["key"]
         token = store.swift.login(f"{ACCOUNT}:admin", key)

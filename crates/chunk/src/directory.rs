@@ -169,6 +169,11 @@ impl Heart {
         let mut pause = PERIOD;
         loop {
             self.welcome().await;
+            if self.volumes.allegiance.settle(&self.volumes.all()).await {
+                for (_, state) in &mut self.states {
+                    (state.registered, state.request, state.again) = (false, None, None);
+                }
+            }
             let scores = self.measure().await;
             let caller = &self.caller;
             // Each for itself: one that gets no answer does not hold up the others.

@@ -7,6 +7,7 @@
 //! - [`rebuild`]: a lost chunk made anew from those that are left.
 //! - [`directory`]: registration and heartbeats; [`health`]: failures and the score; `watch`:
 //!   disks that hang.
+//! - `allegiance`: the metadata nodes that it obeys, before and after a restore.
 //! - [`identity`] and [`index`]: the identity of a volume, and the list of its chunks.
 //! - `scrub`: reads every chunk in its period; `standing`: its position, and the volume's starts.
 //!
@@ -19,6 +20,7 @@
 #![doc = include_str!("../FORMAT.md")]
 #![forbid(unsafe_code)]
 
+mod allegiance;
 mod buffers;
 pub mod config;
 pub mod directory;

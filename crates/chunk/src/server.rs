@@ -1,7 +1,9 @@
 //! A chunk server, put together.
 
 use crate::{
-    Config, DirectoryApi, OpenError, Seams, VolumeConfig, VolumeError, directory,
+    Config, DirectoryApi, OpenError, Seams, VolumeConfig, VolumeError,
+    allegiance::Allegiance,
+    directory,
     http::Handler,
     opening::{self, OPEN_WITHIN, Opened, Outcome},
     reload,
@@ -28,12 +30,18 @@ use transport::{CapabilityKey, ClusterTime, HttpPool};
 pub struct Volumes {
     opened: RwLock<Opened>,
     by_id: RwLock<BTreeMap<VolumeId, Arc<Volume>>>,
+    pub(crate) allegiance: Arc<Allegiance>,
 }
 
 impl Volumes {
     fn new(opened: Opened) -> Arc<Self> {
-        let volumes = Self { opened: RwLock::new(opened), by_id: Default::default() };
+        let volumes = Self {
+            opened: RwLock::new(opened),
+            by_id: Default::default(),
+            allegiance: Arc::default(),
+        };
         volumes.number();
+        volumes.allegiance.recall(&volumes.all());
         Arc::new(volumes)
     }
 
@@ -84,7 +92,10 @@ impl Volumes {
     pub(crate) fn number(&self) {
         // Locked first: a volume that is served since must not be dropped by an older list.
         let mut by_id = self.by_id.write();
-        *by_id = self.all().into_iter().filter_map(|v| Some((v.id()?, v))).collect();
+        // A restored directory may give a volume the number that another one had.
+        let mut all = self.all();
+        all.sort_by_cached_key(|volume| *volume.adopted.lock());
+        *by_id = all.into_iter().filter_map(|v| Some((v.id()?, v))).collect();
     }
 }
 

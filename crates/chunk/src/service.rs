@@ -9,7 +9,7 @@ use crate::{
     volume::Volume,
 };
 use layout::Footer;
-use model::{ChunkName, Error, VolumeId, WriteId};
+use model::{ChunkName, Error, Label, VolumeId, WriteId};
 use proto::{to_status, v1};
 use std::{ops::Bound, sync::Arc};
 use tonic::{Request, Response, Status};
@@ -35,7 +35,8 @@ impl Service {
         order: TrashOrder,
         request: Request<v1::TrashRequest>,
     ) -> Result<Response<v1::TrashResponse>, Status> {
-        let v1::TrashRequest { volume, chunks } = request.into_inner();
+        let v1::TrashRequest { volume, chunks, era } = request.into_inner();
+        self.volumes.allegiance.check(era).map_err(status)?;
         let names = names(&chunks).map_err(status)?;
         let volume = self.volumes.get(VolumeId(volume)).map_err(status)?;
         let _under_way = volume.health().admit_change().map_err(status)?;
@@ -65,11 +66,17 @@ impl v1::volumes_server::Volumes for Service {
         Ok(Response::new(v1::ListVolumesResponse { volumes }))
     }
 
+    async fn follow(&self, request: Request<v1::Era>) -> Result<Response<v1::Era>, Status> {
+        self.volumes.allegiance.offer(request.into_inner(), false);
+        Ok(Response::new(self.volumes.allegiance.era()))
+    }
+
     async fn delete_chunks(
         &self,
         request: Request<v1::DeleteChunksRequest>,
     ) -> Result<Response<v1::DeleteChunksResponse>, Status> {
-        let v1::DeleteChunksRequest { volume, chunks } = request.into_inner();
+        let v1::DeleteChunksRequest { volume, chunks, era } = request.into_inner();
+        self.volumes.allegiance.check(era).map_err(status)?;
         let names = names(&chunks).map_err(status)?;
         let volume = self.volumes.get(VolumeId(volume)).map_err(status)?;
         // One that is being rebuilt would come to be behind the deletion's back.
@@ -117,6 +124,7 @@ impl v1::volumes_server::Volumes for Service {
         &self,
         request: Request<v1::RebuildChunkRequest>,
     ) -> Result<Response<v1::RebuildChunkResponse>, Status> {
+        self.volumes.allegiance.check(request.get_ref().era).map_err(status)?;
         let wanted = Wanted::try_from(request.into_inner()).map_err(status)?;
         let rebuilt = self.rebuilder.rebuild(wanted).await.map_err(status)?;
         let lost = rebuilt.lost.into_iter().map(u32::from).collect();
@@ -184,9 +192,24 @@ impl v1::volumes_server::Volumes for Service {
         let _under_way = volume.health().admit().map_err(status)?;
         let reader = volume.engine().map_err(status)?.get(&name).await.map_err(status)?;
         let footer = read_footer(&*reader).await.ok().and_then(|tail| Footer::parse(&tail).ok());
+        let label = footer.map(|(it, _)| {
+            let Footer {
+                origin, content, length, policy, method, account, container, object, ..
+            } = it;
+            v1::Label::from(Label {
+                origin,
+                content,
+                length,
+                policy,
+                method,
+                account,
+                container,
+                object,
+            })
+        });
         let written_for =
-            footer.map(|(it, _)| format!("{}/{}/{}", it.account, it.container, it.object));
-        Ok(Response::new(v1::DescribeChunkResponse { bytes: reader.bytes(), written_for }))
+            label.as_ref().map(|it| format!("{}/{}/{}", it.account, it.container, it.object));
+        Ok(Response::new(v1::DescribeChunkResponse { bytes: reader.bytes(), written_for, label }))
     }
 }
 
@@ -223,5 +246,6 @@ async fn describe(volume: &Volume) -> v1::list_volumes_response::Volume {
         free: space.map_or(0, |s| s.free),
         chunks: volume.chunks(),
         failed: volume.health().trouble().unwrap_or_default(),
+        cluster: volume.identity().cluster.map(|it| it.0.to_vec()).unwrap_or_default(),
     }
 }

@@ -27,6 +27,9 @@ pub(crate) struct Standing {
     pub(crate) last: Option<Pass>,
     /// Chunks that it found damaged or missing, until their partitions' leaders have dealt with them.
     pub(crate) damaged: VecDeque<ChunkName>,
+    /// The era that it obeys, and the addresses of that era's metadata nodes.
+    pub(crate) era: u64,
+    pub(crate) nodes: Vec<String>,
 }
 
 /// A pass of the scrub.

@@ -37,6 +37,9 @@ pub struct Volume {
     /// Its disk, as it was when it was opened.
     pub(crate) drive: Drive,
     pub(crate) standing: Mutex<Standing>,
+    saving: Arc<tokio::sync::Mutex<()>>,
+    /// When the directory last confirmed its number.
+    pub(crate) adopted: Mutex<Option<tokio::time::Instant>>,
     pub(crate) scrub: Meter,
     /// Other processes stay away as long as it is held.
     lock: Mutex<Option<Box<dyn Send + Sync>>>,
@@ -103,6 +106,7 @@ impl Volume {
     /// # Errors
     /// No space, or the end of the volume.
     pub async fn adopt(&self, id: VolumeId, cluster: ClusterId) -> Result<(), VolumeError> {
+        *self.adopted.lock() = Some(tokio::time::Instant::now());
         let before = self.identity();
         let adopted = Identity { id: Some(id), cluster: Some(cluster), ..before.clone() };
         if adopted == before {
@@ -132,13 +136,21 @@ impl Volume {
         Ok(())
     }
 
-    /// Writes the position of its scrub. A failure only has chunks read again after the next start.
-    pub(crate) async fn save_standing(&self) {
+    /// Writes its standing, and answers whether that worked. A failure has chunks read again after the next
+    /// start.
+    pub(crate) async fn save_standing(&self) -> bool {
+        let turn = self.saving.clone().lock_owned().await;
         let (disk, standing) = (self.disk.clone(), self.standing.lock().clone());
         let file = Paths::new(&self.path, Paths::DIGITS).standing();
-        if let Err(error) = offload(&*self.disk, move || standing.write(&*disk, &file)).await {
-            tracing::warn!(path = %self.path.display(), %error, "the scrub's position is not saved");
-        }
+        // The turn lasts as long as the write, even if nobody waits for it any more.
+        let (saved, _turn) =
+            offload(&*self.disk, move || (standing.write(&*disk, &file), turn)).await;
+        let path = self.path.display();
+        saved
+            .inspect_err(
+                |error| tracing::warn!(%path, %error, "the volume's standing is not saved"),
+            )
+            .is_ok()
     }
 
     /// Ends its work in good order and lets other processes have it.
@@ -278,6 +290,8 @@ impl Expected {
             health,
             drive,
             standing: Mutex::new(standing),
+            saving: Arc::default(),
+            adopted: Mutex::default(),
             scrub: Meter::default(),
             lock: Mutex::new(Some(lock)),
         })

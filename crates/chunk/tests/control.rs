@@ -52,7 +52,7 @@ async fn verify(fixture: &Fixture, chunk: &ChunkName) -> (Verdict, String) {
 }
 
 async fn delete(fixture: &Fixture, chunks: Vec<String>) -> Result<Vec<String>, Status> {
-    let request = v1::DeleteChunksRequest { volume: 1, chunks };
+    let request = v1::DeleteChunksRequest { volume: 1, chunks, era: 0 };
     let answer = service(fixture).delete_chunks(Request::new(request)).await?.into_inner();
     Ok(answer.failures.into_iter().map(|f| f.chunk).collect())
 }

@@ -140,6 +140,7 @@ impl Scene {
             address: self.address.clone(),
         };
         v1::RebuildChunkRequest {
+            era: 0,
             volume: self.spare(),
             chunk: new_name(position, write).to_string(),
             origin: ORIGIN.0.to_vec(),
@@ -334,7 +335,8 @@ async fn a_deletion_ends_the_rebuild_of_its_chunk() {
     let delete = async {
         // The rebuild asks its sources: it is under way.
         let connection = silent.accept().await.unwrap();
-        let request = v1::DeleteChunksRequest { volume: scene.spare(), chunks: vec![chunk] };
+        let request =
+            v1::DeleteChunksRequest { volume: scene.spare(), chunks: vec![chunk], era: 0 };
         let answer = scene.service.delete_chunks(Request::new(request)).await.unwrap();
         drop(connection);
         answer.into_inner().failures

@@ -15,7 +15,7 @@ use checksum::Hashers;
 use model::{Rules, TraceId, UserKey, UserName};
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
-use transport::{AccessKey, Connect, HttpPool, TcpConnector};
+use transport::{AccessKey, Connect, HttpPool, PublicKey, TcpConnector, TlsConnector};
 
 /// How long an operation on metadata is tried, unless the builder says otherwise.
 const DEFAULT_DEADLINE: Duration = Duration::from_secs(30);
@@ -58,6 +58,7 @@ impl Client {
             seeds: Vec::new(),
             identity: None,
             connector: Arc::new(TcpConnector),
+            public_keys: Vec::new(),
             random: Random::of_the_system(),
             deadline: DEFAULT_DEADLINE,
             memory: None,
@@ -140,6 +141,7 @@ pub struct ClientBuilder {
     seeds: Vec<String>,
     identity: Option<Identity>,
     connector: Arc<dyn Connect>,
+    public_keys: Vec<PublicKey>,
     random: Random,
     deadline: Duration,
     memory: Option<u64>,
@@ -178,6 +180,12 @@ impl ClientBuilder {
     /// The connector that makes connections; TCP if none is set.
     pub fn connector(mut self, connector: Arc<dyn Connect>) -> Self {
         self.connector = connector;
+        self
+    }
+
+    /// Speaks TLS, with daemons that show this key or another one that was added.
+    pub fn public_key(mut self, key: PublicKey) -> Self {
+        self.public_keys.push(key);
         self
     }
 
@@ -228,7 +236,10 @@ impl ClientBuilder {
     ///
     /// # Errors
     /// [`Error::Invalid`] without a seed or without a user.
-    pub fn build(self) -> Result<Client, Error> {
+    pub fn build(mut self) -> Result<Client, Error> {
+        if !self.public_keys.is_empty() {
+            self.connector = Arc::new(TlsConnector::new(self.connector, self.public_keys));
+        }
         let lacks = |what| Error::Invalid(model::Error::invalid(format!("a client needs {what}")));
         if self.seeds.is_empty() {
             return Err(lacks("the address of a metadata node"));

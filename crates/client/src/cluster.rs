@@ -121,11 +121,18 @@ impl Cluster {
         let answer = answer.map_err(|refusal| match refusal.repeat {
             true => Error::unavailable(format!(
                 "metadata node {} does not answer ({}): see whether it runs and can be reached, \
-                 and restart it if it hangs",
+                 and restart it if it hangs; if it is lost, `cairn member replace` puts another in its place",
                 node.id, refusal.error
             )),
             false => refusal.error.into(),
         })?;
+        if answer.id != node.id.0 {
+            return Err(Error::unavailable(format!(
+                "metadata node {} does not answer: node {} listens at {}. If that one takes its place, run \
+                 `cairn member replace {2}`",
+                node.id, answer.id, node.address
+            )));
+        }
         Ok(node_status(answer))
     }
 
@@ -235,6 +242,7 @@ fn node_status(m: v1::NodeStatus) -> NodeStatus {
         unheard: m.unheard.into_iter().map(VolumeId).collect(),
         left_out: m.left_out,
         highest_level: m.highest_level,
+        recovering: m.recovering,
         trouble: (!m.trouble.is_empty()).then_some(m.trouble),
         disk: m.disk.map(disk),
     }

@@ -1,6 +1,6 @@
 //! How applications find the store, and as whom: a small private file, `credentials.toml`.
 
-use crate::{Client, ClientBuilder, Error};
+use crate::{Client, ClientBuilder, Error, PublicKey};
 use model::{AccessKeyId, AccountName, SecretKey, UserKey, UserName};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -21,9 +21,10 @@ pub struct Credentials {
     key: UserKey,
     account: Option<AccountName>,
     s3_key: Option<(AccessKeyId, SecretKey)>,
+    public_key: Option<PublicKey>,
 }
 
-/// The file. An access key stands in comments, because the first release refuses unknown fields.
+/// The file. An access key and the cluster's public key stand in comments, because the first release refuses unknown fields.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct File {
@@ -64,10 +65,15 @@ impl Client {
 }
 
 impl ClientBuilder {
-    /// Adds the addresses, and sets the user and its key.
+    /// Adds the addresses, and sets the user and its key. With a public key the client speaks TLS.
     pub fn credentials(self, credentials: &Credentials) -> Self {
-        let Credentials { addresses, user, key, .. } = credentials;
-        self.seeds(addresses.clone()).user(user.clone(), key.clone())
+        let Credentials { addresses, user, key, public_key, .. } = credentials;
+        public_key
+            .iter()
+            .copied()
+            .fold(self, Self::public_key)
+            .seeds(addresses.clone())
+            .user(user.clone(), key.clone())
     }
 }
 
@@ -81,7 +87,7 @@ impl Credentials {
     /// Those of a user of the store whose metadata nodes listen at these addresses.
     pub fn new(addresses: &[String], user: &UserName, key: &UserKey) -> Self {
         let (addresses, user, key) = (addresses.to_vec(), user.clone(), key.clone());
-        Self { addresses, user, key, account: None, s3_key: None }
+        Self { addresses, user, key, account: None, s3_key: None, public_key: None }
     }
 
     /// The same, at other addresses.
@@ -92,6 +98,16 @@ impl Credentials {
     /// The same, with an access key of the user for S3.
     pub fn with_s3_key(&self, id: &AccessKeyId, secret: &SecretKey) -> Self {
         Self { s3_key: Some((id.clone(), secret.clone())), ..self.clone() }
+    }
+
+    /// The same, for TLS with daemons that show this key, or without TLS.
+    pub fn with_public_key(&self, public_key: Option<PublicKey>) -> Self {
+        Self { public_key, ..self.clone() }
+    }
+
+    /// The key that the cluster's daemons show, if clients speak TLS.
+    pub fn public_key(&self) -> Option<PublicKey> {
+        self.public_key
     }
 
     /// Reads a file.
@@ -145,7 +161,16 @@ impl Credentials {
         }
         let key = file.key.parse().map_err(|error: model::Error| error.to_string())?;
         let s3_key = commented(text, "access_key").zip(commented(text, "secret_key"));
-        Ok(Self { addresses, user: file.user, key, account: file.account, s3_key })
+        let public_key = commented(text, "public_key");
+        // A line that is misspelt must not turn TLS off.
+        let names_key =
+            |line: &str| line.trim_start_matches(['#', ' ', '\t']).starts_with("public_key");
+        if public_key.is_none() && text.lines().any(names_key) {
+            return Err(
+                "its line `# public_key = \"...\"` does not hold 64 hexadecimal digits".to_owned()
+            );
+        }
+        Ok(Self { addresses, user: file.user, key, account: file.account, s3_key, public_key })
     }
 
     /// The text of the file, with the key in it: for a file that only its owner can read.
@@ -157,7 +182,11 @@ impl Credentials {
         let (user, key) = (self.user.clone(), self.key.reveal().to_owned());
         let file = File { address, user, key, account: self.account.clone() };
         // Text, and lists of it, are always written.
-        let text = toml::to_string(&file).unwrap_or_default();
+        let mut text = toml::to_string(&file).unwrap_or_default();
+        if let Some(key) = self.public_key {
+            text +=
+                &format!("\n# For TLS. Keep this line as a comment.\n# public_key = \"{key}\"\n");
+        }
         let Some((id, secret)) = &self.s3_key else { return text };
         let [id, secret] = [id.as_str(), secret.reveal()].map(toml::Value::from);
         format!(

@@ -34,6 +34,9 @@ pub(crate) const EVENTS: u32 = 8;
 /// The level of workers' settings, drains and garbage.
 pub(crate) const UPKEEP: u32 = 10;
 
+/// The level of changing members, tokens and backups.
+pub(crate) const MEMBERS: u32 = 11;
+
 /// The level of a request that sets this versioning.
 pub(crate) fn of_versioning(versioning: Option<Versioning>) -> u32 {
     match versioning {
@@ -148,6 +151,7 @@ mod tests {
             policies: Vec::new(),
         };
         let status = NodeStatus {
+            recovering: false,
             id: NodeId(id),
             version: "1.2".to_owned(),
             replicas: (0..2).map(replica).collect(),

@@ -178,6 +178,7 @@ mod link;
 mod list;
 mod locate;
 mod lock;
+mod members;
 mod memory;
 mod metachunk;
 mod metachunk_writer;
@@ -192,6 +193,7 @@ mod put;
 mod random;
 mod range;
 mod reader;
+mod recovery;
 mod refresh;
 mod remove;
 mod repair;
@@ -247,10 +249,12 @@ pub use link::{Link, LinkObject, Linked};
 pub use list::ListObjects;
 pub use locate::{LocateObject, Located, LocatedChunk, PlaceOfObject, Placed};
 pub use lock::LockObject;
+pub use members::{OneTimeToken, Welcome};
 pub use object::{ShowObject, UpdateObject};
 pub use put::{PutObject, Stored};
 pub use random::FillRandom;
 pub use range::ByteRange;
+pub use recovery::RecoveryReport;
 pub use refresh::TouchObject;
 pub use remove::{RemoveObject, RemoveObjects};
 pub use repair::{ChunkCheck, RepairObject, Repaired};
@@ -275,15 +279,16 @@ pub use model::{
     ErrorKind, Event, EventId, EventKind, Extent, Frozen, Garbage, Grant, Grantee, Hash, Header,
     Headers, Job, JobCounts, JobId, JobKind, JobStep, KeyHolder, ListedName, Listing, Liveness,
     Location, Lock, LockMode, Lookup, MAX_ACCESS_KEYS, MAX_CONDITIONS, MAX_DOCUMENT_BYTES,
-    MAX_GRANTS, MAX_PARTS, Metachunk, Method, Node, NodeId, Notes, Object, ObjectEntry, ObjectName,
-    Part, Partition, PartitionId, PartitionTable, PartsPage, Pass, Period, Permission, Policy,
-    PolicyName, Precondition, Properties, Protection, Removal, Retention, Revision, Role, Rules,
-    Sealed, SecretKey, Slot, SmallObjects, SmallPlace, Subject, Tags, TraceId, Upload, UploadId,
-    UploadsPage, UploadsQuery, User, UserKey, UserName, Version, VersionId, Versioning, Via,
-    Volume, VolumeId, Which, Worker, WorkerChange, WorkerSetting, WriteId,
+    MAX_GRANTS, MAX_PARTS, Member, MemberReport, MembersReport, Metachunk, Method, Node, NodeId,
+    Notes, Object, ObjectEntry, ObjectName, Part, Partition, PartitionId, PartitionTable,
+    PartsPage, Pass, Period, Permission, Policy, PolicyName, Precondition, Properties, Protection,
+    Remains, Removal, Retention, Revision, Role, Rules, SYSTEM_ACCOUNT, Sealed, SecretKey, Slot,
+    SmallObjects, SmallPlace, Subject, Tags, TokenKind, TraceId, Upload, UploadId, UploadsPage,
+    UploadsQuery, User, UserKey, UserName, Version, VersionId, Versioning, Via, Volume, VolumeId,
+    Which, Worker, WorkerChange, WorkerSetting, WriteId,
 };
 pub use transport::{
-    AccessKey, BoxIo, Connect, LocalConnector, SealingKey, SecretError, TcpConnector,
+    AccessKey, BoxIo, Connect, LocalConnector, PublicKey, SealingKey, SecretError, TcpConnector,
 };
 
 #[cfg(test)]

@@ -86,6 +86,7 @@ struct Upload {
     md5: bool,
     autocreate: bool,
     check_first: bool,
+    as_chunks: bool,
     timings: Option<Timings>,
 }
 
@@ -113,6 +114,7 @@ impl PutObject {
             md5,
             autocreate,
             check_first: false,
+            as_chunks: false,
             timings: None,
         };
         Self { source, at_end: None, upload }
@@ -200,6 +202,12 @@ impl PutObject {
     /// What must hold of the object when it is committed.
     pub fn precondition(mut self, precondition: Precondition) -> Self {
         self.upload.options.precondition = precondition;
+        self
+    }
+
+    /// Gives even a small content chunks of its own at once, so that it can be found on the disks alone.
+    pub fn as_chunks(mut self) -> Self {
+        self.upload.as_chunks = true;
         self
     }
 

@@ -66,8 +66,13 @@ impl Examination<'_> {
         self.found.push(Problem { kind, text });
     }
 
-    /// Metadata nodes that cannot serve.
+    /// Metadata nodes that cannot serve, or wait for an operator.
     fn nodes(&mut self) {
+        if self.nodes.iter().any(|node| node.recovering) {
+            let text = "the cluster was restored, and deletes no chunks and makes no backups until `cairn \
+                        recovery finish`: see `cairn recovery show`";
+            self.found(Kind::Recovering, text.to_owned());
+        }
         for node in self.nodes.clone() {
             let Some(why) = &node.trouble else { continue };
             let address = self.map.node(node.id).map_or("", |n| &n.address);

@@ -64,6 +64,8 @@ kinds! {
     RepairsPaused = "repairs_paused",
     /// A small content has waited for a pack for ten minutes.
     PackingStalled = "packing_stalled",
+    /// The cluster was restored, and no garbage goes until an operator finishes the recovery.
+    Recovering = "recovering",
 }
 
 impl Serialize for Kind {

@@ -23,6 +23,8 @@ pub struct NodeStatus {
     pub highest_level: u32,
     /// Why the node cannot serve, apart from problems of its partitions.
     pub trouble: Option<String>,
+    /// Whether the cluster was restored, and no operator has finished the recovery.
+    pub recovering: bool,
 }
 
 /// The disk of a metadata node's data directory.

@@ -1,6 +1,6 @@
 //! Whether a host may be switched off now.
 
-use crate::{Survey, leaders, survey::volumes_in};
+use crate::{NodeStatus, Survey, leaders, survey::volumes_in};
 use model::{Node, NodeId, PartitionId, PolicyName};
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -117,7 +117,10 @@ impl Survey {
         let there = self.map.nodes.iter().filter(is_there).chain(self.nodes_at(host));
         let stopping: BTreeSet<NodeId> = there.map(|node| node.id).collect();
         // Where addresses show none, the host may still have a node under another name.
-        let hidden = usize::from(stopping.is_empty() && self.map.nodes.len() > 2);
+        let is_learner = |node: &&NodeStatus| node.replicas.iter().all(|it| it.state == "learner");
+        let voters = self.map.nodes.len()
+            - self.nodes.iter().filter(is_learner).count().min(self.map.nodes.len());
+        let hidden = usize::from(stopping.is_empty() && voters > 2);
 
         let leaders = leaders(&self.nodes);
         let lacks_majority = |id: &PartitionId| {
@@ -125,9 +128,12 @@ impl Survey {
             let staying =
                 self.nodes.iter().filter(|it| !stopping.contains(&it.id) && it.trouble.is_none());
             let replicas = staying.flat_map(|node| &node.replicas).filter(|it| it.partition == *id);
-            let caught_up =
-                replicas.filter(|it| it.term == leader.term && it.applied + LAG >= leader.applied);
-            2 * caught_up.count().saturating_sub(hidden) <= self.map.nodes.len()
+            let caught_up = replicas.filter(|it| {
+                it.state != "learner"
+                    && it.term == leader.term
+                    && it.applied + LAG >= leader.applied
+            });
+            2 * caught_up.count().saturating_sub(hidden) <= voters
         };
         let partitions = self.map.partitions.iter().map(|partition| partition.id);
         partitions.chain([PartitionId::DIRECTORY]).filter(lacks_majority).count()

@@ -68,6 +68,7 @@ fn nodes() -> Vec<NodeStatus> {
         waiting: None,
     };
     let node = |node| NodeStatus {
+        recovering: false,
         id: NodeId(node),
         version: "1".to_owned(),
         replicas: (0..=PARTITIONS).map(|partition| replica(node, partition)).collect(),

@@ -10,9 +10,15 @@ pub struct Config {
     pub data_dir: PathBuf,
     /// The address under which clients and peers reach this node, `host:port`.
     pub address: String,
-    /// The addresses of all metadata nodes of the cluster, this one among them. They are asked
-    /// for only until the cluster exists.
+    /// The addresses of all metadata nodes of the cluster, this one among them. They found it.
+    /// Later, members that have moved are looked for there.
     pub peers: Vec<String>,
+    /// The addresses of nodes of a cluster that exists. With any, a new node joins that cluster.
+    pub join: Vec<String>,
+    /// The settings that a machine gets for its token, in TOML.
+    pub shared_settings: String,
+    /// After a restore: how long the earlier metadata nodes must be silent before volumes follow this one.
+    pub takeover_after: Duration,
     /// Data partitions of a new cluster.
     pub partitions: u32,
     /// Policies of a new cluster beside the built-in ones; one with the name of a built-in one
@@ -74,6 +80,9 @@ impl Config {
         Self {
             data_dir,
             peers: vec![address.clone()],
+            join: Vec::new(),
+            shared_settings: String::new(),
+            takeover_after: Duration::from_secs(10 * 60),
             address,
             partitions: Self::DEFAULT_PARTITIONS,
             policies: Vec::new(),

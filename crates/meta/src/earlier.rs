@@ -27,7 +27,8 @@ pub fn keep_earlier(config: &Config) -> Result<Option<PathBuf>, Error> {
 }
 
 pub(crate) fn keep_below(level: u32, dir: &Path, reserve: u64) -> Result<Option<PathBuf>, Error> {
-    let Some(mut identity) = Identity::read(&OsDisk, dir)? else { return Ok(None) };
+    let single = Identity::read(&OsDisk, dir)?.filter(|it| !it.has_peers && !it.joining);
+    let Some(mut identity) = single else { return Ok(None) };
     let parent = dir.parent().unwrap_or(Path::new("/"));
     let copy = parent.join(format!("{PREFIX}{level}"));
     if identity.level >= level {

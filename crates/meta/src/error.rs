@@ -44,9 +44,10 @@ pub enum Error {
     #[error(
         "the data directory {path} is quarantined: {why}. What this node acknowledged since may \
          be missing in it, so it takes no part in the cluster. If there is a newer copy of the \
-         directory, put that in its place; otherwise the node is lost to the cluster, which goes \
-         on with the others. If all metadata nodes are put back from copies, take copies that were \
-         made while all of them stood still"
+         directory, put that in its place; otherwise empty it, start the node with `--join` \
+         and run `cairn member replace`. If all metadata nodes are put back from copies, take copies \
+         that were made while all of them stood still, or make a backup of the copies with `cairn backup \
+         --offline` and restore that"
     )]
     Quarantined {
         /// The data directory.
@@ -62,6 +63,33 @@ pub enum Error {
         /// The address it was told to be reached at.
         address: String,
         /// Where the cluster finds the node, and the remedy.
+        why: String,
+    },
+    /// The cluster does not take this node.
+    #[error("the metadata node in {path} cannot join: {why}")]
+    Join {
+        /// The data directory.
+        path: PathBuf,
+        /// The refusal and its remedy.
+        why: String,
+    },
+    /// The volumes follow a restored cluster.
+    #[error(
+        "the metadata in {path} are out of date: the cluster was restored since, and its volumes follow \
+         {nodes}. Empty the directory, and join that cluster with `--join`"
+    )]
+    Superseded {
+        /// The data directory.
+        path: PathBuf,
+        /// The addresses of the restored nodes.
+        nodes: String,
+    },
+    /// A backup cannot be used or made.
+    #[error("{path}: {why}")]
+    Backup {
+        /// The file, or the directory that it is made of.
+        path: PathBuf,
+        /// The fault and its remedy.
         why: String,
     },
     /// There was no room for what the node has to write.

@@ -27,7 +27,10 @@ impl Node {
     /// a cluster exists without it. Or the cluster knows this node elsewhere.
     pub async fn found(&self) -> Result<bool, Error> {
         self.compare_peers();
-        self.ask_to_take_part().await?;
+        match self.is_joining() {
+            true => Box::pin(self.join()).await?,
+            false => self.ask_to_take_part().await?,
+        }
         if !self.initialized().await? {
             let members = self.meet().await?;
             if let Some(members) = members {
@@ -160,6 +163,11 @@ impl Node {
             }
         }
         tracing::info!(members = members.len(), "the cluster's partitions are founded");
+        if members.len().is_multiple_of(2) || members.len() > model::MAX_VOTERS {
+            tracing::warn!(
+                "1, 3 or 5 metadata nodes are best: an even number survives no more losses than one fewer"
+            );
+        }
         Ok(())
     }
 
@@ -187,7 +195,7 @@ impl Node {
     }
 
     /// A node that is alone may listen elsewhere after a restart: the map must say so, because
-    /// clients go by it. Among several, the members' addresses are part of every group.
+    /// clients go by it. Among several, the directory's leader writes it.
     async fn tell_address(&self, map: &ClusterMap) -> Result<(), Error> {
         let address = &self.0.config.address;
         let known = map.node(self.0.id).map(|node| node.address.as_str());

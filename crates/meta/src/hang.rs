@@ -92,7 +92,7 @@ impl Node {
     /// part again as soon as the disk answers.
     pub(crate) fn look_at_log(&self) {
         let hang = self.0.standing.hang();
-        let others_can_lead = self.members().len() >= ENOUGH;
+        let others_can_lead = self.circle().voters().len() >= ENOUGH;
         if hang.look(self.0.wal.under_way(), others_can_lead) {
             let dir = self.0.config.data_dir.display();
             match hang.is_on() {

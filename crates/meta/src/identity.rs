@@ -36,6 +36,17 @@ pub struct Identity {
     /// only the first level, and leaves this out.
     #[serde(default = "first_level")]
     pub level: u32,
+    /// Whether it was told to join a cluster, and has not caught up with it yet.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub joining: bool,
+    /// Whether it has other nodes beside it. It is no single server then, whose metadata may be put back.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_peers: bool,
+}
+
+/// The number of partitions that a data directory was made with, if it was made.
+pub fn partitions_of(disk: &dyn Disk, dir: &Path) -> Option<u32> {
+    Some(Identity::read(disk, dir).ok()??.partitions)
 }
 
 fn first_level() -> u32 {
@@ -69,6 +80,8 @@ impl Identity {
             boot: None,
             quarantined: None,
             level: state::FEATURE_LEVEL,
+            joining: false,
+            has_peers: false,
         }
     }
 

@@ -11,11 +11,12 @@
 //! | module | contents |
 //! |---|---|
 //! | `node` | a node's replicas and their shared state |
-//! | `founding` | how a cluster comes to be |
+//! | `founding`, `joining`, `circle` | how a cluster comes to be, how a node joins it, and who is in it |
+//! | [`backup`] | backups, and new clusters out of them |
 //! | `keys` | checking the keys of users |
 //! | `earlier` | a copy of a single server's metadata for the release that wrote them |
 //! | `admission`, `standing`, `witness` | that a node put back to an older state takes no part |
-//! | `place` | that a node started at another address, or twice, takes no part |
+//! | `place` | new addresses, and that a node started twice takes no part |
 //! | `clocks` | whether this node's clock is as its peers' |
 //! | [`packs`] | the door for the packer of small contents |
 //! | `partition` | proposing commands and reading state |
@@ -34,6 +35,8 @@
 
 mod admission;
 mod backlog;
+pub mod backup;
+mod circle;
 mod clocks;
 mod config;
 mod earlier;
@@ -41,6 +44,7 @@ mod error;
 mod founding;
 mod hang;
 mod identity;
+mod joining;
 mod keys;
 mod logtime;
 mod node;
@@ -68,6 +72,7 @@ mod worker;
 pub use config::Config;
 pub use earlier::keep_earlier;
 pub use error::Error;
+pub use identity::partitions_of;
 pub use node::{Clock, Node, OpenStores, PartitionStores, Random, Seams};
 pub use service::Services;
 pub use stores::FjallStores;

@@ -3,6 +3,7 @@
 use crate::{
     Config, Error,
     backlog::Backlog,
+    circle::Circle,
     identity::Identity,
     keys::KeyChecker,
     packs::Packs,
@@ -20,7 +21,15 @@ use crate::{
 use disk::Disk;
 use model::{AccountName, ContainerId, NodeId, PartitionId, Slot};
 use parking_lot::Mutex;
-use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    path::PathBuf,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 use store::Store;
 use tokio::sync::{mpsc, watch};
 use transport::{Connect, Gate, Keys};
@@ -72,6 +81,9 @@ pub trait PartitionStores: Send + Sync + 'static {
 /// them.
 const LOG_CACHE_BYTES: usize = 16 * 1024 * 1024;
 
+/// How long after a leader's last message its followers vote for nobody else.
+pub(crate) const LEASE: Duration = Duration::from_millis(1500);
+
 /// A metadata node. Cheap to clone.
 #[derive(Clone)]
 pub struct Node(pub(crate) Arc<Inner>);
@@ -86,6 +98,12 @@ pub(crate) struct Inner {
     pub(crate) peers: Arc<Peers>,
     /// Whether this node may take part, and its memory of its peers.
     pub(crate) standing: Arc<Standing>,
+    /// The newest circle that a peer told of.
+    pub(crate) heard_circle: Mutex<Circle>,
+    /// Whether a task tells the peers that this node takes part.
+    pub(crate) is_telling: AtomicBool,
+    /// Whether they said that it is no member any more.
+    pub(crate) is_removed: AtomicBool,
     pub(crate) registry: Registry,
     pub(crate) keys: Keys,
     pub(crate) key_checker: KeyChecker,
@@ -118,23 +136,11 @@ impl Node {
         seams: Seams,
         keys: Keys,
     ) -> Result<(Self, mpsc::UnboundedReceiver<Error>), Error> {
-        let disk = seams.disk.clone();
-        let identity = Identity::load(&*disk, &config.data_dir, config.partitions)?;
+        let identity = Identity::load(&*seams.disk, &config.data_dir, config.partitions)?;
         if let Some(why) = identity.as_ref().and_then(|i| i.quarantined.clone()) {
             return Err(Error::Quarantined { path: config.data_dir, why });
         }
-        let log_dir = config.data_dir.join("log");
-        let log_config = wal::Config {
-            segment_bytes: config.log_segment_bytes,
-            reserve_bytes: config.reserve_bytes,
-            cache_bytes: LOG_CACHE_BYTES,
-            // The log also holds data of users: no payload of theirs may pass for a frame.
-            salt: u64::from_le_bytes(seams.bytes()),
-            ..wal::Config::default()
-        };
-        let wal = Wal::open(disk.clone(), log_dir.clone(), log_config)
-            .await
-            .map_err(|source| Error::Log { path: log_dir, source: source.into() })?;
+        let wal = open_log(&config, &seams).await?;
         let (identity, boot) = begin_boot(identity, &config, &seams, &wal)?;
         let standing = Standing::new(identity.id.0, boot, wal.clone(), seams.clock.clone());
         let standing = Arc::new(
@@ -174,6 +180,9 @@ impl Node {
             board: Board::default(),
             policies: PoliciesInUse::default(),
             backlog: Backlog::default(),
+            heard_circle: Mutex::default(),
+            is_telling: AtomicBool::new(false),
+            is_removed: AtomicBool::new(false),
             first_due: Mutex::default(),
             config,
             seams,
@@ -187,7 +196,9 @@ impl Node {
             fatal,
         }));
         node.watch_for_failures();
+        node.0.standing.keep_to(&node.circle());
         if node.is_alone() {
+            node.0.standing.found_at(node.0.id.0, &node.0.config.address);
             node.take_part()?;
         }
         Ok((node, failed))
@@ -289,12 +300,66 @@ impl Node {
 
     /// Lets the replicas of this node be elected and keep their lead, or has them leave it to others.
     pub(crate) fn lead_or_stand_aside(&self) {
-        let leads = !self.0.standing.stands_aside();
         for partition in self.0.partitions.values() {
-            let consensus = partition.raft().runtime_config();
+            let (consensus, leads) = (partition.raft().runtime_config(), !partition.stands_aside());
             consensus.elect(leads && self.0.standing.admitted());
             consensus.heartbeat(leads);
         }
+    }
+
+    /// Whether this node is the only metadata node, learners included.
+    pub fn is_single(&self) -> bool {
+        self.circle().nodes.len() == 1
+    }
+
+    /// Whether this node leads the directory of a cluster that has backups, and is not being recovered.
+    pub fn makes_backups(&self) -> bool {
+        let directory = self.directory();
+        directory.leads()
+            && directory.level() >= state::MEMBERS_LEVEL
+            && directory.recovery().is_none()
+    }
+
+    /// The time between a worker's passes.
+    pub fn period(&self, worker: model::Worker) -> Duration {
+        Duration::from_micros(self.0.registry.settings().period_micros(worker))
+    }
+
+    /// When the cluster was last restored, in microseconds since 1970; 0 if it never was.
+    pub fn restored(&self) -> Result<u64, model::Error> {
+        Ok(self.0.registry.era()? * 1_000_000)
+    }
+
+    /// Waits until a replica here has applied everything that was acknowledged before the call.
+    pub(crate) async fn catch_up(&self, partition: &Partition) -> Result<(), model::Error> {
+        let index = match partition.leads() {
+            true => partition.read_index().await?,
+            false => self.read_index_of_leader(partition).await?,
+        };
+        let mut applied = partition.applied();
+        match tokio::time::timeout(crate::partition::DEADLINE, applied.wait_for(|it| *it >= index))
+            .await
+        {
+            Ok(Ok(_)) => Ok(()),
+            _ => Err(model::Error::unavailable(format!(
+                "node {} lags in partition {}",
+                self.0.id,
+                partition.id()
+            ))),
+        }
+    }
+
+    /// Asks the node that is thought to lead a partition.
+    pub(crate) async fn read_index_of_leader(
+        &self,
+        partition: &Partition,
+    ) -> Result<u64, model::Error> {
+        let none =
+            || model::Error::unavailable(format!("partition {} has no leader", partition.id()));
+        let mut leader = self.0.peers.get(&partition.leader_address().ok_or_else(none)?)?;
+        let answer =
+            leader.read_index(proto::v1::ReadIndexRequest { partition: partition.id().0 }).await;
+        Ok(answer.map_err(|status| proto::from_status(&status))?.into_inner().index)
     }
 
     /// Whether space is so short that only deletes are taken: on this node's disk, or on volumes.
@@ -307,6 +372,9 @@ impl Node {
     pub(crate) fn trouble(&self) -> Option<String> {
         if !self.0.standing.admitted() {
             return Some("the other metadata nodes have not admitted this one yet".to_owned());
+        }
+        if self.0.is_removed.load(Ordering::Acquire) {
+            return Some("this metadata node is no member any more".to_owned());
         }
         self.0.standing.clock_off().map(|off| off.to_string())
     }
@@ -381,6 +449,21 @@ impl Node {
     }
 }
 
+/// Opens the log of a data directory.
+pub(crate) async fn open_log(config: &Config, seams: &Seams) -> Result<Wal, Error> {
+    let path = config.data_dir.join("log");
+    let log_config = wal::Config {
+        segment_bytes: config.log_segment_bytes,
+        reserve_bytes: config.reserve_bytes,
+        cache_bytes: LOG_CACHE_BYTES,
+        // The log also holds data of users: no payload of theirs may pass for a frame.
+        salt: u64::from_le_bytes(seams.bytes()),
+        ..wal::Config::default()
+    };
+    let opened = Wal::open(seams.disk.clone(), path.clone(), log_config).await;
+    opened.map_err(|source| Error::Log { path, source: source.into() })
+}
+
 /// Writes down that the node starts, and refuses a directory of which parts are gone.
 fn begin_boot(
     identity: Option<Identity>,
@@ -413,13 +496,18 @@ fn begin_boot(
     let random = || u64::from_le_bytes(seams.bytes());
     let mut identity =
         identity.unwrap_or_else(|| Identity::new(NodeId(random().max(1)), config.partitions));
+    identity.joining |=
+        identity.cluster.is_none() && identity.founding.is_none() && !config.join.is_empty();
     let boot = identity.begin_boot(random(), wal.found());
     identity.save(&*seams.disk, &config.data_dir)?;
     Ok((identity, boot))
 }
 
 /// A state store that will not open is set aside: snapshots and the log bring back what it had.
-fn open_stores(seams: &Seams, config: &Config) -> Result<Arc<dyn PartitionStores>, Error> {
+pub(crate) fn open_stores(
+    seams: &Seams,
+    config: &Config,
+) -> Result<Arc<dyn PartitionStores>, Error> {
     let dir = config.data_dir.join("state");
     let error = match seams.stores.open(&dir) {
         Ok(stores) => return Ok(stores),
@@ -518,9 +606,10 @@ fn consensus_config(id: PartitionId) -> Result<Arc<openraft::Config>, String> {
         enable_elect: false,
         cluster_name: format!("partition-{id}"),
         heartbeat_interval: 300,
-        election_timeout_min: 1200,
-        election_timeout_max: 2400,
-        install_snapshot_timeout: 600_000,
+        // A silent leader is replaced after the sum of both, and one that is known to be gone after the
+        // second (`worker::members::succession`).
+        election_timeout_min: 1400,
+        election_timeout_max: LEASE.as_millis() as u64,
         max_payload_entries: 64,
         // Snapshots and cuts of the log are the snapshot worker's business: it goes by bytes,
         // and keeps the log that is not yet behind two snapshots.

@@ -16,16 +16,21 @@ pub use state::{
     read::{PackUse, SmallContent, SmallSource, StoredPack, WaitingContent},
 };
 
-use crate::node::Node;
+use crate::{node::Node, partition::Partition};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use model::{
-    AccountName, ContainerId, ContainerName, Error, ErrorKind, Liveness, Method, ObjectName,
-    PartitionId, PolicyName, Version, Volume,
+    AccountName, ContainerId, ContainerName, Error, ErrorKind, Extent, Liveness, Method,
+    ObjectName, PartitionId, PolicyName, Version, Volume,
 };
 use parking_lot::Mutex;
 use proto::v1;
-use std::{collections::BTreeMap, future::Future, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    future::Future,
+    sync::Arc,
+    time::Duration,
+};
 
 /// How long a call waits for the packer: less than its caller waits for the answer.
 const PATIENCE: Duration = Duration::from_secs(8);
@@ -42,6 +47,17 @@ pub trait Packing: Send + Sync + 'static {
 
     /// Gives a content chunks of its own, unless it leaves its place first.
     fn unpack(&self, door: Door, content: SmallContent) -> BoxFuture<'_, Result<(), Error>>;
+
+    /// Reads a blob that the metadata do not know: a pack, or one that may be `only` this content. Those of its
+    /// contents that heads place in packs from before the log time `restored` go into a new pack. Answers the
+    /// containers of the contents that have no head.
+    fn recover(
+        &self,
+        door: Door,
+        blob: Extent,
+        only: Option<SmallContent>,
+        restored: u64,
+    ) -> BoxFuture<'_, Result<BTreeSet<ContainerId>, Error>>;
 }
 
 /// A node's knowledge of its packer.
@@ -138,6 +154,17 @@ impl Node {
                 _ => Error { message, ..error },
             }
         })
+    }
+
+    /// As [`Packing::recover`].
+    pub(crate) async fn recover_pack(
+        &self,
+        partition: &Partition,
+        blob: Extent,
+        only: Option<SmallContent>,
+        restored: u64,
+    ) -> Result<BTreeSet<ContainerId>, Error> {
+        self.packer()?.recover(Door::new(self, partition), blob, only, restored).await
     }
 
     fn packer(&self) -> Result<Arc<dyn Packing>, Error> {

@@ -1,6 +1,7 @@
 //! A replica of one partition: how the rest of the crate proposes commands and reads state.
 
 use crate::{
+    circle::Circle,
     proposals::{Entrance, Lanes, Pending, propose_batches},
     raft::{EncodedEntry, LogId, Raft},
     reached::Reached,
@@ -8,7 +9,7 @@ use crate::{
     standing::Standing,
 };
 use bytes::Bytes;
-use model::{Error, ErrorKind, PartitionId, RequestId, Subject};
+use model::{Error, ErrorKind, PartitionId, Recovery, RequestId, Subject};
 use openraft::{
     RaftMetrics, ServerState,
     error::{CheckIsLeaderError, RaftError},
@@ -91,6 +92,10 @@ struct Inner {
     readers: mpsc::UnboundedSender<oneshot::Sender<Result<(), Refusal>>>,
     /// Held by whoever works on the outbox or deletions of this partition, one at a time.
     turn: Mutex<Turn>,
+    /// When a leader was last heard.
+    heard_leader: parking_lot::Mutex<Instant>,
+    /// Until when this replica leaves the lead to others.
+    yields_until: parking_lot::Mutex<Instant>,
 }
 
 /// How far the workers of a partition are.
@@ -123,7 +128,19 @@ impl Partition {
         ));
         tokio::spawn(confirm_reads(replica.raft.clone(), waiting));
         let turn = Mutex::default();
-        Self(Arc::new(Inner { id, node, replica, standing, room, proposals, readers, turn }))
+        let [heard_leader, yields_until] = [Instant::now(); 2].map(parking_lot::Mutex::new);
+        Self(Arc::new(Inner {
+            id,
+            node,
+            replica,
+            standing,
+            room,
+            proposals,
+            readers,
+            turn,
+            heard_leader,
+            yields_until,
+        }))
     }
 
     /// Its number.
@@ -163,8 +180,53 @@ impl Partition {
 
     /// Whether this replica leads, as far as it knows, and should.
     pub fn leads(&self) -> bool {
-        self.0.replica.raft.metrics().borrow().state == ServerState::Leader
-            && !self.0.standing.stands_aside()
+        self.0.replica.raft.metrics().borrow().state == ServerState::Leader && !self.stands_aside()
+    }
+
+    /// Whether this replica leaves the lead to others.
+    pub fn stands_aside(&self) -> bool {
+        self.0.standing.stands_aside() || Instant::now() < *self.0.yields_until.lock()
+    }
+
+    /// Leaves the lead to others for some time. The library cannot hand it over.
+    pub fn yield_for(&self, time: Duration) {
+        *self.0.yields_until.lock() = Instant::now() + time;
+    }
+
+    /// Takes note of a leader's message.
+    pub fn hear_leader(&self) {
+        *self.0.heard_leader.lock() = Instant::now();
+    }
+
+    /// The time since the last one.
+    pub fn silence(&self) -> Duration {
+        self.0.heard_leader.lock().elapsed()
+    }
+
+    /// Its voters and learners, as far as this replica's log goes.
+    pub fn circle(&self) -> Circle {
+        Circle::of(&self.0.replica.raft.metrics().borrow().membership_config)
+    }
+
+    /// The same, unless they are being changed.
+    pub fn settled_circle(&self) -> Option<Circle> {
+        let metrics = self.metrics();
+        let circle = Circle::of(&metrics.membership_config);
+        (circle.halves.len() == 1 && metrics.last_applied >= *metrics.membership_config.log_id())
+            .then_some(circle)
+    }
+
+    /// The recovery that is under way. A record that cannot be read counts as one, so nothing is deleted.
+    pub fn recovery(&self) -> Option<Recovery> {
+        let last =
+            state::read::recovery(&*self.local()).unwrap_or_else(|_| Some(Recovery::default()));
+        last.filter(|it| it.finished.is_none())
+    }
+
+    /// A log index that covers everything acknowledged before the call.
+    pub async fn read_index(&self) -> Result<u64, Refusal> {
+        drop(self.read().await?);
+        Ok(*self.0.replica.applied.borrow())
     }
 
     /// The leader's address, as far as this replica knows. A replica that stands aside does not name
@@ -172,10 +234,10 @@ impl Partition {
     pub fn leader_address(&self) -> Option<String> {
         let metrics = self.0.replica.raft.metrics();
         let metrics = metrics.borrow();
-        let aside = self.0.standing.stands_aside();
+        let aside = self.stands_aside();
         let leader = metrics.current_leader.filter(|leader| !(aside && self.is_on(*leader)))?;
         let node = metrics.membership_config.nodes().find(|(id, _)| **id == leader)?;
-        Some(node.1.addr.clone())
+        Some(self.0.standing.address(leader, &node.1.addr))
     }
 
     /// Puts a command through consensus and gives its answer, once it is applied here. `clock` is

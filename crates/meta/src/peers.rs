@@ -4,6 +4,7 @@ use crate::raft::MESSAGE_BYTES;
 use model::Error;
 use parking_lot::Mutex;
 use proto::v1::{
+    directory_client::DirectoryClient, membership_client::MembershipClient,
     peer_client::PeerClient, upkeep_client::UpkeepClient, volumes_client::VolumesClient,
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -69,6 +70,16 @@ impl Peers {
     pub fn upkeep(&self, address: &str) -> Result<UpkeepClient<PeerConnection>, Error> {
         let connection = self.connection(address, DEADLINE)?;
         Ok(UpkeepClient::new(connection).max_decoding_message_size(MAX_MESSAGE_BYTES))
+    }
+
+    /// The service of members of the peer at an address.
+    pub fn membership(&self, address: &str) -> Result<MembershipClient<PeerConnection>, Error> {
+        Ok(MembershipClient::new(self.connection(address, DEADLINE)?))
+    }
+
+    /// The directory service of the peer at an address.
+    pub fn directory(&self, address: &str) -> Result<DirectoryClient<PeerConnection>, Error> {
+        Ok(DirectoryClient::new(self.connection(address, DEADLINE)?))
     }
 
     /// The control service of the chunk server at an address. Reading a chunk from a busy disk

@@ -5,7 +5,8 @@ mod slow;
 
 use crate::Config;
 use model::{
-    Administrative, ClusterMap, Error, Liveness, Subject, VolumeId, VolumeReport, WorkerSettings,
+    Administrative, ClusterMap, Error, Liveness, Members, Subject, VolumeId, VolumeReport,
+    WorkerSettings,
 };
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -30,6 +31,7 @@ pub struct Registry {
     slow: Mutex<slow::Slow>,
     cached: Mutex<Option<(u64, Arc<ClusterMap>)>>,
     settings: Mutex<Option<(u64, Arc<WorkerSettings>)>>,
+    members: Mutex<Option<(u64, Arc<Members>)>>,
     current: Mutex<Option<Current>>,
     heard: Mutex<BTreeMap<VolumeId, Heard>>,
     /// By the address of a chunk server: why it leaves out volumes that it was given.
@@ -57,6 +59,7 @@ impl Registry {
             repair_room: config.repair_room,
             slow: Mutex::default(),
             settings: Mutex::default(),
+            members: Mutex::default(),
             started: Instant::now(),
             cached: Mutex::default(),
             current: Mutex::default(),
@@ -96,6 +99,23 @@ impl Registry {
         }
         let settings = state::read::worker_settings(&*self.directory.snapshot());
         cached.insert((applied, Arc::new(settings.unwrap_or_default()))).1.clone()
+    }
+
+    /// The metadata nodes that the directory wants; none before there is a cluster.
+    pub fn members(&self) -> Result<Arc<Members>, Error> {
+        let (applied, mut cached) = (*self.applied.borrow(), self.members.lock());
+        if let Some((_, members)) = cached.as_ref().filter(|(at, _)| *at == applied) {
+            return Ok(members.clone());
+        }
+        let members = state::read::members(&*self.directory.snapshot());
+        let members = members.map_err(|e| Error::internal(e.to_string()))?;
+        Ok(cached.insert((applied, Arc::new(members))).1.clone())
+    }
+
+    /// The era of the cluster: 0 unless it was restored.
+    pub fn era(&self) -> Result<u64, Error> {
+        let recovery = state::read::recovery(&*self.directory.snapshot());
+        Ok(recovery.map_err(|e| Error::internal(e.to_string()))?.map_or(0, |it| it.era))
     }
 
     /// The map with the volumes' reports of at most a tenth of a second ago, for placement.

@@ -1,6 +1,7 @@
 //! A node's standing among its peers: whether it may take part, and its memory of them.
 
 use crate::{
+    circle::Circle,
     clocks::{Clocks, Off},
     hang::Hang,
     node::Clock,
@@ -11,6 +12,7 @@ use model::{ErrorKind, PartitionId, Subject};
 use parking_lot::Mutex;
 use proto::v1;
 use std::{
+    collections::{BTreeMap, BTreeSet},
     sync::atomic::{AtomicBool, Ordering},
     time::Duration,
 };
@@ -38,6 +40,10 @@ pub struct Standing {
     news: AtomicBool,
     clock: Clock,
     clocks: Mutex<Clocks>,
+    /// The peers whose clocks count; all, while this is empty.
+    voters: Mutex<BTreeSet<u64>>,
+    /// Where nodes were last found. The log may not have it yet.
+    addresses: Mutex<BTreeMap<u64, String>>,
     /// The cluster's time as the directory's leader tells it.
     followed: ClusterTime,
     /// Whether others may lead in place of this node because its clock is off.
@@ -71,6 +77,8 @@ impl Standing {
             news: AtomicBool::new(false),
             clock,
             clocks: Mutex::default(),
+            voters: Mutex::default(),
+            addresses: Mutex::default(),
             followed: ClusterTime::default(),
             aside: AtomicBool::new(false),
             hang: Hang::default(),
@@ -92,6 +100,26 @@ impl Standing {
     /// It may from now on.
     pub fn set_admitted(&self) {
         self.admitted.store(true, Ordering::Release);
+    }
+
+    /// Takes note of a node's address.
+    pub fn found_at(&self, node: u64, address: &str) {
+        self.addresses.lock().insert(node, address.to_owned());
+    }
+
+    /// Where a node was last found; otherwise the address that the log has.
+    pub fn address(&self, node: u64, logged: &str) -> String {
+        self.addresses.lock().get(&node).map_or(logged, String::as_str).to_owned()
+    }
+
+    /// Compares clocks with the voters of a circle from now on, and forgets the boots of nodes outside it.
+    pub fn keep_to(&self, circle: &Circle) {
+        *self.voters.lock() = circle.voters();
+        if !circle.nodes.is_empty()
+            && self.witness.lock().forget(|id| !circle.nodes.contains_key(&id))
+        {
+            self.news.store(true, Ordering::Relaxed);
+        }
     }
 
     /// This node's identity, clock and synced sequence, for every message to a peer. Call it after
@@ -216,7 +244,12 @@ impl Standing {
         if news {
             self.news.store(true, Ordering::Relaxed);
         }
-        if let Some(sender) = sender {
+        // A machine that joins with a wrong clock must stop nobody.
+        let votes = |sender: &&v1::Sender| {
+            let voters = self.voters.lock();
+            voters.is_empty() || voters.contains(&sender.node)
+        };
+        if let Some(sender) = sender.filter(votes) {
             self.clocks.lock().heard(sender.node, sender.clock, Instant::now());
         }
         Ok(())
@@ -263,9 +296,10 @@ impl Standing {
 
     /// Takes over what a peer remembers of others.
     pub fn learn(&self, seen: impl IntoIterator<Item = (u64, Seen)>) {
-        let own = self.id;
-        self.witness.lock().learn(seen.into_iter().filter(|(node, _)| *node != own));
-        self.news.store(true, Ordering::Relaxed);
+        let mut witness = self.witness.lock();
+        let before = witness.clone();
+        witness.learn(seen.into_iter().filter(|(node, _)| *node != self.id));
+        self.news.fetch_or(*witness != before, Ordering::Relaxed);
     }
 
     /// This node's memory of the others.

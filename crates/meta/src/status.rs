@@ -32,6 +32,7 @@ impl Node {
             left_out: self.0.registry.left_out(),
             highest_level: FEATURE_LEVEL,
             trouble: self.trouble(),
+            recovering: self.directory().recovery().is_some(),
         })
     }
 

@@ -79,6 +79,7 @@ impl Node {
         let request = v1::DeleteChunksRequest {
             volume: volume.id.0,
             chunks: chunks.iter().map(ToString::to_string).collect(),
+            era: self.0.registry.era()?,
         };
         self.ask_volume(volume, |mut it| async move { it.delete_chunks(request).await })
             .await?

@@ -111,6 +111,11 @@ impl Witness {
         }
     }
 
+    /// Forgets some nodes, and answers whether there were any.
+    pub fn forget(&mut self, is_gone: impl Fn(u64) -> bool) -> bool {
+        self.0.extract_if(.., |node, _| is_gone(*node)).count() > 0
+    }
+
     /// All of it.
     pub fn all(&self) -> impl Iterator<Item = (u64, Seen)> + '_ {
         self.0.iter().map(|(node, seen)| (*node, *seen))

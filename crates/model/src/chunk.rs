@@ -98,6 +98,15 @@ impl Metachunk {
     pub fn durable(&self) -> usize {
         self.volumes.iter().flatten().count()
     }
+
+    /// Names a chunk at its position, if there is such a position.
+    pub fn name(&mut self, chunk: &ChunkName, volume: VolumeId) {
+        let Some(place) = self.volumes.get_mut(usize::from(chunk.position)) else { return };
+        *place = Some(volume);
+        self.rewritten.retain(|(position, _)| *position != chunk.position);
+        self.rewritten.extend((chunk.write != self.write).then_some((chunk.position, chunk.write)));
+        self.rewritten.sort_unstable();
+    }
 }
 
 /// A run of metachunks written under one blob id.

@@ -18,14 +18,17 @@ mod job;
 mod location;
 mod lock;
 mod map;
+mod members;
 mod name;
 mod object;
 mod passes;
 mod policy;
 mod protection;
+mod recovery;
 mod revision;
 mod small;
 mod standing;
+mod token;
 mod trace;
 mod upload;
 mod user;
@@ -52,6 +55,7 @@ pub use lock::{ContainerLock, DefaultRetention, Lock, LockMode, Period, Retentio
 pub use map::{
     Administrative, ClusterMap, Liveness, Node, Partition, PartitionTable, Volume, VolumeReport,
 };
+pub use members::{MAX_VOTERS, Member, MemberReport, Members, MembersReport};
 pub use name::{AccountName, ContainerName, ObjectName, check_properties};
 pub use object::{
     Account, Body, Container, ContainerEntry, Frozen, ListQuery, ListedName, Listing, Object,
@@ -62,9 +66,11 @@ pub use policy::{
     BLOCK_BYTES, MAX_CHUNK_BLOCKS, MAX_WIDTH, Method, Policy, PolicyName, SmallObjects,
 };
 pub use protection::{Encryption, Grant, Grantee, KeyHolder, MAX_GRANTS, Permission, Protection};
+pub use recovery::{BACKUPS_CONTAINER, Label, Recovery, RecoveryPass, Remains, SYSTEM_ACCOUNT};
 pub use revision::{Condition, Lookup, MAX_CONDITIONS, Removal, Revision, Rules, VersionId, Which};
 pub use small::{MAX_SMALL_BYTES, PACKS_ACCOUNT, PACKS_CONTAINER, SmallBytes, SmallPlace};
 pub use standing::{Drive, ScrubStatus, Standing, Vitals};
+pub use token::TokenKind;
 pub use trace::TraceId;
 pub use upload::{Assembly, MAX_PARTS, Part, PartsPage, Upload, UploadsPage, UploadsQuery};
 pub use user::{KeyHash, Right, Role, User, UserKey, UserName};

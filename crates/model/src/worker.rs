@@ -36,6 +36,12 @@ pub enum Worker {
     Liveness,
     /// Syncs a metadata node's stores, takes snapshots, cuts its log and sets its gauges.
     Keeper,
+    /// Adds and removes metadata nodes, and spreads the lead over them.
+    Members,
+    /// Stores a backup of the metadata in the cluster.
+    Backup,
+    /// Finds chunks that moved since the backup, after a restore.
+    Recovery,
 }
 
 /// The thing that a worker's rate counts.
@@ -50,7 +56,7 @@ pub enum Unit {
 
 impl Worker {
     /// Every worker.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 16] = [
         Self::Repair,
         Self::Moves,
         Self::Census,
@@ -64,6 +70,9 @@ impl Worker {
         Self::Outbox,
         Self::Liveness,
         Self::Keeper,
+        Self::Members,
+        Self::Backup,
+        Self::Recovery,
     ];
 
     /// The longest pause. A pause that was forgotten must end.
@@ -85,13 +94,16 @@ impl Worker {
             Self::Outbox => "outbox",
             Self::Liveness => "liveness",
             Self::Keeper => "keeper",
+            Self::Members => "members",
+            Self::Backup => "backup",
+            Self::Recovery => "recovery",
         }
     }
 
     /// The default time between its passes; for removal, how long a volume must have been down.
     pub fn period(self) -> Option<Duration> {
         match self {
-            Self::Census => Some(DAY),
+            Self::Census | Self::Backup => Some(DAY),
             Self::Comparison => Some(7 * DAY),
             Self::Scrub | Self::Removal => Some(30 * DAY),
             _ => None,
@@ -120,7 +132,7 @@ impl Worker {
 
     /// Whether the cluster can do without it for a while.
     pub fn can_pause(self) -> bool {
-        !matches!(self, Self::Census | Self::Liveness | Self::Keeper)
+        !matches!(self, Self::Census | Self::Liveness | Self::Keeper | Self::Members)
     }
 
     /// Whether an operator can ask for a pass. A pass of the moves is a rebalance.

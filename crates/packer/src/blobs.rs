@@ -80,6 +80,11 @@ impl Blobs {
         Ok(all)
     }
 
+    /// Reads a whole blob.
+    pub(crate) async fn read_all(&self, extent: &Extent) -> Result<Bytes, Error> {
+        self.open(extent, 0..extent.length())?.read(0, extent.length()).await
+    }
+
     fn open(&self, extent: &Extent, range: Range<u64>) -> Result<BlobReader, Error> {
         BlobReader::open(&self.client, extent, self.door.volumes(extent)?, range)
     }

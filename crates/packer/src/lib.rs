@@ -18,6 +18,7 @@
 //! | `job` | making one pack |
 //! | `worker` | the jobs of one partition |
 //! | `service` | reading and unpacking for the node's callers |
+//! | `recovery` | contents in packs that a restored backup does not know |
 //! | `packer` | starting and stopping |
 #![forbid(unsafe_code)]
 
@@ -28,6 +29,7 @@ mod draft;
 pub mod format;
 mod job;
 mod packer;
+mod recovery;
 mod service;
 mod wear;
 mod worker;

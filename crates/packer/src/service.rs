@@ -5,8 +5,9 @@ use bytes::Bytes;
 use client::Client;
 use futures::future::BoxFuture;
 use meta::packs::{Door, Packing, Purpose, SmallContent, SmallSource};
-use model::{AccountName, ContainerName, Error};
+use model::{AccountName, ContainerId, ContainerName, Error, Extent};
 use proto::v1;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::sync::{Mutex, Semaphore};
 
@@ -30,6 +31,17 @@ impl Service {
 }
 
 impl Packing for Service {
+    fn recover(
+        &self,
+        door: Door,
+        blob: Extent,
+        only: Option<SmallContent>,
+        restored: u64,
+    ) -> BoxFuture<'_, Result<BTreeSet<ContainerId>, Error>> {
+        let blobs = Blobs { client: self.client.clone(), door };
+        Box::pin(async move { crate::recovery::recover(&blobs, &blob, only, restored).await })
+    }
+
     fn read(
         &self,
         account: AccountName,

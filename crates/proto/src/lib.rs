@@ -21,7 +21,7 @@ pub use status::{LEADER, from_status, leader_of, level_of, to_status};
 pub const LEVEL_HEADER: &str = "x-cairn-level";
 
 /// The value of [`LEVEL_HEADER`]: the highest feature level whose requests these messages express.
-pub const KNOWN_LEVEL: &str = "10";
+pub const KNOWN_LEVEL: &str = "11";
 
 /// The beginning of a partition's refusal, as *unavailable*, of a request above its feature level.
 /// Callers do not repeat such a request: only an operator raises the level.

@@ -132,6 +132,7 @@ const TABLE: &[(&str, &[(&str, Right)])] = &[
             ("Vote", Right::Daemon),
             ("InstallSnapshot", Right::Daemon),
             ("UpdateAccount", Right::Daemon),
+            ("ReadIndex", Right::Daemon),
         ],
     ),
     (
@@ -147,6 +148,7 @@ const TABLE: &[(&str, &[(&str, Right)])] = &[
             ("ReturnChunks", Right::Daemon),
             ("PurgeTrash", Right::Daemon),
             ("ListTrash", Right::Daemon),
+            ("Follow", Right::Daemon),
         ],
     ),
     (
@@ -156,6 +158,25 @@ const TABLE: &[(&str, &[(&str, Right)])] = &[
             ("SetWorker", Right::Cluster),
             ("MarkVolume", Right::Cluster),
             ("ListGarbage", Right::Cluster),
+        ],
+    ),
+    (
+        "Membership",
+        &[
+            ("Join", Right::Daemon),
+            ("GetMembers", Right::Cluster),
+            ("ChangeMembers", Right::Cluster),
+            ("CreateToken", Right::Cluster),
+            ("RedeemToken", Right::Anyone),
+        ],
+    ),
+    (
+        "Recoveries",
+        &[
+            ("Backup", Right::Cluster),
+            ("GetRecovery", Right::Cluster),
+            ("FinishRecovery", Right::Cluster),
+            ("ListUnclaimed", Right::Daemon),
         ],
     ),
 ];

@@ -146,6 +146,8 @@ pub enum Answer {
         /// Their bytes.
         bytes: u64,
     },
+    /// The purpose of a token that is used up now.
+    Token(model::TokenKind),
 }
 
 /// A version that was stored or changed.

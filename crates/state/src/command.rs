@@ -6,6 +6,7 @@ mod container;
 mod directory;
 mod level;
 mod lock;
+mod members;
 mod object;
 mod pack;
 mod queue;
@@ -26,6 +27,7 @@ pub use bucket::{ClaimBucket, DatedState, MAX_EVENTS_AT_ONCE, PutDocument, Recor
 pub use container::{CorrectCounters, Flush, MAX_REMOVED, Purge, PurgeCursor, SetFrozen};
 pub use directory::{InitCluster, PutUser, RegisterVolume};
 pub use lock::{FlushUnlocked, LockContainer, LockObject};
+pub use members::{Adoption, BeginRecovery, SetMembers};
 pub use object::{
     Commit, CommitExtent, CommitMode, DeleteObject, Drain, Expire, MAX_EXPIRED, MAX_EXTENTS,
     MAX_INLINE_ROWS, MAX_ROWS, PAGE_ROWS, Rows, StagePage, Truncate, UpdateObject,
@@ -328,6 +330,31 @@ pub enum Command {
         /// The change.
         mark: Mark,
     },
+    /// Changes the metadata nodes. Answers `Done`.
+    SetMembers(Box<SetMembers>),
+    /// Keeps a token that is good once. Answers `Done`.
+    PutToken {
+        /// The hash of its secret.
+        hash: model::Hash,
+        /// Its purpose.
+        kind: model::TokenKind,
+        /// How long it is good, in log time.
+        seconds: u64,
+    },
+    /// Uses a token up. Answers `Token`.
+    UseToken {
+        /// The hash of its secret.
+        hash: model::Hash,
+    },
+    /// Begins a new era. Answers `Done`.
+    BeginRecovery(BeginRecovery),
+    /// Names chunks whatever the fence says. Refused (conflict) outside a recovery, because only then no
+    /// garbage is taken. Answers `Done`.
+    Adopt(Vec<Adoption>),
+    /// Records a look at the volumes. Answers `Done`.
+    RecordRecovery(model::RecoveryPass),
+    /// Ends a recovery, if there is one. Answers `Done`.
+    FinishRecovery,
 }
 
 /// Changes of properties: first cleared if asked, then removed, then set.

@@ -24,6 +24,7 @@ pub(crate) mod key;
 pub(crate) mod layout;
 pub(crate) mod leftover;
 pub(crate) mod listed;
+pub(crate) mod members;
 pub(crate) mod outbox;
 pub(crate) mod owner;
 pub(crate) mod pack;
@@ -31,6 +32,7 @@ pub(crate) mod part;
 pub(crate) mod partition;
 pub(crate) mod properties;
 pub(crate) mod rebuild;
+pub(crate) mod recovery;
 pub(crate) mod repair;
 pub(crate) mod request;
 pub(crate) mod roster;
@@ -134,6 +136,8 @@ kinds! {
     Worker = 0x46,
     /// Packs that may be worth emptying.
     Worn = 0x47,
+    /// The last restore.
+    Recovery = 0x48,
     Request = 0x50,
     RequestExpiry = 0x51,
     Cluster = 0x60,
@@ -147,7 +151,10 @@ kinds! {
     AccessKey = 0x6A,
     UserAccessKey = 0x6B,
     MasterKey = 0x6C,
+    Voters = 0x6D,
     WorkerSetting = 0x6E,
+    /// A token that is good once.
+    Token = 0x6F,
     /// A setting of a container that only gateways understand.
     Document = 0x70,
     /// A change of an object that waits for delivery.

@@ -34,18 +34,19 @@ mod txn;
 pub use answer::{Answer, Reply, Stored};
 pub use batch::Batch;
 pub use command::{
-    AbortUpload, AdvanceWorker, ClaimBucket, Command, Commit, CommitExtent, CommitMode,
-    CompleteUpload, ContainerCounters, ContainerState, Content, CorrectCounters, CreateContainer,
-    CreateSnapshot, CreateUpload, Damage, DatedState, DeleteObject, DeletionKey, DescribeObject,
-    DiscardSnapshot, Drain, DropImported, Expire, Extras, Flush, FlushUnlocked, ImportBody,
-    ImportObject, ImportVersion, InitCluster, LockContainer, LockObject, MAX_EVENTS_AT_ONCE,
-    MAX_EXPIRED, MAX_EXTENTS, MAX_INLINE_ROWS, MAX_LOST, MAX_MOVES, MAX_PACK_CONTENTS,
-    MAX_PACK_ROWS, MAX_REMOVED, MAX_ROWS, MakeCurrent, Mark, Move, NamedKey, OpenVolume, PAGE_ROWS,
-    PackCursor, PartCursor, PartId, Postponed, PropertyChanges, PublishSnapshot, Purge,
-    PurgeCursor, PutAccessKey, PutDocument, PutMasterKey, PutUser, Rebuilding, RecordJob,
-    RecordScan, RegisterVolume, RemoveObject, RemoveParts, RepairKey, Reserved, Rows, ScanCursor,
-    ScanStep, SeenJob, Selection, SetFrozen, SetWorker, SmallVersion, StagePage, StoreObject,
-    StorePack, StorePart, Swap, Truncate, Unpack, UpdateContainer, UpdateObject, Whole,
+    AbortUpload, Adoption, AdvanceWorker, BeginRecovery, ClaimBucket, Command, Commit,
+    CommitExtent, CommitMode, CompleteUpload, ContainerCounters, ContainerState, Content,
+    CorrectCounters, CreateContainer, CreateSnapshot, CreateUpload, Damage, DatedState,
+    DeleteObject, DeletionKey, DescribeObject, DiscardSnapshot, Drain, DropImported, Expire,
+    Extras, Flush, FlushUnlocked, ImportBody, ImportObject, ImportVersion, InitCluster,
+    LockContainer, LockObject, MAX_EVENTS_AT_ONCE, MAX_EXPIRED, MAX_EXTENTS, MAX_INLINE_ROWS,
+    MAX_LOST, MAX_MOVES, MAX_PACK_CONTENTS, MAX_PACK_ROWS, MAX_REMOVED, MAX_ROWS, MakeCurrent,
+    Mark, Move, NamedKey, OpenVolume, PAGE_ROWS, PackCursor, PartCursor, PartId, Postponed,
+    PropertyChanges, PublishSnapshot, Purge, PurgeCursor, PutAccessKey, PutDocument, PutMasterKey,
+    PutUser, Rebuilding, RecordJob, RecordScan, RegisterVolume, RemoveObject, RemoveParts,
+    RepairKey, Reserved, Rows, ScanCursor, ScanStep, SeenJob, Selection, SetFrozen, SetMembers,
+    SetWorker, SmallVersion, StagePage, StoreObject, StorePack, StorePart, Swap, Truncate, Unpack,
+    UpdateContainer, UpdateObject, Whole,
 };
 pub use digest::StateHash;
 pub use entry::{Entry, MAX_ENTRY_BYTES};
@@ -54,7 +55,9 @@ pub use kv::{
     DRIVER_PREFIX, FEATURE_LEVEL, VERSIONS_LEVEL,
     first_release::{VERSIONS_ENABLED, pointed_version},
     partition::{
-        DOCUMENTS_LEVEL, EVENTS_LEVEL, KEYS_LEVEL, SMALL_LEVEL, UPKEEP_LEVEL, UPLOADS_LEVEL,
+        DOCUMENTS_LEVEL, EVENTS_LEVEL, KEYS_LEVEL, MEMBERS_LEVEL, SMALL_LEVEL, UPKEEP_LEVEL,
+        UPLOADS_LEVEL,
     },
 };
 pub use machine::{Applied, apply};
+pub use txn::overlaid;

@@ -21,11 +21,13 @@ mod flush;
 pub(crate) mod job;
 pub(crate) mod leftover;
 mod lock;
+mod members;
 mod object;
 mod outbox;
 mod pack;
 mod purge;
 mod rebuild;
+mod recovery;
 mod refresh;
 mod remove;
 mod repair;
@@ -240,6 +242,13 @@ fn execute(cx: &mut Context, command: &Command) -> Result<Answer, Failure> {
         Command::SetWorker(command) => worker::set(cx, command),
         Command::OpenVolume(it) => volume::register(cx, &it.volume, &it.starts, it.drive.as_ref()),
         Command::MarkVolume { volume, mark } => volume::mark(cx, *volume, *mark),
+        Command::SetMembers(command) => members::set(cx, command),
+        Command::PutToken { hash, kind, seconds } => members::put_token(cx, hash, kind, *seconds),
+        Command::UseToken { hash } => members::use_token(cx, hash),
+        Command::BeginRecovery(command) => recovery::begin(cx, command),
+        Command::Adopt(adoptions) => recovery::adopt(cx, adoptions),
+        Command::RecordRecovery(pass) => recovery::record(cx, pass),
+        Command::FinishRecovery => recovery::finish(cx),
     }
 }
 

@@ -13,12 +13,14 @@ mod expiry;
 mod job;
 mod list;
 mod lost;
+mod members;
 mod named;
 mod object;
 mod pack;
 mod parts;
 mod queue;
 mod recount;
+mod recovery;
 mod revisions;
 mod scan;
 mod small;
@@ -48,6 +50,7 @@ pub use lost::{
     RepairRow, entry_for, least_survivable, lost_volumes, queued_chunks, queued_positions,
     queued_repair, rebuilds, repair_row, repaired_version,
 };
+pub use members::{bad_token, members, token};
 pub use named::named_chunks;
 pub use object::{
     ExtentOutline, Outline, blob_owner, find_chunk, is_barred, locate, locate_any, locate_plain,
@@ -61,6 +64,7 @@ pub use queue::{
     repairs, undelivered,
 };
 pub use recount::Recount;
+pub use recovery::{Inventory, adoptions, is_unclaimed, listed_containers, recovery};
 pub use revisions::replaced_bytes;
 pub use scan::{ScanPage, scan_packs, scan_parts, scan_volume, volume_scan, volume_scans};
 pub use small::{

@@ -24,6 +24,7 @@ mod naive;
 mod purges;
 mod queues;
 mod random;
+mod recovery;
 mod requests;
 mod revisions;
 mod samples;

@@ -49,6 +49,11 @@ impl Read for Txn<'_> {
     }
 }
 
+/// A view as it would be after changes, which are not written.
+pub fn overlaid(view: &dyn Read, changes: Vec<store::Change>) -> impl Read {
+    Txn { view, changes: changes.into_iter().collect() }
+}
+
 /// The pairs of a range of a view, with changes laid over them.
 pub(crate) fn overlay<'a>(
     view: &'a dyn Read,

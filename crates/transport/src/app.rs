@@ -1,6 +1,6 @@
 //! All services of a process, behind one listener.
 
-use crate::{Gate, Io, greeting::Greeting, trace};
+use crate::{Gate, Io, Secret, greeting::Greeting, tls::Accepted, trace};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::{Request, Response, StatusCode, header};
@@ -11,7 +11,16 @@ use hyper_util::{
     server::{conn::auto, graceful::Watcher},
 };
 use metrics_exporter_prometheus::PrometheusHandle;
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use model::{Error, ErrorKind, Subject};
+use std::{
+    convert::Infallible,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+use tokio_rustls::TlsAcceptor;
 use tower_service::Service;
 use tracing::Instrument;
 
@@ -59,7 +68,16 @@ struct Inner {
     health: Health,
     warnings: Option<Warnings>,
     metrics: Option<PrometheusHandle>,
+    tls: Option<TlsAcceptor>,
+    requires_tls: bool,
 }
+
+/// The extension of a request that could have come through TLS, and did not.
+#[derive(Debug, Clone, Copy)]
+pub struct Plain;
+
+const TLS_REQUIRED: &str = "this cluster requires TLS: daemons and commands with its secret need \
+    `--cluster-tls required`, and credentials the line with its public key that `cairn secret status` prints";
 
 /// Bytes a connection reads at once. A slice of a buffer keeps the whole buffer in memory, filled
 /// or not: with larger ones, small slices would soon take several times their own size.
@@ -79,7 +97,27 @@ impl App {
         metrics: Option<PrometheusHandle>,
     ) -> Self {
         let (gate, grpc, warnings) = (gate.into(), grpc.prepare(), None);
-        Self(Arc::new(Inner { gate, grpc, http, health, warnings, metrics }))
+        Self(Arc::new(Inner {
+            gate,
+            grpc,
+            http,
+            health,
+            warnings,
+            metrics,
+            tls: None,
+            requires_tls: false,
+        }))
+    }
+
+    /// Takes TLS on its listener too. Where that is `required`, plain connections get health and metrics
+    /// alone. Before the app is cloned.
+    pub fn with_tls(mut self, secret: &Secret, required: bool) -> Result<Self, Error> {
+        let inner =
+            Arc::get_mut(&mut self.0).ok_or_else(|| Error::internal("the app is in use"))?;
+        let acceptor =
+            secret.acceptor().map_err(|error| Error::internal(format!("TLS: {error}")))?;
+        (inner.tls, inner.requires_tls) = (Some(acceptor), required);
+        Ok(self)
     }
 
     /// Names warnings with the answer that the daemon is ready. Before the app is cloned.
@@ -92,10 +130,25 @@ impl App {
 
     /// Serves one connection until it ends.
     pub async fn serve_connection(self, io: impl Io) {
-        self.connection(io, None).await;
+        self.speak(io, None, None).await;
     }
 
+    /// Serves a connection of the listener.
     pub(crate) async fn connection(self, io: impl Io, watcher: Option<Watcher>) {
+        let is_secured = Arc::<AtomicBool>::default();
+        let (io, is_secured): (crate::BoxIo, _) = match self.0.tls.clone() {
+            Some(tls) => (Box::new(Accepted::new(io, tls, is_secured.clone())), Some(is_secured)),
+            None => (Box::new(io), None),
+        };
+        self.speak(io, watcher, is_secured).await;
+    }
+
+    async fn speak(
+        self,
+        io: impl Io,
+        watcher: Option<Watcher>,
+        is_secured: Option<Arc<AtomicBool>>,
+    ) {
         let mut builder = auto::Builder::new(TokioExecutor::new());
         builder
             .http1()
@@ -111,7 +164,10 @@ impl App {
             .initial_connection_window_size(4 << 20)
             .max_frame_size(256 * 1024)
             .max_concurrent_streams(1024);
-        let service = hyper::service::service_fn(move |request: Request<Incoming>| {
+        let service = hyper::service::service_fn(move |mut request: Request<Incoming>| {
+            if is_secured.as_ref().is_some_and(|it| !it.load(Ordering::Acquire)) {
+                request.extensions_mut().insert(Plain);
+            }
             let app = self.clone();
             async move { Ok::<_, Infallible>(app.answer_traced(request).await) }
         });
@@ -156,6 +212,16 @@ impl App {
             .headers()
             .get(header::CONTENT_TYPE)
             .is_some_and(|t| t.as_bytes().starts_with(b"application/grpc"));
+        if self.0.requires_tls && request.extensions().get::<Plain>().is_some() {
+            return match is_grpc {
+                true => refuse_call(&Error::new(
+                    ErrorKind::Unauthenticated,
+                    Subject::Request,
+                    TLS_REQUIRED,
+                )),
+                false => text(StatusCode::UNAUTHORIZED, format!("{TLS_REQUIRED}\n")),
+            };
+        }
         if is_grpc {
             match self.0.gate.admit_call(request.uri().path(), request.headers()) {
                 Ok(admitted) => request.extensions_mut().insert(admitted),
@@ -204,7 +270,7 @@ impl App {
 }
 
 /// Tells the caller of a method that it is not let in.
-fn refuse_call(error: &model::Error) -> Response<Body> {
+fn refuse_call(error: &Error) -> Response<Body> {
     let response: Response<tonic::body::Body> = proto::to_status(error).into_http();
     response.map(boxed)
 }

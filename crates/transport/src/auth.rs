@@ -1,10 +1,11 @@
-//! The cluster secret and the keys derived from it.
+//! The keys of daemons, and files that only their owner may read.
 
-use crate::{capability::CapabilityKey, seal::SealingKey, token::TokenKey};
+use crate::{Secret, capability::CapabilityKey, token::TokenKey};
 use std::{
     fmt, io,
     os::unix::fs::{OpenOptionsExt, PermissionsExt},
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 /// Why a secret cannot be used.
@@ -42,76 +43,6 @@ pub enum SecretError {
     },
 }
 
-/// The cluster's secret, which only daemons hold. Never printed.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Secret([u8; 32]);
-
-impl fmt::Debug for Secret {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Secret(..)")
-    }
-}
-
-impl Secret {
-    /// A secret from 32 random bytes.
-    pub fn new(random: [u8; 32]) -> Self {
-        Self(random)
-    }
-
-    /// Reads a secret file: 64 hexadecimal digits, readable by its owner alone.
-    pub fn read(path: &Path) -> Result<Self, SecretError> {
-        let text = read_private(path)?;
-        let mut bytes = [0; 32];
-        let digits = text.trim();
-        let parsed = digits.len() == 64
-            && (0..32).all(|i| match u8::from_str_radix(&digits[2 * i..2 * i + 2], 16) {
-                Ok(byte) => {
-                    bytes[i] = byte;
-                    true
-                }
-                Err(_) => false,
-            });
-        if !parsed || !digits.is_ascii() {
-            return Err(SecretError::Malformed {
-                path: path.into(),
-                expected: "a cluster secret (64 hexadecimal digits)",
-            });
-        }
-        Ok(Self(bytes))
-    }
-
-    /// Writes a new secret file that only its owner can read. An existing file is an error.
-    pub fn write(&self, path: &Path) -> Result<(), SecretError> {
-        let mut text: String = self.0.iter().map(|b| format!("{b:02x}")).collect();
-        text.push('\n');
-        write_private(path, &text)
-    }
-
-    /// The key that daemons show to each other.
-    pub fn access_key(&self) -> AccessKey {
-        AccessKey(blake3::Hash::from_bytes(self.derive("cairn access key v1")))
-    }
-
-    /// All that daemons derive from it.
-    pub fn keys(&self) -> Keys {
-        Keys {
-            daemon: self.access_key(),
-            tokens: TokenKey::new(self.derive("cairn token key v1")),
-            gateway: TokenKey::new(self.derive("cairn gateway token key v1")),
-            capabilities: CapabilityKey::new(self.derive("cairn capability key v1")),
-        }
-    }
-
-    /// The key that seals the master key.
-    pub fn sealing_key(&self) -> SealingKey {
-        self.keys().gateway.sealing_key()
-    }
-
-    fn derive(&self, context: &str) -> [u8; 32] {
-        blake3::derive_key(context, &self.0)
-    }
-}
-
 /// The keys that daemons derive from the cluster's secret, each for one use.
 #[derive(Debug, Clone)]
 pub struct Keys {
@@ -124,11 +55,16 @@ pub struct Keys {
     pub gateway: TokenKey,
     /// What capabilities for chunks are signed with.
     pub capabilities: CapabilityKey,
+    /// The secret itself, for machines that join.
+    pub secret: Secret,
 }
 
 /// What a daemon shows to be let in. Compared in constant time, never printed by `Debug`.
 #[derive(Clone, PartialEq, Eq)]
-pub struct AccessKey(blake3::Hash);
+pub struct AccessKey(pub(crate) Ring);
+
+/// Keys for one purpose. The first is used, and all are accepted. `blake3::Hash` compares in constant time.
+pub(crate) type Ring = Arc<[blake3::Hash]>;
 
 impl fmt::Debug for AccessKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -141,12 +77,12 @@ impl AccessKey {
     pub fn parse(text: &str) -> Option<Self> {
         let digits = text.trim();
         let sound = digits.len() == 64 && digits.bytes().all(|b| b.is_ascii_hexdigit());
-        sound.then(|| blake3::Hash::from_hex(digits).ok().map(Self)).flatten()
+        sound.then(|| blake3::Hash::from_hex(digits).ok().map(|key| Self([key].into()))).flatten()
     }
 
     /// Its 64 hexadecimal digits, to be stored where only its owner reads.
     pub fn reveal(&self) -> String {
-        self.0.to_hex().to_string()
+        self.0[0].to_hex().to_string()
     }
 
     /// The value of the `authorization` header.
@@ -157,8 +93,7 @@ impl AccessKey {
     /// Whether an `authorization` header shows this key, in constant time.
     pub fn admits(&self, header: Option<&http::HeaderValue>) -> bool {
         let shown = header.and_then(|h| h.to_str().ok()).and_then(|h| h.strip_prefix("Bearer "));
-        // `blake3::Hash` compares in constant time.
-        shown.and_then(Self::parse).is_some_and(|shown| shown == *self)
+        shown.and_then(Self::parse).is_some_and(|shown| self.0.contains(&shown.0[0]))
     }
 }
 
@@ -214,27 +149,6 @@ pub fn write_private(path: &Path, text: &str) -> Result<(), SecretError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_secret_reads_back_and_an_exposed_one_is_refused() {
-        let dir = tempfile::tempdir().unwrap();
-        let path = dir.path().join("secret");
-        let secret = Secret::new([7; 32]);
-        secret.write(&path).unwrap();
-        assert_eq!(Secret::read(&path).unwrap(), secret);
-        assert!(matches!(secret.write(&path), Err(SecretError::Io { .. })), "never overwritten");
-
-        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o640)).unwrap();
-        let error = Secret::read(&path).unwrap_err();
-        assert!(error.to_string().contains("chmod 600"), "{error}");
-
-        let bad = dir.path().join("bad");
-        for text in ["", "00", "é0000000000000000000000000000000000000000000000000000000000000"] {
-            write_private(&bad, text).unwrap();
-            assert!(matches!(Secret::read(&bad), Err(SecretError::Malformed { .. })), "{text}");
-            std::fs::remove_file(&bad).unwrap();
-        }
-    }
 
     #[test]
     fn credentials_from_systemd_may_be_readable_by_their_group() {

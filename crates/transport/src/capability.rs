@@ -13,6 +13,7 @@
 //! In hexadecimal, in the header [`CAPABILITY`] (and for the new name of a copy in
 //! [`DESTINATION_CAPABILITY`]).
 
+use crate::auth::Ring;
 use http::HeaderName;
 use model::{BlobId, ContainerId, VolumeId};
 use std::fmt;
@@ -91,7 +92,7 @@ impl Capability {
 
 /// Mints and verifies capabilities. Never printed.
 #[derive(Clone)]
-pub struct CapabilityKey([u8; 32]);
+pub struct CapabilityKey(Ring);
 
 impl fmt::Debug for CapabilityKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -100,7 +101,7 @@ impl fmt::Debug for CapabilityKey {
 }
 
 impl CapabilityKey {
-    pub(crate) fn new(key: [u8; 32]) -> Self {
+    pub(crate) fn new(key: Ring) -> Self {
         Self(key)
     }
 
@@ -112,7 +113,7 @@ impl CapabilityKey {
         let (expiry, mac) = rest.split_at_mut(8);
         verb[0] = verbs.0;
         expiry.copy_from_slice(&expires.to_be_bytes());
-        mac.copy_from_slice(&self.mac(blob, volume, verbs, expires));
+        mac.copy_from_slice(&short(&self.0[0], &leave(blob, volume, verbs, expires)));
         Capability(bytes)
     }
 
@@ -129,8 +130,9 @@ impl CapabilityKey {
         let Some((verbs, rest)) = capability.0.split_first() else { return false };
         let Some((expires, mac)) = rest.split_first_chunk::<8>() else { return false };
         let (verbs, expires) = (Verbs(*verbs), u64::from_be_bytes(*expires));
-        let expected = self.mac(blob, volume, verbs, expires);
-        constant_time_eq(mac, &expected) && verbs.contains(verb) && now < expires
+        self.has_signed(&leave(blob, volume, verbs, expires), mac)
+            && verbs.contains(verb)
+            && now < expires
     }
 
     /// What shows that a blob was minted for uploads into this incarnation of a container.
@@ -140,12 +142,7 @@ impl CapabilityKey {
         container: &ContainerId,
         incarnation: u64,
     ) -> [u8; MAC_BYTES] {
-        // Longer than what capabilities are signed over: neither can pass for the other.
-        let mut said = [0; 16 + 32 + 8];
-        said[..16].copy_from_slice(&blob.0);
-        said[16..48].copy_from_slice(&container.0);
-        said[48..].copy_from_slice(&incarnation.to_be_bytes());
-        self.short(&said)
+        short(&self.0[0], &upload(blob, container, incarnation))
     }
 
     /// Whether it was.
@@ -156,23 +153,37 @@ impl CapabilityKey {
         container: &ContainerId,
         incarnation: u64,
     ) -> bool {
-        constant_time_eq(shown, &self.vouch(blob, container, incarnation))
+        self.has_signed(&upload(blob, container, incarnation), shown)
     }
 
-    fn mac(&self, blob: &BlobId, volume: VolumeId, verbs: Verbs, expires: u64) -> [u8; MAC_BYTES] {
-        let mut said = [0; 16 + 4 + 1 + 8];
-        said[..16].copy_from_slice(&blob.0);
-        said[16..20].copy_from_slice(&volume.0.to_be_bytes());
-        said[20] = verbs.0;
-        said[21..].copy_from_slice(&expires.to_be_bytes());
-        self.short(&said)
+    fn has_signed(&self, said: &[u8], mac: &[u8]) -> bool {
+        self.0.iter().any(|key| constant_time_eq(mac, &short(key, said)))
     }
+}
 
-    fn short(&self, said: &[u8]) -> [u8; MAC_BYTES] {
-        let mut mac = [0; MAC_BYTES];
-        mac.copy_from_slice(&blake3::keyed_hash(&self.0, said).as_bytes()[..MAC_BYTES]);
-        mac
-    }
+/// The bytes that a capability is signed over.
+fn leave(blob: &BlobId, volume: VolumeId, verbs: Verbs, expires: u64) -> [u8; 29] {
+    let mut said = [0; 16 + 4 + 1 + 8];
+    said[..16].copy_from_slice(&blob.0);
+    said[16..20].copy_from_slice(&volume.0.to_be_bytes());
+    said[20] = verbs.0;
+    said[21..].copy_from_slice(&expires.to_be_bytes());
+    said
+}
+
+/// Those of an upload's proof. They are longer, so neither can pass for the other.
+fn upload(blob: &BlobId, container: &ContainerId, incarnation: u64) -> [u8; 56] {
+    let mut said = [0; 16 + 32 + 8];
+    said[..16].copy_from_slice(&blob.0);
+    said[16..48].copy_from_slice(&container.0);
+    said[48..].copy_from_slice(&incarnation.to_be_bytes());
+    said
+}
+
+fn short(key: &blake3::Hash, said: &[u8]) -> [u8; MAC_BYTES] {
+    let mut mac = [0; MAC_BYTES];
+    mac.copy_from_slice(&blake3::keyed_hash(key.as_bytes(), said).as_bytes()[..MAC_BYTES]);
+    mac
 }
 
 /// Compares without telling by the time it takes where the first difference is: what `blake3`

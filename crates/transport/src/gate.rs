@@ -5,7 +5,7 @@ use crate::{
     token::{Claims, TokenKey},
 };
 use http::{HeaderMap, HeaderValue, header};
-use model::{AccountName, Error, ErrorKind, Right, Subject};
+use model::{AccountName, Error, ErrorKind, Right, SYSTEM_ACCOUNT, Subject};
 use parking_lot::RwLock;
 use std::sync::Arc;
 use tonic::metadata::{Ascii, MetadataValue};
@@ -40,7 +40,10 @@ impl Caller {
             Self::User(claims) if claims.role.is_of_account() => {
                 claims.user.account() == Some(account)
             }
-            Self::User(_) | Self::Daemon => true,
+            Self::User(claims) => {
+                account.as_str() != SYSTEM_ACCOUNT || claims.role == model::Role::Operator
+            }
+            Self::Daemon => true,
         }
     }
 }
@@ -316,6 +319,10 @@ mod tests {
             assert!(user.check(&acme).is_ok() && user.check(&other).is_ok());
             assert!(user.reaches(Right::Manage) && !user.confined(|_| true));
             assert_eq!(user.reaches(Right::Cluster), role == Role::Operator);
+            assert_eq!(
+                user.check(&SYSTEM_ACCOUNT.parse().unwrap()).is_ok(),
+                role == Role::Operator
+            );
         }
     }
 }

@@ -20,12 +20,14 @@ mod listen;
 mod local;
 mod pool;
 mod seal;
+mod secret;
 mod time;
+mod tls;
 mod token;
 mod trace;
 
-pub use app::{App, Body, BoxError, Health, HttpHandler, Warnings, full_body};
-pub use auth::{AccessKey, Keys, Secret, SecretError, read_private, write_private};
+pub use app::{App, Body, BoxError, Health, HttpHandler, Plain, Warnings, full_body};
+pub use auth::{AccessKey, Keys, SecretError, read_private, write_private};
 pub use capability::{
     ANY_VOLUME, CAPABILITY, Capability, CapabilityKey, DESTINATION_CAPABILITY, Verbs,
 };
@@ -35,5 +37,7 @@ pub use gate::{Admitted, Bearer, Caller, Gate, Seconds, denied};
 pub use listen::{Listener, MAX_CONNECTIONS, accept, serve};
 pub use pool::{HttpPool, PoolError, SHORT_READ, SHORT_READ_BYTES};
 pub use seal::SealingKey;
+pub use secret::Secret;
 pub use time::ClusterTime;
+pub use tls::{PublicKey, TlsConnector};
 pub use token::{Claims, TokenKey};

@@ -15,7 +15,7 @@
 //!
 //! In hexadecimal, as `authorization: Bearer <token>`.
 
-use crate::SealingKey;
+use crate::{SealingKey, auth::Ring};
 use model::{AccountName, Role, UserName};
 use std::fmt;
 
@@ -40,7 +40,7 @@ pub struct Claims {
 
 /// Makes and verifies tokens. Never printed.
 #[derive(Clone)]
-pub struct TokenKey([u8; 32]);
+pub struct TokenKey(Ring);
 
 impl fmt::Debug for TokenKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -49,14 +49,14 @@ impl fmt::Debug for TokenKey {
 }
 
 impl TokenKey {
-    pub(crate) fn new(key: [u8; 32]) -> Self {
+    pub(crate) fn new(key: Ring) -> Self {
         Self(key)
     }
 
     /// A sealing key that follows from this one. That of [`Keys::gateway`](crate::Keys::gateway)
     /// seals the master key.
     pub fn sealing_key(&self) -> SealingKey {
-        SealingKey::new(blake3::derive_key("cairn sealing key v1", &self.0))
+        SealingKey::new(blake3::derive_key("cairn sealing key v1", self.0[0].as_bytes()))
     }
 
     /// A token that says so.
@@ -67,7 +67,7 @@ impl TokenKey {
         bytes.extend(claims.expires.to_be_bytes());
         bytes.extend(claims.revision.to_be_bytes());
         bytes.extend(claims.user.to_string().as_bytes());
-        bytes.extend(blake3::keyed_hash(&self.0, &bytes).as_bytes());
+        bytes.extend(blake3::keyed_hash(self.0[0].as_bytes(), &bytes).as_bytes());
         hex::encode(bytes)
     }
 
@@ -80,7 +80,7 @@ impl TokenKey {
         let bytes = hex::decode(token).ok()?;
         let (said, mac) = bytes.split_last_chunk::<MAC_BYTES>()?;
         // `blake3::Hash` compares in constant time.
-        if blake3::keyed_hash(&self.0, said) != blake3::Hash::from_bytes(*mac) {
+        if self.0.iter().all(|key| blake3::keyed_hash(key.as_bytes(), said) != *mac) {
             return None;
         }
         let (format, said) = said.split_first()?;
@@ -148,7 +148,7 @@ mod tests {
             prop_assert_eq!(key(1).verify(&hex::encode(&bytes), 0), None);
             // What is signed and still no token of this format.
             let mut signed = bytes;
-            let mac = blake3::keyed_hash(&key(1).0, &signed);
+            let mac = blake3::keyed_hash(key(1).0[0].as_bytes(), &signed);
             signed.extend(mac.as_bytes());
             let _ = key(1).verify(&hex::encode(signed), 0);
         }

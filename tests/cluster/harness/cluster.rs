@@ -335,6 +335,20 @@ impl<'a> Cluster<'a> {
         }
     }
 
+    /// Starts one more metadata node, and does not wait for it.
+    pub fn add_meta(&mut self, address: &str, arguments: Vec<String>) -> Role {
+        let name = format!("meta{}", self.metas.len());
+        let (daemon, ready) =
+            (Some(self.scene.daemon(&name, &arguments)), serde_json::json!({ "address": address }));
+        self.metas.push(Member { name, arguments, daemon, ready });
+        Role::Meta(self.metas.len() - 1)
+    }
+
+    /// Replaces a text in the arguments of a daemon's next start.
+    pub fn edit(&mut self, role: Role, this: &str, that: &str) {
+        self.member_mut(role).arguments.iter_mut().for_each(|it| *it = it.replace(this, that));
+    }
+
     /// Starts a daemon that is down, and must not come to serve.
     #[track_caller]
     pub fn refused(&mut self, role: Role) -> Refusal {

@@ -1,6 +1,9 @@
 //! Writers at work while things break, and what must be true afterwards.
 
-use super::{content::content, scene::Scene};
+use super::{
+    content::content,
+    scene::{Scene, eventually},
+};
 use client::{Client, Error, ObjectName, PolicyName, Source};
 use parking_lot::Mutex;
 use std::{
@@ -32,6 +35,7 @@ struct Write {
     size: usize,
     begun: Instant,
     acknowledged: bool,
+    took: Duration,
 }
 
 /// The writes of every object, in the order they were tried; never two at a time.
@@ -83,6 +87,15 @@ impl Load {
         (0..self.containers).map(of).min().unwrap_or(0)
     }
 
+    /// Waits until every container has acknowledged some new writes.
+    #[track_caller]
+    pub fn goes_on(&self) {
+        let (since, patience) = (Instant::now(), Duration::from_secs(180));
+        eventually("writes are acknowledged", patience, || {
+            (self.fewest_acknowledged(since) >= 5).then_some(())
+        });
+    }
+
     /// Lets every writer finish what it is at.
     pub fn finish(self, scene: &Scene) -> Done {
         self.stop.store(true, Ordering::Relaxed);
@@ -105,6 +118,11 @@ impl Done {
         let writes = self.0.values().flatten();
         let (yes, no): (Vec<_>, Vec<_>) = writes.partition(|w| w.acknowledged);
         (yes.len(), no.len())
+    }
+
+    /// The longest time that an acknowledged write took.
+    pub fn longest(&self) -> Duration {
+        self.0.values().flatten().map(|write| write.took).max().unwrap_or_default()
     }
 
     /// Every object is what its last acknowledged write made it, or what one tried after that
@@ -161,7 +179,8 @@ impl Writer {
         };
         let size = SIZES[n as usize % SIZES.len()];
         let seed = (self.round << 48) | ((self.number as u64) << 32) | (n + 1);
-        let write = Write { seed, size, begun: Instant::now(), acknowledged: false };
+        let write =
+            Write { seed, size, begun: Instant::now(), acknowledged: false, took: Duration::ZERO };
         let key = (self.number, object.clone());
         self.record.lock().entry(key.clone()).or_default().push(write);
         let (account, container) = place(self.number);
@@ -171,7 +190,7 @@ impl Writer {
         match put.policy(self.policy.clone()).await {
             Ok(_) => {
                 if let Some(write) = self.record.lock().get_mut(&key).and_then(|w| w.last_mut()) {
-                    write.acknowledged = true;
+                    (write.acknowledged, write.took) = (true, write.begun.elapsed());
                 }
             }
             Err(_) => tokio::time::sleep(REST).await,

@@ -15,6 +15,7 @@ mod replicas;
 mod scene;
 mod shell;
 mod volume;
+mod writers;
 
 pub use cli::{Answer, limited, program};
 pub use cluster::{
@@ -33,3 +34,4 @@ pub use replicas::{caught_up, leader_of, leaders};
 pub use scene::{Scene, eventually, within};
 pub use shell::Shell;
 pub use volume::{chunk_files, chunk_path, empty_volume, numbered, volumes_of};
+pub use writers::{Numbered, Writers};

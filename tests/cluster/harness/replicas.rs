@@ -41,6 +41,5 @@ pub fn caught_up(scene: &Scene, client: &Client, address: &str) -> Option<()> {
         works
             && leaders.get(&r.partition).is_some_and(|l| (l.term, l.applied) == (r.term, r.applied))
     };
-    // Four partitions and the directory.
-    (mine.len() == 5 && leaders.len() == 5 && mine.iter().all(level)).then_some(())
+    (!mine.is_empty() && leaders.len() == mine.len() && mine.iter().all(level)).then_some(())
 }

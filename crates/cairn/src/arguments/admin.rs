@@ -210,6 +210,24 @@ pub enum SecretAction {
         /// The file, which must not exist
         file: PathBuf,
     },
+    /// Show which daemons know the secrets of a file, the cluster's public key, and the next step
+    #[command(
+        after_help = "Example: cairn secret status /etc/cairn/secret --gateway gateway1:7820"
+    )]
+    Status(SecretFile),
+    /// Take the next of three steps that change the secret while the cluster runs
+    #[command(after_help = "\
+After each step, copy the file to every machine and restart the daemons, one machine at a time. A step is
+refused until every daemon runs with the file.
+
+Example: cairn secret next /etc/cairn/secret --gateway gateway1:7820")]
+    Next {
+        #[command(flatten)]
+        file: SecretFile,
+        /// Take the last step within a day of the second; logins and uploads from before that fail
+        #[arg(long)]
+        now: bool,
+    },
     /// Let a new secret open the master key, which seals access keys and encrypted objects
     #[command(after_help = "Examples:
   cairn secret change old.secret new.secret
@@ -238,4 +256,16 @@ pub enum SecretAction {
         #[command(flatten)]
         store: UserAccess,
     },
+}
+
+/// A secret file, and the daemons that should run with it.
+#[derive(Debug, Args)]
+pub struct SecretFile {
+    /// The file
+    pub file: PathBuf,
+    /// The --admin-listen address of a gateway; may be repeated. The cluster does not know its gateways
+    #[arg(long = "gateway", value_name = "HOST:PORT", value_delimiter = ',')]
+    pub gateways: Vec<String>,
+    #[command(flatten)]
+    pub store: UserAccess,
 }

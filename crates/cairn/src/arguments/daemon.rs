@@ -1,7 +1,7 @@
 //! What the daemons are told. Every flag may also stand in the environment or in the file.
 
 use super::S3Settings;
-use crate::config::{Bytes, Span, VolumeSpec};
+use crate::config::{Bytes, ClusterTls, Span, VolumeSpec};
 use clap::Args;
 use std::{num::NonZeroU32, path::PathBuf};
 
@@ -19,6 +19,16 @@ pub struct Common {
     /// stands for the port it listens on
     #[arg(long, value_name = "HOST:PORT", env = "CAIRN_ADVERTISE", hide_env_values = true)]
     pub advertise: Option<String>,
+    /// TLS between machines: `offered` takes it, `used` also speaks it, `required` takes nothing else
+    /// [default: offered]
+    #[arg(
+        long,
+        value_name = "MODE",
+        env = "CAIRN_CLUSTER_TLS",
+        hide_env_values = true,
+        hide_possible_values = true
+    )]
+    pub cluster_tls: Option<ClusterTls>,
 }
 
 /// What a new cluster is founded with, and how its metadata nodes work.
@@ -61,6 +71,10 @@ pub struct Founding {
     /// How long a rewritten pack stays for backups of the metadata, from --delete-grace to 2d [default: 2d]
     #[arg(long, value_name = "TIME", env = "CAIRN_PACK_GRACE", hide_env_values = true)]
     pub pack_grace: Option<Span>,
+    /// After a restore: how long the old metadata nodes must be silent before volumes follow this one, at
+    /// least 5s [default: 10m]
+    #[arg(long, value_name = "TIME", env = "CAIRN_TAKEOVER_AFTER", hide_env_values = true)]
+    pub takeover_after: Option<Span>,
     /// Memory for the caches of the metadata [default: 32MiB]
     #[arg(long, value_name = "SIZE", env = "CAIRN_CACHE", hide_env_values = true)]
     pub cache: Option<Bytes>,
@@ -170,6 +184,15 @@ pub struct ServerArgs {
     /// [default: 127.0.0.1:8080]
     #[arg(long, value_name = "HOST:PORT", env = "CAIRN_SWIFT_LISTEN", hide_env_values = true)]
     pub swift_listen: Option<String>,
+    /// Addresses of metadata nodes of a cluster that exists: a new node joins it, and founds none
+    #[arg(
+        long,
+        value_name = "HOST:PORT",
+        env = "CAIRN_JOIN",
+        hide_env_values = true,
+        value_delimiter = ','
+    )]
+    pub join: Vec<String>,
     #[command(flatten)]
     pub gateway: GatewaySettings,
     #[command(flatten)]
@@ -211,8 +234,7 @@ pub struct GatewayArgs {
 #[derive(Debug, Clone, Default, Args)]
 #[command(after_help = "\
 The cluster comes to be once all its metadata nodes have met. Every node is given the same peers.
-The cluster keeps these nodes and addresses: with host names a machine can still get another IP
-address.
+Later nodes come with `cairn join`, or with --join and a copy of the secret.
 
 Example, on the first of three machines:
   cairn meta --data /var/lib/cairn/meta --listen 0.0.0.0:7800 --advertise meta1:7800 \\
@@ -232,6 +254,15 @@ pub struct MetaArgs {
         value_delimiter = ','
     )]
     pub peers: Vec<String>,
+    /// Addresses of metadata nodes of a cluster that exists: a new node joins it, and founds none
+    #[arg(
+        long,
+        value_name = "HOST:PORT",
+        env = "CAIRN_JOIN",
+        hide_env_values = true,
+        value_delimiter = ','
+    )]
+    pub join: Vec<String>,
     /// The file with the cluster's secret
     #[arg(long, value_name = "FILE", env = "CAIRN_SECRET_FILE", hide_env_values = true)]
     pub secret: Option<PathBuf>,

@@ -5,7 +5,9 @@ mod daemon;
 mod data;
 mod key;
 mod lock;
+mod members;
 mod object;
+mod recovery;
 mod s3;
 mod transfer;
 mod upkeep;
@@ -13,7 +15,7 @@ mod user;
 
 pub use admin::{
     ClusterAction, ClusterCommand, PolicyAction, PolicyCommand, SecretAction, SecretCommand,
-    VolumeAction, VolumeCommand,
+    SecretFile, VolumeAction, VolumeCommand,
 };
 pub use daemon::{ChunkArgs, Common, Founding, GatewayArgs, GatewaySettings, MetaArgs, ServerArgs};
 pub use data::{
@@ -22,9 +24,14 @@ pub use data::{
 };
 pub use key::{KeyAction, KeyChange, KeyCommand, NewKey};
 pub use lock::{ContainerLockArgs, LockArgs, RetentionMode, UnlockArgs, VersionLockArgs};
+pub use members::{JoinCommand, MachineRole, MemberAction, MemberCommand, TokenCommand};
 pub use object::{
     DeleteArgs, LinkArgs, LocateArgs, ObjectAction, ObjectArgs, ObjectCommand, ObjectListArgs,
     SeveralArgs, TrustLevel,
+};
+pub use recovery::{
+    BackupAction, BackupCommand, NewNode, RecoveryAction, RecoveryCommand, RescueCommand,
+    RestoreCommand,
 };
 pub use s3::S3Settings;
 pub use transfer::{GetArgs, PutArgs, Range};
@@ -132,6 +139,20 @@ pub enum Command {
     Worker(WorkerCommand),
     /// Look at chunks without an owner
     Garbage(GarbageCommand),
+    /// List, replace and remove metadata nodes
+    Member(MemberCommand),
+    /// Make a token by which a machine joins the cluster
+    Token(TokenCommand),
+    /// Prepare this machine to be part of a cluster
+    Join(JoinCommand),
+    /// Write a backup of the metadata, or check one
+    Backup(BackupCommand),
+    /// Make a new metadata node out of a backup
+    Restore(RestoreCommand),
+    /// Make a new metadata node out of the volumes alone
+    Rescue(RescueCommand),
+    /// Follow and end the search for chunks after a restore
+    Recovery(RecoveryCommand),
     /// Look at storage policies and define them
     Policy(PolicyCommand),
     /// Create, show, change and delete users

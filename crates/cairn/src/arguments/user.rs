@@ -26,6 +26,10 @@ pub struct UserAccess {
     #[arg(long, global = true, help_heading = STORE, value_name = "HOST:PORT", env = "CAIRN_META",
           hide_env_values = true, value_delimiter = ',')]
     pub meta: Vec<String>,
+    /// With the secret: `used` or `required` speaks TLS [default: offered]
+    #[arg(long, global = true, help_heading = STORE, value_name = "MODE", env = "CAIRN_CLUSTER_TLS",
+          hide_env_values = true, hide_possible_values = true)]
+    pub cluster_tls: Option<crate::config::ClusterTls>,
 }
 
 /// What can be done with users.

@@ -45,7 +45,7 @@ impl<'a> View<'a> {
 }
 
 pub async fn run(command: KeyCommand, output: Output) -> anyhow::Result<()> {
-    let (client, _) = session::open_for_users(&command.store)?;
+    let client = session::open_for_users(&command.store)?.client;
     match command.action {
         KeyAction::Create(new) => create(&client, new, output).await?,
         KeyAction::List { user } => {

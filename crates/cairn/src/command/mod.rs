@@ -2,6 +2,7 @@
 //! of the client library, and their outcome into output.
 
 mod account;
+mod backup;
 mod cluster;
 mod container;
 mod each;
@@ -10,15 +11,20 @@ mod given;
 mod health;
 mod host;
 mod jobs;
+mod join;
 mod kept;
 mod key;
 mod listing;
 mod locks;
 mod manual;
+mod member;
 mod moves;
 mod object;
 mod policy;
 mod rebuild;
+mod recovery;
+mod remains;
+mod rescue;
 mod secret;
 mod session;
 mod user;
@@ -46,6 +52,13 @@ pub async fn run(command: Command, output: Output) -> anyhow::Result<Exit> {
         Command::Rebalance(command) => return moves::rebalance(command, output).await,
         Command::Worker(command) => return worker::run(command, output).await,
         Command::Garbage(command) => garbage::run(command, output).await?,
+        Command::Member(command) => member::run(command, output).await?,
+        Command::Token(command) => join::token(command, output).await?,
+        Command::Join(command) => join::join(command, output).await?,
+        Command::Backup(command) => backup::backup(command, output).await?,
+        Command::Restore(command) => backup::restore(command, output).await?,
+        Command::Rescue(command) => Box::pin(rescue::run(command, output)).await?,
+        Command::Recovery(command) => recovery::run(command, output).await?,
         Command::Policy(command) => policy::run(command, output).await?,
         Command::User(command) => user::run(command, output).await?,
         Command::Key(command) => key::run(command, output).await?,

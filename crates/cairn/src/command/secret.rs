@@ -1,5 +1,7 @@
 //! `cairn secret`.
 
+mod rolling;
+
 use super::session;
 use crate::{
     arguments::{SecretAction, SecretCommand},
@@ -32,15 +34,17 @@ pub async fn run(command: SecretCommand, output: Output) -> anyhow::Result<()> {
                 format!("wrote the secret {}; copy it to every daemon's machine", w.file.display())
             })?);
         }
+        SecretAction::Status(file) => return rolling::status(&file, output).await,
+        SecretAction::Next { file, now } => return rolling::next(&file, now, output).await,
         SecretAction::Change { store, old, new, done: _ } => {
-            let keys = session::open_for_users(&store)?.0.access_keys();
+            let keys = session::open_for_users(&store)?.client.access_keys();
             match old.zip(new) {
                 Some((old, new)) => (2, change(&keys, &old, &new).await?),
                 None => (1, finish(&keys).await?),
             }
         }
         SecretAction::Reset { store, file, lose_keys: _ } => {
-            let keys = session::open_for_users(&store)?.0.access_keys();
+            let keys = session::open_for_users(&store)?.client.access_keys();
             keys.reset_master_key(&Secret::read(&file)?.sealing_key()).await?;
             (1, "made a new master key: replace every access key with `cairn key`")
         }

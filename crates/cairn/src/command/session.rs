@@ -4,6 +4,7 @@ use super::given;
 use crate::output::{Output, printable};
 use crate::{
     arguments::{Access, InAccount, UserAccess},
+    config::ClusterTls,
     failure::usage,
 };
 use client::{Client, Credentials};
@@ -14,7 +15,7 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 use tokio::{net::TcpStream, time::Instant};
-use transport::Secret;
+use transport::{PublicKey, Secret};
 
 /// The account of commands that name none.
 const DEFAULT_ACCOUNT: &str = "default";
@@ -161,25 +162,40 @@ pub async fn naming(
     anyhow::Error::new(model::Error::not_found(Subject::Container, why))
 }
 
-/// A client for users and access keys, and the addresses of the metadata nodes: by credentials, or by
-/// the cluster's secret where there are none yet.
-pub fn open_for_users(command: &UserAccess) -> anyhow::Result<(Client, Vec<String>)> {
-    let access = &command.access;
+/// A client, and how credentials for its cluster reach that.
+pub struct Opened {
+    pub client: Client,
+    pub addresses: Vec<String>,
+    pub public_key: Option<PublicKey>,
+}
+
+/// A client by credentials, or by the cluster's secret where there are none yet.
+pub fn open_for_users(command: &UserAccess) -> anyhow::Result<Opened> {
     let Some(secret) = &command.secret_file else {
+        let credentials = credentials(&command.access)?;
+        let (addresses, public_key) = (credentials.addresses().to_vec(), credentials.public_key());
+        return Ok(Opened {
+            client: connect(&command.access, &credentials)?,
+            addresses,
+            public_key,
+        });
+    };
+    open_with_secret(command, &Secret::read(secret)?)
+}
+
+/// A daemon's client. Where credentials give the addresses, they also say whether it speaks TLS.
+pub fn open_with_secret(command: &UserAccess, secret: &Secret) -> anyhow::Result<Opened> {
+    let (access, mut tls) = (&command.access, command.cluster_tls);
+    let mut addresses = command.meta.clone();
+    if addresses.is_empty() {
         let credentials = credentials(access)?;
-        return Ok((connect(access, &credentials)?, credentials.addresses().to_vec()));
-    };
-    let key = Secret::read(secret)?.access_key();
-    let addresses = match command.meta.is_empty() {
-        true => credentials(access)?.addresses().to_vec(),
-        false => command.meta.clone(),
-    };
-    let client = Client::builder()
-        .seeds(addresses.clone())
-        .access_key(key)
-        .deadline(access.patience())
-        .build()?;
-    Ok((access.traced(client), addresses))
+        addresses = credentials.addresses().to_vec();
+        tls = tls.or(credentials.public_key().map(|_| ClusterTls::Used));
+    }
+    let tls = tls.unwrap_or_default();
+    let client = Client::builder().seeds(addresses.clone()).access_key(secret.access_key());
+    let client = client.connector(tls.connector(secret)).deadline(access.patience()).build()?;
+    Ok(Opened { client: access.traced(client), addresses, public_key: tls.public_key(secret) })
 }
 
 fn connect(access: &Access, credentials: &Credentials) -> anyhow::Result<Client> {

@@ -20,22 +20,12 @@ pub async fn until(
     output: Output,
     missing: impl Fn(&Survey) -> Option<String>,
 ) -> Result<Survey, Error> {
-    let (started, patience) = (Instant::now(), wait.map(|it| it.0).unwrap_or_default());
-    let (mut answer, mut told) = (cluster.count(COUNT_PATIENCE).await, started);
-    loop {
-        let words = match &answer {
-            Ok(survey) => missing(survey),
-            Err(error @ Error::Unavailable(_)) => Some(error.to_string()),
-            Err(_) => None,
-        };
-        let Some(words) = words.filter(|_| started.elapsed() < patience) else { return answer };
-        if told.elapsed() >= LINE_EVERY {
-            told = Instant::now();
-            output.note(&format!("waiting: {words}"));
-        }
-        tokio::time::sleep(ASK_EVERY).await;
-        answer = cluster.survey().await;
-    }
+    let mut is_first = true;
+    let ask = async || match std::mem::take(&mut is_first) {
+        true => cluster.count(COUNT_PATIENCE).await,
+        false => cluster.survey().await,
+    };
+    poll(wait.map(|it| it.0).unwrap_or_default(), output, ask, missing).await
 }
 
 /// The same, and fails if something is not done in the end.
@@ -49,5 +39,29 @@ pub async fn until_done(
     match missing(&survey) {
         Some(words) => anyhow::bail!("the wait is over, and the work goes on: {words}"),
         None => Ok(survey),
+    }
+}
+
+/// Asks until `missing` has no words for the answer, or `patience` is over. Answers the last one.
+pub async fn poll<T>(
+    patience: Duration,
+    output: Output,
+    mut ask: impl AsyncFnMut() -> Result<T, Error>,
+    missing: impl Fn(&T) -> Option<String>,
+) -> Result<T, Error> {
+    let (started, mut told) = (Instant::now(), Instant::now());
+    loop {
+        let answer = ask().await;
+        let words = match &answer {
+            Ok(answer) => missing(answer),
+            Err(error @ Error::Unavailable(_)) => Some(error.to_string()),
+            Err(_) => None,
+        };
+        let Some(words) = words.filter(|_| started.elapsed() < patience) else { return answer };
+        if told.elapsed() >= LINE_EVERY {
+            told = Instant::now();
+            output.note(&format!("waiting: {words}"));
+        }
+        tokio::time::sleep(ASK_EVERY).await;
     }
 }

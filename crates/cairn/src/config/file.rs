@@ -1,6 +1,6 @@
 //! The file of settings. Unknown keys are refused: a misspelt setting must not be silent.
 
-use super::{Bytes, Span, VolumeSpec, s3::S3Section};
+use super::{Bytes, Span, VolumeSpec, cluster::ClusterSection, s3::S3Section};
 use crate::{
     arguments::{Common, Founding, LogFormat},
     failure::usage,
@@ -17,6 +17,7 @@ use std::{
 #[serde(deny_unknown_fields, default)]
 pub struct File {
     pub log: LogSection,
+    pub cluster: ClusterSection,
     pub server: ServerSection,
     pub meta: MetaSection,
     pub chunk: ChunkSection,
@@ -44,6 +45,7 @@ pub struct ServerSection {
     pub advertise: Option<String>,
     pub volumes: Vec<VolumeSpec>,
     pub swift_listen: Option<String>,
+    pub join: Vec<String>,
 }
 
 /// `[meta]`
@@ -54,6 +56,7 @@ pub struct MetaSection {
     pub listen: Option<String>,
     pub advertise: Option<String>,
     pub peers: Vec<String>,
+    pub join: Vec<String>,
     pub secret: Option<PathBuf>,
 }
 
@@ -107,6 +110,7 @@ pub struct MetadataSection {
     pub small_bytes: Option<Bytes>,
     pub pack_after: Option<Span>,
     pub pack_grace: Option<Span>,
+    pub takeover_after: Option<Span>,
     pub cache: Option<Bytes>,
     pub snapshot_log: Option<Bytes>,
     pub reserve: Option<Bytes>,
@@ -217,6 +221,7 @@ impl MetadataSection {
             small_bytes: flags.small_bytes.or(self.small_bytes),
             pack_after: flags.pack_after.or(self.pack_after),
             pack_grace: flags.pack_grace.or(self.pack_grace),
+            takeover_after: flags.takeover_after.or(self.takeover_after),
             cache: flags.cache.or(self.cache),
             snapshot_log: flags.snapshot_log.or(self.snapshot_log),
             reserve: flags.reserve.or(self.reserve),

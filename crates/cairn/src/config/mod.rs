@@ -1,5 +1,6 @@
 //! What a daemon is to do: flags over environment over file over defaults, checked.
 
+mod cluster;
 mod file;
 mod listeners;
 mod s3;
@@ -7,6 +8,7 @@ mod small;
 mod units;
 mod volume;
 
+pub use cluster::ClusterTls;
 pub use file::File;
 pub use listeners::Listeners;
 pub use units::{Bytes, Span};
@@ -61,11 +63,19 @@ pub struct Metadata {
     founding: Founding,
     default_policy: PolicyName,
     policies: Vec<Policy>,
+    join: Vec<String>,
+    tls: ClusterTls,
 }
 
 impl Metadata {
     /// With `default_policy` where the operator names none.
-    fn new(file: &mut File, flags: Founding, default_policy: &str) -> anyhow::Result<Self> {
+    fn new(
+        file: &mut File,
+        flags: Founding,
+        default_policy: &str,
+        join: Vec<String>,
+        tls: ClusterTls,
+    ) -> anyhow::Result<Self> {
         let policies = file.policies()?;
         let founding = std::mem::take(&mut file.metadata).under(flags);
         let named = founding.default_policy.as_deref().unwrap_or(default_policy);
@@ -91,8 +101,16 @@ impl Metadata {
         if founding.upload_limit.is_some_and(|limit| !limits.contains(&limit.0)) {
             return Err(usage!("the upload limit must be from 1s to 2d"));
         }
+        if founding.takeover_after.is_some_and(|span| span.0 < Duration::from_secs(5)) {
+            return Err(usage!("volumes wait 5s at least before they follow a restored node"));
+        }
         small::check(&founding)?;
-        Ok(Self { founding, default_policy, policies })
+        Ok(Self { founding, default_policy, policies, join, tls })
+    }
+
+    /// The addresses of the cluster that a new node joins.
+    pub fn join(&self) -> &[String] {
+        &self.join
     }
 
     /// The settings of the node's packer.
@@ -117,12 +135,18 @@ impl Metadata {
             reserve,
             token_lifetime,
             capability_lifetime,
+            takeover_after,
             ..
         } = &self.founding;
+        let partitions = partitions.or_else(|| meta::partitions_of(&disk::OsDisk, &data));
+        let partitions = partitions.unwrap_or(meta::Config::DEFAULT_PARTITIONS);
         let default = meta::Config::new(data, address, self.default_policy.clone());
         meta::Config {
             peers,
-            partitions: partitions.unwrap_or(default.partitions),
+            join: self.join.clone(),
+            shared_settings: cluster::shared(self.tls, partitions, &self.founding),
+            takeover_after: takeover_after.map_or(default.takeover_after, |s| s.0),
+            partitions,
             policies: self.policies.clone(),
             delete_grace: delete_grace.map_or(default.delete_grace, |s| s.0),
             volume_silence: volume_silence.map_or(default.volume_silence, |s| s.0),
@@ -145,6 +169,7 @@ impl Metadata {
 /// `cairn server`.
 #[derive(Debug, Clone)]
 pub struct Server {
+    pub tls: ClusterTls,
     pub data: PathBuf,
     pub address: Address,
     pub volumes: Vec<Volume>,
@@ -167,7 +192,10 @@ impl Server {
                 .collect();
         }
         let volumes = volume::settle(&specs, &volume::host_name())?;
-        let metadata = Metadata::new(&mut file, args.founding, fitting_policy(volumes.len()))?;
+        let tls = args.common.cluster_tls.unwrap_or(file.cluster.tls);
+        let join = either(args.join, section.join);
+        let metadata =
+            Metadata::new(&mut file, args.founding, fitting_policy(volumes.len()), join, tls)?;
         let address =
             Address::new(args.common, (section.listen, section.advertise), DEFAULT_LISTEN);
         let reserve = metadata.founding.reserve.map(|bytes| bytes.0);
@@ -175,7 +203,7 @@ impl Server {
         let listen = listen.unwrap_or_else(|| DEFAULT_SWIFT_LISTEN.to_owned());
         let listeners = Listeners::new(Address { listen, advertise: None }, &args.gateway, &file);
         let gateway = gateway_settings(args.gateway, &file)?;
-        Ok(Self { data, address, volumes, reserve, metadata, listeners, gateway })
+        Ok(Self { tls, data, address, volumes, reserve, metadata, listeners, gateway })
     }
 }
 
@@ -243,6 +271,7 @@ fn gateway_settings(flags: GatewaySettings, file: &File) -> anyhow::Result<gatew
 /// `cairn gateway`.
 #[derive(Debug, Clone)]
 pub struct Gateway {
+    pub tls: ClusterTls,
     pub listeners: Listeners,
     pub admin: Address,
     pub meta: Vec<String>,
@@ -253,6 +282,7 @@ pub struct Gateway {
 impl Gateway {
     /// Settles the settings of a gateway.
     pub fn new(args: GatewayArgs, file: File) -> anyhow::Result<Self> {
+        let tls = args.common.cluster_tls.unwrap_or(file.cluster.tls);
         let gateway = gateway_settings(args.gateway.clone(), &file)?;
         let said = (file.gateway.listen.clone(), file.gateway.advertise.clone());
         let swift = Address::new(args.common, said, DEFAULT_SWIFT_LISTEN);
@@ -268,12 +298,12 @@ impl Gateway {
         let admin = args.admin_listen.or(section.admin_listen);
         let listen = admin.unwrap_or_else(|| DEFAULT_ADMIN_LISTEN.to_owned());
         let admin = Address { listen, advertise: None };
-        Ok(Self { listeners, admin, meta, secret, gateway })
+        Ok(Self { tls, listeners, admin, meta, secret, gateway })
     }
 }
 
 /// The built-in policy that makes the best of so few volumes.
-fn fitting_policy(volumes: usize) -> &'static str {
+pub fn fitting_policy(volumes: usize) -> &'static str {
     match volumes {
         0 | 1 => "SINGLE",
         2 => "TWOCOPIES",
@@ -285,6 +315,7 @@ fn fitting_policy(volumes: usize) -> &'static str {
 /// `cairn meta`.
 #[derive(Debug, Clone)]
 pub struct Meta {
+    pub tls: ClusterTls,
     pub data: PathBuf,
     pub address: Address,
     /// Empty: this node alone.
@@ -300,17 +331,20 @@ impl Meta {
         let data = args.data.or(section.data);
         let data = data.ok_or_else(|| usage!("a metadata node needs --data DIR"))?;
         let secret = args.secret.or(section.secret).ok_or_else(no_secret)?;
-        let metadata = Metadata::new(&mut file, args.founding, "EC42")?;
+        let tls = args.common.cluster_tls.unwrap_or(file.cluster.tls);
+        let metadata =
+            Metadata::new(&mut file, args.founding, "EC42", either(args.join, section.join), tls)?;
         let address =
             Address::new(args.common, (section.listen, section.advertise), DEFAULT_LISTEN);
         let peers = either(args.peers, section.peers);
-        Ok(Self { data, address, peers, secret, metadata })
+        Ok(Self { tls, data, address, peers, secret, metadata })
     }
 }
 
 /// `cairn chunk`.
 #[derive(Debug, Clone)]
 pub struct Chunk {
+    pub tls: ClusterTls,
     pub data: PathBuf,
     pub address: Address,
     pub meta: Vec<String>,
@@ -323,6 +357,7 @@ pub struct Chunk {
 impl Chunk {
     /// Settles the settings of a chunk server.
     pub fn new(args: ChunkArgs, file: File) -> anyhow::Result<Self> {
+        let tls = args.common.cluster_tls.unwrap_or(file.cluster.tls);
         let section = file.chunk;
         let data = args.data.or(section.data);
         let data = data.ok_or_else(|| usage!("a chunk server needs --data DIR"))?;
@@ -341,7 +376,7 @@ impl Chunk {
         let file = (section.listen, section.advertise);
         let address = Address::new(args.common, file, DEFAULT_CHUNK_LISTEN);
         let reserve = args.reserve.or(section.reserve).map(|bytes| bytes.0);
-        Ok(Self { data, address, meta, secret, volumes, reserve })
+        Ok(Self { tls, data, address, meta, secret, volumes, reserve })
     }
 }
 

@@ -13,7 +13,7 @@ use crate::{config::Chunk, output::Output};
 use anyhow::Context;
 use chunk::{ChunkServer, Directory};
 use std::sync::Arc;
-use transport::{App, Health, HttpPool, Secret, TcpConnector, Warnings};
+use transport::{App, Health, HttpPool, Secret, Warnings};
 
 /// Builds the server, serves it until it is told to end, and ends it in order.
 pub async fn run(config: Chunk, reload: Reload, output: Output) -> anyhow::Result<()> {
@@ -23,15 +23,16 @@ pub async fn run(config: Chunk, reload: Reload, output: Output) -> anyhow::Resul
     let metrics = process::record_metrics()?;
 
     let server = volumes::open(data.path(), &address, &config.volumes, config.reserve).await?;
-    let directory = Directory::new(Arc::new(TcpConnector), keys.daemon.clone(), config.meta);
-    let volumes = server.volumes().clone();
-    let directory = Arc::new(directory.leaving_out(move || volumes.left_out()));
+    let connector = config.tls.connector(&keys.secret);
+    let directory = Directory::new(connector.clone(), keys.daemon.clone(), config.meta);
+    let directory = Arc::new(directory.serving(server.volumes().clone()));
 
-    let pool = HttpPool::new(Arc::new(TcpConnector), &keys.daemon);
+    let pool = HttpPool::new(connector, &keys.daemon);
     let routes = tonic::service::Routes::new(server.grpc_service(pool));
     let handler = Arc::new(server.http_handler(keys.capabilities));
     let app = App::new(keys.daemon, routes, Some(handler), health(&server), Some(metrics))
         .with_warnings(warnings(&server));
+    let app = process::secured(app, &keys.secret, config.tls)?;
     let stop = Stop::new();
     let mut process = Process::start(listener, app, stop.clone())?;
     let mut heartbeats = volumes::keep_known(&server, &directory, std::future::ready(()), &stop);

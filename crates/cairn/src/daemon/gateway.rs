@@ -14,7 +14,7 @@ use gateway::Seams;
 use model::ClusterMap;
 use parking_lot::Mutex;
 use std::{path::PathBuf, sync::Arc, time::Duration};
-use transport::{App, Connect, Health, Secret, TcpConnector, Warnings};
+use transport::{App, Health, Secret, Warnings};
 
 /// How long a gateway that serves waits for the metadata to answer, and until it asks again.
 const ASK_EVERY: Duration = Duration::from_secs(5);
@@ -34,7 +34,7 @@ pub async fn run(config: Gateway, output: Output) -> anyhow::Result<()> {
         return Err(usage!("the gateway would serve nothing: name --listen or --s3-listen"));
     }
     let metrics = process::record_metrics()?;
-    let connector: Arc<dyn Connect> = Arc::new(TcpConnector);
+    let connector = config.tls.connector(&keys.secret);
     let meta = config.meta.join(",");
     let client = Client::builder()
         .seeds(config.meta)
@@ -63,6 +63,7 @@ pub async fn run(config: Gateway, output: Output) -> anyhow::Result<()> {
     let routes = tonic::service::Routes::default();
     let app =
         App::new(keys.daemon.clone(), routes, None, health, Some(metrics)).with_warnings(warnings);
+    let app = process::secured(app, &keys.secret, config.tls)?;
     let stop = Stop::new();
     let mut process = Process::start(admin, app, stop.clone())?;
     let endpoints = front.endpoints.clone();

@@ -1,6 +1,7 @@
 //! `cairn meta`: a metadata node.
 
 use super::{
+    backups,
     data_dir::DataDir,
     listen,
     packing::Packing,
@@ -18,8 +19,8 @@ use std::{
     sync::Arc,
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
-use tokio::sync::mpsc::UnboundedReceiver;
-use transport::{App, Connect, Health, Secret, TcpConnector, Warnings};
+use tokio::{sync::mpsc::UnboundedReceiver, task::JoinHandle};
+use transport::{App, Connect, Health, Secret, Warnings};
 
 /// How often it is looked whether a daemon can serve by now.
 pub const LOOK_EVERY: Duration = Duration::from_millis(20);
@@ -30,10 +31,14 @@ pub async fn run(config: Meta, output: Output) -> anyhow::Result<()> {
     let keys = Secret::read(&config.secret)?.keys();
     let (listener, address) = listen::bind(&config.address, "--listen").await?;
     let peers = peers(config.peers, &address)?;
-    let client = Client::builder().seeds(peers.clone()).access_key(keys.daemon.clone()).build()?;
+    let connector = config.tls.connector(&keys.secret);
+    let client = Client::builder()
+        .seeds(peers.clone())
+        .seeds(config.metadata.join())
+        .access_key(keys.daemon.clone());
+    let client = client.connector(connector.clone()).build()?;
     let metrics = process::record_metrics()?;
 
-    let connector: Arc<dyn Connect> = Arc::new(TcpConnector);
     let settings = config.metadata.config(data.path().to_path_buf(), address.clone(), peers);
     let seams = seams(connector, settings.cache_bytes);
     let (node, failures) = Node::open(settings, seams, keys.clone()).await?;
@@ -42,12 +47,10 @@ pub async fn run(config: Meta, output: Output) -> anyhow::Result<()> {
     let routes = Services::routes(node.clone());
     let app = App::new(node.gate(), routes, None, health(&node), Some(metrics))
         .with_warnings(warnings(&node));
+    let app = process::secured(app, &keys.secret, config.tls)?;
     let stop = Stop::new();
     let mut process = Process::start(listener, app, stop.clone())?;
-    let work = tokio::spawn({
-        let (node, stopped) = (node.clone(), stop.wait());
-        async move { node.run(stopped).await }
-    });
+    let work = work(&node, client.clone(), &stop);
 
     let start = async {
         let created = node.found().await?;
@@ -71,6 +74,17 @@ pub async fn run(config: Meta, output: Output) -> anyhow::Result<()> {
         })
         .await;
     outcome
+}
+
+/// Runs the node's workers and the backups until told to stop.
+pub fn work(node: &Node, client: Client, stop: &Stop) -> JoinHandle<()> {
+    let (node, stopped) = (node.clone(), stop.wait());
+    tokio::spawn(async move {
+        tokio::select! {
+            () = node.run(stopped) => {}
+            () = Box::pin(backups::run(node.clone(), client)) => {}
+        }
+    })
 }
 
 /// The peers, this node among them.

@@ -1,5 +1,6 @@
 //! Daemons: each file builds one role out of the other crates, serves it, and ends it in order.
 
+mod backups;
 mod chunk;
 mod data_dir;
 mod front;
@@ -17,7 +18,12 @@ mod stop;
 mod volumes;
 mod welcome;
 
+pub use backups::place as backups_place;
+pub use data_dir::DataDir;
 pub use logging::start as start_logging;
+pub use meta::seams;
+pub use process::SECRET_GAUGE;
+pub use raise::quoted;
 pub use stop::unless_interrupted;
 
 use crate::{
@@ -29,11 +35,11 @@ use reload::Reload;
 
 /// The log filter of daemons unless they are told another. Without it libraries log too much: an
 /// index that is rebuilt reports every step.
-const LOG: &str =
-    "info,openraft=error,fjall=warn,lsm_tree=warn,sled=warn,chunk::files::inventory=warn";
+const LOG: &str = "info,openraft=error,openraft::core::raft_core=off,fjall=warn,lsm_tree=warn,sled=warn,chunk::files::inventory=warn";
 
 /// The log filter of a server that somebody tries in a terminal. The welcome tells the rest.
-const QUIET_LOG: &str = "warn,openraft=error,chunk::files::inventory=error";
+const QUIET_LOG: &str =
+    "warn,openraft=error,openraft::core::raft_core=off,chunk::files::inventory=error";
 
 fn settings(global: &Global, common: &Common, log: &str) -> anyhow::Result<(File, logging::Flush)> {
     let file = File::load(common)?;

@@ -1,7 +1,7 @@
 //! The first operator of a store in one process, and the file with its credentials.
 
 use crate::{credentials, failure::chain};
-use client::{Client, Credentials, Error, Role, UserKey, UserName};
+use client::{Client, Credentials, Error, PublicKey, Role, UserKey, UserName};
 use std::path::Path;
 
 /// The name of the first operator.
@@ -13,13 +13,25 @@ const NAME: &str = "operator";
 /// The file is written before the user is: after a crash in between, the next start makes the
 /// user with the key in the file. A file that was moved away is not made again while there is an
 /// operator, because its key would have to change.
-pub async fn settle(client: &Client, addresses: &[String], file: &Path) -> anyhow::Result<bool> {
+pub async fn settle(
+    client: &Client,
+    address: &str,
+    public_key: Option<PublicKey>,
+    file: &Path,
+) -> anyhow::Result<bool> {
+    let map = client.cluster().map().await?;
+    let others =
+        map.nodes.iter().map(|node| node.address.as_str()).filter(|other| *other != address);
+    let addresses: &Vec<_> = &[address].into_iter().chain(others).map(str::to_owned).collect();
     if !file.try_exists()? {
         if has_operator(client).await? {
             return Ok(false);
         }
         let (name, key): (UserName, _) = (NAME.parse()?, UserKey::generate(rand::random()));
-        credentials::write(&Credentials::new(addresses, &name, &key), file)?;
+        credentials::write(
+            &Credentials::new(addresses, &name, &key).with_public_key(public_key),
+            file,
+        )?;
         client.users().create(&name, Role::Operator, &key).await?;
         return Ok(true);
     }
@@ -31,7 +43,10 @@ pub async fn settle(client: &Client, addresses: &[String], file: &Path) -> anyho
             return Ok(true);
         }
     };
-    credentials::update(&there.at(addresses), file)?;
+    credentials::update(
+        &there.at(addresses).with_public_key(public_key.or(there.public_key())),
+        file,
+    )?;
     let missing = matches!(client.users().show(there.user()).await, Err(Error::NotFound(_)));
     if missing && !has_operator(client).await? {
         client.users().create(there.user(), Role::Operator, there.key()).await?;

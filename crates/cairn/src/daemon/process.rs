@@ -1,12 +1,13 @@
 //! What every daemon's process has: metrics, a listener that is served, and an orderly end.
 
 use super::stop::{CLOSE, DRAIN, Signals, Stop};
+use crate::config::ClusterTls;
 use anyhow::Context;
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::{future::Future, time::Duration};
 use tokio::{net::TcpListener, task::JoinHandle};
-use transport::App;
+use transport::{App, Secret};
 
 /// How often the recorder sorts samples into its histograms; unsorted ones take memory.
 const UPKEEP: Duration = Duration::from_secs(5);
@@ -47,6 +48,15 @@ pub fn record_metrics() -> anyhow::Result<PrometheusHandle> {
         }
     });
     Ok(handle)
+}
+
+/// The gauge whose label has the fingerprints of the secrets that a daemon runs with.
+pub const SECRET_GAUGE: &str = "cairn_secret_info";
+
+/// Has an app take TLS, and its metrics show the daemon's secrets.
+pub fn secured(app: App, secret: &Secret, tls: ClusterTls) -> anyhow::Result<App> {
+    metrics::gauge!(SECRET_GAUGE, "fingerprints" => secret.fingerprints().join(" ")).set(1.0);
+    Ok(app.with_tls(secret, tls == ClusterTls::Required)?)
 }
 
 /// A daemon at work.

@@ -3,7 +3,7 @@
 use super::{meta::LOOK_EVERY, volumes};
 use crate::{config::Volume, failure::chain};
 use anyhow::Context;
-use chunk::{ChunkServer, Directory};
+use chunk::{ChunkServer, Directory, OpenError};
 use model::{Administrative, ClusterMap, Liveness};
 use std::collections::BTreeSet;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -34,7 +34,7 @@ impl Reload {
         while !server.volumes().left_out().is_empty() {
             if let Ok(map) = directory.map().await {
                 let given_up = given_up(server, &map);
-                if !given_up.is_empty() {
+                if server.volumes().refused().iter().any(|(_, why)| awaits(why, &given_up)) {
                     tell(reload(server, started_with, &given_up).await);
                 }
                 break;
@@ -48,6 +48,11 @@ impl Reload {
         }
         std::future::pending().await
     }
+}
+
+/// Whether a path is left out for want of a volume that is given up.
+fn awaits(why: &OpenError, given_up: &BTreeSet<String>) -> bool {
+    matches!(why, OpenError::Vanished { identity, .. } if given_up.contains(identity))
 }
 
 /// The identities of the volumes that are out, or that another server has now.

@@ -19,7 +19,7 @@ use chunk::{ChunkServer, Directory};
 use client::{Client, Credentials};
 use model::ClusterMap;
 use std::{path::PathBuf, sync::Arc, time::Duration};
-use transport::{App, Connect, Health, HttpPool, LocalConnector, TcpConnector};
+use transport::{App, Connect, Health, HttpPool, LocalConnector, Secret};
 
 /// How long the start waits for every volume before it goes on with those there are.
 const VOLUMES_WAIT: Duration = Duration::from_secs(30);
@@ -31,14 +31,20 @@ pub async fn run(config: Server, reload: Reload, output: Output) -> anyhow::Resu
     if created {
         output.note(&format!("creating a store in {} ...", data.path().display()));
     }
-    let keys = data.secret()?.keys();
+    // A node that joins must not make a secret of its own.
+    let keys = match config.metadata.join() {
+        [] => data.secret()?,
+        _ => Secret::read(&data.path().join("secret"))
+            .context("a server that joins needs the cluster's secret")?,
+    }
+    .keys();
     let key = keys.daemon.clone();
     let (listener, address) = listen::bind(&config.address, "--listen").await?;
     let front = Front::bind(&config.listeners, "--swift-listen", config.gateway).await?;
     let metrics = process::record_metrics()?;
 
     // Calls of this process to itself cross no socket, whichever of its addresses they name.
-    let connector = Arc::new(LocalConnector::new(Arc::new(TcpConnector)));
+    let connector = Arc::new(LocalConnector::new(config.tls.connector(&keys.secret)));
     let shared: Arc<dyn Connect> = connector.clone();
     let addresses = vec![address.clone()];
     let settings =
@@ -53,7 +59,9 @@ pub async fn run(config: Server, reload: Reload, output: Output) -> anyhow::Resu
     let handler = Arc::new(server.http_handler(keys.capabilities.clone()));
     let app = App::new(node.gate(), routes, Some(handler), health(&node, &server), Some(metrics))
         .with_warnings(meta::warnings(&node));
+    let app = process::secured(app, &keys.secret, config.tls)?;
     connector.add(address.clone(), app.clone());
+    let addresses = [&addresses, config.metadata.join()].concat();
     let new_client = || {
         let client = Client::builder().seeds(addresses.clone()).access_key(key.clone());
         client.connector(shared.clone()).build()
@@ -61,13 +69,9 @@ pub async fn run(config: Server, reload: Reload, output: Output) -> anyhow::Resu
     let packing = Packing::start(&node, new_client()?, config.metadata.packer());
     let stop = Stop::new();
     let mut process = Process::start(listener, app, stop.clone())?;
-    let work = tokio::spawn({
-        let (node, stopped) = (node.clone(), stop.wait());
-        async move { node.run(stopped).await }
-    });
+    let work = meta::work(&node, new_client()?, &stop);
     let directory = Directory::new(shared.clone(), key.clone(), addresses.clone());
-    let volumes = server.volumes().clone();
-    let directory = Arc::new(directory.leaving_out(move || volumes.left_out()));
+    let directory = Arc::new(directory.serving(server.volumes().clone()));
     let client = new_client()?;
     let endpoints = front.endpoints.clone();
     let ready = meta::wait_until_ready(node.clone());
@@ -83,15 +87,19 @@ pub async fn run(config: Server, reload: Reload, output: Output) -> anyhow::Resu
     let start = async {
         node.found().await?;
         meta::wait_until_ready(node.clone()).await;
-        raise::raise(&client)
-            .await
-            .context("the store cannot be raised to this release's level")?;
+        // Among several, an operator raises the level once all run this release.
+        if node.is_single() {
+            raise::raise(&client)
+                .await
+                .context("the store cannot be raised to this release's level")?;
+        }
         let known = volumes::wait_until_known(&server, &directory, &address);
         if tokio::time::timeout(VOLUMES_WAIT, known).await.is_err() {
             tracing::warn!("not every volume is registered: the store serves without it");
         }
         let file = data.path().join(Credentials::FILE);
-        let has_file = operator::settle(&client, &addresses, &file).await?;
+        let public_key = config.tls.public_key(&keys.secret);
+        let has_file = operator::settle(&client, &address, public_key, &file).await?;
         // After the raise: the map tells the gateway's client the limit of small contents.
         let map = client.cluster().map().await;
         // The clock of the only metadata node is this machine's.

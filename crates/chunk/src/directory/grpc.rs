@@ -1,6 +1,7 @@
 //! The directory over gRPC, as chunk servers need it.
 
 use super::{Beat, DirectoryApi, Heard, Registered, Registration};
+use crate::{Volumes, allegiance::Allegiance};
 use async_trait::async_trait;
 use futures::{StreamExt, stream::FuturesUnordered};
 use model::{ClusterId, ClusterMap, Error, VolumeId};
@@ -36,15 +37,18 @@ pub struct Directory {
     key: AccessKey,
     given: Vec<String>,
     left_out: Arc<LeftOut>,
+    allegiance: Arc<Allegiance>,
     state: Mutex<State>,
 }
 
 #[derive(Default)]
 struct State {
     connections: BTreeMap<String, Connection>,
-    /// Nodes learned from the map.
+    /// Nodes learned from the map, and its cluster.
     learned: BTreeSet<String>,
-    /// The epoch of the map they were learned from.
+    cluster: Option<ClusterId>,
+    /// The era and the epoch of the map they were learned from.
+    era: u64,
     epoch: u64,
     leader: Option<String>,
 }
@@ -57,8 +61,15 @@ impl Directory {
             key,
             given,
             left_out: Arc::new(Vec::<String>::new),
+            allegiance: Arc::default(),
             state: Mutex::default(),
         }
+    }
+
+    /// Speaks for the volumes of a server: it follows their era, and tells why some are left out.
+    pub fn serving(self, volumes: Arc<Volumes>) -> Self {
+        let allegiance = volumes.allegiance.clone();
+        Self { allegiance, ..self.leaving_out(move || volumes.left_out()) }
     }
 
     /// Tells the nodes with each heartbeat why volumes are left out, for operators.
@@ -76,10 +87,52 @@ impl Directory {
         Ok(DirectoryClient::new(connection))
     }
 
-    /// Every node known: those the map names, and until it was seen those that were given.
+    /// The nodes that the map names. Until it was seen, those that were given or are remembered.
     fn nodes(&self) -> Vec<String> {
-        let learned: Vec<_> = self.state.lock().learned.iter().cloned().collect();
-        if learned.is_empty() { self.given.clone() } else { learned }
+        let (era, mut state) = (self.allegiance.era(), self.state.lock());
+        if std::mem::replace(&mut state.era, era.number) != era.number {
+            (state.learned, state.epoch, state.leader) = Default::default();
+        }
+        if !state.learned.is_empty() {
+            return state.learned.iter().cloned().collect();
+        }
+        let remembered = era.nodes.into_iter().filter(|it| !self.given.contains(it));
+        self.given.iter().cloned().chain(remembered).collect()
+    }
+
+    /// Whether an address is only remembered from an earlier start. Anybody may listen there by now.
+    fn is_hearsay(&self, address: &String) -> bool {
+        !self.given.contains(address) && !self.state.lock().learned.contains(address)
+    }
+
+    /// Whether an answer is one of the obeyed era. Takes note of a majority, and of later eras.
+    fn is_obeyed(
+        &self,
+        node: &String,
+        answer: &v1::HeartbeatResponse,
+        later: &mut BTreeMap<String, v1::Era>,
+    ) -> bool {
+        let (ours, theirs) = (self.allegiance.era(), answer.era.clone().unwrap_or_default());
+        if !ours.cluster.is_empty() && !theirs.cluster.is_empty() && ours.cluster != theirs.cluster
+        {
+            // It refuses the volumes in so many words.
+            return !self.is_hearsay(node);
+        }
+        let is_obeyed = theirs.number == ours.number;
+        if is_obeyed && !answer.minority {
+            self.allegiance.confirm();
+        } else if theirs.number > ours.number {
+            later.insert(node.clone(), theirs);
+        }
+        is_obeyed
+    }
+
+    /// Passes on the later eras that have answered, by address. `is_obeyed` says that the obeyed one has too.
+    fn offer(&self, later: BTreeMap<String, v1::Era>, is_obeyed: bool) {
+        let known = self.allegiance.era().nodes;
+        let earlier = if known.is_empty() { &self.given } else { &known };
+        let has_displaced = !is_obeyed && earlier.iter().all(|it| later.contains_key(it));
+        later.into_values().for_each(|era| self.allegiance.offer(era, has_displaced));
     }
 
     /// The map as a node that answers last saw it.
@@ -102,13 +155,15 @@ impl Directory {
     /// Learns the nodes anew from one that has a newer map. It has just answered: to ask others could
     /// hold up the next heartbeat.
     async fn learn(&self, node: &str, epoch: u64) {
-        if self.state.lock().epoch >= epoch {
-            return;
-        }
-        if let Ok(map) = self.map_of(node).await {
+        let is_behind = self.state.lock().epoch < epoch;
+        if is_behind && let Ok(map) = self.map_of(node).await {
             let mut state = self.state.lock();
-            state.epoch = map.epoch;
+            (state.epoch, state.cluster) = (map.epoch, Some(map.cluster));
             state.learned = map.nodes.into_iter().map(|n| n.address).collect();
+        }
+        let (ours, state) = (self.allegiance.era().cluster, self.state.lock());
+        if state.cluster.is_some_and(|it| ours == it.0) && !state.learned.is_empty() {
+            self.allegiance.learn(state.era, state.learned.iter().cloned().collect());
         }
     }
 
@@ -134,12 +189,17 @@ impl Directory {
                 Err(status) => {
                     next = proto::leader_of(&status).filter(|l| *l != address).map(str::to_owned);
                     last = proto::from_status(&status);
-                    let again = model::ErrorKind::Unavailable == last.kind
-                        || model::ErrorKind::Indeterminate == last.kind;
                     self.state.lock().leader = None;
-                    if !again {
+                    if matches!(
+                        last.kind,
+                        model::ErrorKind::Unavailable | model::ErrorKind::Indeterminate
+                    ) {
+                        continue;
+                    }
+                    if !self.is_hearsay(&address) {
                         return Err(last);
                     }
+                    last = Error::unavailable(format!("{address}: {last}"));
                 }
             }
         }
@@ -155,13 +215,19 @@ impl DirectoryApi for Directory {
             cluster: registration.cluster.map(|c| c.0.to_vec()).unwrap_or_default(),
             identity: registration.identity,
             address: registration.address,
+            era: self.allegiance.era().number,
             location: registration.location.to_string(),
             capacity: registration.capacity,
             free: registration.free,
             starts: registration.starts,
             drive: Some(registration.drive.into()),
         };
-        let answer = self.register_once(&request).await?;
+        let answer = self.register_once(&request).await;
+        if answer.is_err() {
+            // Only answers to heartbeats tell of eras, and volumes without a registration send none.
+            let _ = self.heartbeat(&request.address, Vec::new()).await;
+        }
+        let answer = answer?;
         Ok(Registered {
             id: VolumeId(answer.id),
             cluster: ClusterId::try_from(&answer.cluster[..])?,
@@ -173,6 +239,7 @@ impl DirectoryApi for Directory {
             address: address.to_owned(),
             volumes: beats.into_iter().map(report).collect(),
             left_out: (self.left_out)(),
+            era: self.allegiance.era().number,
         };
         // Each in a task of its own: one that hangs keeps the others neither from hearing this nor
         // from hearing the next heartbeat in time.
@@ -192,9 +259,15 @@ impl DirectoryApi for Directory {
         let mut time = 0;
         // Each node answers for the partitions that it leads.
         let mut noted = Vec::new();
+        let mut later = BTreeMap::new();
         let mut last = Error::unavailable("no metadata node answered in time");
         while let Ok(Some(answer)) = timeout_at(end, answers.next()).await {
             match answer.map_err(|e| Error::internal(e.to_string())).flatten() {
+                Ok((node, answer)) if !self.is_obeyed(&node, &answer, &mut later) => {
+                    last = Error::unavailable(format!(
+                        "{node} is of another era: the cluster was restored"
+                    ));
+                }
                 Ok(answer) => {
                     end = end.min(Instant::now() + PATIENCE);
                     time = answer.1.time.max(time);
@@ -210,6 +283,7 @@ impl DirectoryApi for Directory {
                 Err(error) => last = error,
             }
         }
+        self.offer(later, newest.is_some());
         let Some((node, newest)) = newest else {
             // The map may have been read before it said where its only node listens since a
             // restart: whoever was given is asked again.

@@ -56,7 +56,8 @@ impl Upload {
             source = self.place.in_time(READING, self.with_known_size(source)).await?;
         }
         let intake = self.place.metadata.intake(self.place.route());
-        let may_be_small = !self.appends() && intake.takes(source.size.unwrap_or(0));
+        let may_be_small =
+            !self.appends() && !self.as_chunks && intake.takes(source.size.unwrap_or(0));
         if may_be_small && source.size.is_some() && !self.check_first {
             closing.watch.lap(|s| &mut s.prepare);
             return self.send_bytes(source, 0, closing).await;

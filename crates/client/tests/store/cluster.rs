@@ -324,6 +324,7 @@ impl DirectoryApi for Directory {
             free: registration.free,
             starts: registration.starts,
             drive: None,
+            era: 0,
         };
         let answer = self.0.clone().register_volume(request).await;
         let answer = answer.map_err(|status| proto::from_status(&status))?.into_inner();
@@ -342,8 +343,12 @@ impl DirectoryApi for Directory {
             ..Default::default()
         };
         let volumes = beats.into_iter().map(report).collect();
-        let request =
-            v1::HeartbeatRequest { address: address.to_owned(), volumes, left_out: Vec::new() };
+        let request = v1::HeartbeatRequest {
+            address: address.to_owned(),
+            volumes,
+            left_out: Vec::new(),
+            era: 0,
+        };
         let answer = self.0.clone().heartbeat(request).await;
         let answer = answer.map_err(|status| proto::from_status(&status))?.into_inner();
         let unknown = answer.unknown.into_iter().map(VolumeId).collect();

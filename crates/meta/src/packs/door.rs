@@ -105,6 +105,10 @@ impl Door {
         after: Option<BlobId>,
         limit: usize,
     ) -> Result<Vec<StoredPack>, Error> {
+        // After a restore a content may be in another pack than its head says.
+        if self.partition.recovery().is_some() {
+            return Ok(Vec::new());
+        }
         self.read(|view| read::worn_packs(view, after, limit))
     }
 

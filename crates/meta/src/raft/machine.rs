@@ -83,7 +83,7 @@ impl Machine {
         let (applied, end) = (machine.applied.map(|id| id.index), machine.log.end());
         // Nothing is applied before it is synced in the log, but for a snapshot that was received
         // of another member, and that the log has not heard of.
-        let received = machine.membership.voter_ids().count() > 1
+        let received = machine.membership.voter_ids().any(|id| id != machine.log.node())
             && machine.snapshots.newest_index()? >= applied;
         if applied > end && !received {
             let number = |index: Option<u64>| index.map_or("none".to_owned(), |i| i.to_string());
@@ -187,6 +187,27 @@ impl Machine {
         }
     }
 
+    /// The last entry of the log, and the changes that the entries behind the store would make, committed or
+    /// not. The store is left as it is.
+    pub async fn rest_of_log(&self) -> io::Result<(Option<LogId>, Vec<Change>)> {
+        let (view, mut last) = (self.store.snapshot(), self.applied);
+        let mut batch = state::Batch::new(&*view);
+        loop {
+            let next = last.map_or(0, |last| last.index + 1);
+            let entries = self.log.clone().limited_get_log_entries(next, u64::MAX).await;
+            let entries = entries.map_err(io::Error::other)?;
+            if entries.first().map(|entry| entry.log_id.index) != Some(next) {
+                return Ok((last, batch.into_changes().map_err(io::Error::other)?));
+            }
+            for Entry { log_id, payload } in entries {
+                if let EntryPayload::Normal(commands) = payload {
+                    apply_all(&mut batch, log_id.index, commands)?;
+                }
+                last = Some(log_id);
+            }
+        }
+    }
+
     /// Applies what the log has up to an index that is known to be committed.
     async fn replay(&mut self, log: &LogStore, upto: u64) -> io::Result<()> {
         let mut next = self.applied.map_or(0, |applied| applied.index + 1);
@@ -262,12 +283,7 @@ impl Machine {
             EntryPayload::Normal(batch) => {
                 let view = self.store.snapshot();
                 let mut batch_state = state::Batch::new(&*view);
-                for (ordinal, encoded) in batch.0.into_iter().enumerate() {
-                    let sequence = sequence(entry.log_id.index, ordinal);
-                    let command = state::Entry::decode(sequence, &encoded.0);
-                    let command = command.map_err(io::Error::other)?;
-                    replies.push(batch_state.apply(&command).map_err(io::Error::other)?);
-                }
+                replies = apply_all(&mut batch_state, entry.log_id.index, batch)?;
                 let reached = state::read::status(batch_state.view());
                 status = Some(reached.map_err(io::Error::other)?);
                 changes = batch_state.into_changes().map_err(io::Error::other)?;
@@ -283,7 +299,23 @@ impl Machine {
     }
 }
 
-fn own_records(applied: Option<LogId>, membership: &Membership) -> io::Result<Vec<Change>> {
+fn apply_all(
+    state: &mut state::Batch,
+    index: u64,
+    commands: super::Batch,
+) -> io::Result<Vec<state::Reply>> {
+    let apply = |(ordinal, encoded): (usize, super::EncodedEntry)| {
+        let command =
+            state::Entry::decode(sequence(index, ordinal), &encoded.0).map_err(io::Error::other)?;
+        state.apply(&command).map_err(io::Error::other)
+    };
+    commands.0.into_iter().enumerate().map(apply).collect()
+}
+
+pub(super) fn own_records(
+    applied: Option<LogId>,
+    membership: &Membership,
+) -> io::Result<Vec<Change>> {
     let membership = postcard::to_stdvec(membership).map_err(io::Error::other)?;
     let mut records = vec![(MEMBERSHIP_KEY.to_vec(), Some(membership))];
     if let Some(applied) = applied {

@@ -4,14 +4,16 @@
 mod log;
 mod machine;
 mod network;
+mod plant;
 mod runtime;
 mod snapshot;
 
 pub use log::LogStore;
 pub use machine::Machine;
 pub use network::Network;
+pub use plant::plant;
 pub use runtime::with_seed;
-pub use snapshot::{SnapshotDir, SnapshotFile};
+pub use snapshot::{EachPair, Encoder, Format, SnapshotDir, SnapshotFile, fill, scan_at};
 
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};

@@ -32,8 +32,11 @@ const PART_BYTES: usize = 256 * 1024;
 /// Parts of a snapshot read ahead of the network.
 const PARTS_AHEAD: usize = 4;
 
-/// How long a whole snapshot may take.
-const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(600);
+/// How long the receiver may take for a part of a snapshot.
+const PART_PATIENCE: Duration = Duration::from_secs(30);
+
+/// Behind the last part the receiver reads the whole file again. The connection's pings tell if it is gone.
+const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(24 * 3600);
 
 type Rpc<T> = Result<T, RPCError<u64, BasicNode, RaftError<u64>>>;
 
@@ -126,6 +129,10 @@ impl Connection {
         v1::RaftMessage { partition: self.partition.0, target: self.target, payload, sender }
     }
 
+    fn peer(&self) -> Result<crate::peers::PeerChannel, model::Error> {
+        self.peers.get(&self.standing.address(self.target, &self.address))
+    }
+
     /// Until its peers have admitted it, a node says nothing to them: neither as a candidate,
     /// nor as the leader that it may have been.
     fn check_admitted(&self) -> Result<(), Unreachable> {
@@ -154,7 +161,7 @@ impl Connection {
         let payload = encode(request).map_err(|e| NetworkError::new(&e))?;
         let mut message = tonic::Request::new(self.message(payload));
         message.set_timeout(option.hard_ttl());
-        let peer = self.peers.get(&self.address).map_err(|e| Unreachable::new(&e))?;
+        let peer = self.peer().map_err(|e| Unreachable::new(&e))?;
         let sent = send(peer, message).await;
         let response = sent.map_err(|status| {
             self.standing.was_refused(&status);
@@ -227,20 +234,27 @@ impl RaftNetwork<TypeConfig> for Replication {
             sender: Some(connection.standing.sender()),
         };
         let file = (*snapshot.snapshot).clone();
-        let reading = tokio::spawn(send_parts(first, *snapshot.snapshot, send));
-        let mut peer = connection
-            .peers
-            .get(&connection.address)
-            .map_err(|e| StreamingError::Unreachable(Unreachable::new(&e)))?;
+        let mut reading = std::pin::pin!(send_parts(first, *snapshot.snapshot, send));
+        let mut peer =
+            connection.peer().map_err(|e| StreamingError::Unreachable(Unreachable::new(&e)))?;
         let mut request = tonic::Request::new(tokio_stream::wrappers::ReceiverStream::new(receive));
         request.set_timeout(SNAPSHOT_DEADLINE);
-        let answered = tokio::select! {
-            closed = cancel => return Err(closed.into()),
-            answered = peer.install_snapshot(request) => answered,
+        let (mut call, mut cancel) =
+            (std::pin::pin!(peer.install_snapshot(request)), std::pin::pin!(cancel));
+        let mut is_sent = false;
+        let answered = loop {
+            tokio::select! {
+                biased;
+                closed = &mut cancel => return Err(closed.into()),
+                answered = &mut call => break answered,
+                sent = &mut reading, if !is_sent => match sent {
+                    true => is_sent = true,
+                    false => return Err(Unreachable::new(&AnyError::error("the snapshot was not sent")).into()),
+                },
+            }
         };
-        reading.abort();
         // Refused after all of it was sent, it may be damaged.
-        if answered.is_err() && matches!(reading.await, Ok(true)) {
+        if answered.is_err() && is_sent {
             file.doubt();
         }
         let response = answered.map_err(|s| unreachable::<StreamingError<_, _>>(&s))?.into_inner();
@@ -264,7 +278,7 @@ async fn send_parts(
     let (partition, target) = (first.partition, first.target);
     let mut part = first;
     let mut offset = 0;
-    while to.send(part).await.is_ok() {
+    while to.send_timeout(part, PART_PATIENCE).await.is_ok() {
         match file.read(offset, PART_BYTES).await {
             Ok(data) if data.is_empty() => return true,
             Ok(data) => {
@@ -272,7 +286,6 @@ async fn send_parts(
                 part = v1::SnapshotPart { partition, target, data, ..Default::default() };
             }
             Err(error) => {
-                // The receiver sees a snapshot that ends early and refuses it.
                 tracing::error!(%error, "a snapshot cannot be read");
                 return false;
             }

@@ -20,7 +20,7 @@ mod format;
 #[cfg(test)]
 mod tests;
 
-pub use format::Format;
+pub use format::{EachPair, Encoder, Format, scan_at};
 
 /// Bytes of a snapshot that are copied at a time.
 const COPY_BYTES: usize = 256 * 1024;
@@ -267,10 +267,19 @@ impl SnapshotDir {
 /// The driver's own records (first byte zero) are left out; `last` brings them in the last
 /// batch, so that a store that was not filled to the end has no applied index.
 pub fn restore(file: &SnapshotFile, store: &dyn Store, last: Vec<Change>) -> io::Result<()> {
+    fill(store, last, |each| scan(&*file.file, each).map(drop))
+}
+
+/// The same with the pairs that `read` gives.
+pub fn fill(
+    store: &dyn Store,
+    last: Vec<Change>,
+    read: impl FnOnce(&mut EachPair<'_>) -> io::Result<()>,
+) -> io::Result<()> {
     store.clear().map_err(io::Error::other)?;
     let mut batch = Vec::new();
     let mut bytes = 0;
-    scan(&*file.file, &mut |key, value| {
+    read(&mut |key, value| {
         if key.first() == Some(&0) {
             return Ok(());
         }

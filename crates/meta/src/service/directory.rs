@@ -41,6 +41,10 @@ impl Services {
                 .into());
             }
         }
+        if message.era != self.0.0.registry.era()? {
+            let why = "the cluster was restored, and the volume obeys another era: see `cairn recovery show`";
+            return Err(Error::new(ErrorKind::Unavailable, Subject::Volume, why).into());
+        }
         if message.identity.len() != 32 || !message.identity.bytes().all(|b| b.is_ascii_hexdigit())
         {
             return Err(Error::invalid("a volume's identity is 32 hexadecimal digits").into());
@@ -97,6 +101,10 @@ impl Services {
 
     fn hear(&self, message: v1::HeartbeatRequest) -> Result<v1::HeartbeatResponse, Error> {
         let map = self.0.0.registry.logged()?;
+        let era = self.0.era(&map)?;
+        if message.era != era.number {
+            return Ok(v1::HeartbeatResponse { era: Some(era), ..Default::default() });
+        }
         self.0.0.registry.hear_left_out(&message.address, message.left_out);
         let (mut unknown, mut noted, time) = (Vec::new(), Vec::new(), self.0.cluster_time());
         for report in message.volumes {
@@ -141,6 +149,8 @@ impl Services {
             time: time.unwrap_or(0),
             noted,
             scrub,
+            era: Some(era),
+            minority: !self.0.is_in_majority(),
         })
     }
 
@@ -168,11 +178,7 @@ impl Services {
         if administrative == Administrative::Draining && level < UPKEEP_LEVEL {
             // Leaders of older releases would move nothing.
             self.0.directory().check_leads()?;
-            return Err(Error::unavailable(format!(
-                "{} {UPKEEP_LEVEL}, and the cluster is at {level}: run `cairn cluster upgrade`",
-                proto::NEEDS_LEVEL
-            ))
-            .into());
+            return Err(super::needs_level(UPKEEP_LEVEL, level).into());
         }
         if administrative == Administrative::Out && !message.force {
             self.check_lost(VolumeId(message.id)).await?;

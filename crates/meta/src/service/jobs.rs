@@ -30,7 +30,10 @@ impl Services {
             let (due, from) =
                 read::due_jobs(&*partition.local(), from, now, limit).map_err(read_failed)?;
             self.0.0.first_due.lock().insert(*id, from);
-            jobs.extend(due);
+            // After a restore, lifecycle rules would go by old knowledge.
+            let waits =
+                |job: &Job| job.kind == model::JobKind::Lifecycle && partition.recovery().is_some();
+            jobs.extend(due.into_iter().filter(|job| !waits(job)));
             jobs.sort_by_key(|job| job.due);
             jobs.truncate(limit);
         }

@@ -15,11 +15,13 @@ mod leave;
 mod locate;
 mod lost;
 mod master_key;
+mod members;
 mod metadata;
 mod objects;
 mod peer;
 pub(crate) mod prepare;
 mod purge;
+mod recovery;
 mod repair;
 mod revisions;
 mod rights;
@@ -27,12 +29,14 @@ mod small;
 mod snapshot;
 mod status;
 mod sweep;
+mod tokens;
 mod upkeep;
 mod uploads;
 mod users;
 
 pub(crate) use objects::COMMAND_DAMAGES;
 pub(crate) use prepare::unknown_volume;
+pub(crate) use status::status_to;
 
 use crate::{
     node::Node,
@@ -52,8 +56,10 @@ impl Services {
     pub fn routes(node: Node) -> tonic::service::Routes {
         use v1::{
             buckets_server::BucketsServer, directory_server::DirectoryServer,
-            keys_server::KeysServer, metadata_server::MetadataServer, peer_server::PeerServer,
-            upkeep_server::UpkeepServer, uploads_server::UploadsServer, users_server::UsersServer,
+            keys_server::KeysServer, membership_server::MembershipServer,
+            metadata_server::MetadataServer, peer_server::PeerServer,
+            recoveries_server::RecoveriesServer, upkeep_server::UpkeepServer,
+            uploads_server::UploadsServer, users_server::UsersServer,
         };
         let services = Self(node);
         tonic::service::Routes::new(MetadataServer::new(services.clone()))
@@ -63,6 +69,8 @@ impl Services {
             .add_service(KeysServer::new(services.clone()))
             .add_service(UpkeepServer::new(services.clone()))
             .add_service(BucketsServer::new(services.clone()))
+            .add_service(MembershipServer::new(services.clone()))
+            .add_service(RecoveriesServer::new(services.clone()))
             .add_service(
                 PeerServer::new(services)
                     .max_decoding_message_size(peer::MAX_MESSAGE_BYTES)
@@ -127,6 +135,10 @@ fn grows(command: &Command) -> bool {
             | Command::OpenVolume(_)
             | Command::MarkVolume { .. }
             | Command::SetWorker(_)
+            | Command::SetMembers(_)
+            | Command::PutToken { .. }
+            | Command::UseToken { .. }
+            | Command::FinishRecovery
             | Command::SetAdministrative { .. }
             | Command::SetPolicy { .. }
             | Command::RefreshAccount { .. }
@@ -151,6 +163,14 @@ fn refuse(refusal: impl Into<Refusal>) -> Status {
         status.metadata_mut().insert(LEADER, leader);
     }
     status
+}
+
+/// The refusal of a request above the cluster's level.
+fn needs_level(needed: u32, level: u32) -> Error {
+    let start = proto::NEEDS_LEVEL;
+    Error::unavailable(format!(
+        "{start} {needed}, and the cluster is at {level}: run `cairn cluster upgrade`"
+    ))
 }
 
 /// A failure of a read of the state.

@@ -5,7 +5,7 @@ use crate::{
     partition::Partition,
     raft::{Raft, TypeConfig},
     standing::{seen_from, seen_to},
-    witness::{Boot, Claim},
+    witness::{Boot, Claim, Seen},
 };
 use bytes::Bytes;
 use model::{Error, PartitionId};
@@ -129,16 +129,24 @@ impl v1::peer_server::Peer for Services {
             found: message.found,
         };
         let standing = &self.0.0.standing;
-        let members: Vec<u64> = self.0.members().into_keys().collect();
-        if !members.is_empty() && !members.contains(&message.id) {
-            return Ok(Response::new(v1::AdmitResponse { members, ..Default::default() }));
+        self.0.hear_circle(message.circle);
+        let (circle, is_founded) = (self.0.circle(), !self.0.directory().circle().nodes.is_empty());
+        let members: Vec<u64> = circle.nodes.keys().copied().filter(|_| is_founded).collect();
+        let answer = v1::AdmitResponse {
+            id: self.0.id().0,
+            members,
+            circle: Some(circle.into()),
+            ..Default::default()
+        };
+        if is_founded && !answer.members.contains(&message.id) {
+            return Ok(Response::new(answer));
         }
         // The claimant is not asked what is to be thought of it.
         let others = message.seen.iter().filter(|seen| seen.node != message.id);
         standing.learn(others.filter_map(seen_from));
         let mut judged = standing.judge(&claim);
         if judged.is_ok() {
-            self.0.check_place(claim.node, claim.boot).await.map_err(refuse)?;
+            self.0.check_place(claim.node, claim.boot, &message.address).await.map_err(refuse)?;
             if message.takes_part {
                 let admitted = standing.admit(&claim).await;
                 judged = admitted.map_err(|e| refuse(Error::unavailable(e.to_string())))?;
@@ -147,10 +155,27 @@ impl v1::peer_server::Peer for Services {
         if let Err(why) = &judged {
             tracing::error!(node = message.id, %why, "a metadata node is not admitted");
         }
+        // A node that joins has nobody else to learn this node's boot from.
+        let own =
+            self.0.0.identity.lock().boot.clone().filter(|record| record.admitted && is_founded);
+        let own =
+            own.map(|it| (answer.id, Seen { boot: it.boot, found: it.found, synced: it.found }));
+        let seen = standing.seen().into_iter().chain(own).map(seen_to).collect();
         Ok(Response::new(v1::AdmitResponse {
             refused: judged.err().unwrap_or_default(),
-            seen: standing.seen().into_iter().map(seen_to).collect(),
-            members,
+            seen,
+            ..answer
+        }))
+    }
+
+    async fn read_index(
+        &self,
+        request: Request<v1::ReadIndexRequest>,
+    ) -> Result<Response<v1::ReadIndexResponse>, Status> {
+        let partition =
+            self.0.partition(PartitionId(request.into_inner().partition)).map_err(refuse)?;
+        Ok(Response::new(v1::ReadIndexResponse {
+            index: partition.read_index().await.map_err(refuse)?,
         }))
     }
 
@@ -160,7 +185,9 @@ impl v1::peer_server::Peer for Services {
     ) -> Result<Response<v1::RaftMessage>, Status> {
         let message = request.into_inner();
         let leader = message.sender.filter(|_| message.partition == PartitionId::DIRECTORY.0);
+        let partition = self.0.partition(PartitionId(message.partition)).map_err(refuse)?;
         self.raft_call(message, async |raft, q: AppendEntriesRequest<TypeConfig>| {
+            partition.hear_leader();
             if let Some(leader) = &leader {
                 self.0.0.standing.follow(leader);
             }

@@ -3,7 +3,7 @@
 use diagnosis::{NodeStatus, RepairStatus, ReplicaStatus, SearchStatus, WaitingStatus};
 use proto::v1::{self, node_status};
 
-pub(super) fn status_to(status: NodeStatus) -> v1::NodeStatus {
+pub(crate) fn status_to(status: NodeStatus) -> v1::NodeStatus {
     let disk = status.disk.map(|disk| node_status::Disk {
         free: disk.free,
         reserve: disk.reserve,
@@ -18,6 +18,7 @@ pub(super) fn status_to(status: NodeStatus) -> v1::NodeStatus {
         disk,
         left_out: status.left_out,
         highest_level: status.highest_level,
+        recovering: status.recovering,
         trouble: status.trouble.unwrap_or_default(),
     }
 }

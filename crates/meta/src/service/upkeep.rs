@@ -92,7 +92,7 @@ impl Services {
             .ask_volume(volume, |mut it| async move { it.describe_chunk(request).await })
             .await
         {
-            Ok(v1::DescribeChunkResponse { bytes, written_for }) => {
+            Ok(v1::DescribeChunkResponse { bytes, written_for, .. }) => {
                 Ok(Some(Chunk { chunk: chunk.to_string(), bytes, written_for }))
             }
             Err(error) if error.kind == model::ErrorKind::NotFound => Ok(None),

@@ -11,7 +11,7 @@ async fn refused(node: &Served) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_at_another_address_is_refused_and_comes_back_at_its_own() {
+async fn a_node_takes_part_at_another_address_and_comes_back_to_its_own() {
     let mut cluster = Cluster::new(3);
     let mut nodes = cluster.start().await;
     create(&leader(&nodes).await, 0..5).await;
@@ -20,11 +20,11 @@ async fn a_node_at_another_address_is_refused_and_comes_back_at_its_own() {
     cluster.addresses[2] = Cluster::new(1).addresses[0].clone();
 
     let moved = cluster.open(2).await;
-    let why = refused(&moved).await;
-    assert!(why.contains(&cluster.addresses[2]), "{why}");
-    assert!(why.contains(&format!("Start it with `--listen {known}`")), "{why}");
+    timeout(PATIENCE, moved.found()).await.unwrap().unwrap();
+    nodes.push(moved);
     create(&leader(&nodes).await, 5..10).await;
-    moved.close().await;
+    wait_for("it has all", || count(&nodes[2]) == 10).await;
+    nodes.pop().unwrap().close().await;
 
     cluster.addresses[2] = known;
     let back = cluster.open(2).await;

@@ -1,6 +1,6 @@
 //! The state that the workers of a node share with each other and with its services.
 
-use super::{census::Counts, damage::Inbox};
+use super::{census::Counts, damage::Inbox, era::Disobeying};
 use model::{VolumeId, Worker, WorkerReport};
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, sync::Arc};
@@ -18,6 +18,9 @@ pub(crate) struct Board {
     pub(super) long_reads: tokio::sync::Mutex<()>,
     pub(crate) counts: Counts,
     pub(crate) inbox: Inbox,
+    /// Held by whoever changes the members.
+    pub(crate) members: tokio::sync::Mutex<()>,
+    pub(crate) disobeying: Mutex<Disobeying>,
 }
 
 impl Board {

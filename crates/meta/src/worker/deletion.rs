@@ -101,10 +101,14 @@ async fn work_off(lead: &Lead, due: Vec<DueDeletion>, upto: u64) -> Result<(), E
     let node = &lead.node;
     // One map for both steps: no chunk is deleted unchecked because its volume came back between them.
     let map = node.0.registry.logged()?;
-    let mut left = last_copies(lead, &map, &due).await?;
+    let verdicts = verdicts(&*lead.partition.local(), &map, &due).map_err(failed)?;
+    let mut left = last_copies(lead, &verdicts).await?;
+    // A recovery may have adopted a chunk that was queued.
+    let goes = |it: &&(VolumeId, ChunkName)| {
+        !left.contains_key(it) && verdicts.get(it) != Some(&Verdict::Named)
+    };
     let mut by_volume: BTreeMap<VolumeId, Vec<ChunkName>> = BTreeMap::new();
-    for (volume, chunk) in due.iter().flat_map(|it| &it.chunks).filter(|it| !left.contains_key(it))
-    {
+    for (volume, chunk) in due.iter().flat_map(|it| &it.chunks).filter(goes) {
         by_volume.entry(*volume).or_default().push(*chunk);
     }
     // All volumes at once: a slow one keeps no other waiting.
@@ -144,10 +148,13 @@ async fn work_off(lead: &Lead, due: Vec<DueDeletion>, upto: u64) -> Result<(), E
 }
 
 /// The chunks that were replaced, and whose replacements are not verified now. Repair may need them.
-async fn last_copies(lead: &Lead, map: &ClusterMap, due: &[DueDeletion]) -> Result<Left, Error> {
+async fn last_copies(
+    lead: &Lead,
+    verdicts: &BTreeMap<(VolumeId, ChunkName), Verdict>,
+) -> Result<Left, Error> {
     let (heard, spares) = (lead.node.0.registry.map()?, &lead.node.0.repairs.spares);
     let (mut kept, mut replaced) = (Vec::new(), Vec::new());
-    for (old, verdict) in verdicts(&*lead.partition.local(), map, due).map_err(failed)? {
+    for (&old, &verdict) in verdicts {
         match verdict {
             Verdict::LastCopy => kept.push(old),
             Verdict::Replaced(by, on) if is_up(&heard, on) => replaced.push((old, (by, on))),

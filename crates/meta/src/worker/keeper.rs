@@ -17,6 +17,7 @@ pub async fn run(node: Node) {
         if let Err(error) = node.0.room.look().await {
             tracing::warn!(%error, "the free space of the disk is not known");
         }
+        node.0.standing.keep_to(&node.circle());
         node.look_at_clock();
         record_level(&node);
         if let Err(error) = node.0.standing.write_down().await {

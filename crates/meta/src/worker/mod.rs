@@ -7,6 +7,7 @@ pub(crate) mod census;
 pub(crate) mod compare;
 pub(crate) mod damage;
 pub(crate) mod deletion;
+mod era;
 pub(crate) mod expiry;
 mod gauges;
 mod health_gauges;
@@ -14,9 +15,11 @@ mod job_gauges;
 pub(crate) mod keeper;
 mod liveness;
 mod losses;
+mod members;
 mod moves;
 mod outbox;
 mod parts;
+mod recovery;
 mod removal;
 pub(crate) mod repair;
 pub(crate) mod rest;
@@ -85,14 +88,18 @@ impl Node {
         crew.everywhere(keeper::run);
         crew.everywhere(rest::run);
         crew.everywhere(hang::run);
+        crew.everywhere(era::run);
+        crew.everywhere(members::succession::run);
         crew.everywhere(gauges::run);
         crew.everywhere(job_gauges::run);
         crew.everywhere(health_gauges::run);
         crew.at_leader(Worker::Liveness, self.directory(), liveness::Liveness::new);
         crew.at_leader(Worker::Removal, self.directory(), removal::Removal);
+        crew.at_leader(Worker::Members, self.directory(), members::Goal);
         for partition in self.0.partitions.values() {
             crew.at_leader(Worker::Outbox, partition, outbox::Outbox::new);
             crew.at_leader(Worker::Deletions, partition, deletion::Deletions);
+            crew.at_leader(Worker::Members, partition, members::Group);
             if partition.id() != PartitionId::DIRECTORY {
                 crew.at_leader(Worker::Expiry, partition, expiry::Expiry::new);
                 crew.at_leader(Worker::Parts, partition, parts::Parts::new);
@@ -101,6 +108,7 @@ impl Node {
                 crew.at_leader(Worker::Census, partition, census::Walk::new);
                 crew.at_leader(Worker::Comparison, partition, compare::Comparison::new);
                 crew.at_leader(Worker::Scrub, partition, damage::Confirmation);
+                crew.at_leader(Worker::Recovery, partition, recovery::Adopter::new);
             }
         }
         shutdown.await;
@@ -108,7 +116,7 @@ impl Node {
     }
 
     /// Runs a worker for ever: while `on_duty` holds and no operator has paused it.
-    pub(crate) async fn employ<W: Work>(
+    pub async fn employ<W: Work>(
         self,
         worker: Worker,
         on_duty: impl Fn() -> bool,
@@ -117,6 +125,16 @@ impl Node {
         let meter = self.0.board.hire(worker);
         let is_paused = || self.0.registry.settings().pause(worker, self.time()).is_some();
         work::run(worker, meter, || on_duty() && !is_paused(), new).await;
+    }
+}
+
+/// After a restore these workers would go by old knowledge.
+fn waits_for_recovery(worker: Worker, partition: &Partition) -> bool {
+    use Worker::{Comparison, Deletions, Expiry, Moves, Removal, Repair};
+    match worker {
+        Comparison | Deletions | Expiry | Moves | Removal => partition.recovery().is_some(),
+        Repair => partition.recovery().is_some_and(|it| it.pass.is_none()),
+        _ => false,
     }
 }
 
@@ -129,7 +147,8 @@ struct Crew {
 impl Crew {
     fn at_leader<W: Work + 'static>(&mut self, worker: Worker, of: &Partition, new: fn(Lead) -> W) {
         let (lead, of) = (Lead { node: self.node.clone(), partition: of.clone() }, of.clone());
-        let work = self.node.clone().employ(worker, move || of.leads(), move || new(lead.clone()));
+        let on_duty = move || of.leads() && !waits_for_recovery(worker, &of);
+        let work = self.node.clone().employ(worker, on_duty, move || new(lead.clone()));
         self.tasks.spawn(work);
     }
 

@@ -10,14 +10,14 @@ use super::{
     PutAccessKey, Reserved, Rows, ScanStep, StoreObject,
 };
 use crate::kv::partition::{
-    DOCUMENTS_LEVEL, EVENTS_LEVEL, KEYS_LEVEL, LOCKS_LEVEL, NEWEST_LEVEL, SMALL_LEVEL,
-    UPKEEP_LEVEL, UPLOADS_LEVEL, VERSIONS_LEVEL,
+    DOCUMENTS_LEVEL, EVENTS_LEVEL, KEYS_LEVEL, LOCKS_LEVEL, MEMBERS_LEVEL, NEWEST_LEVEL,
+    SMALL_LEVEL, UPKEEP_LEVEL, UPLOADS_LEVEL, VERSIONS_LEVEL,
 };
 use model::{
     Administrative, Cause, Checksum, ChecksumAlgorithm, Condition, ContainerLock, Description,
     DocumentKind, Frozen, Grant, Grantee, Header, Headers, JobKind, JobStep, KeyHolder, Liveness,
     LockMode, Method, Period, Permission, Precondition, Protection, Retention, Role, Rules,
-    Versioning, Via, Which, Worker,
+    TokenKind, Versioning, Via, Which, Worker,
 };
 
 impl Command {
@@ -151,6 +151,13 @@ impl Command {
                 mark: Mark::Pause(_) | Mark::AllowGarbage | Mark::Remove { .. },
                 ..
             } => UPKEEP_LEVEL,
+            Self::SetMembers(_)
+            | Self::PutToken { kind: TokenKind::Machine | TokenKind::Console(_), .. }
+            | Self::UseToken { .. }
+            | Self::BeginRecovery(_)
+            | Self::Adopt(_)
+            | Self::RecordRecovery(_)
+            | Self::FinishRecovery => MEMBERS_LEVEL,
             Self::RecordJob(command) => {
                 let (JobKind::Lifecycle | JobKind::Notifications) = command.kind;
                 let (JobStep::Hold { .. } | JobStep::End { .. }) = command.step;
@@ -342,5 +349,6 @@ fn worker(worker: Worker) -> u32 {
     match worker {
         Repair | Moves | Census | Comparison | Scrub | Removal | Deletions | Expiry | Parts
         | Packs | Outbox | Liveness | Keeper => UPKEEP_LEVEL,
+        Members | Backup | Recovery => MEMBERS_LEVEL,
     }
 }

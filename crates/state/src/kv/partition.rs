@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use store::Read;
 
 /// The highest feature level that this build knows.
-pub const FEATURE_LEVEL: u32 = 10;
+pub const FEATURE_LEVEL: u32 = 11;
 
 /// The level from which the store decides about versions, and writes records of format 2.
 pub const VERSIONS_LEVEL: u32 = 2;
@@ -36,6 +36,9 @@ pub const SMALL_LEVEL: u32 = 9;
 
 /// The level of workers' passes and settings, and of the standing of volumes.
 pub const UPKEEP_LEVEL: u32 = 10;
+
+/// The level of changing members, tokens and restores.
+pub const MEMBERS_LEVEL: u32 = 11;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Partition {

@@ -13,7 +13,7 @@ use crate::{
     },
     read::missing_object,
 };
-use model::{ChunkName, Error, ErrorKind, Metachunk, Subject, VolumeId, WriteId};
+use model::{BlobId, ChunkName, Error, ErrorKind, Metachunk, Subject, VolumeId, WriteId};
 
 /// Queues damage at places that still name the damaged chunk.
 pub(super) fn queue_damage(cx: &mut Context, damages: &[Damage]) -> Result<Answer, Failure> {
@@ -55,20 +55,33 @@ pub(super) fn swap(cx: &mut Context, command: &Swap) -> Result<Answer, Failure> 
     let (id, name, version) = (&command.container, &command.object, command.version);
     let missing = || missing_object(name, model::Which::Number(version));
     let owner = owner::meant(&cx.txn, (id, name, version), &command.blob)?;
+    change_extent(cx, &owner, &command.blob, missing, |cx, extent| swap_in(cx, extent, command))?;
+    Ok(Answer::Done)
+}
+
+/// Changes the extent of a blob, and writes the record that holds it.
+pub(super) fn change_extent(
+    cx: &mut Context,
+    owner: &owner::Owner,
+    blob: &BlobId,
+    missing: impl Fn() -> Error,
+    change: impl FnOnce(&mut Context, Option<&mut head::Extent>) -> Result<(), Failure>,
+) -> Result<(), Failure> {
     if owner.is_pack() {
-        let mut pack = pack::read(&cx.txn, &command.blob)?.ok_or_else(missing)?;
-        swap_in(cx, Some(&mut pack.extent), command)?;
-        kv::put(&mut cx.txn, pack::key(&command.blob), &pack)?;
+        let mut pack = pack::read(&cx.txn, blob)?.ok_or_else(missing)?;
+        change(cx, Some(&mut pack.extent))?;
+        kv::put(&mut cx.txn, pack::key(blob), &pack)?;
     } else if let Some(at) = owner.part {
         let mut part = part::read(&cx.txn, at)?.ok_or_else(missing)?;
-        swap_in(cx, part.extent.as_mut(), command)?;
+        change(cx, part.extent.as_mut())?;
         kv::put(&mut cx.txn, part::key(at), &part)?;
     } else {
-        let mut head = head::exact(&cx.txn, id, name, version)?.ok_or_else(missing)?;
-        swap_in(cx, extent_of(&mut head, command), command)?;
-        revisions::rewrite(cx, Object { container: id, name }.at(version), &head)?;
+        let (container, name, version) = (&owner.container, &owner.object, owner.version);
+        let mut head = head::exact(&cx.txn, container, name, version)?.ok_or_else(missing)?;
+        change(cx, extent_of(&mut head, blob))?;
+        revisions::rewrite(cx, Object { container, name }.at(version), &head)?;
     }
-    Ok(Answer::Done)
+    Ok(())
 }
 
 /// Changes the table of an extent. The caller writes the record that holds the extent.
@@ -88,16 +101,16 @@ fn swap_in(
     if rebuild::take(cx, &new_chunk(command))? != Some(command.volume) {
         return Err(conflict("the new chunk was not announced, or given up since").into());
     }
-    rewrite(&mut row, command);
+    row.name(&new_chunk(command), command.volume);
     chunks::replace(&mut cx.txn, extent, command.metachunk, row.clone())?;
     let data = extent.method.data();
     repair::repaired(cx, &command.blob, command.metachunk, &row, data, command.position)?;
     Ok(delete_old(cx, command)?)
 }
 
-fn extent_of<'a>(head: &'a mut Head, command: &Swap) -> Option<&'a mut head::Extent> {
+fn extent_of<'a>(head: &'a mut Head, blob: &BlobId) -> Option<&'a mut head::Extent> {
     match &mut head.body {
-        head::Body::Extents(extents) => extents.iter_mut().find(|e| e.blob == command.blob),
+        head::Body::Extents(extents) => extents.iter_mut().find(|e| e.blob == *blob),
         _ => None,
     }
 }
@@ -118,16 +131,6 @@ fn check_swap(row: &Metachunk, command: &Swap) -> Result<(), Error> {
         return Err(Error::invalid(format!("write id {} was used before", command.write)));
     }
     Ok(())
-}
-
-/// Makes the row name the new chunk.
-fn rewrite(row: &mut Metachunk, command: &Swap) {
-    if let Some(place) = row.volumes.get_mut(usize::from(command.position)) {
-        *place = Some(command.volume);
-    }
-    row.rewritten.retain(|(position, _)| *position != command.position);
-    row.rewritten.push((command.position, command.write));
-    row.rewritten.sort_unstable();
 }
 
 /// Queues the chunk that is not named any more.

@@ -39,7 +39,7 @@ pub fn volume_by_identity(view: &dyn Read, identity: &str) -> Result<Option<Volu
     Ok(number.map(|n| n.0))
 }
 
-fn all<R: Record>(view: &dyn Read, prefix: &Key) -> Result<Vec<R>, Fatal> {
+pub(super) fn all<R: Record>(view: &dyn Read, prefix: &Key) -> Result<Vec<R>, Fatal> {
     let decode = |pair: Result<store::Pair, store::Error>| {
         let (key, value) = pair?;
         kv::decode(&key, &value)

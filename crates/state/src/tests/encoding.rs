@@ -75,7 +75,7 @@ fn every_command_reads_back() {
     numbers.sort_unstable();
     numbers.dedup();
     // A new command needs a sample: it is at the end, and this number grows.
-    assert_eq!(numbers, (0..75).collect::<Vec<u8>>());
+    assert_eq!(numbers, (0..82).collect::<Vec<u8>>());
 }
 
 #[test]
@@ -113,6 +113,7 @@ fn formats_of_later_levels_stay_as_they_are() {
         ["116e24bd3f917468", "f4c17d38261bca14"],
         ["e56dca21dcf3468b", "fb8e99e86239a1c5"],
         ["cc2866196c815ad0", "46c676f5b41ac6dc"],
+        ["bc774d6f5a0e1ade", "9e35ece58d1c4e2a"],
     ];
     assert_eq!(digests.collect::<Vec<_>>(), recorded);
 }
@@ -261,6 +262,9 @@ fn read_as_all(key: &[u8], value: &[u8]) {
     let _ = kv::decode::<kv::roster::Page>(key, value);
     let _ = kv::decode::<kv::worker::Progress>(key, value);
     let _ = kv::decode::<kv::worker::Setting>(key, value);
+    let _ = kv::decode::<kv::members::Voters>(key, value);
+    let _ = kv::decode::<kv::members::Token>(key, value);
+    let _ = kv::decode::<model::Recovery>(key, value);
     let _ = user::name(value);
     let _ = kv::decode::<Present>(key, value);
 }

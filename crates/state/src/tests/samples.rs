@@ -2,6 +2,7 @@
 
 mod buckets;
 mod levels;
+mod members;
 mod small;
 mod upkeep;
 mod uploads;

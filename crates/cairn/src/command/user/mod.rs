@@ -58,7 +58,8 @@ struct Deleted<'a> {
 }
 
 pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
-    let (client, addresses) = session::open_for_users(&command.store)?;
+    let session::Opened { client, addresses, public_key } =
+        session::open_for_users(&command.store)?;
     let users = client.users();
     match command.action {
         UserAction::Create { who, role, key, out } => {
@@ -67,7 +68,9 @@ pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
             let given = key::read(key, &name).await?;
             let key = given.clone().unwrap_or_else(|| UserKey::generate(rand::random()));
             if let Some(file) = &out {
-                create_with_file(&client, &addresses, (&name, role, &key), file).await?;
+                let credentials =
+                    Credentials::new(&addresses, &name, &key).with_public_key(public_key);
+                create_with_file(&client, &credentials, role, file).await?;
                 if role == Role::Operator
                     && command.store.secret_file.is_some()
                     && let Err(error) = credentials::add_s3_key(&client, &name, file).await
@@ -114,12 +117,12 @@ pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
 /// The file comes first: a user whose key nobody has would be of no use.
 async fn create_with_file(
     client: &Client,
-    addresses: &[String],
-    (name, role, key): (&UserName, Role, &UserKey),
+    new: &Credentials,
+    role: Role,
     file: &Path,
 ) -> anyhow::Result<()> {
-    credentials::write(&Credentials::new(addresses, name, key), file)?;
-    let error = match client.users().create(name, role, key).await {
+    credentials::write(new, file)?;
+    let error = match client.users().create(new.user(), role, new.key()).await {
         Ok(()) => return Ok(()),
         Err(error) => error,
     };

@@ -143,6 +143,9 @@ impl Caller {
         };
         let groups = user.map(KnownUser::groups).unwrap_or_default();
         if let Some(user) = user {
+            if question.account.owner == client::SYSTEM_ACCOUNT && user.role != Role::Operator {
+                return Decision::Denied;
+            }
             if user.is_reseller() {
                 return Decision::Owner;
             }

@@ -24,7 +24,7 @@ const BLOCK_BYTES: usize = 256 * 1024;
 const MAX_BLOCK_BYTES: usize = 64 * 1024 * 1024;
 
 /// Takes the pairs of a snapshot, one after the other.
-type EachPair<'a> = dyn FnMut(&[u8], &[u8]) -> io::Result<()> + 'a;
+pub type EachPair<'a> = dyn FnMut(&[u8], &[u8]) -> io::Result<()> + 'a;
 
 /// The versions of the format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,65 +51,71 @@ impl Format {
 
 /// Writes the pairs of a view into an empty file.
 pub fn write(file: Arc<dyn File>, format: Format, meta: &Meta, view: &dyn Read) -> io::Result<()> {
-    let mut writer = Writer::new(file, format);
-    let header = postcard::to_stdvec(meta).map_err(io::Error::other)?;
-    writer.put(format.magic())?;
-    writer.put(&(header.len() as u32).to_le_bytes())?;
-    writer.put(&header)?;
-    let mut block = Vec::with_capacity(BLOCK_BYTES + 4096);
-    for pair in view.range(Bound::Unbounded, Bound::Unbounded, false) {
-        let (key, value) = pair.map_err(io::Error::other)?;
-        for part in [&key, &value] {
-            block.extend_from_slice(&(part.len() as u32).to_le_bytes());
-            block.extend_from_slice(part);
-        }
-        if block.len() >= BLOCK_BYTES {
-            writer.pairs(&block)?;
-            block.clear();
-        }
+    let (mut encoder, mut offset) = (Encoder::new(format, meta)?, 0);
+    while let Some(bytes) = encoder.next(view)? {
+        file.write_all_at(&[IoSlice::new(&bytes)], offset)?;
+        offset += bytes.len() as u64;
     }
-    if !block.is_empty() {
-        writer.pairs(&block)?;
-    }
-    writer.block(&[])?;
-    writer.finish()
+    Ok(())
 }
 
-struct Writer {
-    file: Arc<dyn File>,
+/// Makes the bytes of a snapshot, a block at a time.
+pub struct Encoder {
     format: Format,
-    offset: u64,
+    /// The bytes before the next block; `None` behind the last.
+    pending: Option<Vec<u8>>,
+    from: Bound<Vec<u8>>,
     hash: blake3::Hasher,
 }
 
-impl Writer {
-    fn new(file: Arc<dyn File>, format: Format) -> Self {
-        Self { file, format, offset: 0, hash: blake3::Hasher::new() }
+impl Encoder {
+    /// At the start.
+    pub fn new(format: Format, meta: &Meta) -> io::Result<Self> {
+        let header = postcard::to_stdvec(meta).map_err(io::Error::other)?;
+        let pending =
+            Some([format.magic(), &(header.len() as u32).to_le_bytes()[..], &header].concat());
+        Ok(Self { format, pending, from: Bound::Unbounded, hash: blake3::Hasher::new() })
     }
 
-    fn put(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.hash.update(bytes);
-        self.file.write_all_at(&[IoSlice::new(bytes)], self.offset)?;
-        self.offset += bytes.len() as u64;
-        Ok(())
-    }
-
-    fn pairs(&mut self, pairs: &[u8]) -> io::Result<()> {
-        match self.format {
-            Format::Plain => self.block(pairs),
-            Format::Compressed => self.block(&lz4_flex::block::compress_prepend_size(pairs)),
+    /// The next bytes. Every call must get the same view.
+    pub fn next(&mut self, view: &dyn Read) -> io::Result<Option<Vec<u8>>> {
+        let Some(mut bytes) = self.pending.take() else { return Ok(None) };
+        let pairs = self.next_pairs(view)?;
+        let is_last = pairs.is_empty();
+        let block = match self.format {
+            Format::Compressed if !is_last => lz4_flex::block::compress_prepend_size(&pairs),
+            _ => pairs,
+        };
+        bytes.extend((block.len() as u32).to_le_bytes());
+        bytes.extend(crc32fast::hash(&block).to_le_bytes());
+        bytes.extend(block);
+        self.hash.update(&bytes);
+        match is_last {
+            true => bytes.extend(self.hash().as_bytes()),
+            false => self.pending = Some(Vec::new()),
         }
+        Ok(Some(bytes))
     }
 
-    fn block(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.put(&(bytes.len() as u32).to_le_bytes())?;
-        self.put(&crc32fast::hash(bytes).to_le_bytes())?;
-        self.put(bytes)
+    /// The hash that ends the snapshot, once it is made.
+    pub fn hash(&self) -> blake3::Hash {
+        self.hash.finalize()
     }
 
-    fn finish(mut self) -> io::Result<()> {
-        let hash = self.hash.finalize();
-        self.put(hash.as_bytes())
+    fn next_pairs(&mut self, view: &dyn Read) -> io::Result<Vec<u8>> {
+        let (mut block, from) = (Vec::new(), self.from.clone());
+        for pair in view.range(from.as_ref().map(Vec::as_slice), Bound::Unbounded, false) {
+            let (key, value) = pair.map_err(io::Error::other)?;
+            for part in [&key, &value] {
+                block.extend_from_slice(&(part.len() as u32).to_le_bytes());
+                block.extend_from_slice(part);
+            }
+            self.from = Bound::Excluded(key);
+            if block.len() >= BLOCK_BYTES {
+                break;
+            }
+        }
+        Ok(block)
     }
 }
 
@@ -145,7 +151,16 @@ impl Reader<'_> {
 
 /// Reads a snapshot from start to end, checking all of it, and gives each pair to `each`.
 pub fn scan(file: &dyn File, each: &mut EachPair<'_>) -> io::Result<Meta> {
-    let mut reader = Reader { file, offset: 0, hash: blake3::Hasher::new() };
+    Ok(scan_at(file, &mut 0, each)?.0)
+}
+
+/// The same for one that begins at `offset`, which is moved behind it. Answers its hash too.
+pub fn scan_at(
+    file: &dyn File,
+    offset: &mut u64,
+    each: &mut EachPair<'_>,
+) -> io::Result<(Meta, blake3::Hash)> {
+    let mut reader = Reader { file, offset: *offset, hash: blake3::Hasher::new() };
     let magic = reader.take(Format::Plain.magic().len())?;
     let format = [Format::Plain, Format::Compressed].into_iter().find(|it| magic == it.magic());
     let format = format.ok_or_else(|| damaged("it does not begin like one"))?;
@@ -172,7 +187,8 @@ pub fn scan(file: &dyn File, each: &mut EachPair<'_>) -> io::Result<Meta> {
     if hash != expected.as_bytes() {
         return Err(damaged("its hash does not match"));
     }
-    Ok(meta)
+    *offset = reader.offset;
+    Ok((meta, expected))
 }
 
 fn decompress(block: &[u8]) -> io::Result<Vec<u8>> {

@@ -120,6 +120,16 @@ async fn only_daemons_abort_a_pack() {
 struct Outrun(AtomicUsize);
 
 impl Packing for Outrun {
+    fn recover(
+        &self,
+        _: Door,
+        _: model::Extent,
+        _: Option<SmallContent>,
+        _: u64,
+    ) -> BoxFuture<'_, Result<std::collections::BTreeSet<model::ContainerId>, Error>> {
+        unreachable!("nothing is restored")
+    }
+
     fn read(
         &self,
         _: AccountName,

@@ -23,6 +23,16 @@ pub(super) fn full<T>() -> BoxFuture<'static, Result<T, Error>> {
 }
 
 impl Packing for Stuck {
+    fn recover(
+        &self,
+        _: Door,
+        _: model::Extent,
+        _: Option<SmallContent>,
+        _: u64,
+    ) -> BoxFuture<'_, Result<std::collections::BTreeSet<model::ContainerId>, Error>> {
+        unreachable!("nothing is restored")
+    }
+
     fn read(
         &self,
         _: AccountName,

@@ -93,7 +93,8 @@ pub(super) async fn order(
         let mut done = 0;
         for chunks in chunks.chunks(REQUEST_CHUNKS) {
             let chunks = chunks.iter().map(ToString::to_string).collect();
-            let request = v1::TrashRequest { volume: id.0, chunks };
+            let request =
+                v1::TrashRequest { volume: id.0, chunks, era: lead.node.0.registry.era()? };
             let asking = lead.node.ask_volume(known(map, id)?, |mut server| async move {
                 match order {
                     Order::Trash => server.trash_chunks(request).await,

@@ -122,6 +122,7 @@ impl Making<'_> {
             length: self.found.row.length,
             sources: sources.collect(),
             deadline: DEADLINE.as_millis() as u64,
+            era: self.lead.node.0.registry.era()?,
         };
         self.lead.node.rebuild_chunk(known(self.map, target)?, request).await
     }

@@ -30,7 +30,7 @@ pub(in crate::tests) fn partition_at(level: u32) -> Machine {
     if level == crate::SMALL_LEVEL {
         super::small::prepare(&mut machine);
     }
-    if level == crate::UPKEEP_LEVEL {
+    if level >= crate::UPKEEP_LEVEL {
         super::upkeep::prepare(&mut machine);
     }
     if level == crate::KEYS_LEVEL {
@@ -52,6 +52,7 @@ pub(in crate::tests) fn of_level(level: u32) -> Vec<Command> {
         8 => super::buckets::jobs(),
         9 => super::small::commands(),
         10 => super::upkeep::commands(),
+        11 => super::members::commands(),
         _ => panic!("level {level} needs samples"),
     }
 }

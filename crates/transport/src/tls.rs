@@ -1,0 +1,245 @@
+//! TLS between machines, without certificates.
+//!
+//! A cluster has one Ed25519 key, which follows from its secret file. Daemons show it as a raw public key
+//! (RFC 7250), and callers compare its 32 bytes. So nothing expires.
+
+mod accept;
+
+pub(crate) use accept::Accepted;
+
+use crate::{App, BoxIo, Connect, Secret};
+use futures::{FutureExt, future::BoxFuture};
+use ring::signature::{Ed25519KeyPair, KeyPair};
+use std::{fmt, io, net::Ipv4Addr, str::FromStr, sync::Arc, time::Duration};
+use tokio::io::BufReader;
+use tokio_rustls::{
+    TlsAcceptor,
+    rustls::{
+        self, ClientConfig, DigitallySignedStruct, ServerConfig, SignatureScheme,
+        client::{
+            Resumption,
+            danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+        },
+        crypto::{self, CryptoProvider, ring::cipher_suite},
+        pki_types::{CertificateDer, PrivatePkcs8KeyDer, ServerName, UnixTime},
+        server::AlwaysResolvesServerRawPublicKeys,
+        sign::CertifiedKey,
+        version::TLS13,
+    },
+};
+
+/// The DER of an Ed25519 key up to its 32 bytes (RFC 8410): a public and a private one.
+const PUBLIC_DER: &[u8] = b"\x30\x2a\x30\x05\x06\x03\x2b\x65\x70\x03\x21\x00";
+const PRIVATE_DER: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
+
+/// The library asks for 4 KiB at a time, which would be a system call each.
+const READ_BYTES: usize = 64 * 1024;
+
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The key that the daemons of a cluster show.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PublicKey(pub [u8; 32]);
+
+impl PublicKey {
+    fn of(seed: &[u8; 32]) -> Self {
+        let pair = Ed25519KeyPair::from_seed_unchecked(seed).ok();
+        let key = pair.and_then(|pair| pair.public_key().as_ref().try_into().ok());
+        Self(key.expect("any 32 bytes are the seed of a key of 32 bytes"))
+    }
+
+    fn der(&self) -> Vec<u8> {
+        [PUBLIC_DER, &self.0].concat()
+    }
+}
+
+impl fmt::Display for PublicKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&hex::encode(self.0))
+    }
+}
+
+impl FromStr for PublicKey {
+    type Err = model::Error;
+    fn from_str(text: &str) -> Result<Self, model::Error> {
+        let bytes = hex::decode(text).ok().and_then(|bytes| bytes.try_into().ok());
+        bytes
+            .map(Self)
+            .ok_or_else(|| model::Error::invalid("a public key is 64 hexadecimal digits"))
+    }
+}
+
+impl Secret {
+    /// The key that daemons with this secret show.
+    pub fn public_key(&self) -> PublicKey {
+        PublicKey::of(&self.identities()[0])
+    }
+
+    /// The keys that they trust.
+    pub fn trusted_keys(&self) -> Vec<PublicKey> {
+        self.identities().iter().map(PublicKey::of).collect()
+    }
+
+    pub(crate) fn acceptor(&self) -> Result<TlsAcceptor, rustls::Error> {
+        let private = PrivatePkcs8KeyDer::from([PRIVATE_DER, &self.identities()[0]].concat());
+        let key = CertifiedKey::new(
+            vec![self.public_key().der().into()],
+            crypto::ring::sign::any_eddsa_type(&private)?,
+        );
+        let mut config = ServerConfig::builder_with_provider(provider())
+            .with_protocol_versions(&[&TLS13])?
+            .with_no_client_auth()
+            .with_cert_resolver(Arc::new(AlwaysResolvesServerRawPublicKeys::new(Arc::new(key))));
+        config.send_tls13_tickets = 0;
+        Ok(Arc::new(config).into())
+    }
+}
+
+/// The cheapest cipher first.
+#[expect(
+    deprecated,
+    reason = "no key exchange against quantum computers, but it builds without cmake"
+)]
+fn provider() -> Arc<CryptoProvider> {
+    let cipher_suites =
+        vec![cipher_suite::TLS13_AES_128_GCM_SHA256, cipher_suite::TLS13_CHACHA20_POLY1305_SHA256];
+    Arc::new(CryptoProvider { cipher_suites, ..crypto::ring::default_provider() })
+}
+
+/// Speaks TLS over the connections of another connector, with daemons that show a trusted key.
+pub struct TlsConnector {
+    inner: Arc<dyn Connect>,
+    tls: tokio_rustls::TlsConnector,
+}
+
+impl TlsConnector {
+    /// One that trusts these keys.
+    pub fn new(inner: Arc<dyn Connect>, keys: Vec<PublicKey>) -> Self {
+        let provider = provider();
+        let mut config = ClientConfig::builder_with_provider(provider.clone())
+            .with_protocol_versions(&[&TLS13])
+            .expect("the provider has ciphers of TLS 1.3")
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(Pinned { keys, provider }))
+            .with_no_client_auth();
+        config.resumption = Resumption::disabled();
+        Self { inner, tls: Arc::new(config).into() }
+    }
+}
+
+impl Connect for TlsConnector {
+    fn local(&self, address: &str) -> Option<App> {
+        self.inner.local(address)
+    }
+
+    fn connect(&self, address: &str) -> BoxFuture<'static, io::Result<BoxIo>> {
+        let (connecting, tls) = (self.inner.connect(address), self.tls.clone());
+        if self.local(address).is_some() {
+            return connecting;
+        }
+        async move {
+            let io = BufReader::with_capacity(READ_BYTES, connecting.await?);
+            // The key alone says who answers. An address as the name is not sent.
+            let handshake = tls.connect(ServerName::from(Ipv4Addr::UNSPECIFIED), io);
+            let secured = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await?;
+            let failed =
+                |error: io::Error| io::Error::new(error.kind(), format!("TLS failed: {error}"));
+            Ok(Box::new(secured.map_err(failed)?) as BoxIo)
+        }
+        .boxed()
+    }
+}
+
+#[derive(Debug)]
+struct Pinned {
+    keys: Vec<PublicKey>,
+    provider: Arc<CryptoProvider>,
+}
+
+impl ServerCertVerifier for Pinned {
+    fn requires_raw_public_keys(&self) -> bool {
+        true
+    }
+
+    fn verify_server_cert(
+        &self,
+        shown: &CertificateDer<'_>,
+        _: &[CertificateDer<'_>],
+        _: &ServerName<'_>,
+        _: &[u8],
+        _: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        let other =
+            "the daemon shows another public key: it is of another cluster, or the key was changed";
+        match self.keys.iter().any(|key| key.der() == shown.as_ref()) {
+            true => Ok(ServerCertVerified::assertion()),
+            false => Err(rustls::Error::General(other.to_owned())),
+        }
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        _: &[u8],
+        _: &CertificateDer<'_>,
+        _: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        Err(rustls::Error::General("TLS 1.2 is not spoken".to_owned()))
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        key: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        let algorithms = &self.provider.signature_verification_algorithms;
+        crypto::verify_tls13_signature_with_raw_key(
+            message,
+            &key.as_ref().into(),
+            signature,
+            algorithms,
+        )
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        vec![SignatureScheme::ED25519]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{HttpPool, TcpConnector, full_body};
+
+    #[tokio::test]
+    async fn one_port_takes_both_and_only_the_pinned_key_is_trusted() {
+        let secret = Secret::new([1; 32]);
+        let trusting = |secret: &Secret| {
+            Arc::new(TlsConnector::new(Arc::new(TcpConnector), secret.trusted_keys()))
+        };
+        for required in [false, true] {
+            let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let address = listener.local_addr().unwrap().to_string();
+            let app =
+                App::new(secret.access_key(), Default::default(), None, Arc::new(|| Ok(())), None);
+            let app = app.with_tls(&secret, required).unwrap();
+            let serving =
+                tokio::spawn(crate::serve(listener, app, std::future::pending(), Duration::ZERO));
+            let get = async |connector: Arc<dyn Connect>, path: &str| {
+                let request = http::Request::get(path).body(full_body("")).unwrap();
+                let answer =
+                    HttpPool::new(connector, &secret.access_key()).send(&address, request).await;
+                answer.map(|it| it.status().as_u16()).map_err(|error| format!("{error:?}"))
+            };
+            assert_eq!(get(trusting(&secret), "/chunk").await, Ok(404));
+            assert_eq!(
+                get(Arc::new(TcpConnector), "/chunk").await,
+                Ok(if required { 401 } else { 404 })
+            );
+            assert_eq!(get(Arc::new(TcpConnector), "/health/live").await, Ok(200));
+            let why = get(trusting(&Secret::new([2; 32])), "/health/live").await.unwrap_err();
+            assert!(why.contains("another public key"), "{why}");
+            serving.abort();
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! A connection whose first byte tells whether it speaks TLS.
+
+use super::READ_BYTES;
+use crate::{BoxIo, Io};
+use futures::{FutureExt, future::BoxFuture};
+use std::{
+    io,
+    pin::Pin,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    task::{Context, Poll, ready},
+};
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, BufReader, ReadBuf};
+use tokio_rustls::TlsAcceptor;
+
+/// The first byte of a handshake. No request of HTTP begins with it.
+const HANDSHAKE: u8 = 0x16;
+
+/// It finds out with its first read, so that deadlines and shutdowns treat it as any other connection.
+pub(crate) enum Accepted {
+    Opening(BoxFuture<'static, io::Result<BoxIo>>),
+    Open(BoxIo),
+    Failed,
+}
+
+impl Accepted {
+    /// `is_secured` is set before the first byte of a request comes through TLS.
+    pub(crate) fn new(io: impl Io, acceptor: TlsAcceptor, is_secured: Arc<AtomicBool>) -> Self {
+        let opening = async move {
+            // Longer reads pass this buffer by.
+            let mut io = BufReader::with_capacity(1, io);
+            if io.fill_buf().await? != [HANDSHAKE] {
+                return Ok(Box::new(io) as BoxIo);
+            }
+            let secured = acceptor.accept(BufReader::with_capacity(READ_BYTES, io)).await?;
+            is_secured.store(true, Ordering::Release);
+            Ok(Box::new(secured))
+        };
+        Self::Opening(opening.boxed())
+    }
+
+    fn poll_open(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Pin<&mut BoxIo>>> {
+        if let Self::Opening(opening) = self {
+            let opened = ready!(opening.poll_unpin(cx));
+            *self = Self::Failed;
+            *self = Self::Open(opened?);
+        }
+        Poll::Ready(match self {
+            Self::Open(io) => Ok(Pin::new(io)),
+            _ => Err(io::ErrorKind::NotConnected.into()),
+        })
+    }
+}
+
+impl AsyncRead for Accepted {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        ready!(self.poll_open(cx))?.poll_read(cx, buf)
+    }
+}
+
+impl AsyncWrite for Accepted {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        ready!(self.poll_open(cx))?.poll_write(cx, buf)
+    }
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(self.poll_open(cx))?.poll_flush(cx)
+    }
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(self.poll_open(cx))?.poll_shutdown(cx)
+    }
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bufs: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        ready!(self.poll_open(cx))?.poll_write_vectored(cx, bufs)
+    }
+    fn is_write_vectored(&self) -> bool {
+        true
+    }
+}
