@@ -13,7 +13,7 @@ fn a_new_cluster_is_at_the_level_of_its_release_and_an_upgrade_needs_every_metad
         (!levels.is_null() && levels["current"] == levels["known"]).then_some(levels)
     });
     let level = &levels["known"];
-    assert_eq!(level, 10);
+    assert_eq!(level, 11);
     let upgraded = cluster.store.cli(&["cluster", "upgrade", "--json"]).json();
     assert_eq!([&upgraded["from"], &upgraded["to"]], [level, level]);
 

@@ -37,6 +37,8 @@ pub struct Cluster<'a> {
     pub damaged: BTreeSet<String>,
     /// Those that were.
     pub refused: BTreeSet<String>,
+    /// Metadata nodes that are off for good.
+    retired: BTreeSet<String>,
 }
 
 /// How large a cluster is.
@@ -53,7 +55,7 @@ pub struct Size {
 impl Cluster<'_> {
     /// A cluster whose machines have just been switched on for the first time.
     pub fn new(size: &Size, options: &Options, rng: &Rng, observer: &Observer) -> Self {
-        let (dense, ages) = (options.dense, options.months > 0);
+        let (dense, ages) = (options.dense, options.ages());
         let mut sim = turmoil::Builder::new()
             .rng_seed(rng.fork("network").next())
             .epoch(std::time::UNIX_EPOCH + Duration::from_secs(EPOCH_SECONDS))
@@ -80,20 +82,13 @@ impl Cluster<'_> {
             small: Settings::new(rng.fork("small"), dense),
             stragglers: Stragglers::default(),
             metas: metas.iter().map(|meta| address(meta)).collect(),
+            join: Vec::new(),
             gateways: gateways.iter().map(|gateway| address(gateway)).collect(),
+            gone: Arc::default(),
             ended: Arc::default(),
             clients: Arc::default(),
         };
-        for machine in &machines {
-            let (machine, site) = (machine.clone(), site.clone());
-            sim.host(machine.name().to_owned(), move || {
-                let (machine, site) = (machine.clone(), site.clone());
-                async move {
-                    machine.run(site).await;
-                    Ok(())
-                }
-            });
-        }
+        machines.iter().for_each(|machine| host(&mut sim, machine.clone(), site.clone()));
         Self {
             sim,
             site,
@@ -101,7 +96,36 @@ impl Cluster<'_> {
             clients: Vec::new(),
             damaged: BTreeSet::new(),
             refused: BTreeSet::new(),
+            retired: BTreeSet::new(),
         }
+    }
+
+    /// Switches on a new metadata node, and answers its name. It joins the others, or is restored from a backup.
+    pub fn add_meta(&mut self, rng: &Rng, backup: Option<&[u8]>) -> String {
+        let name = format!("meta-{}", self.metas().len() + self.retired.len());
+        let machine = Machine::meta(&name, rng, &self.site.observer);
+        backup.into_iter().for_each(|bytes| machine.receive_backup(bytes));
+        let site = Site {
+            metas: vec![address(&name)],
+            join: self.site.metas.clone(),
+            ..self.site.clone()
+        };
+        self.site.metas.push(address(&name));
+        self.machines.push(machine.clone());
+        host(&mut self.sim, machine, site);
+        name
+    }
+
+    /// Switches a metadata node off for good.
+    pub fn retire(&mut self, name: &str) {
+        self.crash(name, true);
+        self.site.metas.retain(|it| *it != address(name));
+        self.retired.insert(name.to_owned());
+    }
+
+    /// Whether a machine is off for good.
+    pub fn is_retired(&self, name: &str) -> bool {
+        self.retired.contains(name)
     }
 
     /// Volumes in all.
@@ -135,7 +159,8 @@ impl Cluster<'_> {
 
     /// The metadata nodes.
     pub fn metas(&self) -> Vec<Machine> {
-        self.machines.iter().filter(|it| it.stores().is_some()).cloned().collect()
+        let metas = self.machines.iter().filter(|it| it.stores().is_some());
+        metas.filter(|it| !self.retired.contains(it.name())).cloned().collect()
     }
 
     /// The chunk servers.
@@ -148,10 +173,10 @@ impl Cluster<'_> {
         self.machines.iter().for_each(|machine| machine.clock().advance(by));
     }
 
-    /// The machines that count: all but those that were refused.
+    /// The machines that count: all but those that were refused or retired.
     pub fn counting(&self) -> Vec<Machine> {
         let machines = self.machines.iter().filter(|m| !self.refused.contains(m.name()));
-        machines.cloned().collect()
+        machines.filter(|m| !self.retired.contains(m.name())).cloned().collect()
     }
 
     /// A process has ended by itself. Whether that was to be expected for good.
@@ -194,7 +219,19 @@ impl Cluster<'_> {
 
     /// Starts a machine's process; anew, if it runs.
     pub fn start(&mut self, name: &str) {
-        self.crash(name, false);
-        self.sim.bounce(name);
+        if !self.retired.contains(name) {
+            self.crash(name, false);
+            self.sim.bounce(name);
+        }
     }
+}
+
+fn host(sim: &mut Sim<'_>, machine: Machine, site: Site) {
+    sim.host(machine.name().to_owned(), move || {
+        let (machine, site) = (machine.clone(), site.clone());
+        async move {
+            machine.run(site).await;
+            Ok(())
+        }
+    });
 }

@@ -101,11 +101,12 @@ impl Schedule {
         let (from, haste) = (cluster.elapsed(), if cluster.site.dense { 2 } else { 1 });
         let every = Duration::from_millis(rng.within(400..4000)) / haste;
         // A node that is alone cannot lose its data.
-        let of = match rng.below(if cluster.metas().len() > 1 { 5 } else { 4 }) {
-            0 | 1 => Loss::Bits,
-            2 | 3 => Loss::Volume,
-            _ => Loss::Replica,
-        };
+        let of =
+            match rng.below(if cluster.metas().len() > 1 && !cluster.site.ages { 5 } else { 4 }) {
+                0 | 1 => Loss::Bits,
+                2 | 3 => Loss::Volume,
+                _ => Loss::Replica,
+            };
         let replica = match of {
             Loss::Replica if menu.losses => {
                 Replica::Copied(from + Duration::from_millis(rng.below(2500)) / haste)
@@ -175,7 +176,8 @@ impl Schedule {
     /// The machines that faults befall.
     fn troubled(&self, cluster: &Cluster<'_>) -> Vec<String> {
         let spares_metas = self.losses.of == Loss::Replica;
-        let machines = cluster.machines.iter().filter(|m| !spares_metas || m.stores().is_none());
+        let counting = cluster.machines.iter().filter(|m| !cluster.is_retired(m.name()));
+        let machines = counting.filter(|m| !spares_metas || m.stores().is_none());
         machines.map(|m| m.name().to_owned()).collect()
     }
 

@@ -33,6 +33,9 @@ pub const HORIZON_SECONDS: u64 = EPOCH_SECONDS + 12 * 3600;
 /// Where metadata nodes keep everything.
 const META_DIR: &str = "/meta";
 
+/// Where a node finds the backup that it is restored from.
+const BACKUP_FILE: &str = "/backup";
+
 /// The data of a machine at one moment.
 pub struct MachineCopy {
     disk: DiskCopy,
@@ -58,6 +61,10 @@ pub struct Site {
     pub stragglers: Stragglers,
     /// The addresses of the metadata nodes.
     pub metas: Vec<String>,
+    /// Those of the nodes that a new one joins.
+    pub join: Vec<String>,
+    /// Metadata nodes that may be switched off, as an operator was told.
+    pub gone: Arc<Mutex<Vec<String>>>,
     /// The addresses of the gateways.
     pub gateways: Vec<String>,
     /// Machines whose process has ended by itself.
@@ -252,6 +259,15 @@ impl Machine {
         if let Some(stores) = self.stores() {
             stores.restore(&StoresCopy::default());
         }
+    }
+
+    /// Gives a new metadata node a backup.
+    ///
+    /// # Panics
+    /// Its disk has faults.
+    pub fn receive_backup(&self, bytes: &[u8]) {
+        let written = ::disk::replace_file(&self.platter().boot(), Path::new(BACKUP_FILE), bytes);
+        written.unwrap_or_else(|error| panic!("a new disk takes no backup: {error}"));
     }
 
     /// The segments of a metadata node's log.

@@ -22,10 +22,11 @@ const PROGRESS: u64 = 100;
 const USAGE: &str = "usage: tests/simulate COUNT [--from SEED] [--threads N]   run COUNT seeds
        tests/simulate --seed SEED                        run one, and tell what happens
        --small with either: short runs about small contents and packs
-       --years with either: three years with a dead disk each month";
+       --years with either: three years with a dead disk each month
+       --members with either: metadata nodes come and go, and all are restored from a backup";
 
 /// The flags of the scenarios other than the usual one.
-const SCENARIOS: [&str; 2] = ["--small", "--years"];
+const SCENARIOS: [&str; 3] = ["--small", "--years", "--members"];
 
 /// The flag of a scenario.
 type Scenario = Option<&'static str>;
@@ -36,6 +37,7 @@ fn main() -> ExitCode {
     let options = match scenario {
         None => Options::default(),
         Some("--small") => Options::small(),
+        Some("--members") => Options::members(),
         Some(_) => Options::years(),
     };
     match Request::parse(&arguments) {

@@ -58,6 +58,8 @@ struct State {
     /// The most microseconds that a server's clock has been behind and ahead.
     skew: (u64, u64),
     violations: Vec<Violation>,
+    /// Whether the metadata were put back: their records then name chunks that have moved.
+    restored: bool,
     /// The only checker that counts, so that it can be seen to fire.
     only: Option<Invariant>,
 }
@@ -92,6 +94,14 @@ impl Observer {
     /// Lets all checkers but one look away.
     pub fn heed_only(&self, invariant: Invariant) {
         self.0.lock().only = Some(invariant);
+    }
+
+    /// The metadata go back to a backup. The checkers that follow records from entry to entry end here.
+    pub fn restore(&self) {
+        self.note(format_args!("the metadata are restored"));
+        let state = &mut *self.0.lock();
+        state.restored = true;
+        state.partitions.clear();
     }
 
     /// The requests about versions and locks. The observer is locked while they are held.
@@ -222,7 +232,11 @@ impl Observer {
             Ok(first) => first,
             Err(what) => return state.violate(Invariant::Replicas, what),
         };
-        if !first || keys.is_empty() {
+        if state.restored && first {
+            let named = state::read::named_chunks(view).unwrap_or_default();
+            state.partitions.insert(partition.to_owned(), named.into_iter().collect());
+        }
+        if !first || keys.is_empty() || state.restored {
             return;
         }
         state.follow_small(node, keys, view);

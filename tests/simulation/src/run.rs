@@ -30,6 +30,8 @@ pub struct Options {
     /// Months of a cluster's life, each with a dead disk and a round of work, and without an operator's
     /// help. With none there is one round, after which an operator has everything repaired.
     pub months: u32,
+    /// Whether metadata nodes come and go while clients work, and all are lost and restored in the end.
+    pub members: bool,
     /// Clients at work.
     pub clients: u32,
     /// What each of them does.
@@ -72,6 +74,7 @@ impl Default for Options {
             aims: Vec::new(),
             dense: false,
             months: 0,
+            members: false,
             clients: 3,
             operations: 25,
             owners: 2,
@@ -90,6 +93,17 @@ impl Options {
     /// The [dense](Self::dense) scenario.
     pub fn small() -> Self {
         Self { dense: true, clients: 2, operations: 14, owners: 1, requests: 24, ..Self::default() }
+    }
+
+    /// The scenario of [members](Self::members).
+    pub fn members() -> Self {
+        let size = Some(Size { metas: 1, volumes: vec![2; 4], gateways: 0 });
+        Self { months: 0, members: true, size, operations: 14, ..Self::years() }
+    }
+
+    /// Whether the workers make their passes within seconds.
+    pub fn ages(&self) -> bool {
+        self.months > 0 || self.members
     }
 
     /// Three years.
@@ -203,5 +217,5 @@ fn run_here(seed: u64, options: &Options) -> Verdict {
 fn raise_after(seed: u64, options: &Options) -> Option<Duration> {
     let mut rng = Rng::new(seed).fork("raise");
     let (seeds, millis) = if options.dense { (10, 0..500) } else { (3, 500..5000) };
-    (options.months == 0 && rng.one_in(seeds)).then(|| Duration::from_millis(rng.within(millis)))
+    (!options.ages() && rng.one_in(seeds)).then(|| Duration::from_millis(rng.within(millis)))
 }

@@ -2,6 +2,7 @@
 
 mod changes;
 mod looks;
+mod members;
 mod operator;
 
 use crate::{
@@ -239,7 +240,7 @@ impl Worker {
 pub fn connect(site: &Site, rng: &Rng, part: Part) -> Result<Client, Error> {
     let random = Mutex::new(rng.fork("client"));
     let client = Client::builder()
-        .seeds(site.metas.iter().cloned())
+        .seeds(site.metas.iter().chain(&site.join).cloned())
         .connector(Arc::new(SimConnect::flaky(site.flakiness.clone(), rng.fork("breaks"))))
         .random(Arc::new(move |buffer| random.lock().fill(buffer)))
         .deadline(if part == Part::LastLook { LAST_DEADLINE } else { DEADLINE })

@@ -1,6 +1,6 @@
 //! The daemons, put together from the same parts as in the binary.
 
-use super::{META_DIR, Machine, Role, Site, policies};
+use super::{BACKUP_FILE, META_DIR, Machine, Role, Site, policies};
 use crate::{
     buckets::webhook,
     network::{PORT, S3_PORT, SimListener, address},
@@ -49,6 +49,8 @@ impl Machine {
         let policy: PolicyName = "EC22".parse().map_err(failed)?;
         let mut config = meta::Config::new(META_DIR.into(), address(self.name()), policy);
         config.peers = site.metas.clone();
+        config.join = site.join.clone();
+        config.takeover_after = Duration::from_secs(5);
         config.partitions = 1;
         config.policies = policies();
         config.delete_grace = Duration::from_secs(2);
@@ -71,6 +73,13 @@ impl Machine {
             random: Arc::new(move |buffer| rng.lock().fill(buffer)),
             stores: Arc::new(stores.clone()),
         };
+        let has = |file: &Path| self.0.platter.is_durable(file);
+        if has(BACKUP_FILE.as_ref()) && !has(&config.data_dir.join("node.json")) {
+            let origin = meta::backup::Origin::Backup(BACKUP_FILE.as_ref());
+            Box::pin(meta::backup::restore(origin, &config, &seams)).await.map_err(chain)?;
+            // The next process must find all of it on the disk.
+            return Ok(());
+        }
         let (node, mut failures) = Node::open(config, seams, Site::keys()).await.map_err(chain)?;
         let health = {
             let node = node.clone();
@@ -140,7 +149,8 @@ impl Machine {
         let app = App::new(Site::key(), routes, Some(handler), health, None);
         let listener = SimListener::bind(PORT).await.map_err(failed)?;
         let connector = site.connector.clone();
-        let directory = Arc::new(Directory::new(connector, Site::key(), site.metas.clone()));
+        let directory = Directory::new(connector, Site::key(), site.metas.clone());
+        let directory = Arc::new(directory.serving(server.volumes().clone()));
         tokio::select! {
             () = transport::serve(listener, app, pending(), Duration::ZERO) => Ok(()),
             ended = server.run_heartbeats(directory, pending()) => ended.map_err(failed),

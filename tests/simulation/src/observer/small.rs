@@ -55,6 +55,9 @@ impl Observer {
     /// Reads the packs whose files have changed since the last tick.
     pub fn verify_packs(&self) {
         let state = &mut *self.0.lock();
+        if state.restored {
+            return;
+        }
         let faults = state.trail.verify(&mut |id, chunk| durable(&mut state.volumes, id, chunk));
         faults.into_iter().for_each(|fault| state.violate(Invariant::Placed, fault));
     }

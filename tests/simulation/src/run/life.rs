@@ -1,5 +1,6 @@
 //! The life of a cluster: it comes up, clients work while things go wrong, and all is well again.
 
+mod members;
 mod years;
 
 use super::{Moment, Options, raise_after};
@@ -89,6 +90,9 @@ pub(super) fn live(
     let mut life =
         Life { cluster: &mut cluster, options, history, rng: rng.clone(), simulated, month: 0 };
     life.start(raise_after(seed, options).is_none())?;
+    if options.members {
+        return life.change_and_restore();
+    }
     if options.months > 0 {
         return life.age();
     }
@@ -129,6 +133,8 @@ impl Life<'_, '_> {
             }
             self.cluster.step().map_err(|error| error.to_string())?;
             *self.simulated = self.cluster.elapsed();
+            let gone = std::mem::take(&mut *self.cluster.site.gone.lock());
+            gone.iter().for_each(|name| self.cluster.retire(name));
             let mut ended = std::mem::take(&mut *self.cluster.site.ended.lock());
             ended.retain(|machine| !self.cluster.is_refused(machine));
             if let Some(schedule) = schedule {

@@ -12,10 +12,10 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 /// The time between two tries.
-const PAUSE: Duration = Duration::from_millis(200);
+pub(super) const PAUSE: Duration = Duration::from_millis(200);
 
 /// Repeats a call until it succeeds.
-async fn insist<T, F: IntoFuture<Output = Result<T, Error>>>(call: impl Fn() -> F) -> T {
+pub(super) async fn insist<T, F: IntoFuture<Output = Result<T, Error>>>(call: impl Fn() -> F) -> T {
     loop {
         match call().await {
             Ok(answer) => return answer,

@@ -66,3 +66,10 @@ fn months_of_dead_disks_and_garbage_need_no_operator() {
     assert!(verdict.violations.is_empty(), "{:#?}", verdict.violations);
     assert_eq!([verdict.totals["strays"], verdict.totals["volumes drained"]], [2, 1]);
 }
+
+#[test]
+fn members_change_and_a_backup_is_restored_under_faults() {
+    let verdict = run(1, &Options::members());
+    assert!(verdict.violations.is_empty(), "{:#?}", verdict.violations);
+    assert!(verdict.totals["chunks adopted"] > 10);
+}

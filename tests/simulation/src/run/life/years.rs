@@ -1,5 +1,5 @@
 //! Months of a cluster's life. In each a disk dies, a bit flips, garbage appears, and clients work
-//! under faults; in every second one a volume is drained. Nobody orders a repair.
+//! under faults; in every second one a volume is drained, and in every sixth a metadata node dies and is replaced. Nobody orders a repair.
 
 use super::{Flag, Life, OPERATOR, SETTLE};
 use crate::invariant::{Invariant, census, tidy};
@@ -17,7 +17,10 @@ impl Life<'_, '_> {
             self.cluster.site.observer.note(format_args!("month {month} begins"));
             let drained = if month.is_multiple_of(2) { self.drain()? } else { None };
             self.kill_a_disk(drained);
-            self.work(None, false)?;
+            match month % 6 {
+                3 => self.replace_a_node(true)?,
+                _ => self.work(None, false)?,
+            }
             self.settle(drained)?;
             self.flip_a_bit();
             self.settle(None)?;
@@ -31,7 +34,7 @@ impl Life<'_, '_> {
     }
 
     /// Has the operator do something, and waits for its end.
-    fn operate<F>(
+    pub(super) fn operate<F>(
         &mut self,
         task: &str,
         work: impl FnOnce(crate::workload::Worker) -> F,
@@ -44,7 +47,7 @@ impl Life<'_, '_> {
         self.until(task, SETTLE, &mut None, |_| *done.lock() == 1)
     }
 
-    fn drain(&mut self) -> Result<Option<VolumeId>, String> {
+    pub(super) fn drain(&mut self) -> Result<Option<VolumeId>, String> {
         let Some(&(volume, _)) = self.rng.pick(&self.cluster.site.observer.named()) else {
             return Ok(None);
         };
@@ -89,7 +92,7 @@ impl Life<'_, '_> {
     }
 
     /// Waits until the workers have looked at everything and mended it. A drained volume then returns.
-    fn settle(&mut self, drained: Option<VolumeId>) -> Result<(), String> {
+    pub(super) fn settle(&mut self, drained: Option<VolumeId>) -> Result<(), String> {
         let (machines, observer) = (self.cluster.counting(), self.cluster.site.observer.clone());
         let untidy = Arc::new(Mutex::new(String::new()));
         let told = untidy.clone();

@@ -1,0 +1,10 @@
+#!/usr/bin/env bash
+# A backup is made while objects are written; later all metadata nodes are lost.
+# Ends with 0 if the cluster serves again what it held before the backup.
+. "$(dirname "$0")/lib.sh"
+cluster 3 4 0
+objects before 10 20000
+churn before; "$CAIRN" backup "$T/backup" || exit 1
+objects after 10 20000
+kill9 writer meta1 meta2 meta3; rm -rf "$T"/meta?
+restore "$T/backup" && "$CAIRN" recovery finish && same before

@@ -1,0 +1,8 @@
+#!/usr/bin/env bash
+# A cluster that began with one metadata node shall get two more. Ends with 0 if it has three.
+. "$(dirname "$0")/lib.sh"
+cluster 1 4 0
+objects things 10 20000
+read -ra more <<<"$(ports 2)"
+MP+=("${more[@]}")
+join 2 && join 3 && "$CAIRN" member list --voters 3 --wait 60s && same things
