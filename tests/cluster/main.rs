@@ -9,6 +9,8 @@
 
 mod addresses;
 mod backups;
+mod buckets;
+mod classes;
 mod codes;
 mod commands;
 mod crashes;

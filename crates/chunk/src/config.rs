@@ -30,6 +30,35 @@ pub struct VolumeConfig {
     pub path: PathBuf,
     /// Where the disk is.
     pub location: Location,
+    /// Its class.
+    pub class: Option<model::Class>,
+    /// The bucket that has its chunks. The directory then has only its records, and uploads under way.
+    pub bucket: Option<BucketConfig>,
+}
+
+impl VolumeConfig {
+    /// A disk without a class.
+    pub fn disk(path: PathBuf, location: Location) -> Self {
+        Self { path, location, class: None, bucket: None }
+    }
+}
+
+/// A bucket that is a volume.
+#[derive(Debug, Clone)]
+pub struct BucketConfig {
+    /// The bucket.
+    pub bucket: Arc<bucket::Bucket>,
+    /// The bytes that it may hold.
+    pub capacity: u64,
+    /// The time between its holder's signs of life. A start waits for 3 of them, or 18 after a crash.
+    pub beat: std::time::Duration,
+}
+
+impl PartialEq for BucketConfig {
+    fn eq(&self, other: &Self) -> bool {
+        (self.bucket.settings(), self.capacity, self.beat)
+            == (other.bucket.settings(), other.capacity, other.beat)
+    }
 }
 
 /// What a chunk server does not do by itself: disks, randomness, time, and what keeps its

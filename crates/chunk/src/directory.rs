@@ -72,6 +72,8 @@ pub struct Registration {
     pub starts: Vec<u64>,
     /// Its disk.
     pub drive: Drive,
+    /// Its class, and whether it is a bucket.
+    pub kind: model::VolumeKind,
 }
 
 /// The directory's answer to a registration.
@@ -262,7 +264,7 @@ impl Heart {
                     under_way: health.under_way(),
                     read_errors: health.take_read_errors(),
                     refused: health.take_refused(),
-                    failed: health.trouble().is_some(),
+                    failed: health.trouble().is_some() || volume.bucket_trouble().is_some(),
                 });
                 health.set_full(state.pulse.is_full());
                 let path = volume.path().display().to_string();
@@ -287,7 +289,8 @@ impl Heart {
             let Space { total, free, .. } = state.space();
             let vitals = Vitals {
                 latency_micros: volume.health().calls().latency_micros(),
-                scrub: Some(orders.status(volume)),
+                scrub: volume.remote.is_none().then(|| orders.status(volume)),
+                trouble: volume.bucket_trouble(),
                 ..Vitals::default()
             };
             let report = VolumeReport { id, capacity: total, free, score, failed, vitals };
@@ -342,6 +345,10 @@ impl State {
             free: self.space().free,
             starts: volume.standing.lock().starts.clone(),
             drive: volume.drive.clone(),
+            kind: model::VolumeKind {
+                class: volume.config.class.clone(),
+                remote: volume.remote.is_some(),
+            },
         };
         let path = volume.path().display();
         let answer = within(caller.directory.register(registration)).await;

@@ -108,6 +108,9 @@ pub trait ChunkReader: Send + Sync {
     /// Bytes it has.
     fn bytes(&self) -> u64;
 
+    /// Tells that reads will come in order, up to this offset.
+    fn expect(&self, _end: u64) {}
+
     /// Drops its bytes from memory, so that the next reads come from the disk.
     async fn uncache(&self);
 

@@ -108,6 +108,14 @@ pub enum VolumeError {
         #[source]
         source: io::Error,
     },
+    /// A bucket does not serve now. That says nothing of its chunks.
+    #[error("the bucket {url}: {why}")]
+    Unreachable {
+        /// The bucket.
+        url: String,
+        /// The reason.
+        why: String,
+    },
     /// The volume's index cannot answer.
     #[error("the index of volume {path} {reason}")]
     Index {
@@ -131,6 +139,7 @@ impl VolumeError {
             | Self::Failed { .. }
             | Self::Hangs { .. }
             | Self::ReadOnly { .. }
+            | Self::Unreachable { .. }
             | Self::Index { .. } => ErrorKind::Unavailable,
             Self::Unsettled { .. } => ErrorKind::Indeterminate,
             Self::Read { .. } => ErrorKind::Corrupt,
@@ -236,6 +245,14 @@ pub enum OpenError {
         /// The directory's words.
         reason: String,
     },
+    /// A bucket cannot be a volume.
+    #[error("the bucket {url} is not used: {why}")]
+    Bucket {
+        /// The bucket.
+        url: String,
+        /// The reason.
+        why: String,
+    },
     /// Another process serves it.
     #[error("the volume {path} is in use by another process")]
     Locked {
@@ -273,7 +290,7 @@ impl OpenError {
     /// volume that the server had before: the configuration was right then.
     pub fn is_of_the_disk(&self, known: bool) -> bool {
         match self {
-            Self::Vanished { .. } | Self::Io { .. } => true,
+            Self::Vanished { .. } | Self::Io { .. } | Self::Bucket { .. } => true,
             Self::Malformed { .. } | Self::Newer { .. } | Self::Locked { .. } => known,
             _ => false,
         }

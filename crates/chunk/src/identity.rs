@@ -9,8 +9,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The format of volumes that this code writes.
+/// The format of disks.
 pub const VOLUME_FORMAT: u32 = 1;
+
+/// The format of a bucket and its directory, which older servers refuse.
+pub const BUCKET_FORMAT: u32 = 2;
 
 /// Files of ours are far smaller.
 const MAX_FILE_BYTES: u64 = 1 << 20;
@@ -19,7 +22,7 @@ const MAX_FILE_BYTES: u64 = 1 << 20;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Identity {
-    /// [`VOLUME_FORMAT`].
+    /// [`VOLUME_FORMAT`] or [`BUCKET_FORMAT`].
     pub format: u32,
     /// 16 random bytes in hexadecimal, drawn when the volume was formatted.
     pub identity: String,
@@ -40,9 +43,9 @@ impl Identity {
             format: u32,
         }
         let Some(Format { format }) = read_json(disk, path)? else { return Ok(None) };
-        if format > VOLUME_FORMAT {
+        if format > BUCKET_FORMAT {
             let path = path.parent().unwrap_or(path).into();
-            return Err(OpenError::Newer { path, format, known: VOLUME_FORMAT });
+            return Err(OpenError::Newer { path, format, known: BUCKET_FORMAT });
         }
         let identity: Option<Self> = read_json(disk, path)?;
         let sound = |i: &Self| {

@@ -2,7 +2,7 @@
 //!
 //! - [`server`]: a server put together, from a [`Config`]; [`volume`] is one disk of it; `opening`
 //!   leaves out those that do not open, and `reload` changes the list while it serves.
-//! - [`engine`]: what a volume can do; [`files`] does it with one file per chunk.
+//! - [`engine`]: what a volume can do; [`files`] does it with one file per chunk, `remote` in a bucket.
 //! - [`http`](mod@crate::http): PUT, GET, HEAD, DELETE and COPY of bodies; [`service`]: gRPC for control.
 //! - [`rebuild`]: a lost chunk made anew from those that are left.
 //! - [`directory`]: registration and heartbeats; [`health`]: failures and the score; `watch`:
@@ -34,6 +34,7 @@ pub mod index;
 mod opening;
 pub mod rebuild;
 mod reload;
+mod remote;
 mod scrub;
 pub mod server;
 pub mod service;
@@ -43,7 +44,7 @@ pub mod volume;
 mod watch;
 mod wipe;
 
-pub use config::{Config, Seams, VolumeConfig};
+pub use config::{BucketConfig, Config, Seams, VolumeConfig};
 pub use directory::{Beat, Directory, DirectoryApi, Heard, Registered, Registration};
 pub use error::{OpenError, VolumeError};
 pub use server::{ChunkServer, Volumes};

@@ -143,7 +143,9 @@ async fn identify(
 ) -> Result<Vec<(PathBuf, Identity)>, OpenError> {
     let knows_cluster = expected.cluster.is_some();
     let mut found = Vec::new();
-    for (VolumeConfig { path, .. }, look) in config.volumes.iter().zip(looks) {
+    for (VolumeConfig { path, .. }, look) in
+        config.volumes.iter().zip(looks).filter(|it| it.0.bucket.is_none())
+    {
         let known = expected.knows(path);
         let identity = match look {
             Ok(Ok(Found::Volume(identity))) => expected.admit(path, identity, &found),
@@ -190,6 +192,7 @@ async fn open_found(
         let opening = opening(expected.clone(), volume.clone(), identity.clone(), found.clone());
         match identity {
             Some(_) => in_time.push((path, opening)),
+            None if volume.bucket.is_some() => in_time.push((path, opening)),
             None if is_left_out => {}
             None => late.push((path, opening)),
         }
@@ -212,7 +215,19 @@ async fn open_found(
     }
     for (path, _) in &late {
         let then = "it is served as soon as it is open";
-        opened.leave_out(path, slow("open the volume", path, OPEN_WITHIN, then));
+        let error = match config
+            .volumes
+            .iter()
+            .find(|it| it.path == **path)
+            .and_then(|it| it.bucket.as_ref())
+        {
+            Some(it) => OpenError::Bucket {
+                url: it.bucket.settings().url(),
+                why: format!("its provider does not answer; {then}"),
+            },
+            None => slow("open the volume", path, OPEN_WITHIN, then),
+        };
+        opened.leave_out(path, error);
     }
     let mut late: Vec<Opening> = late.into_iter().map(|(_, opening)| opening).collect();
     // A server that has nothing else to serve waits.
@@ -232,6 +247,9 @@ fn opening(
     others: Arc<Vec<(PathBuf, Identity)>>,
 ) -> Opening {
     let opening = async move {
+        if let Some(bucket) = &volume.bucket {
+            return (volume.path.clone(), expected.open_bucket(&volume, bucket).await);
+        }
         let identity = match identity {
             Some(identity) => Ok(identity),
             None => expected.identify(&volume.path, &others).await,

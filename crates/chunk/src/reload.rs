@@ -57,8 +57,10 @@ pub(crate) async fn reload(
 }
 
 async fn stays(expected: &Expected, volume: &Volume, wanted: &[VolumeConfig]) -> bool {
-    let is_wanted =
-        |it: &VolumeConfig| it.path == volume.path() && it.location == *volume.location();
+    let is_wanted = |it: &VolumeConfig| {
+        let VolumeConfig { path, location, class, bucket } = &volume.config;
+        (&it.path, &it.location, &it.class, &it.bucket) == (path, location, class, bucket)
+    };
     if !wanted.iter().any(is_wanted) || volume.health().failed().is_some() {
         return false;
     }
@@ -76,6 +78,9 @@ async fn open(
     served: &[Arc<Volume>],
     given_up: &BTreeSet<String>,
 ) -> Result<Volume, OpenError> {
+    if let Some(bucket) = &config.bucket {
+        return expected.open_bucket(config, bucket).await;
+    }
     let path = &config.path;
     // Otherwise a disk that is not mounted would become a new volume on the system's disk.
     let is_given_up = expected.memory.volumes.get(path).is_some_and(|old| given_up.contains(old));

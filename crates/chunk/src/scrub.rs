@@ -91,7 +91,8 @@ pub(crate) async fn run(volumes: Arc<Volumes>, orders: Orders) -> Infallible {
 async fn serve(volume: Arc<Volume>, orders: Orders) {
     let on_duty = || {
         let is_paused = orders.settings.lock().pause(Worker::Scrub, (orders.now)()).is_some();
-        !is_paused && volume.health().trouble().is_none()
+        // A provider bills every byte that is read.
+        !is_paused && volume.health().trouble().is_none() && volume.remote.is_none()
     };
     let new =
         || Scrub { volume: &volume, orders: &orders, pace: Pace::default(), saved: Instant::now() };

@@ -201,7 +201,9 @@ impl ChunkServer {
     /// Problems of the volumes, a sentence each for operators, while the server works.
     pub fn warnings(&self) -> Vec<String> {
         let volumes = self.volumes.all();
-        let of_volumes = volumes.iter().filter_map(|volume| volume.health().warning());
+        let of_volumes = volumes
+            .iter()
+            .filter_map(|volume| volume.bucket_trouble().or_else(|| volume.health().warning()));
         let left_out = self.volumes.left_out().into_iter();
         of_volumes.chain(left_out.map(|why| format!("a volume is left out: {why}"))).collect()
     }

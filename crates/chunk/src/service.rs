@@ -107,8 +107,12 @@ impl v1::volumes_server::Volumes for Service {
         let name: ChunkName = chunk.parse().map_err(status)?;
         let volume = self.volumes.get(VolumeId(volume)).map_err(status)?;
         let _under_way = volume.health().admit().map_err(status)?;
-        let (verdict, reason) = match verify(&volume, &name).await {
-            Ok(_) => (Verdict::Whole, String::new()),
+        let verified = match &volume.remote {
+            Some(remote) => remote.verify(&name, verify(&volume, &name)).await,
+            None => verify(&volume, &name).await.map(drop),
+        };
+        let (verdict, reason) = match verified {
+            Ok(()) => (Verdict::Whole, String::new()),
             Err(Unverified::Damaged(reason)) => (Verdict::Damaged, reason),
             Err(Unverified::Volume(error)) => match error {
                 VolumeError::NotFound(_) => (Verdict::Missing, error.to_string()),

@@ -7,7 +7,8 @@ use crate::{
     error::is_full,
     files::{FileEngine, KeptCount, Paths},
     health::Health,
-    identity::{Identity, Memory, VOLUME_FORMAT},
+    identity::{BUCKET_FORMAT, Identity, Memory, VOLUME_FORMAT},
+    remote::{self, Remote},
     standing::Standing,
     watch,
 };
@@ -28,8 +29,9 @@ const SPACE_WITHIN: Duration = Duration::from_secs(1);
 
 /// A volume that is served.
 pub struct Volume {
-    path: PathBuf,
-    location: Location,
+    pub(crate) config: VolumeConfig,
+    /// Its bucket, if it is one.
+    pub(crate) remote: Option<Remote>,
     disk: Arc<dyn Disk>,
     identity: RwLock<Identity>,
     engine: Arc<dyn Engine>,
@@ -48,12 +50,17 @@ pub struct Volume {
 impl Volume {
     /// Its directory.
     pub fn path(&self) -> &Path {
-        &self.path
+        &self.config.path
+    }
+
+    /// Why it takes no changes, if it is a bucket that does not.
+    pub(crate) fn bucket_trouble(&self) -> Option<String> {
+        self.remote.as_ref()?.trouble()
     }
 
     /// Where it is.
     pub fn location(&self) -> &Location {
-        &self.location
+        &self.config.location
     }
 
     /// Its identity.
@@ -85,7 +92,10 @@ impl Volume {
 
     /// Which file system it is on, if it says so soon.
     pub async fn file_system(&self) -> Option<u64> {
-        let (disk, path) = (self.disk.clone(), self.path.clone());
+        if self.remote.is_some() {
+            return None;
+        }
+        let (disk, path) = (self.disk.clone(), self.config.path.clone());
         let asked = offload(&*self.disk, move || disk.file_system(&path));
         timeout(SPACE_WITHIN, asked).await.ok()?.ok().flatten()
     }
@@ -109,15 +119,16 @@ impl Volume {
         *self.adopted.lock() = Some(tokio::time::Instant::now());
         let before = self.identity();
         let adopted = Identity { id: Some(id), cluster: Some(cluster), ..before.clone() };
+        self.remote.iter().for_each(|remote| remote.begin(adopted.clone()));
         if adopted == before {
             return Ok(());
         }
         self.health.check()?;
         if let Some(old) = before.id.filter(|old| *old != id) {
-            let path = self.path.display();
+            let path = self.config.path.display();
             tracing::warn!(%path, %old, new = %id, "the directory gave the volume another number");
         }
-        let file = Paths::new(&self.path, adopted.fan_out_digits).identity();
+        let file = Paths::new(&self.config.path, adopted.fan_out_digits).identity();
         let (disk, written) = (self.disk.clone(), adopted.clone());
         let done = offload(&*self.disk, move || written.write(&*disk, &file)).await;
         match done {
@@ -141,11 +152,11 @@ impl Volume {
     pub(crate) async fn save_standing(&self) -> bool {
         let turn = self.saving.clone().lock_owned().await;
         let (disk, standing) = (self.disk.clone(), self.standing.lock().clone());
-        let file = Paths::new(&self.path, Paths::DIGITS).standing();
+        let file = Paths::new(&self.config.path, Paths::DIGITS).standing();
         // The turn lasts as long as the write, even if nobody waits for it any more.
         let (saved, _turn) =
             offload(&*self.disk, move || (standing.write(&*disk, &file), turn)).await;
-        let path = self.path.display();
+        let path = self.config.path.display();
         saved
             .inspect_err(
                 |error| tracing::warn!(%path, %error, "the volume's standing is not saved"),
@@ -207,6 +218,10 @@ impl Expected {
         identity: Identity,
         others: &[(PathBuf, Identity)],
     ) -> Result<Identity, OpenError> {
+        if identity.format == BUCKET_FORMAT {
+            let reason = "it is the directory of a bucket, and is named as a disk".to_owned();
+            return Err(OpenError::Malformed { path: path.into(), reason });
+        }
         if let (Some(theirs), Some(ours)) = (identity.cluster, self.cluster)
             && theirs != ours
         {
@@ -237,16 +252,30 @@ impl Expected {
         if !self.format {
             return Err(OpenError::NotFormatted { path: path.into() });
         }
-        let identity = Identity {
-            format: VOLUME_FORMAT,
-            identity: hex(&(self.seams.random)()),
-            fan_out_digits: Paths::DIGITS,
-            cluster: self.cluster,
-            id: None,
-        };
+        let identity = self.new_identity(VOLUME_FORMAT);
         tracing::info!(path = %path.display(), identity = identity.identity, "formatting a volume");
         format(&self.seams.disk, path, &identity).await?;
         Ok(identity)
+    }
+
+    pub(crate) fn new_identity(&self, format: u32) -> Identity {
+        let identity = hex(&(self.seams.random)());
+        Identity {
+            format,
+            identity,
+            fan_out_digits: Paths::DIGITS,
+            cluster: self.cluster,
+            id: None,
+        }
+    }
+
+    /// Finds out which volume a bucket is, and takes it into service.
+    pub(crate) async fn open_bucket(
+        &self,
+        config: &VolumeConfig,
+        bucket: &crate::BucketConfig,
+    ) -> Result<Volume, OpenError> {
+        self.open(config, remote::identify(self, &config.path, &bucket.bucket).await?).await
     }
 
     /// Takes a volume into service.
@@ -261,18 +290,27 @@ impl Expected {
         let seams = Seams { disk: disk.clone(), ..self.seams.clone() };
         let (path, buffers, shared) = (config.path.clone(), self.buffers.clone(), health.clone());
         let kept = self.kept.clone();
-        let hardware = self.seams.disk.clone();
-        let (lock, engine, drive, standing) = offload(&*self.seams.disk, move || {
+        let (hardware, bucket, known) =
+            (self.seams.disk.clone(), config.bucket.clone(), identity.clone());
+        let (lock, (engine, remote), drive, standing) = offload(&*self.seams.disk, move || {
             let lock = seams.disk.lock(&paths.lock()).map_err(|source| match source.kind() {
                 io::ErrorKind::WouldBlock => OpenError::Locked { path: path.clone() },
                 _ => OpenError::Io { action: "lock", path: paths.lock(), source },
             })?;
             let disk::Hardware { device, model, serial } = hardware.hardware(&path);
-            let drive = Drive { path: path.display().to_string(), device, model, serial };
+            let drive = match &bucket {
+                Some(it) => Drive { path: it.bucket.settings().url(), ..Drive::default() },
+                None => Drive { path: path.display().to_string(), device, model, serial },
+            };
             let number = u128::from_le_bytes((seams.random)()) as u64;
             let standing =
                 Standing::start(&*seams.disk, &paths.standing(), number, (seams.now)() * 1000);
-            let opened = FileEngine::open(&seams, paths, shared, buffers, kept);
+            let opened = match bucket {
+                Some(bucket) => Remote::open(seams, &path, bucket, known)
+                    .map(|it| (Arc::new(it.clone()) as Arc<dyn Engine>, Some(it))),
+                None => FileEngine::open(&seams, paths, shared, buffers, kept)
+                    .map(|it| (Arc::new(it) as _, None)),
+            };
             let engine = opened.map_err(|source| OpenError::Io {
                 action: "open the volume",
                 path,
@@ -282,11 +320,11 @@ impl Expected {
         })
         .await?;
         Ok(Volume {
-            path: config.path.clone(),
-            location: config.location.clone(),
+            config: config.clone(),
+            remote,
             disk,
             identity: RwLock::new(identity),
-            engine: Arc::new(engine),
+            engine,
             health,
             drive,
             standing: Mutex::new(standing),

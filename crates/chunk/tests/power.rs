@@ -45,7 +45,7 @@ fn formatted() -> MemoryDisk {
 async fn open(disk: &MemoryDisk) -> Result<ChunkServer, chunk::OpenError> {
     let config = Config {
         data_dir: "/data".into(),
-        volumes: vec![VolumeConfig { path: ROOT.into(), location: "disk".parse().unwrap() }],
+        volumes: vec![VolumeConfig::disk(ROOT.into(), "disk".parse().unwrap())],
         address: "127.0.0.1:7000".into(),
         cluster: None,
         format: false,

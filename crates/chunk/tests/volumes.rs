@@ -301,9 +301,9 @@ async fn identities_that_make_no_sense_are_refused() {
         let refused = refusal(formatting(dir.path(), &["v1"])).await;
         assert!(matches!(refused, OpenError::Malformed { .. }), "{bad}: {refused}");
     }
-    fs::write(&file, "{\"format\": 2, \"new\": true}").unwrap();
+    fs::write(&file, "{\"format\": 3, \"new\": true}").unwrap();
     let refused = refusal(formatting(dir.path(), &["v1"])).await;
-    assert!(matches!(refused, OpenError::Newer { format: 2, .. }), "{refused}");
+    assert!(matches!(refused, OpenError::Newer { format: 3, .. }), "{refused}");
     let none = Config { volumes: Vec::new(), ..config(dir.path(), &[]) };
     assert!(matches!(refusal(none).await, OpenError::NoVolumes));
 }

@@ -79,11 +79,15 @@ impl BlockStream {
         taken
     }
 
+    fn patience(&self) -> Duration {
+        if self.source.volume.remote { STALL * 4 } else { STALL }
+    }
+
     async fn take(&mut self, stripe: &Stripe) -> Result<Fragment, Loss> {
         if self.body.is_none() {
             let asked = Instant::now();
             let get = self.servers.get(&self.source.volume, &self.source.name, &self.left);
-            self.body = Some(timeout(STALL, get).await.map_err(|_| Loss::Slow)??);
+            self.body = Some(timeout(self.patience(), get).await.map_err(|_| Loss::Slow)??);
             self.servers.health.answered(self.source.volume.id, asked.elapsed());
         }
         while !self.blocks.has(stripe) {
@@ -94,8 +98,9 @@ impl BlockStream {
     }
 
     async fn receive(&mut self) -> Result<(), Loss> {
+        let patience = self.patience();
         let Some(body) = &mut self.body else { return Err(Loss::Slow) };
-        let frame = timeout(STALL, body.frame()).await.map_err(|_| Loss::Slow)?;
+        let frame = timeout(patience, body.frame()).await.map_err(|_| Loss::Slow)?;
         let frame = match frame {
             Some(Ok(frame)) => frame,
             Some(Err(error)) => return Err(Loss::Unreachable(format!("it broke off: {error}"))),

@@ -226,6 +226,28 @@ impl Cluster {
         ask!(self.metadata, DIRECTORY, Write, DirectoryClient::set_policy, request).await?;
         Ok(())
     }
+
+    /// The same, and gives the policy a class of volumes, or none. Stored objects stay where they are.
+    pub async fn set_policy_class(
+        &self,
+        policy: Policy,
+        class: Option<&model::Class>,
+        make_default: bool,
+    ) -> Result<(), Error> {
+        let (request_id, policy) = (self.metadata.request_id(), Some(policy.checked()?.into()));
+        let policy = Some(v1::SetPolicyRequest { request_id, policy, make_default });
+        let request = v1::SetPolicyClassRequest { policy, class: class.map(ToString::to_string) };
+        ask!(
+            self.metadata,
+            DIRECTORY,
+            Write,
+            DirectoryClient::set_policy_class,
+            request,
+            crate::level::MEMBERS
+        )
+        .await?;
+        Ok(())
+    }
 }
 
 fn node_status(m: v1::NodeStatus) -> NodeStatus {

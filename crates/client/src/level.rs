@@ -34,7 +34,7 @@ pub(crate) const EVENTS: u32 = 8;
 /// The level of workers' settings, drains and garbage.
 pub(crate) const UPKEEP: u32 = 10;
 
-/// The level of changing members, tokens and backups.
+/// The level of changing members, tokens, backups and classes.
 pub(crate) const MEMBERS: u32 = 11;
 
 /// The level of a request that sets this versioning.

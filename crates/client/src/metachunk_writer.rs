@@ -190,6 +190,7 @@ impl Driver {
         let spares = placed.spares.iter().map(|v| v.id);
         let (mut plan, mut commands) =
             WritePlan::new(self.context.quorum, &volumes, spares, Duration::ZERO);
+        plan.remote = placed.volumes.iter().flatten().any(|it| it.remote);
         let mut ticks = interval(TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {

@@ -26,6 +26,9 @@ pub struct VolumeRef {
     pub up: bool,
     /// 0 (poor) to 100.
     pub score: u32,
+    /// Whether it is a bucket at a provider.
+    #[serde(skip)]
+    pub(crate) remote: bool,
     /// The capability or key that its chunk server is shown.
     #[serde(skip)]
     pub(crate) capabilities: Capabilities,
@@ -39,6 +42,7 @@ impl VolumeRef {
             address: String::new(),
             up: false,
             score: 0,
+            remote: false,
             capabilities: Capabilities::default(),
         }
     }
@@ -47,7 +51,7 @@ impl VolumeRef {
 impl From<proto::v1::VolumeRef> for VolumeRef {
     fn from(m: proto::v1::VolumeRef) -> Self {
         let (id, capabilities) = (VolumeId(m.id), Capabilities::default());
-        Self { id, address: m.address, up: m.up, score: m.score, capabilities }
+        Self { id, address: m.address, up: m.up, score: m.score, remote: m.remote, capabilities }
     }
 }
 

@@ -181,6 +181,8 @@ impl Examination<'_> {
                 Kind::VolumeUnheard,
                 format!("{unheard} of {all} metadata nodes have not heard from {name} yet"),
             );
+        } else if let Some(why) = &volume.vitals.trouble {
+            self.found(Kind::BucketTrouble, format!("{} takes no changes: {why}", name(volume)));
         } else if volume.score == 0 && volume.administrative == Administrative::In {
             self.found(Kind::VolumeFull, format!("{} is full: it takes nothing", name(volume)));
         }
@@ -218,7 +220,7 @@ impl Examination<'_> {
             let small = small.map(|small| ("the policy of small objects", small));
             for (which, policy) in [(which, policy)].into_iter().chain(small) {
                 if examined.insert(&policy.name)
-                    && let Some(why) = unwritable(policy, &map.volumes)
+                    && let Some(why) = unwritable(policy, &map.pool_of(&policy.name))
                 {
                     self.found(Kind::PolicyUnwritable, format!("{which} {why}, or {instead}"));
                 }

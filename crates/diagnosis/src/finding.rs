@@ -119,11 +119,13 @@ impl Survey {
         let stays = |it: &&Volume| {
             is_target(it) || it.is_paused(self.time) || it.administrative == Administrative::Locked
         };
-        if let Some((policy, method)) = self.widest()
-            && let lacking @ 1.. =
-                method.width().saturating_sub(self.volumes().filter(stays).count())
-        {
-            found.push(Finding::DiskNeeded { policy, lacking });
+        for class in self.map.volume_classes() {
+            if let Some((policy, method)) = self.widest(class)
+                && let lacking @ 1.. =
+                    method.width().saturating_sub(self.pool(class).filter(stays).count())
+            {
+                found.push(Finding::DiskNeeded { policy, lacking });
+            }
         }
         if let metachunks @ 1.. = self.crowded() {
             found.push(Finding::Crowded { metachunks });

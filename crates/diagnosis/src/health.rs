@@ -221,9 +221,16 @@ impl Survey {
 
     fn room(&self) -> Room {
         let hosts = self.hosts().len() > 1;
+        let mut classes = self.map.volume_classes();
+        classes.retain(|class| !self.pool(*class).any(Volume::is_remote));
+        let mut rooms = classes.into_iter().map(|class| self.room_within(class, hosts));
+        rooms.find(|room| !matches!(room, Room::Enough { .. })).unwrap_or(Room::Enough { hosts })
+    }
+
+    fn room_within(&self, class: Option<&model::Class>, hosts: bool) -> Room {
         let mut groups = BTreeMap::<&str, (usize, u64, u64)>::new();
         let (mut volumes, mut free, mut homeless) = (0, 0, 0);
-        for volume in self.volumes() {
+        for volume in self.pool(class) {
             let bytes = self.load(volume.id).bytes;
             if !is_target(volume) {
                 // These chunks need room first; a locked volume keeps its own.
@@ -237,7 +244,7 @@ impl Survey {
             (volumes, free) = (volumes + 1, free + volume.free);
         }
         let most = groups.iter().max_by_key(|(_, group)| group.0);
-        if let (Some((name, group)), Some((policy, method))) = (most, self.widest())
+        if let (Some((name, group)), Some((policy, method))) = (most, self.widest(class))
             && let lacking @ 1.. = method.width().saturating_sub(volumes - group.0)
         {
             return Room::Volumes { without: (*name).to_owned(), policy, lacking };

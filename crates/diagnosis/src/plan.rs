@@ -72,12 +72,33 @@ pub struct RebalancePlan {
 impl Survey {
     /// The effect of draining volumes, beside those that are draining already.
     pub fn drain_plan(&self, ids: &[VolumeId]) -> DrainPlan {
+        let of_class = |class| {
+            let (named, all) = (|it: &&Volume| ids.contains(&it.id), self.map.pool(class));
+            let ids: Vec<_> = all.iter().filter(named).map(|it| it.id).collect();
+            (!ids.is_empty()).then(|| self.drain_within(class, &ids))
+        };
+        let join = |mut all: DrainPlan, it: DrainPlan| {
+            all.volumes.extend(it.volumes);
+            all.load += it.load;
+            (all.seconds, all.fill_after) =
+                (all.seconds.max(it.seconds), all.fill_after.max(it.fill_after));
+            DrainPlan {
+                crowds: all.crowds.or(it.crowds),
+                obstacle: all.obstacle.or(it.obstacle),
+                ..all
+            }
+        };
+        let plans = self.map.volume_classes().into_iter().filter_map(of_class);
+        plans.reduce(join).unwrap_or_else(|| self.drain_within(None, ids))
+    }
+
+    fn drain_within(&self, class: Option<&model::Class>, ids: &[VolumeId]) -> DrainPlan {
         let named = || self.map.volumes.iter().filter(|volume| ids.contains(&volume.id));
-        let before = || self.volumes().filter(|volume| is_target(volume));
+        let before = || self.pool(class).filter(|volume| is_target(volume));
         let others = || before().filter(|volume| !ids.contains(&volume.id));
         let mut load = Load::default();
         named().for_each(|volume| load += self.load(volume.id));
-        let draining = self.volumes().filter(|it| it.administrative == Administrative::Draining);
+        let draining = self.pool(class).filter(|it| it.administrative == Administrative::Draining);
         let earlier = draining.filter(|it| !ids.contains(&it.id)).map(|it| self.load(it.id).bytes);
         let bytes = load.bytes + earlier.sum::<u64>();
         let (capacity, free) =
@@ -86,7 +107,7 @@ impl Survey {
         let is_lost = |it: &&Volume| {
             it.liveness == Liveness::Down || it.administrative == Administrative::Out
         };
-        let (left, widest) = (others().count(), self.widest());
+        let (left, widest) = (others().count(), self.widest(class));
         let obstacle = match (named().find(is_lost), widest) {
             _ if self.uncounted() > 0 => Some(Obstacle::Uncounted),
             (Some(volume), _) => Some(Obstacle::Lost { volume: volume.id }),
@@ -95,7 +116,8 @@ impl Survey {
             }
             _ => (bytes > free).then(|| Obstacle::Bytes { lacking: bytes - free }),
         };
-        let mut counts = self.censuses().flat_map(|census| &census.policies);
+        let counts = self.censuses().flat_map(|census| &census.policies);
+        let mut counts = counts.filter(|it| self.map.classes.get(&it.policy) == class);
         let crowds =
             counts.find(|it| spreads(before(), it.method) && !spreads(others(), it.method));
         let rate = self.settings.rate(Worker::Moves);
@@ -118,7 +140,7 @@ impl Survey {
             self.censuses().map(|it| Balance::new(&self.map.volumes, &it.volumes)).collect();
         let surplus =
             |it: &Volume| balances.iter().map(|balance| balance.surplus(it.id)).sum::<u64>();
-        let serving = || self.volumes().filter(|volume| is_target(volume));
+        let serving = || self.volumes().filter(|volume| is_target(volume) && !volume.is_remote());
         let used = |it: &Volume| it.capacity.saturating_sub(it.free);
         let mean = percent(serving().map(used).sum(), serving().map(|it| it.capacity).sum());
         let after = |it: &Volume| percent(used(it).saturating_sub(surplus(it)), it.capacity);

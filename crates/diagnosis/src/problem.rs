@@ -41,6 +41,8 @@ kinds! {
     VolumeDown = "volume_down",
     /// A metadata node has not heard of a volume yet.
     VolumeUnheard = "volume_unheard",
+    /// A bucket takes no changes: its provider fails or refuses, or its server does not hold it yet.
+    BucketTrouble = "bucket_trouble",
     /// A volume takes no chunks because it is full.
     VolumeFull = "volume_full",
     /// The default policy cannot be written because volumes are full: the store takes only deletes.

@@ -64,8 +64,12 @@ impl Survey {
     /// Whether a host may stop: a site, rack or host by its full name, or a metadata node's address.
     /// The survey must have the status of the nodes.
     pub fn may_stop(&self, host: &str) -> StopVerdict {
-        let at_address =
-            self.volumes().filter(|it| it.address == host || machine(&it.address) == host);
+        // A server's buckets go with it, wherever their locations say they are.
+        let is_there = |address: &str| address == host || machine(address) == host;
+        let serves_bucket = |it: &model::Volume| {
+            it.is_remote() && volumes_in(&self.map, host).any(|disk| disk.address == it.address)
+        };
+        let at_address = self.volumes().filter(|it| is_there(&it.address) || serves_bucket(it));
         let domains: BTreeSet<_> = at_address.map(|it| it.location.host()).chain([host]).collect();
         let stopping = || domains.iter().flat_map(|domain| volumes_in(&self.map, domain));
         let mut objections = Vec::new();
@@ -87,17 +91,14 @@ impl Survey {
         };
         objections.extend((!stays_readable).then_some(Objection::Unreadable));
 
-        let take = self.volumes().filter(|volume| volume.takes_chunks()).count();
-        let left = take
-            - self
-                .volumes()
-                .filter(|it| it.takes_chunks() && stopping().any(|v| v.id == it.id))
-                .count();
         let named = leaders(&self.nodes).into_values().flat_map(|(_, replica)| &replica.policies);
         let counted = health.policies.iter().map(|row| &row.policy);
         let in_use: BTreeSet<_> = named.chain(counted).chain([&self.map.default_policy]).collect();
         for policy in in_use.into_iter().filter_map(|name| self.map.policy(name).ok()) {
-            let needed = policy.method.quorum();
+            let takers =
+                || self.pool(self.map.classes.get(&policy.name)).filter(|it| it.takes_chunks());
+            let left = takers().filter(|it| stopping().all(|other| other.id != it.id)).count();
+            let (take, needed) = (takers().count(), policy.method.quorum());
             if left < needed && left < take {
                 objections.push(Objection::Quorum { policy: policy.name.clone(), needed, left });
             }

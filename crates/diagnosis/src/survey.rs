@@ -84,6 +84,14 @@ impl Survey {
         self.map.volumes.iter().filter(|volume| volume.exists())
     }
 
+    /// Those of a class.
+    pub(crate) fn pool<'a>(
+        &'a self,
+        class: Option<&'a model::Class>,
+    ) -> impl Iterator<Item = &'a Volume> + Clone {
+        self.volumes().filter(move |volume| volume.class() == class)
+    }
+
     /// The chunks that the counts found on a volume.
     pub fn load(&self, volume: VolumeId) -> Load {
         let mut sum = Load::default();
@@ -91,13 +99,15 @@ impl Survey {
         sum
     }
 
-    /// The widest of the methods that objects have, and that of the default policy.
-    pub(crate) fn widest(&self) -> Option<(PolicyName, Method)> {
+    /// The widest of the methods that objects have, and that of the default policy, within a class.
+    pub(crate) fn widest(&self, class: Option<&model::Class>) -> Option<(PolicyName, Method)> {
         let counted = self.censuses().flat_map(|census| &census.policies);
         let default =
             self.map.policy(&self.map.default_policy).ok().map(|it| (&it.name, it.method));
         let all = default.into_iter().chain(counted.map(|it| (&it.policy, it.method)));
-        all.max_by_key(|(_, method)| method.width()).map(|(name, method)| (name.clone(), method))
+        all.filter(|(name, _)| self.map.classes.get(name) == class)
+            .max_by_key(|(_, method)| method.width())
+            .map(|(name, method)| (name.clone(), method))
     }
 
     /// Whether the counts name no chunk on a volume, and find no lost metachunk: its old chunks may be the
@@ -116,17 +126,20 @@ impl Survey {
     /// it, and enough volumes are left for the policies.
     pub fn may_forget(&self, id: VolumeId) -> bool {
         let since = self.map.volume(id).and_then(|volume| volume.standing.down_since);
+        let class = self.map.volume(id).and_then(Volume::class);
         let proves =
             |it: &Census| since.is_some_and(|since| it.began >= since) && it.off.contains(&id);
         self.uncounted() == 0
             && self.censuses().all(proves)
             && self.can_spare(id)
-            && self.widest().is_none_or(|(_, method)| self.volumes().count() > method.width())
+            && self
+                .widest(class)
+                .is_none_or(|(_, method)| self.pool(class).count() > method.width())
     }
 
-    /// The hosts.
+    /// The hosts that have disks.
     pub(crate) fn hosts(&self) -> BTreeSet<&str> {
-        self.volumes().map(|volume| volume.location.host()).collect()
+        self.volumes().filter(|it| !it.is_remote()).map(|volume| volume.location.host()).collect()
     }
 }
 

@@ -35,6 +35,7 @@ fn map() -> ClusterMap {
     let members: Vec<_> = (1..=NODES).map(NodeId).collect();
     let partition = |id| Partition { id: PartitionId(id), members: members.clone() };
     ClusterMap {
+        classes: Default::default(),
         epoch: 9,
         cluster: ClusterId([1; 16]),
         nodes: nodes.collect(),

@@ -125,7 +125,8 @@ impl Survey {
     }
 
     fn add_scrubs(&self, health: &mut WorkerHealth) {
-        let up = self.volumes().filter(|volume| volume.liveness == Liveness::Up);
+        let up =
+            self.volumes().filter(|volume| volume.liveness == Liveness::Up && !volume.is_remote());
         let scrubs: Vec<(VolumeId, &ScrubStatus)> =
             up.clone().filter_map(|it| Some((it.id, it.vitals.scrub.as_ref()?))).collect();
         let all = || scrubs.iter().map(|(_, scrub)| scrub);

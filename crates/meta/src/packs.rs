@@ -122,7 +122,9 @@ impl Node {
 
     fn lacks_room_for(&self, method: Method) -> bool {
         let (map, reserve) = (self.0.registry.map(), self.0.config.reserve_bytes);
-        map.is_ok_and(|map| full::lack_room(&map.volumes, method.quorum(), reserve))
+        map.is_ok_and(|map| {
+            full::lack_room(&map.pool_of(&map.default_policy), method.quorum(), reserve)
+        })
     }
 
     /// Reads a packed content for a user, as [`Packing::read`].

@@ -155,7 +155,7 @@ impl Registry {
             volume.capacity = report.capacity;
             volume.free = report.free;
             volume.score = report.score;
-            volume.trouble = report.failed.clone();
+            volume.trouble = report.failed.clone().or_else(|| report.vitals.trouble.clone());
             volume.vitals = report.vitals.clone();
             // If the server runs without the volume, its last report on the volume is out of date.
             if at.elapsed() > self.silence && self.leaves_out(&volume.address) {
@@ -245,11 +245,12 @@ impl Registry {
 /// Closes volumes to uploads that have less than `percent` free. A cluster without more volumes than its
 /// default policy is wide keeps no room: no volume could take another's chunks.
 fn keep_room(mut map: Arc<ClusterMap>, percent: u8) -> Arc<ClusterMap> {
-    let is_tight =
-        |it: &model::Volume| it.score > 0 && it.free < it.capacity / 100 * u64::from(percent);
+    let is_tight = |it: &model::Volume| {
+        it.score > 0 && !it.is_remote() && it.free < it.capacity / 100 * u64::from(percent)
+    };
     let width = map.policy(&map.default_policy).map_or(1, |policy| policy.method.width());
     if map.volumes.iter().any(is_tight)
-        && map.volumes.iter().filter(|it| it.exists()).count() > width
+        && map.pool_of(&map.default_policy).iter().filter(|it| it.exists()).count() > width
     {
         let volumes = Arc::make_mut(&mut map).volumes.iter_mut();
         volumes.filter(|it| is_tight(it)).for_each(|it| it.score = 0);

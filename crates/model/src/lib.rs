@@ -10,6 +10,7 @@ mod access_key;
 mod bucket;
 mod census;
 mod chunk;
+mod class;
 mod description;
 mod error;
 mod event;
@@ -40,6 +41,7 @@ pub use census::{
     Census, Garbage, Load, Margin, PartitionReport, PolicyCount, Upkeep, WorkerReport,
 };
 pub use chunk::{ChunkName, Extent, Metachunk};
+pub use class::{Class, VolumeKind, most_common};
 pub use description::{
     Checksum, ChecksumAlgorithm, Description, DescriptionChanges, Header, Headers, Notes, Tags,
 };

@@ -89,7 +89,7 @@ impl Volume {
 
     /// Whether it would take new chunks if it had room for them.
     pub fn is_full(&self) -> bool {
-        self.is_in_service() && self.score == 0
+        self.is_in_service() && self.score == 0 && self.vitals.trouble.is_none()
     }
 
     fn is_in_service(&self) -> bool {
@@ -177,6 +177,9 @@ pub struct ClusterMap {
     pub volumes: Vec<Volume>,
     /// Policies, in the order of their names.
     pub policies: Vec<Policy>,
+    /// The classes of the policies that have one.
+    #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+    pub classes: std::collections::BTreeMap<PolicyName, crate::Class>,
     /// The policy of containers that name none.
     pub default_policy: PolicyName,
     /// The data partitions (the directory has the same members as its nodes).
@@ -202,9 +205,10 @@ impl ClusterMap {
         self.lacks_room_on(self.policy(&self.default_policy).map_or(1, |p| p.method.quorum()))
     }
 
-    /// Whether fewer than `needed` volumes take chunks, only because some are full.
+    /// Whether fewer than `needed` volumes of the default policy take chunks, only because some are full.
     pub fn lacks_room_on(&self, needed: usize) -> bool {
-        let count = |is: fn(&Volume) -> bool| self.volumes.iter().filter(|v| is(v)).count();
+        let pool = self.pool_of(&self.default_policy);
+        let count = |is: fn(&Volume) -> bool| pool.iter().filter(|v| is(v)).count();
         let (take, full) = (count(Volume::takes_chunks), count(Volume::is_full));
         take < needed && take + full >= needed
     }
@@ -258,6 +262,7 @@ mod tests {
             vitals: Default::default(),
         };
         let map = |states: &str| ClusterMap {
+            classes: Default::default(),
             epoch: 1,
             cluster: ClusterId([1; 16]),
             nodes: Vec::new(),

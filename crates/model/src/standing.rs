@@ -18,6 +18,9 @@ pub struct Standing {
     pub garbage_allowed: u64,
     /// Its disk, as of its last registration.
     pub drive: Option<Drive>,
+    /// Its class, and whether it is a bucket. That has a record of its own.
+    #[serde(skip)]
+    pub kind: crate::VolumeKind,
 }
 
 /// The disk of a volume. Fields that the machine does not tell are empty.
@@ -59,6 +62,9 @@ pub struct Vitals {
     pub clock_ahead_seconds: i64,
     /// Absent while it is unheard, and of a server of an older release.
     pub scrub: Option<ScrubStatus>,
+    /// Why a bucket takes no changes for now. Its chunks are not lost by that.
+    #[serde(skip)]
+    pub trouble: Option<String>,
 }
 
 /// How far the reading of a volume's chunks is.

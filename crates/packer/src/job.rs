@@ -76,7 +76,7 @@ impl Job {
             }
             tokio::task::yield_now().await;
         }
-        let (began, offered) = (Instant::now(), blobs.door.redundancy_for(self.policy.method)?);
+        let (began, offered) = (Instant::now(), blobs.door.redundancy_for(&self.policy)?);
         for id in self.packs.iter().chain(&self.thin) {
             let Some(pack) = blobs.door.pack(id)? else { continue };
             if self.thin.contains(id) && wear::weight(&pack) > draft.weight() {

@@ -21,18 +21,23 @@ struct Share {
 }
 
 impl Balance {
-    /// Of the loads that a census counted.
+    /// Of the loads that a census counted. Each class is even within itself; buckets take no part.
     pub fn new(volumes: &[Volume], loads: &BTreeMap<VolumeId, Load>) -> Self {
         let serves = |it: &&Volume| {
             it.administrative == Administrative::In
                 && it.liveness == Liveness::Up
                 && !it.vitals.slow
+                && !it.is_remote()
         };
         let has = |it: &Volume| loads.get(&it.id).map_or(0.0, |load| load.bytes as f64);
-        let sum = |of: &dyn Fn(&Volume) -> f64| volumes.iter().filter(serves).map(of).sum::<f64>();
-        let fill = sum(&has) / sum(&|it| it.capacity as f64).max(1.0);
+        let mut sums = BTreeMap::<_, (f64, f64)>::new();
+        for volume in volumes.iter().filter(serves) {
+            let sum = sums.entry(volume.class()).or_default();
+            *sum = (sum.0 + has(volume), sum.1 + volume.capacity as f64);
+        }
         let share = |it: &Volume| {
-            let (has, due) = (has(it), fill * it.capacity as f64);
+            let (bytes, capacity) = sums[&it.class()];
+            let (has, due) = (has(it), bytes / capacity.max(1.0) * it.capacity as f64);
             let gives = if has > due * SLACK { (has - due) / has } else { 0.0 };
             (it.id, Share { has, due, gives })
         };

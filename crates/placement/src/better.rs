@@ -18,7 +18,7 @@ pub enum Better {
 ///
 /// With a `balance`, a chunk also leaves a domain whose loss would break the metachunk, or a volume that
 /// has more than its share. Such a move never raises the most chunks that the metachunk has in one
-/// site, rack or host. `volumes` are in the order of their numbers.
+/// site, rack or host. No chunk leaves the class of its row. `volumes` are in the order of their numbers.
 pub fn better(
     (volumes, domains): (&[Volume], &Domains),
     method: Method,
@@ -31,12 +31,19 @@ pub fn better(
     let readable = (0u8..).zip(&row.volumes).filter_map(|(position, id)| {
         Some((position, known((*id)?).filter(|it| it.liveness == Liveness::Up)?))
     });
-    let bytes = method.chunk_bytes(row.length) as f64;
+    let (bytes, class) = (method.chunk_bytes(row.length) as f64, domains.class_of(&row.volumes));
     let draining = readable.clone().find(|(_, it)| it.administrative == Administrative::Draining);
     if let Some((position, from)) = draining {
         let keep: Vec<_> =
             row.volumes.iter().flatten().copied().filter(|id| *id != from.id).collect();
-        let found = replacements(volumes, method, &keep, &[from.id], 1, seed);
+        let found = replacements(
+            volumes.iter().filter(|it| it.class() == class),
+            method,
+            &keep,
+            &[from.id],
+            1,
+            seed,
+        );
         let Some(&to) = found.first() else { return Better::Stuck };
         balance.into_iter().for_each(|balance| balance.moved(from.id, to, bytes));
         return Better::Move(position, to);
@@ -47,7 +54,7 @@ pub fn better(
     let mut random = Sequence::new(seed);
     for (position, from) in readable {
         let crowded = (0..LEVELS).find_map(|level| {
-            let bound = domains.bound(level, method).filter(|bound| most[level] > *bound)?;
+            let bound = domains.bound(class, level, method).filter(|bound| most[level] > *bound)?;
             (domains.beside(level, from.id, &row.volumes) > bound).then_some((level, bound))
         });
         let lot = random.below(1 << 32) as f64 / (1u64 << 32) as f64;
@@ -60,6 +67,7 @@ pub fn better(
         crowded.into_iter().for_each(|(level, bound)| limits[level] = bound);
         let fits = |to: &&Volume| {
             to.takes_chunks()
+                && to.class() == class
                 && !row.volumes.contains(&Some(to.id))
                 && (0..LEVELS).all(|level| domains.beside(level, to.id, &others) < limits[level])
         };
@@ -105,6 +113,31 @@ mod tests {
             vitals: Default::default(),
         };
         ((1..=8).map(volume).collect(), loads)
+    }
+
+    #[test]
+    fn neither_a_rebalance_nor_a_drain_leaves_the_class() {
+        let volumes_of_row = [1, 3, 5].map(|id| Some(VolumeId(id))).to_vec();
+        let row = Metachunk {
+            length: 1_000_000,
+            write: WriteId(1),
+            volumes: volumes_of_row,
+            rewritten: Vec::new(),
+        };
+        let (mut all, loads) = volumes(&vec![row.clone(); 900]);
+        all.iter_mut()
+            .filter(|it| ![1, 3, 5, 6].contains(&it.id.0))
+            .for_each(|it| it.standing.kind.class = "fast".parse().ok());
+        let mut balance = Balance::new(&all, &loads);
+        for (seed, state) in
+            (0..200).zip([Administrative::In, Administrative::Draining].into_iter().cycle())
+        {
+            all[0].administrative = state;
+            match better((&all, &Domains::new(&all)), METHOD, &row, Some(&mut balance), seed) {
+                Better::Move(_, to) => assert_eq!(to, VolumeId(6)),
+                other => assert_eq!((other, state), (Better::Stay, Administrative::In)),
+            }
+        }
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The failure domains of a map's volumes, numbered for work on many metachunks.
 
 use crate::candidate::LEVELS;
-use model::{Method, Volume, VolumeId};
+use model::{Class, Method, Volume, VolumeId};
 use std::collections::BTreeMap;
 
 /// The sites, racks and hosts of some volumes.
@@ -10,17 +10,20 @@ pub struct Domains {
     names: Vec<String>,
     /// The domains of each volume, the widest first. Levels that a location lacks are its host.
     of: BTreeMap<VolumeId, [usize; LEVELS]>,
-    /// By level: how many volumes take chunks in each of its domains.
-    sizes: [Vec<usize>; LEVELS],
+    /// By class and level: how many volumes of each domain take chunks.
+    sizes: BTreeMap<Option<Class>, [Vec<usize>; LEVELS]>,
+    classes: BTreeMap<VolumeId, Class>,
 }
 
 impl Domains {
     /// Numbers the domains.
     pub fn new(volumes: &[Volume]) -> Self {
         let (mut names, mut numbers) = (Vec::new(), BTreeMap::new());
-        let (mut of, mut sizes) = (BTreeMap::new(), <[BTreeMap<usize, usize>; LEVELS]>::default());
+        let (mut of, mut sizes) =
+            (BTreeMap::new(), BTreeMap::<_, [BTreeMap<usize, usize>; LEVELS]>::new());
         for volume in volumes {
-            let mut path = volume.location.domains();
+            let (mut path, sizes) =
+                (volume.location.domains(), sizes.entry(volume.class().cloned()).or_default());
             let domains = std::array::from_fn(|level| {
                 let name = path.next().unwrap_or(volume.location.host());
                 let number = *numbers.entry(name).or_insert_with(|| {
@@ -32,7 +35,16 @@ impl Domains {
             });
             of.insert(volume.id, domains);
         }
-        Self { names, of, sizes: sizes.map(|level| level.into_values().collect()) }
+        let sizes = sizes
+            .into_iter()
+            .map(|(class, levels)| (class, levels.map(|it| it.into_values().collect())));
+        let classes = volumes.iter().filter_map(|it| Some((it.id, it.class()?.clone()))).collect();
+        Self { names, of, sizes: sizes.collect(), classes }
+    }
+
+    /// The class that the chunks of a row go to.
+    pub(crate) fn class_of(&self, row: &[Option<VolumeId>]) -> Option<&Class> {
+        model::most_common(row.iter().flatten().map(|id| self.classes.get(id)))
     }
 
     /// The names of all domains, by number.
@@ -48,8 +60,9 @@ impl Domains {
 
     /// Whether the loss of one domain would break a metachunk although better places exist.
     pub fn is_crowded(&self, method: Method, row: &[Option<VolumeId>]) -> bool {
+        let class = self.class_of(row);
         (0..LEVELS).any(|level| {
-            self.bound(level, method).is_some_and(|bound| self.most(level, row) > bound)
+            self.bound(class, level, method).is_some_and(|bound| self.most(level, row) > bound)
         })
     }
 
@@ -59,14 +72,20 @@ impl Domains {
     }
 
     /// Whether the volumes that take chunks can take a metachunk that survives that.
-    pub fn spreads_over_hosts(&self, method: Method) -> bool {
-        self.bound(LEVELS - 1, method).is_some()
+    pub fn spreads_over_hosts(&self, class: Option<&Class>, method: Method) -> bool {
+        self.bound(class, LEVELS - 1, method).is_some()
     }
 
     /// The chunks that one domain of a level may have, if the domains can take a metachunk that way.
-    pub(crate) fn bound(&self, level: usize, method: Method) -> Option<usize> {
+    pub(crate) fn bound(
+        &self,
+        class: Option<&Class>,
+        level: usize,
+        method: Method,
+    ) -> Option<usize> {
         let bound = method.parity();
-        let mut room = self.sizes[level].iter().scan(0, |sum, size| {
+        let (_, sizes) = self.sizes.iter().find(|it| it.0.as_ref() == class)?;
+        let mut room = sizes[level].iter().scan(0, |sum, size| {
             *sum += bound.min(*size);
             Some(*sum)
         });

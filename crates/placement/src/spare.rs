@@ -11,8 +11,8 @@ use model::{Method, Volume, VolumeId};
 /// choice first: drawn by weight from those that keep every domain within its fair share; where
 /// there are none, from those that keep every host within m chunks; where there are none, from
 /// all that take chunks. Volumes in `keep` or `avoid` are passed over.
-pub fn replacements(
-    volumes: &[Volume],
+pub fn replacements<'a>(
+    volumes: impl IntoIterator<Item = &'a Volume>,
     method: Method,
     keep: &[VolumeId],
     avoid: &[VolumeId],
@@ -21,7 +21,7 @@ pub fn replacements(
 ) -> Vec<VolumeId> {
     // Kept volumes load their domains, also those that take no chunks any more.
     let usable = |v: &&Volume| keep.contains(&v.id) || (v.takes_chunks() && !avoid.contains(&v.id));
-    let candidates = Candidates::new(volumes.iter().filter(usable), seed);
+    let candidates = Candidates::new(volumes.into_iter().filter(usable), seed);
     let width = method.width();
     let bound = quota::host_bound(&candidates.per_host(), width, method.parity().max(1));
     let mut loads = Loads::new(&candidates, width, bound);

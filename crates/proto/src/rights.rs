@@ -115,9 +115,11 @@ const TABLE: &[(&str, &[(&str, Right)])] = &[
         &[
             ("GetMap", Right::Known),
             ("RegisterVolume", Right::Daemon),
+            ("RegisterVolumeKind", Right::Daemon),
             ("Heartbeat", Right::Daemon),
             ("SetVolume", Right::Cluster),
             ("SetPolicy", Right::Cluster),
+            ("SetPolicyClass", Right::Cluster),
             ("GetStatus", Right::Cluster),
             ("ListLostObjects", Right::Cluster),
             ("RaiseLevel", Right::Cluster),

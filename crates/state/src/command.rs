@@ -355,6 +355,22 @@ pub enum Command {
     RecordRecovery(model::RecoveryPass),
     /// Ends a recovery, if there is one. Answers `Done`.
     FinishRecovery,
+    /// Registers a volume, and sets its class. Answers `Volume`.
+    OpenKind {
+        /// The volume.
+        volume: Box<OpenVolume>,
+        /// Its class, and whether it is a bucket.
+        kind: model::VolumeKind,
+    },
+    /// Sets a policy and its class. Answers `Done`.
+    SetPolicyClass {
+        /// The policy.
+        policy: model::Policy,
+        /// Its class.
+        class: Option<model::Class>,
+        /// Whether it becomes the default.
+        make_default: bool,
+    },
 }
 
 /// Changes of properties: first cleared if asked, then removed, then set.

@@ -8,6 +8,7 @@ pub(crate) mod account;
 pub(crate) mod barred;
 pub(crate) mod bucket;
 pub(crate) mod chunks;
+pub(crate) mod class;
 pub(crate) mod cluster;
 pub(crate) mod container;
 pub(crate) mod content;
@@ -148,6 +149,8 @@ kinds! {
     Members = 0x65,
     Slots = 0x66,
     User = 0x67,
+    VolumeKind = 0x68,
+    PolicyClass = 0x69,
     AccessKey = 0x6A,
     UserAccessKey = 0x6B,
     MasterKey = 0x6C,

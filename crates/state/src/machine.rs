@@ -6,6 +6,7 @@ mod assembly;
 mod blob;
 mod bucket;
 mod chunk;
+mod class;
 mod clock;
 mod cluster;
 mod commit;
@@ -249,6 +250,10 @@ fn execute(cx: &mut Context, command: &Command) -> Result<Answer, Failure> {
         Command::Adopt(adoptions) => recovery::adopt(cx, adoptions),
         Command::RecordRecovery(pass) => recovery::record(cx, pass),
         Command::FinishRecovery => recovery::finish(cx),
+        Command::OpenKind { volume, kind } => class::open_volume(cx, volume, kind),
+        Command::SetPolicyClass { policy, class, make_default } => {
+            class::set_policy(cx, policy, class.as_ref(), *make_default)
+        }
     }
 }
 

@@ -6,6 +6,7 @@ mod objects;
 mod access_keys;
 mod accounts;
 mod buckets;
+mod classes;
 mod cluster;
 mod commits;
 mod conditions;

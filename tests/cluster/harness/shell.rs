@@ -1,6 +1,6 @@
 //! A store of one process, used by whole command lines.
 
-use super::{Answer, Daemon, Scene, Store, server_arguments};
+use super::{Answer, Daemon, Scene, Store, server_arguments, server_arguments_with};
 use serde_json::Value;
 
 /// One user's command line. Lines are split at blanks.
@@ -21,6 +21,14 @@ impl<'a> Shell<'a> {
         let mut arguments = server_arguments(scene, &scene.path("data"));
         arguments.extend(flags.iter().map(|&flag| flag.to_owned()));
         let mut server = scene.daemon("server", &arguments);
+        let store = Store { credentials: server.ready()["credentials"].as_str().unwrap().into() };
+        (server, Self { scene, store })
+    }
+
+    /// The same, with a name and settings of its own.
+    pub fn start_by(scene: &'a Scene, name: &str, config: &str) -> (Daemon, Self) {
+        let mut server =
+            scene.daemon(name, &server_arguments_with(scene, &scene.path(name), config));
         let store = Store { credentials: server.ready()["credentials"].as_str().unwrap().into() };
         (server, Self { scene, store })
     }

@@ -34,7 +34,7 @@ pub const HORIZON_SECONDS: u64 = EPOCH_SECONDS + 12 * 3600;
 const META_DIR: &str = "/meta";
 
 /// Where a node finds the backup that it is restored from.
-const BACKUP_FILE: &str = "/backup";
+const BACKUP_FILE: &str = "/saved/backup";
 
 /// The data of a machine at one moment.
 pub struct MachineCopy {
@@ -266,7 +266,9 @@ impl Machine {
     /// # Panics
     /// Its disk has faults.
     pub fn receive_backup(&self, bytes: &[u8]) {
-        let written = ::disk::replace_file(&self.platter().boot(), Path::new(BACKUP_FILE), bytes);
+        let (disk, file) = (self.platter().boot(), Path::new(BACKUP_FILE));
+        let made = ::disk::Disk::create_dir_all(&disk, file.parent().unwrap_or(file));
+        let written = made.and_then(|()| ::disk::replace_file(&disk, file, bytes));
         written.unwrap_or_else(|error| panic!("a new disk takes no backup: {error}"));
     }
 

@@ -188,6 +188,9 @@ Examples:
         /// The policy of small objects
         #[arg(long, value_name = "POLICY", requires = "small_bytes")]
         small_policy: Option<String>,
+        /// The class of the volumes that take its chunks, or `none`; it stays as it is otherwise
+        #[arg(long, value_name = "CLASS")]
+        class: Option<String>,
         /// Also make it the policy of containers that name none
         #[arg(long)]
         default: bool,

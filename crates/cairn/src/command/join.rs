@@ -130,7 +130,7 @@ fn section(command: &JoinCommand, invitation: &Invitation, dir: &Path) -> anyhow
     if is_everywhere && command.advertise.is_none() && role != MachineRole::Gateway {
         return Err(usage!("say with --advertise HOST:PORT where others reach {}", command.listen));
     }
-    let volume = |VolumeSpec { path, location }: &VolumeSpec| {
+    let volume = |VolumeSpec { path, location, .. }: &VolumeSpec| {
         let path =
             ("path".to_owned(), std::path::absolute(path)?.to_string_lossy().as_ref().into());
         let location = location.as_ref().map(|it| ("location".to_owned(), it.to_string().into()));

@@ -15,11 +15,13 @@ pub fn read(
     extent: &Extent,
     addresses: &BTreeMap<VolumeId, String>,
 ) -> impl Stream<Item = Result<Bytes, Error>> + Send + use<> {
+    // Any of them may be a bucket, and gets the patience of one.
     let volume = |(id, address): (&VolumeId, &String)| VolumeRef {
         id: id.0,
         address: address.clone(),
         up: true,
         score: 100,
+        remote: true,
     };
     let length = extent.length();
     let opened =

@@ -97,10 +97,7 @@ async fn serve(
     secret: &Secret,
 ) -> anyhow::Result<ChunkServer> {
     let volume = |(n, dir)| {
-        anyhow::Ok(VolumeConfig {
-            path: std::path::absolute(dir)?,
-            location: format!("rescue.{n}").parse()?,
-        })
+        anyhow::Ok(VolumeConfig::disk(std::path::absolute(dir)?, format!("rescue.{n}").parse()?))
     };
     let config = chunk::Config {
         data_dir: scratch.to_owned(),

@@ -72,6 +72,8 @@ pub async fn run(command: VolumeCommand, output: Output) -> anyhow::Result<Exit>
 struct Shown<'a> {
     #[serde(flatten)]
     volume: &'a Volume,
+    #[serde(flatten)]
+    kind: &'a model::VolumeKind,
     /// Null for a volume that is not lost, and for users who may not ask.
     rebuild: Option<Rebuild>,
 }
@@ -113,7 +115,11 @@ async fn shown<'a>(client: &Client, map: &ClusterMap, volumes: &'a [Volume]) -> 
         let rebuild = leaders.as_ref().map(|all| Rebuild::of(volume.id, &partitions, all));
         // One that is down is lost once partitions have searched for its chunks.
         let is_lost = |r: &Rebuild| is_out(volume) || r.searching < partitions.len();
-        Shown { volume, rebuild: rebuild.filter(|r| !is_whole(volume) && is_lost(r)) }
+        Shown {
+            volume,
+            kind: &volume.standing.kind,
+            rebuild: rebuild.filter(|r| !is_whole(volume) && is_lost(r)),
+        }
     };
     volumes.iter().map(shown).collect()
 }
@@ -185,14 +191,16 @@ fn table(volumes: &[Shown<'_>]) -> String {
         "ADDRESS",
         "REBUILD",
     ]);
-    for Shown { volume, rebuild } in volumes {
+    for Shown { volume, rebuild, .. } in volumes {
         table.row([
             volume.id.to_string(),
             state(volume),
             score(volume),
             size::human(volume.free),
             size::human(volume.capacity),
-            volume.location.to_string(),
+            volume.class().map_or(volume.location.to_string(), |class| {
+                format!("{} ({class})", volume.location)
+            }),
             volume.address.clone(),
             rebuild.as_ref().map(progress).unwrap_or_default(),
         ]);
@@ -212,17 +220,18 @@ fn details(volume: &Volume, load: Option<Load>, is_spare: bool) -> String {
         (Administrative::Draining, _) => format!("{chunks} left, {}", size::human(bytes)),
         _ => format!("{chunks} in use, {}", size::human(bytes)),
     });
+    let class = volume.class().map(ToString::to_string);
     let disk = volume.standing.drive.as_ref().map(|drive| {
         let fields = [&drive.path, &drive.model, &drive.serial].map(String::as_str);
         fields.into_iter().filter(|it| !it.is_empty()).collect::<Vec<_>>().join(", ")
     });
     let read = volume.vitals.scrub.as_ref().and_then(|scrub| scrub.read_since);
     let read = read.map(|since| format!("in full since {}", time::second(since / 1_000_000)));
-    let lines = [("disk", disk), ("chunks", chunks), ("read", read)].into_iter();
+    let lines = [("class", class), ("disk", disk), ("chunks", chunks), ("read", read)].into_iter();
     lines.filter_map(|(label, text)| Some(format!("{label:<10}{}\n", printable(&text?)))).collect()
 }
 
-fn text(Counted { shown: Shown { volume, rebuild }, load, is_spare }: &Counted<'_>) -> String {
+fn text(Counted { shown: Shown { volume, rebuild, .. }, load, is_spare }: &Counted<'_>) -> String {
     let rebuild = rebuild.as_ref().map(|r| format!("rebuild   {}\n", progress(r)));
     format!(
         "volume    {}\nstate     {}\nscore     {}\nfree      {} ({})\ncapacity  {} ({})\n\

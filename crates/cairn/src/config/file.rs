@@ -44,6 +44,7 @@ pub struct ServerSection {
     pub listen: Option<String>,
     pub advertise: Option<String>,
     pub volumes: Vec<VolumeSpec>,
+    pub buckets: Vec<super::bucket::BucketSpec>,
     pub swift_listen: Option<String>,
     pub join: Vec<String>,
 }
@@ -70,6 +71,7 @@ pub struct ChunkSection {
     pub meta: Vec<String>,
     pub secret: Option<PathBuf>,
     pub volumes: Vec<VolumeSpec>,
+    pub buckets: Vec<super::bucket::BucketSpec>,
     pub reserve: Option<Bytes>,
 }
 

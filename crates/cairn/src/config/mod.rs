@@ -1,5 +1,6 @@
 //! What a daemon is to do: flags over environment over file over defaults, checked.
 
+mod bucket;
 mod cluster;
 mod file;
 mod listeners;
@@ -188,14 +189,19 @@ impl Server {
         let mut specs = either(args.volumes, section.volumes);
         if specs.is_empty() {
             specs = (1..=DEFAULT_VOLUMES)
-                .map(|n| VolumeSpec { path: data.join(format!("volumes/{n}")), location: None })
+                .map(|n| VolumeSpec {
+                    path: data.join(format!("volumes/{n}")),
+                    location: None,
+                    class: None,
+                })
                 .collect();
         }
-        let volumes = volume::settle(&specs, &volume::host_name())?;
+        let mut volumes = volume::settle(&specs, &volume::host_name())?;
+        bucket::add(&mut volumes, section.buckets, &data)?;
+        let policy = fitting_policy(volumes.iter().filter(|it| it.class.is_none()).count());
         let tls = args.common.cluster_tls.unwrap_or(file.cluster.tls);
         let join = either(args.join, section.join);
-        let metadata =
-            Metadata::new(&mut file, args.founding, fitting_policy(volumes.len()), join, tls)?;
+        let metadata = Metadata::new(&mut file, args.founding, policy, join, tls)?;
         let address =
             Address::new(args.common, (section.listen, section.advertise), DEFAULT_LISTEN);
         let reserve = metadata.founding.reserve.map(|bytes| bytes.0);
@@ -362,7 +368,7 @@ impl Chunk {
         let data = args.data.or(section.data);
         let data = data.ok_or_else(|| usage!("a chunk server needs --data DIR"))?;
         let volumes = either(args.volumes, section.volumes);
-        if volumes.is_empty() {
+        if volumes.is_empty() && section.buckets.is_empty() {
             return Err(usage!("a chunk server needs at least one --volume PATH"));
         }
         let meta = either(args.meta, section.meta);
@@ -372,7 +378,8 @@ impl Chunk {
             ));
         }
         let secret = args.secret.or(section.secret).ok_or_else(no_secret)?;
-        let volumes = volume::settle(&volumes, &volume::host_name())?;
+        let mut volumes = volume::settle(&volumes, &volume::host_name())?;
+        bucket::add(&mut volumes, section.buckets, &data)?;
         let file = (section.listen, section.advertise);
         let address = Address::new(args.common, file, DEFAULT_CHUNK_LISTEN);
         let reserve = args.reserve.or(section.reserve).map(|bytes| bytes.0);

@@ -1,7 +1,7 @@
 //! Volumes as operators name them: `PATH` or `PATH=LOCATION`.
 
 use crate::failure::usage;
-use model::Location;
+use model::{Class, Location};
 use serde::Deserialize;
 use std::{
     collections::BTreeSet,
@@ -17,6 +17,8 @@ pub struct VolumeSpec {
     pub path: PathBuf,
     /// Where it is, if the operator says.
     pub location: Option<Location>,
+    /// Its class.
+    pub class: Option<Class>,
 }
 
 /// The two forms in a file.
@@ -32,6 +34,7 @@ enum Written {
 struct Long {
     path: PathBuf,
     location: Option<Location>,
+    class: Option<Class>,
 }
 
 impl TryFrom<Written> for VolumeSpec {
@@ -39,7 +42,7 @@ impl TryFrom<Written> for VolumeSpec {
     fn try_from(written: Written) -> anyhow::Result<Self> {
         match written {
             Written::Short(text) => text.parse(),
-            Written::Long(Long { path, location }) => Ok(Self { path, location }),
+            Written::Long(Long { path, location, class }) => Ok(Self { path, location, class }),
         }
     }
 }
@@ -54,18 +57,12 @@ impl FromStr for VolumeSpec {
         if path.is_empty() {
             return Err(usage!("a volume needs a path, as in --volume /disks/a"));
         }
-        Ok(Self { path: path.into(), location })
+        Ok(Self { path: path.into(), location, class: None })
     }
 }
 
 /// A volume with its location settled.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Volume {
-    /// The directory.
-    pub path: PathBuf,
-    /// Where it is.
-    pub location: Location,
-}
+pub use chunk::VolumeConfig as Volume;
 
 /// Settles where volumes are, and refuses a directory named twice.
 pub fn settle(specs: &[VolumeSpec], host: &str) -> anyhow::Result<Vec<Volume>> {
@@ -93,7 +90,12 @@ pub fn settle(specs: &[VolumeSpec], host: &str) -> anyhow::Result<Vec<Volume>> {
             Some(location) => location.clone(),
             None => default_location(&spec.path, host, &mut names)?,
         };
-        volumes.push(Volume { path: spec.path.clone(), location });
+        volumes.push(Volume {
+            path: spec.path.clone(),
+            location,
+            class: spec.class.clone(),
+            bucket: None,
+        });
     }
     Ok(volumes)
 }
@@ -196,7 +198,7 @@ mod tests {
     fn one_directory_by_two_names_is_refused() {
         let dir = tempfile::tempdir().unwrap();
         std::os::unix::fs::symlink(dir.path(), dir.path().join("link")).unwrap();
-        let path = |p: &str| VolumeSpec { path: dir.path().join(p), location: None };
+        let path = |p: &str| VolumeSpec { path: dir.path().join(p), location: None, class: None };
         let error = settle(&[path("v"), path("link/v")], "h").unwrap_err();
         assert!(error.to_string().contains("twice"), "{error}");
         for nested in [["v", "v/w"], ["link/v/w", "v"], ["v", "v/../v/x/y"]] {

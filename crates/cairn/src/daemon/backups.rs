@@ -111,14 +111,17 @@ pub fn place() -> Result<(AccountName, ContainerName), Error> {
 /// The policy that survives most losses. It is no wider than the default, or than three of more volumes: it must
 /// not stand in the way of a drain or a repair.
 fn safest(map: &ClusterMap) -> PolicyName {
-    let volumes = map.volumes.iter().filter(|it| it.takes_chunks()).count();
+    let class = map.classes.get(&map.default_policy);
+    let volumes = map.pool(class).iter().filter(|it| it.takes_chunks()).count();
     let default = map
         .policies
         .iter()
         .find(|it| it.name == map.default_policy)
         .map_or(1, |it| it.method.width());
     let width = default.min(volumes).max(volumes.saturating_sub(1).min(3));
-    let fitting = map.policies.iter().filter(|it| it.small.is_none() && it.method.width() <= width);
+    let fitting = map.policies.iter().filter(|it| {
+        map.classes.get(&it.name) == class && it.small.is_none() && it.method.width() <= width
+    });
     let safest = fitting.max_by_key(|it| (it.method.parity(), std::cmp::Reverse(it.method.data())));
     safest.map_or(&map.default_policy, |it| &it.name).clone()
 }

@@ -146,7 +146,7 @@ pub async fn run(config: Server, reload: Reload, output: Output) -> anyhow::Resu
 /// Why objects are not kept as the default policy says.
 fn too_wide(map: &ClusterMap) -> Option<String> {
     let policy = map.policy(&map.default_policy).ok()?;
-    let exist = map.volumes.iter().filter(|v| v.exists()).count();
+    let exist = map.pool_of(&policy.name).iter().filter(|v| v.exists()).count();
     let (name, width) = (&policy.name, policy.method.width());
     (width > exist).then(|| {
         format!(

@@ -31,7 +31,7 @@ pub fn configs(volumes: &[Volume]) -> anyhow::Result<Vec<VolumeConfig>> {
     let config = |volume: &Volume| {
         let path = std::path::absolute(&volume.path)
             .with_context(|| format!("{} is not a path", volume.path.display()))?;
-        Ok(VolumeConfig { path, location: volume.location.clone() })
+        Ok(VolumeConfig { path, ..volume.clone() })
     };
     volumes.iter().map(config).collect()
 }

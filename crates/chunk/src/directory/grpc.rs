@@ -27,6 +27,9 @@ const PATIENCE: Duration = Duration::from_millis(500);
 /// Answers followed to a leader before a call gives up: elections take a few rounds.
 const HOPS: usize = 6;
 
+/// The time between the questions to two nodes.
+const TURN: Duration = Duration::from_millis(200);
+
 /// Says why volumes are left out, a sentence each.
 type LeftOut = dyn Fn() -> Vec<String> + Send + Sync;
 
@@ -50,7 +53,6 @@ struct State {
     /// The era and the epoch of the map they were learned from.
     era: u64,
     epoch: u64,
-    leader: Option<String>,
 }
 
 impl Directory {
@@ -91,7 +93,7 @@ impl Directory {
     fn nodes(&self) -> Vec<String> {
         let (era, mut state) = (self.allegiance.era(), self.state.lock());
         if std::mem::replace(&mut state.era, era.number) != era.number {
-            (state.learned, state.epoch, state.leader) = Default::default();
+            (state.learned, state.epoch) = Default::default();
         }
         if !state.learned.is_empty() {
             return state.learned.iter().cloned().collect();
@@ -122,17 +124,19 @@ impl Directory {
         if is_obeyed && !answer.minority {
             self.allegiance.confirm();
         } else if theirs.number > ours.number {
+            self.allegiance.offer(theirs.clone(), false);
             later.insert(node.clone(), theirs);
         }
         is_obeyed
     }
 
-    /// Passes on the later eras that have answered, by address. `is_obeyed` says that the obeyed one has too.
-    fn offer(&self, later: BTreeMap<String, v1::Era>, is_obeyed: bool) {
+    /// Takes note if later eras have answered at all addresses of the obeyed one, which has not answered.
+    fn look_for_displacement(&self, later: BTreeMap<String, v1::Era>) {
         let known = self.allegiance.era().nodes;
         let earlier = if known.is_empty() { &self.given } else { &known };
-        let has_displaced = !is_obeyed && earlier.iter().all(|it| later.contains_key(it));
-        later.into_values().for_each(|era| self.allegiance.offer(era, has_displaced));
+        if earlier.iter().all(|it| later.contains_key(it)) {
+            later.into_values().for_each(|era| self.allegiance.offer(era, true));
+        }
     }
 
     /// The map as a node that answers last saw it.
@@ -167,44 +171,57 @@ impl Directory {
         }
     }
 
-    /// Asks the leader, wherever the last answers say it is.
+    /// Asks all nodes for the leader, each a moment after the one before: the first ones may be gone for good.
     async fn register_once(
         &self,
         request: &v1::RegisterVolumeRequest,
     ) -> Result<v1::RegisterVolumeResponse, Error> {
+        let ask = |(turn, address)| async move {
+            tokio::time::sleep(TURN * turn).await;
+            self.register_by(address, request).await
+        };
+        let mut answers: FuturesUnordered<_> = (0..).zip(self.nodes()).map(ask).collect();
         let mut last = Error::unavailable("no metadata node is known");
-        let nodes = self.nodes();
-        let mut next = self.state.lock().leader.clone();
-        for turn in 0..HOPS.max(nodes.len()) {
-            let Some(address) =
-                next.take().or_else(|| nodes.get(turn % nodes.len().max(1)).cloned())
-            else {
-                break;
-            };
-            match self.client(&address)?.register_volume(request.clone()).await {
-                Ok(answer) => {
-                    self.state.lock().leader = Some(address);
-                    return Ok(answer.into_inner());
-                }
-                Err(status) => {
-                    next = proto::leader_of(&status).filter(|l| *l != address).map(str::to_owned);
-                    last = proto::from_status(&status);
-                    self.state.lock().leader = None;
-                    if matches!(
-                        last.kind,
-                        model::ErrorKind::Unavailable | model::ErrorKind::Indeterminate
-                    ) {
-                        continue;
-                    }
-                    if !self.is_hearsay(&address) {
-                        return Err(last);
-                    }
-                    last = Error::unavailable(format!("{address}: {last}"));
-                }
+        while let Some(answer) = answers.next().await {
+            match answer {
+                Err(error) if is_passing(&error) => last = error,
+                answer => return answer,
             }
         }
         Err(last)
     }
+
+    /// Asks a node, and then the leader that it names.
+    async fn register_by(
+        &self,
+        mut address: String,
+        request: &v1::RegisterVolumeRequest,
+    ) -> Result<v1::RegisterVolumeResponse, Error> {
+        let mut hops = 0;
+        loop {
+            let mut node = self.client(&address)?;
+            let answer = match request.kind.as_ref().is_some_and(|it| !it.class.is_empty()) {
+                true => node.register_volume_kind(request.clone()).await,
+                false => node.register_volume(request.clone()).await,
+            };
+            let status = match answer {
+                Ok(answer) => return Ok(answer.into_inner()),
+                Err(status) => status,
+            };
+            let error = proto::from_status(&status);
+            match proto::leader_of(&status).filter(|leader| *leader != address && hops < HOPS) {
+                Some(leader) => (address, hops) = (leader.to_owned(), hops + 1),
+                None if !is_passing(&error) && self.is_hearsay(&address) => {
+                    return Err(Error::unavailable(format!("{address}: {error}")));
+                }
+                None => return Err(error),
+            }
+        }
+    }
+}
+
+fn is_passing(error: &Error) -> bool {
+    matches!(error.kind, model::ErrorKind::Unavailable | model::ErrorKind::Indeterminate)
 }
 
 #[async_trait]
@@ -221,6 +238,7 @@ impl DirectoryApi for Directory {
             free: registration.free,
             starts: registration.starts,
             drive: Some(registration.drive.into()),
+            kind: Some(registration.kind.into()),
         };
         let answer = self.register_once(&request).await;
         if answer.is_err() {
@@ -283,8 +301,8 @@ impl DirectoryApi for Directory {
                 Err(error) => last = error,
             }
         }
-        self.offer(later, newest.is_some());
         let Some((node, newest)) = newest else {
+            self.look_for_displacement(later);
             // The map may have been read before it said where its only node listens since a
             // restart: whoever was given is asked again.
             let mut state = self.state.lock();

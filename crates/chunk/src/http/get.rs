@@ -36,6 +36,7 @@ pub(super) async fn get(
         Some(asked) => asked.within(all).ok_or_else(|| HttpError::out_of_range(all))?,
         None => 0..all,
     };
+    reader.expect(range.end);
     let frames = read(reader, range.clone(), volume.health().buffer_bytes(), under_way);
     Ok(answer(StreamBody::new(frames).boxed_unsync(), range, asked.map(|_| all)))
 }

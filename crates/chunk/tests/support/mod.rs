@@ -85,9 +85,11 @@ pub fn make_volume(path: &Path, id: u32) -> Identity {
 
 /// A configuration of volumes in a directory.
 pub fn config(dir: &Path, volumes: &[&str]) -> Config {
-    let volume = |name: &&str| VolumeConfig {
-        path: dir.join(name),
-        location: format!("host.{}", name.replace('/', "-")).parse().unwrap(),
+    let volume = |name: &&str| {
+        VolumeConfig::disk(
+            dir.join(name),
+            format!("host.{}", name.replace('/', "-")).parse().unwrap(),
+        )
     };
     Config {
         data_dir: dir.join("data"),

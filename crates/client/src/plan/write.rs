@@ -21,6 +21,9 @@ const SLOWER: u32 = 4;
 /// How long all positions may stand still together, with bytes to take.
 pub(crate) const STANDSTILL: Duration = Duration::from_secs(30);
 
+/// How long a bucket may stand still: its server uploads the chunk before it answers.
+const REMOTE: Duration = Duration::from_secs(60);
+
 /// What happened.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Event {
@@ -74,6 +77,8 @@ pub(crate) struct WritePlan {
     /// The longest that a position took to be opened, or to be acknowledged once it had its bytes.
     slowest: Duration,
     over: bool,
+    /// Whether the volumes are buckets.
+    pub(crate) remote: bool,
 }
 
 impl WritePlan {
@@ -99,7 +104,7 @@ impl WritePlan {
         };
         let opens = opens.map(first).collect();
         let (spares, slowest) = (spares.into_iter().collect(), Duration::ZERO);
-        (Self { quorum, positions, spares, slowest, over: false }, opens)
+        (Self { quorum, positions, spares, slowest, over: false, remote: false }, opens)
     }
 
     /// Chunks known to be durable.
@@ -189,6 +194,7 @@ impl WritePlan {
         };
         let replaceable = position.state == State::Opening && !self.spares.is_empty();
         let patience = match self.positions.iter().any(ahead) {
+            _ if self.remote => REMOTE,
             false => STANDSTILL,
             true if replaceable || self.durable() >= self.quorum => {
                 (self.slowest * SLOWER).clamp(STALL_AT_LEAST, STALL)

@@ -150,10 +150,7 @@ impl Cluster {
         (1..=count).for_each(|id| make_volume(path(id), id));
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let volume = |id| VolumeConfig {
-            path: path(id),
-            location: format!("host{id}.disk").parse().unwrap(),
-        };
+        let volume = |id| VolumeConfig::disk(path(id), format!("host{id}.disk").parse().unwrap());
         let config = Config {
             data_dir: dir.path().join("data"),
             volumes: (1..=count).map(volume).collect(),
@@ -206,6 +203,7 @@ impl Cluster {
 
     pub(super) fn volumes(&self) -> Vec<VolumeRef> {
         let volume = |id| VolumeRef {
+            remote: false,
             address: self.address.clone(),
             up: true,
             ..VolumeRef::unknown(VolumeId(id))

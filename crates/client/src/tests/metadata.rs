@@ -244,6 +244,7 @@ impl Directory for Server {
             address: address.to_owned(),
         };
         let map = ClusterMap {
+            classes: Default::default(),
             epoch: 1,
             cluster: model::ClusterId([1; 16]),
             nodes: [(1, "one:1"), (2, "two:1")].map(node).into(),
@@ -270,6 +271,8 @@ impl Directory for Server {
 
     never! {
         register_volume: RegisterVolumeRequest => RegisterVolumeResponse;
+        register_volume_kind: RegisterVolumeRequest => RegisterVolumeResponse;
+        set_policy_class: SetPolicyClassRequest => Empty;
         heartbeat: HeartbeatRequest => HeartbeatResponse;
         set_volume: SetVolumeRequest => Empty;
         set_policy: SetPolicyRequest => Empty;

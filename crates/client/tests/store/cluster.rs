@@ -277,7 +277,7 @@ async fn open_volumes(dir: &Path, address: &str, disk: Arc<VolumeDisk>) -> Chunk
         (0..paths.fan_outs()).for_each(|n| std::fs::create_dir_all(paths.nth_fan_out(n)).unwrap());
         std::fs::create_dir_all(paths.temporaries()).unwrap();
         identity.write(&disk::OsDisk, &paths.identity()).unwrap();
-        VolumeConfig { path, location: format!("host{n}.disk").parse().unwrap() }
+        VolumeConfig::disk(path, format!("host{n}.disk").parse().unwrap())
     };
     let config = chunk::Config {
         data_dir: dir.join("chunk"),
@@ -325,6 +325,7 @@ impl DirectoryApi for Directory {
             starts: registration.starts,
             drive: None,
             era: 0,
+            kind: None,
         };
         let answer = self.0.clone().register_volume(request).await;
         let answer = answer.map_err(|status| proto::from_status(&status))?.into_inner();

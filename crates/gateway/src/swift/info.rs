@@ -24,8 +24,9 @@ pub async fn answer(gateway: &Gateway) -> Outcome {
         }
         false => json!({ "name": policy.name.as_str(), "aliases": policy.name.as_str() }),
     };
-    let volumes = map.volumes.iter().filter(|volume| volume.exists()).count();
-    let usable = map.policies.iter().filter(|policy| policy.method.width() <= volumes);
+    let volumes =
+        |policy: &client::Policy| map.pool_of(&policy.name).iter().filter(|it| it.exists()).count();
+    let usable = map.policies.iter().filter(|policy| policy.method.width() <= volumes(policy));
     let mut info = json!({
         "swift": {
             "version": env!("CARGO_PKG_VERSION"),

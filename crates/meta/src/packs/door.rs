@@ -144,8 +144,8 @@ impl Door {
     }
 
     /// The redundancy that a pack would get now.
-    pub fn redundancy_for(&self, method: Method) -> Result<Redundancy, Error> {
-        Ok(Redundancy::offered(&self.node.0.registry.map()?.volumes, method))
+    pub fn redundancy_for(&self, policy: &Policy) -> Result<Redundancy, Error> {
+        Ok(Redundancy::offered(&*self.node.0.registry.map()?, policy))
     }
 
     /// Begins a blob of a policy.

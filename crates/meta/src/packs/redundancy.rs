@@ -1,6 +1,6 @@
 //! Compares a pack with the one that would replace it.
 
-use model::{Extent, Method, Volume};
+use model::{ClusterMap, Extent, Policy, Volume};
 use placement::Domains;
 
 /// The losses that a pack is proof against.
@@ -20,10 +20,11 @@ impl Redundancy {
         }
     }
 
-    pub(super) fn offered(volumes: &[Volume], method: Method) -> Self {
+    pub(super) fn offered(map: &ClusterMap, policy: &Policy) -> Self {
+        let (volumes, class) = (&map.pool_of(&policy.name), map.classes.get(&policy.name));
         Self {
             chunks: volumes.iter().filter(|volume| volume.takes_chunks()).count(),
-            survives_a_host: Domains::new(volumes).spreads_over_hosts(method),
+            survives_a_host: Domains::new(volumes).spreads_over_hosts(class, policy.method),
         }
     }
 

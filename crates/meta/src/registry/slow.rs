@@ -1,4 +1,4 @@
-//! Finds volumes that are much slower than the others.
+//! Finds volumes that are much slower than the others of their class.
 
 use model::{Liveness, Volume, VolumeId};
 use std::{collections::BTreeMap, time::Duration};
@@ -20,12 +20,17 @@ pub(super) struct Slow(BTreeMap<VolumeId, Instant>);
 impl Slow {
     /// Marks the slow volumes, and gives them the lowest score that still takes chunks.
     pub(super) fn mark(&mut self, volumes: &mut [Volume]) {
-        let up = volumes.iter().filter(|volume| volume.liveness == Liveness::Up);
-        let mut all: Vec<_> = up.map(|it| it.vitals.latency_micros).filter(|it| *it > 0).collect();
-        all.sort_unstable();
-        let median = all.get(all.len().saturating_sub(1) / 2).copied().unwrap_or(0);
-        let bound = median.saturating_mul(TIMES).max(LEAST_MICROS);
+        let mut classes = BTreeMap::<_, Vec<u64>>::new();
+        for volume in
+            volumes.iter().filter(|it| it.liveness == Liveness::Up && it.vitals.latency_micros > 0)
+        {
+            classes.entry(volume.class().cloned()).or_default().push(volume.vitals.latency_micros);
+        }
+        classes.values_mut().for_each(|all| all.sort_unstable());
         for volume in volumes {
+            let median =
+                classes.get(&volume.standing.kind.class).map_or(0, |all| all[(all.len() - 1) / 2]);
+            let bound = median.saturating_mul(TIMES).max(LEAST_MICROS);
             let lags = volume.liveness == Liveness::Up && volume.vitals.latency_micros > bound;
             if !lags {
                 self.0.remove(&volume.id);

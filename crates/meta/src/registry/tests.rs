@@ -32,6 +32,7 @@ fn scores(volumes: &[Volume]) -> Vec<u8> {
 fn uploads_leave_room_where_a_volume_could_take_the_chunks_of_another() {
     let kept = |free: &[u64], percent| {
         let map = ClusterMap {
+            classes: Default::default(),
             epoch: 1,
             cluster: ClusterId([1; 16]),
             nodes: Vec::new(),

@@ -78,12 +78,23 @@ impl Services {
             // Nothing is heard of it elsewhere, as was just seen.
             take_over: true,
         };
-        let command = match self.0.directory().level() >= UPKEEP_LEVEL {
-            true => {
-                let (starts, drive) = (message.starts, message.drive.map(Into::into));
-                Command::OpenVolume(Box::new(OpenVolume { volume, starts, drive }))
-            }
-            false => Command::RegisterVolume(volume),
+        let kind = message.kind.map(model::VolumeKind::try_from).transpose()?;
+        let kind = kind
+            .filter(|it| it.class.is_some() || known.is_some_and(|known| known.class().is_some()));
+        let volume = Box::new(OpenVolume {
+            volume,
+            starts: message.starts,
+            drive: message.drive.map(Into::into),
+        });
+        // A bucket says with its first heartbeat whether it takes chunks.
+        let trouble = kind
+            .as_ref()
+            .is_some_and(|it| it.remote)
+            .then(|| "its server has just started".to_owned());
+        let command = match kind {
+            Some(kind) => Command::OpenKind { volume, kind },
+            None if self.0.directory().level() >= UPKEEP_LEVEL => Command::OpenVolume(volume),
+            None => Command::RegisterVolume(volume.volume),
         };
         let answer = self.propose(self.0.directory(), &message.request_id, command).await?;
         let Answer::Volume { id } = answer else { return Err(mismatched(answer)) };
@@ -91,9 +102,9 @@ impl Services {
             id,
             capacity: message.capacity,
             free: message.free,
-            score: 100,
+            score: if trouble.is_some() { 0 } else { 100 },
             failed: None,
-            vitals: Vitals::default(),
+            vitals: Vitals { trouble, ..Vitals::default() },
         };
         self.0.0.registry.hear(report);
         Ok(v1::RegisterVolumeResponse { id: id.0, cluster: map.cluster.0.to_vec() })
@@ -213,6 +224,20 @@ impl Services {
         Ok(v1::Empty {})
     }
 
+    async fn set_class(&self, message: v1::SetPolicyClassRequest) -> Result<v1::Empty, Refusal> {
+        let v1::SetPolicyRequest { request_id, policy, make_default } =
+            message.policy.unwrap_or_default();
+        let policy = Policy::try_from(policy.unwrap_or_default())?;
+        let class = message.class.map(|it| it.parse()).transpose()?;
+        self.propose(
+            self.0.directory(),
+            &request_id,
+            Command::SetPolicyClass { policy, class, make_default },
+        )
+        .await?;
+        Ok(v1::Empty {})
+    }
+
     async fn raise(&self, message: v1::RaiseLevelRequest) -> Result<v1::Empty, Refusal> {
         let v1::RaiseLevelRequest { request_id, partition, level } = message;
         if level > FEATURE_LEVEL {
@@ -253,6 +278,20 @@ impl Directory for Services {
         request: Request<v1::RegisterVolumeRequest>,
     ) -> Result<Response<v1::RegisterVolumeResponse>, Status> {
         self.register(request.into_inner()).await.map(Response::new).map_err(refuse)
+    }
+
+    async fn register_volume_kind(
+        &self,
+        request: Request<v1::RegisterVolumeRequest>,
+    ) -> Result<Response<v1::RegisterVolumeResponse>, Status> {
+        self.register_volume(request).await
+    }
+
+    async fn set_policy_class(
+        &self,
+        request: Request<v1::SetPolicyClassRequest>,
+    ) -> Result<Response<v1::Empty>, Status> {
+        self.set_class(request.into_inner()).await.map(Response::new).map_err(refuse)
     }
 
     async fn heartbeat(

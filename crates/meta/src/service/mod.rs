@@ -133,6 +133,8 @@ fn grows(command: &Command) -> bool {
             | Command::RaiseFeatureLevel { .. }
             | Command::RegisterVolume(_)
             | Command::OpenVolume(_)
+            | Command::OpenKind { .. }
+            | Command::SetPolicyClass { .. }
             | Command::MarkVolume { .. }
             | Command::SetWorker(_)
             | Command::SetMembers(_)

@@ -128,7 +128,8 @@ impl Services {
         avoid: &[VolumeId],
     ) -> Result<Placement, Error> {
         let seed = u64::from_le_bytes(self.0.0.seams.bytes());
-        let place = |method| placement::place(&map.volumes, method, avoid, SPARES, seed);
+        let pool = map.pool_of(&policy.name);
+        let place = |method| placement::place(&pool, method, avoid, SPARES, seed);
         let refused = match place(policy.method) {
             Ok(placement) => return Ok(placement),
             Err(refused) => refused,
@@ -139,8 +140,13 @@ impl Services {
         {
             return Ok(placement);
         }
-        let full = map.volumes.iter().filter(|v| v.is_full()).count();
-        let (name, error) = (&policy.name, Error::from(refused.clone()));
+        let (full, error) =
+            (pool.iter().filter(|v| v.is_full()).count(), Error::from(refused.clone()));
+        let class = map.classes.get(&policy.name).map(|class| format!(" (class {class})"));
+        let name = format!("{}{}", policy.name, class.unwrap_or_default());
+        let trouble = pool
+            .iter()
+            .find_map(|it| Some(format!("; volume {}: {}", it.id, it.vitals.trouble.as_ref()?)));
         match refused {
             // Waiting does not help.
             placement::Error::TooFew { exist, take, avoided, .. }
@@ -153,7 +159,10 @@ impl Services {
                 );
                 Err(Error::new(ErrorKind::Exhausted, Subject::Volume, message))
             }
-            _ => Err(Error { message: format!("policy {name}: {}", error.message), ..error }),
+            _ => Err(Error {
+                message: format!("policy {name}: {}{}", error.message, trouble.unwrap_or_default()),
+                ..error
+            }),
         }
     }
 }
@@ -265,6 +274,7 @@ pub(crate) fn references(
             address: volume.address.clone(),
             up: volume.liveness == model::Liveness::Up,
             score: volume.score.into(),
+            remote: volume.is_remote(),
         })
     };
     wanted.into_iter().map(reference).collect()
@@ -282,6 +292,7 @@ mod tests {
     #[test]
     fn a_volume_that_an_old_map_lacks_is_no_reason_to_say_nothing_of_it() {
         let map = ClusterMap {
+            classes: Default::default(),
             epoch: 1,
             cluster: model::ClusterId([1; 16]),
             default_policy: "SINGLE".parse().unwrap(),

@@ -1,5 +1,5 @@
 //! Which volumes count as lost: those that are out, and those that are down for longer than the
-//! grace period and not paused.
+//! grace period and not paused. A bucket is lost only when it is out.
 
 use crate::node::Node;
 use model::{Administrative, ClusterMap, Error, Liveness, VolumeId};
@@ -46,7 +46,7 @@ impl Losses {
         let mut lost = BTreeSet::new();
         for volume in &logged.volumes {
             let id = volume.id;
-            let long = down(id) && {
+            let long = down(id) && !volume.is_remote() && {
                 let at = *since.entry(id).or_insert_with(Instant::now);
                 (at.elapsed() >= grace && !volume.is_paused(now)) || before.contains(&id)
             };
@@ -63,7 +63,8 @@ impl Losses {
 /// says that they are lost. One failure never pauses, however small the cluster: a machine with all
 /// its volumes, or a single volume where all are in one machine.
 fn paused(map: &ClusterMap) -> Option<String> {
-    let counted = || map.volumes.iter().filter(|v| v.administrative != Administrative::Out);
+    let counted =
+        || map.volumes.iter().filter(|v| v.administrative != Administrative::Out && !v.is_remote());
     let machines: BTreeSet<&str> = counted().map(|v| v.location.host()).collect();
     let mut domains = BTreeMap::<&str, usize>::new();
     for volume in counted().filter(|v| v.liveness == Liveness::Down) {
@@ -106,6 +107,7 @@ mod tests {
             vitals: Default::default(),
         });
         ClusterMap {
+            classes: Default::default(),
             epoch: 1,
             cluster: ClusterId([1; 16]),
             nodes: Vec::new(),

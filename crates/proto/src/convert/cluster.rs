@@ -45,7 +45,7 @@ impl TryFrom<v1::Volume> for Volume {
             score: narrow(m.score.min(100), "score")?,
             liveness: if m.up { Liveness::Up } else { Liveness::Down },
             trouble: (!m.trouble.is_empty()).then_some(m.trouble),
-            standing: m.standing.map(Into::into).unwrap_or_default(),
+            standing: m.standing.unwrap_or_default().try_into()?,
             vitals: m.vitals.map(Into::into).unwrap_or_default(),
         })
     }
@@ -116,6 +116,11 @@ impl TryFrom<v1::ClusterMap> for ClusterMap {
                 .collect(),
             volumes: m.volumes.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
             policies: m.policies.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
+            classes: m
+                .classes
+                .iter()
+                .map(|(policy, class)| Ok((policy.parse()?, class.parse()?)))
+                .collect::<Result<_, Error>>()?,
             default_policy: m.default_policy.parse()?,
             partitions: m
                 .partitions
@@ -146,6 +151,11 @@ impl From<ClusterMap> for v1::ClusterMap {
                 .collect(),
             volumes: map.volumes.into_iter().map(Into::into).collect(),
             policies: map.policies.into_iter().map(Into::into).collect(),
+            classes: map
+                .classes
+                .iter()
+                .map(|(policy, class)| (policy.to_string(), class.to_string()))
+                .collect(),
             default_policy: map.default_policy.to_string(),
             partitions: map
                 .partitions

@@ -157,7 +157,9 @@ impl Command {
             | Self::BeginRecovery(_)
             | Self::Adopt(_)
             | Self::RecordRecovery(_)
-            | Self::FinishRecovery => MEMBERS_LEVEL,
+            | Self::FinishRecovery
+            | Self::OpenKind { .. }
+            | Self::SetPolicyClass { .. } => MEMBERS_LEVEL,
             Self::RecordJob(command) => {
                 let (JobKind::Lifecycle | JobKind::Notifications) = command.kind;
                 let (JobStep::Hold { .. } | JobStep::End { .. }) = command.step;

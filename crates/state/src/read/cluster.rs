@@ -17,6 +17,13 @@ pub fn cluster_map(view: &dyn Read) -> Result<Option<ClusterMap>, Failure> {
     let volumes: Vec<volume::VolumeRecord> = all(view, &volume::all())?;
     let policies: Vec<cluster::PolicyRecord> = all(view, &cluster::policies())?;
     let members: Vec<cluster::Members> = all(view, &cluster::all_members())?;
+    let mut volumes: Vec<model::Volume> = volumes.into_iter().map(Into::into).collect();
+    for kv::class::OfVolume(id, kind) in all(view, &kv::class::volumes())? {
+        if let Ok(at) = volumes.binary_search_by_key(&id, |it| it.id) {
+            volumes[at].standing.kind = kind;
+        }
+    }
+    let classes: Vec<kv::class::OfPolicy> = all(view, &kv::class::policies())?;
     let key = cluster::slots_key();
     let slots: Option<cluster::Slots> = kv::get(view, key.as_bytes())?;
     let ranges = slots.ok_or_else(|| kv::unreadable(key.as_bytes(), "it is missing".into()))?.0;
@@ -24,7 +31,8 @@ pub fn cluster_map(view: &dyn Read) -> Result<Option<ClusterMap>, Failure> {
         epoch: record.epoch,
         cluster: record.id,
         nodes: nodes.into_iter().map(|n| Node { id: n.id, address: n.address }).collect(),
-        volumes: volumes.into_iter().map(Into::into).collect(),
+        volumes,
+        classes: classes.into_iter().map(|it| (it.0, it.1)).collect(),
         policies: policies.into_iter().map(Into::into).collect(),
         default_policy: record.default_policy,
         partitions: members.into_iter().map(|m| Partition { id: m.id, members: m.nodes }).collect(),

@@ -75,7 +75,7 @@ fn every_command_reads_back() {
     numbers.sort_unstable();
     numbers.dedup();
     // A new command needs a sample: it is at the end, and this number grows.
-    assert_eq!(numbers, (0..82).collect::<Vec<u8>>());
+    assert_eq!(numbers, (0..84).collect::<Vec<u8>>());
 }
 
 #[test]

@@ -116,9 +116,8 @@ impl Machine {
             let volume = path.file_name().and_then(|n| n.to_str()).unwrap_or("volume");
             format!("site.rack.{}.{volume}", self.name()).parse().map_err(failed)
         };
-        let volumes = volumes
-            .iter()
-            .map(|path| Ok(VolumeConfig { path: path.clone(), location: location(path)? }));
+        let volumes =
+            volumes.iter().map(|path| Ok(VolumeConfig::disk(path.clone(), location(path)?)));
         let config = chunk::Config {
             data_dir: "/chunk".into(),
             volumes: volumes.collect::<Result<_, Box<dyn Display>>>()?,

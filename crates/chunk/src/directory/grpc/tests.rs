@@ -39,6 +39,7 @@ impl Service for Server {
         self.work().await;
         let node = |(id, address): (u64, &str)| Node { id: NodeId(id), address: address.into() };
         let map = ClusterMap {
+            classes: Default::default(),
             epoch: 5,
             cluster: ClusterId([1; 16]),
             nodes: [(1, NODES[0]), (2, NODES[1])].map(node).into(),
@@ -58,6 +59,8 @@ impl Service for Server {
 
     never! {
         register_volume: RegisterVolumeRequest => RegisterVolumeResponse;
+        register_volume_kind: RegisterVolumeRequest => RegisterVolumeResponse;
+        set_policy_class: SetPolicyClassRequest => Empty;
         set_volume: SetVolumeRequest => Empty;
         set_policy: SetPolicyRequest => Empty;
         get_status: GetStatusRequest => NodeStatus;

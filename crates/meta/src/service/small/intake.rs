@@ -111,11 +111,11 @@ impl Services {
 }
 
 /// The losses that a pack written now would survive; `None` if none can be placed. Placement fails
-/// only for want of volumes, so counting them is enough.
+/// only for want of volumes, so counting them is enough. Buckets get no packs: emptying one reads it again.
 pub(super) fn pack_tolerance(map: &ClusterMap, policy: &Policy) -> Option<u32> {
-    let method = policy.method;
-    let exist = map.volumes.iter().filter(|v| v.exists());
-    let take = map.volumes.iter().filter(|v| v.takes_chunks()).take(method.width()).count();
+    let (method, pool) = (policy.method, map.pool_of(&policy.name));
+    let exist = pool.iter().filter(|v| v.exists() && !v.is_remote());
+    let take = pool.iter().filter(|v| v.takes_chunks()).take(method.width()).count();
     let placeable = exist.take(method.width()).count() == method.width() && take >= method.quorum();
     placeable.then(|| (take - method.data()) as u32)
 }

@@ -24,6 +24,7 @@ fn map(shape: &[(u8, u8)]) -> ClusterMap {
         vitals: Default::default(),
     });
     ClusterMap {
+        classes: Default::default(),
         epoch: 1,
         cluster: ClusterId([1; 16]),
         nodes: Vec::new(),

@@ -31,5 +31,7 @@ pub(super) fn commands() -> Vec<Command> {
             unread_packs: 5,
         }),
         Command::FinishRecovery,
+        crate::tests::classes::open("cold", true, 1),
+        crate::tests::classes::policy("cold"),
     ]
 }

@@ -1,0 +1,162 @@
+"""A server with six disks and a bucket, at each provider."""
+
+import contextlib
+import os
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from processes import ENVIRONMENT, Failed, Http, Server, eventually, expect
+from providers import B2, Moto, s3_client
+
+CHUNKS = "cairn/chunks/"
+
+SETTINGS = """
+[metadata]
+partitions = 2
+delete_grace = "1s"
+volume_grace = "1s"
+
+[[server.buckets]]
+url = "{provider.scheme}://cloud/cairn"
+endpoint = "{provider.url}"
+key_file = "{key_file}"
+capacity = "1TiB"
+class = "cold"
+beat = "2s"
+"""
+
+
+class Trial:
+    def __init__(self, binary, provider, scratch, stack):
+        self.provider, self.scratch, key_file = provider, scratch, scratch / "key.toml"
+        key_file.touch(0o600)
+        key_file.write_text(f'key_id = "{provider.key_id}"\nkey = "{provider.key}"\n')
+        (scratch / "cairn.toml").write_text(SETTINGS.format(provider=provider, key_file=key_file))
+        self.store = stack.enter_context(Server(binary, str(scratch / "data"), "--config", str(scratch / "cairn.toml")))
+        self.cli = self.store.cli
+        self.cli("policy", "set", "COLD", "plain/nb_copy=1", "--class", "cold", "--chunk-blocks", "128")
+        self.cli("container", "create", "cold", "--policy", "COLD")
+
+    def read(self, name):
+        return self.store.run("object", "get", "cold", name, "-").stdout
+
+    def begin_upload(self, name):
+        env = {**ENVIRONMENT, "CAIRN_CREDENTIALS": self.store.credentials}
+        command = [self.store.binary, "object", "put", "cold", name, "-", "--timeout", "5s"]
+        return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=env)
+
+    def wait_for_problem(self, words):
+        eventually(words, lambda: words in str(self.cli("cluster", "status")["problems"]), pause=0.5)
+
+    def wait_until_empty(self):
+        eventually("the bucket has no chunk", lambda: not self.provider.files(CHUNKS), pause=0.5)
+
+    def ordinary_policies_keep_out(self):
+        for number in range(20):
+            self.cli("object", "put", "cold", f"disk{number}", "-", "--policy", "SINGLE", data=os.urandom(20_000))
+        self.cli("rebalance", "--wait", "60s")
+        expect(not self.provider.files(CHUNKS), "an ordinary policy wrote to the bucket")
+
+    def large_contents_come_back_by_every_way(self):
+        content = os.urandom(200_000_000)
+        self.cli("user", "create", "default:admin", "--role", "admin", "--key", "the key of the test")
+        key, token = self.cli("key", "create", "default:admin"), self.store.swift.login("default:admin", "the key of the test")
+        s3 = s3_client(self.store.daemon.ready()["s3"], key["access_key"], key["secret_key"])
+        self.cli("object", "put", "cold", "large", "-", data=content)
+        expect(sum(size for *_, size in self.provider.files(CHUNKS)) > len(content), "the bucket lacks bytes")
+        expect(self.read("large") == content, "the library read other bytes")
+        expect(self.store.swift.ok("GET", "/v1/AUTH_default/cold/large", token)[1] == content, "Swift read other bytes")
+        expect(s3.get_object(Bucket="cold", Key="large")["Body"].read() == content, "S3 read other bytes")
+
+        part = content[:20_000_000]
+        self.store.swift.ok("PUT", "/v1/AUTH_default/cold/swift", token, part)
+        s3.put_object(Bucket="cold", Key="s3", Body=part)
+        self.cli("object", "link", "cold", "s3", "cold", "link")
+        self.cli("object", "delete", "cold", "large", "s3")
+        expect(self.read("swift") == self.read("link") == part, "the gateway wrote other bytes")
+        self.cli("object", "delete", "cold", "swift", "link")
+        self.wait_until_empty()
+
+    def failures_in_an_upload_go_unnoticed(self):
+        content, upload = os.urandom(10_000_000), self.begin_upload("troubled")
+        for action in ("fail-uploads?n=2", "expire-tokens", "lose-answers?n=1"):
+            self.provider.control(action)
+            upload.stdin.write(content)
+        expect(not (told := upload.communicate()[1]) or not upload.returncode, told)
+        self.provider.control("expire-tokens")
+        expect(self.read("troubled") == content * 3, "other bytes")
+        self.cli("object", "delete", "cold", "troubled")
+        self.wait_until_empty()
+
+    def a_capped_account_says_so(self):
+        self.cli("object", "put", "cold", "before", "-", data=b"before")
+        self.provider.control("exceed-cap?kind=storage")
+        self.wait_for_problem("storage_cap_exceeded")
+        refused = self.store.run("object", "put", "cold", "capped", "-", "--timeout", "2s", data=b"capped")
+        expect(refused.returncode and b"raise the cap" in refused.stderr, refused.stderr)
+        expect(self.read("before") == b"before", "reads fail")
+        self.provider.control("exceed-cap?kind=none")
+        self.store.wait_until_healthy()
+        self.cli("object", "delete", "cold", "before")
+        self.wait_until_empty()
+
+    def deleted_chunks_set_the_brake(self):
+        tree = self.scratch / "tree"
+        tree.mkdir()
+        for number in range(130):
+            (tree / str(number)).write_text("bytes")
+        self.cli("container", "create", "many", "--policy", "COLD")
+        self.cli("object", "put", "-r", "many", str(tree))
+        for name, version, _ in self.provider.files(CHUNKS):
+            self.provider.delete(name, version)
+        self.store.run("worker", "run", "comparison", "--wait", "60s")
+        self.wait_for_problem("went missing in a day")
+        expect(self.cli("cluster", "status")["repairs_queued"] <= 100, "all count as lost")
+        self.cli("container", "flush", "many")
+        next((self.scratch / "data/buckets").glob("*/brake")).unlink()
+        self.store.wait_until_healthy()
+
+    def a_killed_server_leaves_no_half_chunk(self):
+        upload = self.begin_upload("killed")
+        upload.stdin.write(os.urandom(28_000_000))
+        eventually("a chunk is in the bucket", lambda: self.provider.files(CHUNKS))
+        self.store.daemon.kill()
+        upload.kill()
+        upload.communicate()
+        sizes = {size for *_, size in self.provider.files(CHUNKS)}
+        expect(len(sizes) == 1 and min(sizes) > 8 << 20, f"chunks of {sizes} bytes")
+        self.store.daemon.arguments += ("--upload-limit", "2s")
+        self.store.daemon.start(self.store.binary)
+        self.store.swift = Http(self.store.daemon.ready()["swift"])
+        self.store.wait_until_healthy()
+        self.cli("worker", "set", "comparison", "--period", "2s")
+        self.wait_until_empty()
+
+    def nothing_tells_the_key(self):
+        self.store.daemon.stop()
+        expect(len(files := self.provider.files("cairn/")) <= 3, f"old versions are left: {files}")
+        for file in [self.scratch / "data.log", *filter(Path.is_file, (self.scratch / "data").rglob("*"))]:
+            expect(self.provider.key.encode() not in file.read_bytes(), f"the key is in {file}")
+
+
+def play(binary, name):
+    with contextlib.ExitStack() as stack:
+        scratch = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="cairn-buckets-")))
+        provider = B2(stack) if name == "b2" else Moto(stack, versions=name == "s3-versions")
+        try:
+            trial = Trial(binary, provider, scratch, stack)
+            steps = [trial.ordinary_policies_keep_out, trial.large_contents_come_back_by_every_way]
+            steps += [trial.failures_in_an_upload_go_unnoticed, trial.a_capped_account_says_so] * (name == "b2")
+            steps += [trial.deleted_chunks_set_the_brake] * (name == "s3")
+            for step in [*steps, trial.a_killed_server_leaves_no_half_chunk, trial.nothing_tells_the_key]:
+                step()
+                print(f"ok  {name}: {step.__name__.replace('_', ' ')}", flush=True)
+        except Failed as failure:
+            sys.exit(f"FAILED  {name}: {failure}\n{(scratch / 'data.log').read_text()[-3000:]}")
+
+
+if __name__ == "__main__":
+    for provider_name in sys.argv[2:] or ("s3", "s3-versions", "b2"):
+        play(os.path.abspath(sys.argv[1]), provider_name)
