@@ -62,7 +62,10 @@ class Trial:
     def large_contents_come_back_by_every_way(self):
         content = os.urandom(200_000_000)
         self.cli("user", "create", "default:admin", "--role", "admin", "--key", "the key of the test")
-        key, token = self.cli("key", "create", "default:admin"), self.store.swift.login("default:admin", "the key of the test")
+        key, token = (
+            self.cli("key", "create", "default:admin"),
+            self.store.swift.login("default:admin", "the key of the test"),
+        )
         s3 = s3_client(self.store.daemon.ready()["s3"], key["access_key"], key["secret_key"])
         self.cli("object", "put", "cold", "large", "-", data=content)
         expect(sum(size for *_, size in self.provider.files(CHUNKS)) > len(content), "the bucket lacks bytes")

@@ -68,7 +68,10 @@ fn contents_in_a_bucket_are_changed_linked_moved_and_deleted() {
     shell.store.wait_until_healthy();
     shell.run("policy set COLD plain/nb_copy=1 --class cold --chunk-blocks 8").ok();
     shell.run("container create c --policy COLD").ok();
-    shell.run("volume lock 8").ok();
+    let volumes = shell.run("volume list --json").lines();
+    let [one, two] = ["s3.cloud-one", "s3.cloud-two"]
+        .map(|name| &volumes.iter().find(|it| it["location"] == name).unwrap()["id"]);
+    shell.run(&format!("volume lock {two}")).ok();
     let bytes = content(1, 1_500_000);
     let file = scene.file("file", &bytes).display().to_string();
     for line in [
@@ -95,8 +98,8 @@ fn contents_in_a_bucket_are_changed_linked_moved_and_deleted() {
         (provider.chunks("one").len() == 9).then_some(())
     });
 
-    shell.run("volume unlock 8").ok();
-    shell.run("volume drain 7 --wait 50s").ok();
+    shell.run(&format!("volume unlock {two}")).ok();
+    shell.run(&format!("volume drain {one} --wait 50s")).ok();
     eventually("the first bucket is empty", PATIENCE, || {
         provider.chunks("one").is_empty().then_some(())
     });
@@ -105,7 +108,7 @@ fn contents_in_a_bucket_are_changed_linked_moved_and_deleted() {
     check();
 
     // Two copies are repaired from each other.
-    shell.run("volume unlock 7").ok();
+    shell.run(&format!("volume unlock {one}")).ok();
     shell.run("policy set BOTH plain/nb_copy=2 --class cold").ok();
     shell.run(&format!("object put c twice {file} --policy BOTH")).ok();
     provider.shell.run(&format!("object delete cloud {}", provider.chunks("one")[0])).ok();
@@ -118,7 +121,9 @@ fn contents_in_a_bucket_are_changed_linked_moved_and_deleted() {
     eventually("the buckets are empty", PATIENCE, || {
         ["one", "two"].iter().all(|it| provider.chunks(it).is_empty()).then_some(())
     });
-    let told = server.log() + &shell.text("volume list --json") + &shell.text("volume show 7");
+    let told = server.log()
+        + &shell.text("volume list --json")
+        + &shell.text(&format!("volume show {one}"));
     assert!(told.contains("s3://cloud/one") && !told.contains(&provider.secret));
 }
 

@@ -37,7 +37,7 @@ fn writes_packs_repairs_and_moves_stay_in_their_class() {
     shell.store.wait_until_packed();
     assert_eq!((count(&plain), count(&fast)), (0, 22));
     shell.run(&format!("object put c plain {file}")).ok();
-    assert_eq!((count(&plain), count(&fast)), (4, 22));
+    assert_eq!((count(&plain), count(&fast)), (3, 22));
 
     // Stored objects stay in their class when their policy leaves it.
     shell.run("rebalance --wait 50s").ok();
@@ -47,6 +47,6 @@ fn writes_packs_repairs_and_moves_stay_in_their_class() {
     eventually("two disks have the whole class", Duration::from_secs(60), || {
         (count(&fast[2..]) == 22).then_some(())
     });
-    assert_eq!(count(&plain), 4);
+    assert_eq!(count(&plain), 3);
     assert!(shell.run("object get c fast9 -").ok().out == content(1, 100_000));
 }

@@ -77,7 +77,7 @@ within() { local end=$((SECONDS + $1)); shift; until "$@"; do [ $SECONDS -lt $en
 join() { "$CAIRN" join "$("$CAIRN" token --role meta)" --data "$T/joined$1" --listen "127.0.0.1:${MP[$1]}" >/dev/null &&
          start "meta$1" "$CAIRN" meta --config "$T/joined$1/cairn.toml"; }
 # restore FILE: makes the first metadata node anew, and waits until it has searched the volumes
-restore() { rm -rf "$T/meta1"; META=127.0.0.1:${MP[1]}; META_FLAGS+=(--takeover-after 5s)
+restore() { rm -rf "$T/meta1"; META=127.0.0.1:${MP[1]}; export CAIRN_TAKEOVER_AFTER=5s
             "$CAIRN" restore "$1" --data "$T/meta1" --address "$META" >/dev/null && meta 1 &&
             "$CAIRN" recovery show --wait 60s; }
 churn() { ( while :; do "$CAIRN" object put churn churn "$T/src/$1/1" >/dev/null 2>&1; sleep 0.1; done ) & PID[writer]=$!; }

@@ -91,9 +91,15 @@ impl Bucket {
                 login = self.log_in(refused.unwrap_or(0)).await?;
                 call().await
             };
+            // A short call whose first connection hangs has time for another.
+            let until = if patience == CALL && pause == FIRST_PAUSE {
+                end.min(Instant::now() + CALL * 2 / 5)
+            } else {
+                end
+            };
             let late =
                 |_| Error::passing(format!("no answer from the provider within {patience:?}"));
-            match timeout_at(end, tried).await.map_err(late)? {
+            match timeout_at(until, tried).await.map_err(late).flatten() {
                 Err(Error { kind: Kind::Denied, .. }) if refused.is_none() && login > 0 => {
                     refused = Some(login)
                 }

@@ -55,7 +55,8 @@ impl Error {
             (301 | 307, _) | (_, "AuthorizationHeaderMalformed") => {
                 (Kind::Account, ": check region and endpoint")
             }
-            (401 | 403, _) | (_, "ExpiredToken") => {
+            // AWS answers an expired token with 400.
+            (401 | 403, _) | (400, "" | "ExpiredToken") => {
                 (Kind::Denied, ": check the key file, and the key's rights")
             }
             (404, _) | (_, "file_not_present") => (Kind::NotFound, ""),

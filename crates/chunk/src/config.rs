@@ -48,6 +48,8 @@ impl VolumeConfig {
 pub struct BucketConfig {
     /// The bucket.
     pub bucket: Arc<bucket::Bucket>,
+    /// The file that its key is read from.
+    pub key_file: PathBuf,
     /// The bytes that it may hold.
     pub capacity: u64,
     /// The time between its holder's signs of life. A start waits for 3 of them, or 18 after a crash.
@@ -56,8 +58,8 @@ pub struct BucketConfig {
 
 impl PartialEq for BucketConfig {
     fn eq(&self, other: &Self) -> bool {
-        (self.bucket.settings(), self.capacity, self.beat)
-            == (other.bucket.settings(), other.capacity, other.beat)
+        (self.bucket.settings(), &self.key_file, self.capacity, self.beat)
+            == (other.bucket.settings(), &other.key_file, other.capacity, other.beat)
     }
 }
 

@@ -217,10 +217,15 @@ impl Heart {
         }
     }
 
-    /// Lets go of volumes that the directory has removed, so that they can be wiped.
+    /// Lets go of volumes that the directory has removed, so that they can be wiped. Those with a class that it
+    /// refuses are left out too, so that status names them, unless the server has no others.
     async fn release_removed(&mut self) {
+        let has_others = self.all_refused().is_none();
         for (volume, state) in &mut self.states {
-            if let Some(error) = state.refused.take_if(|it| it.kind == ErrorKind::Precondition) {
+            let is_final = |it: &mut Error| {
+                it.kind == ErrorKind::Precondition || (has_others && volume.config.class.is_some())
+            };
+            if let Some(error) = state.refused.take_if(is_final) {
                 let reason =
                     OpenError::Removed { path: volume.path().into(), reason: error.message };
                 self.volumes.release(volume, Some(reason)).await;

@@ -237,7 +237,7 @@ pub enum OpenError {
         /// Their identity.
         identity: String,
     },
-    /// The directory has removed the volume.
+    /// The directory has removed the volume, or refuses it.
     #[error("{path}: {reason}")]
     Removed {
         /// The volume.

@@ -22,7 +22,7 @@ use crate::{
 };
 use bucket::{Bucket, Kind};
 use disk::offload;
-use model::ChunkName;
+use model::{ChunkName, ClusterId};
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -54,6 +54,8 @@ struct Inner {
 
 struct State {
     identity: Identity,
+    /// The era that the volume obeys.
+    era: u64,
     /// The task that takes and keeps the bucket.
     holder: Option<AbortHandle>,
     /// Until when this server may change the bucket.
@@ -88,6 +90,7 @@ impl Remote {
         disk.read_dir(&tmp)?.iter().try_for_each(|it| disk.remove_file(&tmp.join(&it.name)))?;
         let state = State {
             identity,
+            era: 0,
             holder: None,
             held_until: None,
             waits: "its server has just started".to_owned(),
@@ -146,14 +149,14 @@ impl Remote {
     /// Whether the bucket answers, and is still this volume. Answers its identity as it is written there.
     async fn confirm(&self) -> Result<Identity, VolumeError> {
         let there = read_identity(self.bucket()).await.map_err(|error| self.fail(error))?;
-        let ours = self.0.state.lock().identity.identity.clone();
+        let ours = self.0.state.lock().identity.clone();
         ours_of(there, &ours).map_err(|why| self.fail(why))
     }
 
     /// The error of a call about a chunk, which may concern the chunk alone.
     async fn judge(&self, name: &ChunkName, error: bucket::Error) -> VolumeError {
         match error.kind {
-            Kind::Passing(_) | Kind::Account => self.fail(error),
+            Kind::Account => self.fail(error),
             Kind::NotFound => self.missing(name).await,
             _ => self
                 .confirm()
@@ -164,7 +167,11 @@ impl Remote {
     }
 
     async fn missing(&self, name: &ChunkName) -> VolumeError {
-        self.confirm().await.err().unwrap_or(VolumeError::NotFound(*name))
+        self.confirm()
+            .await
+            .and_then(|_| self.check_brake())
+            .err()
+            .unwrap_or(VolumeError::NotFound(*name))
     }
 
     /// Does blocking work in the directory.
@@ -195,9 +202,20 @@ async fn write_identity(bucket: &Bucket, identity: &Identity) -> Result<(), buck
     bucket.replace(IDENTITY, serde_json::to_vec_pretty(identity).unwrap_or_default().into()).await
 }
 
-fn ours_of(there: Option<Identity>, ours: &str) -> Result<Identity, String> {
+fn check_cluster(theirs: Option<ClusterId>, ours: Option<ClusterId>) -> Result<(), String> {
+    match theirs.zip(ours).filter(|(theirs, ours)| theirs != ours) {
+        Some((theirs, ours)) => Err(format!(
+            "it belongs to cluster {theirs}, and this is cluster {ours}: name another prefix"
+        )),
+        None => Ok(()),
+    }
+}
+
+fn ours_of(there: Option<Identity>, ours: &Identity) -> Result<Identity, String> {
+    check_cluster(there.as_ref().and_then(|it| it.cluster), ours.cluster)?;
+    let ours = &ours.identity;
     match there {
-        Some(there) if there.identity == ours => Ok(there),
+        Some(there) if there.identity == *ours => Ok(there),
         Some(there) => {
             Err(format!("it is the volume {}, and was {ours}: correct its URL", there.identity))
         }
@@ -226,7 +244,7 @@ pub(crate) async fn identify(
         if let Ok(Ok(there)) =
             tokio::time::timeout(Duration::from_secs(5), read_identity(bucket)).await
         {
-            ours_of(there, &known.identity).map_err(refused)?;
+            ours_of(there, &known).map_err(refused)?;
         }
         return Ok(known);
     }
@@ -239,13 +257,7 @@ pub(crate) async fn identify(
         }
         tokio::time::sleep(TRY_EVERY).await;
     };
-    if let Some((theirs, ours)) =
-        identity.cluster.zip(expected.cluster).filter(|(theirs, ours)| theirs != ours)
-    {
-        return Err(refused(format!(
-            "it belongs to cluster {theirs}, and this is cluster {ours}: name another prefix"
-        )));
-    }
+    check_cluster(identity.cluster, expected.cluster).map_err(refused)?;
     let (disk, dir, written) = (expected.seams.disk.clone(), dir.to_owned(), identity.clone());
     offload(&*expected.seams.disk, move || {
         disk.create_dir_all(&dir).map_err(|source| OpenError::Io {

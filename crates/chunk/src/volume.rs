@@ -119,7 +119,9 @@ impl Volume {
         *self.adopted.lock() = Some(tokio::time::Instant::now());
         let before = self.identity();
         let adopted = Identity { id: Some(id), cluster: Some(cluster), ..before.clone() };
-        self.remote.iter().for_each(|remote| remote.begin(adopted.clone()));
+        self.remote
+            .iter()
+            .for_each(|remote| remote.begin(adopted.clone(), self.standing.lock().era));
         if adopted == before {
             return Ok(());
         }

@@ -19,7 +19,10 @@ impl Node {
     pub(crate) fn note_peers(&self) {
         let has_peers = self.directory().circle().nodes.len() > 1
             && self.directory().level() >= state::MEMBERS_LEVEL;
+        // A node that was founded with others is never a single server.
         if has_peers
+            && !self.is_joining()
+            && self.0.config.peers.len() <= 1
             && !self.0.identity.lock().has_peers
             && let Err(error) = self.record(|identity| identity.has_peers = true)
         {
@@ -42,7 +45,8 @@ impl Node {
             if let Some(map) = map.filter(|_| self.0.partitions.values().all(is_in)) {
                 tracing::info!(cluster = %map.cluster, "this node has joined: see `cairn member list`");
                 return self.record(|identity| {
-                    (identity.cluster, identity.joining) = (Some(map.cluster), false)
+                    (identity.cluster, identity.joining, identity.has_peers) =
+                        (Some(map.cluster), false, true)
                 });
             }
             sleep(PAUSE).await;

@@ -116,15 +116,14 @@ impl Node {
         let Ok(map) = self.0.registry.map() else { return false };
         let low = self.0.config.reserve_bytes.saturating_mul(2);
         let is_low = |it: &Volume| it.liveness == Liveness::Up && it.free < low;
-        map.policy(&map.default_policy).is_ok_and(|policy| self.lacks_room_for(policy.method))
+        map.policy(&map.default_policy)
+            .is_ok_and(|policy| self.lacks_room_for(&policy.name, policy.method))
             || (self.0.room.is_low() && map.volumes.iter().any(is_low))
     }
 
-    fn lacks_room_for(&self, method: Method) -> bool {
+    fn lacks_room_for(&self, policy: &PolicyName, method: Method) -> bool {
         let (map, reserve) = (self.0.registry.map(), self.0.config.reserve_bytes);
-        map.is_ok_and(|map| {
-            full::lack_room(&map.pool_of(&map.default_policy), method.quorum(), reserve)
-        })
+        map.is_ok_and(|map| full::lack_room(&map.pool_of(policy), method.quorum(), reserve))
     }
 
     /// Reads a packed content for a user, as [`Packing::read`].

@@ -166,7 +166,12 @@ impl Worker {
         let last = page.get(REVIEWED - 1).map(|pack| pack.extent.blob);
         self.wear.forget_thin(self.reviewed, last);
         for pack in &page {
-            self.wear.note(&self.config, pack, now, self.blobs.door.lacks_room(pack.extent.method));
+            self.wear.note(
+                &self.config,
+                pack,
+                now,
+                self.blobs.door.lacks_room(&pack.extent.policy, pack.extent.method),
+            );
         }
         self.reviewed = last;
         Ok(())

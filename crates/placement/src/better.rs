@@ -37,7 +37,7 @@ pub fn better(
         let keep: Vec<_> =
             row.volumes.iter().flatten().copied().filter(|id| *id != from.id).collect();
         let found = replacements(
-            volumes.iter().filter(|it| it.class() == class),
+            volumes.iter().filter(|it| it.class() == class || keep.contains(&it.id)),
             method,
             &keep,
             &[from.id],

@@ -147,7 +147,7 @@ fn workers_are_listed_and_refuse_settings_that_they_would_ignore() {
     let scene = Scene::new();
     let cluster = cluster(&scene, "", 1, &[3]);
     let store = &cluster.store;
-    assert_eq!(run(store, "worker list --json").lines().len(), 13);
+    assert_eq!(run(store, "worker list --json").lines().len(), 16);
     run(store, "worker set liveness --pause 1h").refused(2, &["cannot be paused"]);
     run(store, "worker set expiry --rate 5").refused(2, &["has no rate"]);
     run(store, "worker set scrub --pause 8d").refused(2, &["7 days"]);

@@ -57,12 +57,13 @@ impl BucketSpec {
         // The provider is the domain that fails together.
         let location =
             self.location.map_or_else(|| format!("{}.{name:.64}", settings.scheme).parse(), Ok)?;
+        let key_file = self.key_file.clone();
         let bucket = Arc::new(Bucket::new(settings, Arc::new(move || read_key(&self.key_file)))?);
         Ok(Volume {
             path,
             location,
             class: Some(self.class),
-            bucket: Some(BucketConfig { bucket, capacity: self.capacity.0, beat }),
+            bucket: Some(BucketConfig { bucket, key_file, capacity: self.capacity.0, beat }),
         })
     }
 }

@@ -139,8 +139,10 @@ impl Remote {
     /// Deletes every version of a chunk, and answers whether there was one.
     pub(super) async fn remove(&self, name: &ChunkName) -> Result<bool, VolumeError> {
         self.check_held()?;
-        let mut versions =
-            self.bucket().versions(&key(name)).await.map_err(|error| self.fail(error))?.0;
+        let mut versions = match self.bucket().versions(&key(name)).await {
+            Ok((versions, _)) => versions,
+            Err(error) => return Err(self.judge(name, error).await),
+        };
         versions.retain(|it| it.name == key(name));
         for version in &versions {
             self.check_held()?;

@@ -26,13 +26,15 @@ struct Standing {
     beat: u64,
     /// The holder's time between beats.
     millis: u32,
+    /// The era of the last holder. No server of an earlier one takes the bucket.
+    era: u64,
 }
 
 impl Remote {
     /// Begins to take the bucket, once the directory has accepted the volume.
-    pub(crate) fn begin(&self, identity: Identity) {
+    pub(crate) fn begin(&self, identity: Identity, era: u64) {
         let mut state = self.0.state.lock();
-        state.identity = identity;
+        (state.identity, state.era) = (identity, era);
         if state.holder.is_none() {
             state.holder = Some(tokio::spawn(self.clone().hold()).abort_handle());
         }
@@ -56,9 +58,9 @@ impl Remote {
     async fn hold(self) {
         let beat = self.0.config.beat;
         let holder = Some(u128::from_le_bytes((self.0.seams.random)()) as u64);
-        let mut mine = Standing { holder, beat: 0, millis: beat.as_millis() as u32 };
+        let mut mine = Standing { holder, beat: 0, millis: beat.as_millis() as u32, era: 0 };
         loop {
-            self.wait_for_silence().await;
+            self.wait_for_silence(&mine).await;
             mine.beat += 1;
             match self.take(&mine).await {
                 Ok(true) => self.keep(&mut mine).await,
@@ -72,27 +74,28 @@ impl Remote {
         (state.held_until, state.failure, state.waits) = (None, None, why);
     }
 
-    async fn wait_for_silence(&self) {
+    /// A server that has seen another hold the bucket does not slip in while that restarts.
+    async fn wait_for_silence(&self, mine: &Standing) {
         let (beat, mut seen) = (self.0.config.beat, None::<(Standing, Instant)>);
         loop {
             let asked = Instant::now();
-            if let Ok(now) = async {
-                self.confirm().await?;
-                self.read().await
-            }
-            .await
+            if self.confirm().await.is_ok()
+                && let Ok(now) = self.read().await
             {
                 let silence = beat.max(Duration::from_millis(now.millis.into())) * SILENCE;
+                let is_free = now.holder == mine.holder || (now.holder.is_none() && seen.is_none());
                 let since = seen
                     .take()
                     .filter(|(before, _)| *before == now)
                     .map_or_else(Instant::now, |it| it.1);
-                if now.holder.is_none() || asked >= since + silence {
+                let is_outdated = now.era > self.0.state.lock().era;
+                if !is_outdated && (is_free || asked >= since + silence) {
                     return;
                 }
-                self.wait_because(format!(
-                    "another server or an earlier start holds it; this one takes it once that has been silent for {silence:?}"
-                ));
+                self.wait_because(match is_outdated {
+                    true => "a cluster that was restored since has taken it".to_owned(),
+                    false => format!("another server or an earlier start holds it; this one takes it once that has been silent for {silence:?}"),
+                });
                 seen = Some((now, since));
             }
             sleep(beat).await;
@@ -106,7 +109,7 @@ impl Remote {
         self.wait_because(format!("its server is taking it, which takes {settle:?}"));
         let (counted, ()) = tokio::join!(self.count(), sleep(settle));
         let (used, there, asked) = (counted?, self.confirm().await?, Instant::now());
-        if self.read().await? != *mine {
+        if self.read().await?.holder != mine.holder {
             return Ok(false);
         }
         let ours = self.0.state.lock().identity.clone();
@@ -127,7 +130,7 @@ impl Remote {
             mine.beat += 1;
             let is_written = match self.read().await {
                 Ok(now) if now.holder != mine.holder => break,
-                Ok(_) => self.write(mine).await.is_ok(),
+                Ok(_) => self.confirm().await.is_ok() && self.write(mine).await.is_ok(),
                 Err(_) => false,
             };
             if is_written {
@@ -148,7 +151,8 @@ impl Remote {
     }
 
     async fn write(&self, standing: &Standing) -> Result<(), VolumeError> {
-        let bytes = serde_json::to_vec(standing).unwrap_or_default();
+        let standing = Standing { era: self.0.state.lock().era, ..standing.clone() };
+        let bytes = serde_json::to_vec(&standing).unwrap_or_default();
         self.bucket().replace(STANDING, bytes.into()).await.map_err(|error| self.fail(error))
     }
 

@@ -79,10 +79,10 @@ impl ChunkReader for Reader {
             return Ok(Bytes::new());
         }
         let mut slot = self.open.lock().await;
-        // A request that has stood for long may have been closed.
-        let was_open = slot.is_some();
+
         let mut read = self.next(&mut slot, offset, bytes).await;
-        if read.is_err() && was_open {
+        // The connection may have broken, or been closed while it stood.
+        if read.is_err() {
             read = self.next(&mut slot, offset, bytes).await;
         }
         match read {

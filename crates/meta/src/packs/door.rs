@@ -8,8 +8,8 @@ use crate::{
     worker::deletion::SHORT_GRACE,
 };
 use model::{
-    BlobId, ContainerId, Error, ErrorKind, Extent, Method, ObjectName, PartitionId, Policy,
-    PolicyName, SmallPlace, Version,
+    BlobId, ContainerId, Error, ErrorKind, Extent, ObjectName, PartitionId, Policy, PolicyName,
+    SmallPlace, Version,
 };
 use proto::v1;
 use state::{
@@ -133,9 +133,9 @@ impl Door {
         self.node.0.registry.map()?.policy(name).cloned()
     }
 
-    /// Whether the volumes are too full for the default policy, or for a method.
-    pub fn lacks_room(&self, method: Method) -> bool {
-        self.node.volumes_are_full() || self.node.lacks_room_for(method)
+    /// Whether the volumes are too full for the default policy, or for a method in the class of a policy.
+    pub fn lacks_room(&self, policy: &PolicyName, method: model::Method) -> bool {
+        self.node.volumes_are_full() || self.node.lacks_room_for(policy, method)
     }
 
     /// The redundancy of a pack's weakest metachunk.

@@ -87,7 +87,10 @@ async fn a_full_store_empties_packs_into_half_of_the_reserve() {
     let files = files_of(&cluster, 3000).await;
     cluster.disk.set_free(31 << 20);
     let door = cluster.node.doors().remove(0);
-    wait_for("full volumes", || door.lacks_room(model::Method::Copies { copies: 1 })).await;
+    wait_for("full volumes", || {
+        door.lacks_room(&"EC".parse().unwrap(), model::Method::Copies { copies: 1 })
+    })
+    .await;
     delete(&cluster, 1000).await;
     let (packer, operator) = (cluster.packer.as_ref().unwrap(), cluster.client.cluster());
     packer.empty_now().await.unwrap_err();

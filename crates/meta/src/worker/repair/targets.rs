@@ -13,8 +13,7 @@ pub fn choose(
     positions: &[u8],
     seed: u64,
 ) -> Vec<(u8, VolumeId)> {
-    let (mut chosen, pool) =
-        (Vec::<(u8, VolumeId)>::new(), map.pool(map.class_of_row(&row.volumes)));
+    let (mut chosen, class) = (Vec::<(u8, VolumeId)>::new(), map.class_of_row(&row.volumes));
     for position in positions {
         let others = (0u8..).zip(&row.volumes).filter(|(p, _)| p != position);
         let (mut keep, mut avoid) = (Vec::new(), Vec::new());
@@ -27,7 +26,8 @@ pub fn choose(
         }
         keep.extend(chosen.iter().map(|(_, volume)| *volume));
         let seed = seed.wrapping_add(u64::from(*position));
-        let found = placement::replacements(&*pool, method, &keep, &avoid, 1, seed);
+        let pool = map.volumes.iter().filter(|it| it.class() == class || keep.contains(&it.id));
+        let found = placement::replacements(pool, method, &keep, &avoid, 1, seed);
         chosen.extend(found.first().map(|volume| (*position, *volume)));
     }
     chosen
