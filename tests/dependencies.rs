@@ -47,7 +47,8 @@ fn only_kernels_have_unsafe_code() {
         let krate = entry.expect("an entry").path();
         let Ok(manifest) = std::fs::read_to_string(krate.join("Cargo.toml")) else { continue };
         // The workspace's lints forbid it; a crate that has its own can allow it.
-        let forbids = manifest.contains("[lints]\nworkspace = true\n");
+        let forbids = manifest.contains("[lints]\nworkspace = true\n")
+            || manifest.contains("[lints.rust]\nunsafe_code = \"forbid\"\n");
         assert_eq!(
             !forbids,
             krate.ends_with("erasure") || krate.ends_with("checksum"),

@@ -1,0 +1,57 @@
+"""The client of the object store Cairn. Begin with `Client`."""
+
+from ._native import container_id
+from ._options import Bounds, PutOptions
+from .account import Account
+from .answers import (
+    AccountInfo,
+    Chunk,
+    ContainerEntry,
+    ContainerInfo,
+    Newest,
+    ObjectEntry,
+    ObjectInfo,
+    Page,
+    Place,
+    Removed,
+    Stored,
+    Versioning,
+)
+from .client import Client
+from .container import Container
+from .errors import (
+    AlreadyExists,
+    BadCredentials,
+    BelowQuorum,
+    Conflict,
+    Corrupt,
+    DeadlineReached,
+    Denied,
+    Drained,
+    Error,
+    EtagMismatch,
+    Exhausted,
+    Frozen,
+    Indeterminate,
+    Invalid,
+    LengthMismatch,
+    Locked,
+    NoSuchAccount,
+    NoSuchContainer,
+    NoSuchObject,
+    NotFound,
+    PreconditionFailed,
+    RangeNotSatisfiable,
+    Unavailable,
+)
+from .files import Reader, TextWriter, Writer
+from .objects import Source
+
+__all__ = [
+    "Account", "AccountInfo", "AlreadyExists", "BadCredentials", "BelowQuorum", "Bounds", "Chunk", "Client", "Conflict",
+    "Container", "ContainerEntry", "ContainerInfo", "Corrupt", "DeadlineReached", "Denied", "Drained", "Error",
+    "EtagMismatch", "Exhausted", "Frozen", "Indeterminate", "Invalid", "LengthMismatch", "Locked", "Newest",
+    "NoSuchAccount", "NoSuchContainer", "NoSuchObject", "NotFound", "ObjectEntry", "ObjectInfo", "Page", "Place",
+    "PreconditionFailed", "PutOptions", "RangeNotSatisfiable", "Reader", "Removed", "Source", "Stored", "TextWriter",
+    "Unavailable", "Versioning", "Writer", "container_id",
+]

@@ -1,0 +1,98 @@
+"""Keywords that several methods share, and their form for the native module."""
+
+import math
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from datetime import datetime
+from typing import TypedDict, TypeVar
+
+from .answers import Newest, Page, Versioning
+from .errors import Invalid
+
+T = TypeVar("T")
+
+
+class PutOptions(TypedDict, total=False):
+    """The keywords of `Container.put`, and of `Container.open` for writing."""
+
+    media_type: str | None
+    properties: Mapping[str, str] | None
+    headers: Mapping[str, str] | None  # such as "cache-control" and "disposition", which the gateways serve
+    tags: Mapping[str, str] | None
+    policy: str | None
+    expires: datetime | None
+    md5: bool  # compute the MD5 too, which the gateways then show as the entity tag
+    etag: str | None  # the BLAKE3 or MD5 that the content must have
+    size: int | None  # the number of bytes that a file object or an iterable must give
+    content_id: str | None
+    append: bool
+    autocreate: bool  # create a missing container; the default
+    if_absent: bool
+    if_version: int | None
+
+
+class Bounds(TypedDict, total=False):
+    """The names that a listing covers. Both markers are exclusive."""
+
+    prefix: str | None
+    marker: str | None
+    end_marker: str | None
+    reverse: bool
+
+
+def checked(known: Iterable[str], options: Mapping[str, object]) -> dict[str, object]:
+    """Refuses an unknown keyword, as Python does for named parameters."""
+    if unknown := options.keys() - known:
+        raise TypeError(f"unexpected keyword argument {min(unknown)!r}; there are {', '.join(known)}")
+    return dict(options)
+
+
+def put_arguments(options: PutOptions) -> dict[str, object]:
+    arguments = checked(PutOptions.__annotations__, options)
+    version, expires = options.get("if_version"), options.get("expires")
+    if options.get("if_absent"):
+        if version is not None:
+            raise Invalid("if_absent and if_version exclude each other")
+        arguments["precondition"] = "Absent"
+    elif version is not None:
+        arguments["precondition"] = {"Version": version}
+    return arguments | {
+        "mime_type": options.get("media_type"),
+        "expect_etag": options.get("etag"),
+        "content": options.get("content_id"),
+        "expires": None,
+        "delete_at": expires and math.ceil(expires.timestamp()),
+    }
+
+
+def changes(properties: Mapping[str, str] | None, remove: Iterable[str], clear: bool) -> dict[str, object]:
+    return {"properties": properties or {}, "remove": several("remove", remove), "clear": clear}
+
+
+def several(parameter: str, names: Iterable[str]) -> list[str]:
+    if isinstance(names, str):
+        raise TypeError(f"{parameter} takes several names: write [{names!r}]")
+    return list(names)
+
+
+def versioning_argument(versioning: Versioning | None) -> object:
+    match versioning:
+        case None:
+            return None
+        case Newest(count):
+            return {"Newest": count}
+        case int() if versioning >= 2:
+            return {"Keep": versioning}
+        case "disabled" | "suspended" | "unlimited" | "paused":
+            return versioning.capitalize()
+    raise Invalid(
+        f"versioning is 'disabled', 'suspended', 'unlimited', 'paused', 2 or more, or Newest(n); not {versioning!r}"
+    )
+
+
+def entries(page_after: Callable[[tuple[str, int | None] | None], Page[T]]) -> Iterator[T]:
+    """The entries of all pages, each page fetched when it is needed."""
+    page = page_after(None)
+    yield from page.entries
+    while page.next:
+        page = page_after(page.next)
+        yield from page.entries

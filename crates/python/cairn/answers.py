@@ -1,0 +1,137 @@
+"""Answers of the store. Times are in UTC, sizes in bytes, hashes and ids in hexadecimal."""
+
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Generic, Literal, TypeVar
+
+Entry = TypeVar("Entry")
+
+
+@dataclass(frozen=True)
+class Newest:
+    """Versioning that keeps the newest `count` versions (1 to 100): each write removes older ones."""
+
+    count: int
+
+
+# A number (2 or more) keeps all versions until `purge` cuts them to that many.
+Versioning = Literal["disabled", "suspended", "unlimited", "paused"] | int | Newest
+
+
+@dataclass(frozen=True)
+class AccountInfo:
+    """An account. Its sums count every version, and follow its containers with a short delay."""
+
+    name: str
+    containers: int
+    objects: int
+    size: int
+    created: datetime
+    properties: dict[str, str]
+
+
+@dataclass(frozen=True)
+class ContainerEntry:
+    """A container in a listing. Its sums count every version."""
+
+    name: str
+    objects: int
+    size: int
+    modified: datetime
+
+
+@dataclass(frozen=True)
+class ContainerInfo(ContainerEntry):
+    """A container with its settings. Without a `policy` it uses the cluster's default."""
+
+    account: str
+    id: str
+    created: datetime
+    policy: str | None
+    versioning: Versioning
+    quota: int | None
+    frozen: bool
+    properties: dict[str, str]
+
+
+@dataclass(frozen=True)
+class ObjectEntry:
+    """A version or a delete marker in a listing. `hash` is BLAKE3; an append or a truncation removes both hashes."""
+
+    name: str
+    version: int
+    latest: bool
+    marker: bool
+    drained: bool
+    content_id: str
+    size: int
+    hash: str | None
+    md5: str | None
+    media_type: str
+    policy: str
+    created: datetime
+    modified: datetime
+    expires: datetime | None
+    properties: dict[str, str] | None
+
+
+@dataclass(frozen=True)
+class ObjectInfo(ObjectEntry):
+    """A version with its whole description. `method` says how its chunks are coded."""
+
+    properties: dict[str, str]
+    headers: dict[str, str]
+    tags: dict[str, str]
+    method: str | None
+
+
+@dataclass(frozen=True)
+class Page(Generic[Entry]):
+    """A page of a listing. Pass `next` as `resume` for the following page; the last page has none."""
+
+    entries: list[Entry]
+    prefixes: list[str]
+    next: tuple[str, int | None] | None
+
+
+@dataclass(frozen=True)
+class Stored:
+    """An upload. After an append, `size` and the hashes are those of the added bytes.
+
+    `tolerance` is the number of volumes that may be lost; `seconds` has the time of each stage.
+    """
+
+    version: int
+    content_id: str
+    size: int
+    hash: str
+    md5: str | None
+    policy: str
+    tolerance: int
+    seconds: dict[str, float]
+
+
+@dataclass(frozen=True)
+class Removed:
+    """The numbers of versions and delete markers that a purge or a flush removed."""
+
+    versions: int
+    markers: int
+
+
+@dataclass(frozen=True)
+class Chunk:
+    """A position of a metachunk. `address` is its chunk server; `state` is known if the servers were asked."""
+
+    name: str
+    metachunk_size: int
+    address: str | None
+    state: Literal["present", "missing", "damaged", "unknown"] | None
+
+
+@dataclass(frozen=True)
+class Place:
+    """The chunks of a version, by metachunk. A small content has no chunks of its own."""
+
+    object: ObjectInfo
+    metachunks: list[list[Chunk]]

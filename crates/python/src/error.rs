@@ -1,0 +1,92 @@
+//! The library's errors as the exceptions of `cairn.errors`.
+
+use client::Error;
+use pyo3::prelude::*;
+
+pub type Result<T> = std::result::Result<T, Failure>;
+
+/// An error that becomes an exception once its thread is attached to the interpreter.
+pub enum Failure {
+    Store(Error),
+    Python(PyErr),
+}
+
+impl Failure {
+    pub fn invalid(message: String) -> Self {
+        model::Error::invalid(message).into()
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        Self::Store(error)
+    }
+}
+
+impl From<model::Error> for Failure {
+    fn from(error: model::Error) -> Self {
+        Self::Store(error.into())
+    }
+}
+
+impl From<tokio::task::JoinError> for Failure {
+    fn from(error: tokio::task::JoinError) -> Self {
+        model::Error::internal(format!("the call did not finish: {error}")).into()
+    }
+}
+
+impl From<PyErr> for Failure {
+    fn from(error: PyErr) -> Self {
+        Self::Python(error)
+    }
+}
+
+impl From<Failure> for PyErr {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Python(error) => error,
+            Failure::Store(Error::Source(error) | Error::Destination(error)) => error.into(),
+            Failure::Store(error) => {
+                Python::attach(|py| exception(py, &error).unwrap_or_else(|other| other))
+            }
+        }
+    }
+}
+
+fn exception(py: Python<'_>, error: &Error) -> PyResult<PyErr> {
+    let mut message = error.to_string();
+    if let Some(cause) = std::error::Error::source(error) {
+        message = format!("{message}: {cause}");
+    }
+    let exception = py.import("cairn.errors")?.getattr(class(error))?.call1((message,))?;
+    exception.setattr("kind", error.kind().to_string())?;
+    Ok(PyErr::from_value(exception))
+}
+
+fn class(error: &Error) -> &'static str {
+    match error {
+        Error::Invalid(_) => "Invalid",
+        Error::Denied(_) if error.is_locked() => "Locked",
+        Error::Denied(_) => "Denied",
+        Error::NoSuchAccount(_) => "NoSuchAccount",
+        Error::NoSuchContainer(_) => "NoSuchContainer",
+        Error::NoSuchObject(_) => "NoSuchObject",
+        Error::NoSuchUpload(_) | Error::NotFound(_) => "NotFound",
+        Error::AlreadyExists(_) => "AlreadyExists",
+        Error::Precondition(_) => "PreconditionFailed",
+        Error::Conflict(_) if error.is_frozen() => "Frozen",
+        Error::Conflict(_) => "Conflict",
+        Error::Exhausted(_) => "Exhausted",
+        Error::Unavailable(_) => "Unavailable",
+        Error::BelowQuorum { .. } => "BelowQuorum",
+        Error::DeadlineReached { .. } => "DeadlineReached",
+        Error::Indeterminate(_) => "Indeterminate",
+        Error::Corrupt(_) => "Corrupt",
+        Error::Drained(_) => "Drained",
+        Error::Credentials(_) => "BadCredentials",
+        Error::RangeNotSatisfiable { .. } => "RangeNotSatisfiable",
+        Error::EtagMismatch { .. } => "EtagMismatch",
+        Error::LengthMismatch { .. } => "LengthMismatch",
+        _ => "Error",
+    }
+}
