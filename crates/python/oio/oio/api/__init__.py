@@ -1,0 +1,1 @@
+"""`ObjectStorageApi`, which is in `object_storage`, and its parts."""

@@ -1,0 +1,125 @@
+"""The methods about containers."""
+
+from collections.abc import Iterable
+from typing import Any
+
+import cairn
+
+from ..common import exceptions as exc
+from . import _system
+from ._calls import Calls, Properties, changes, deprecated, named, number, present
+
+
+class Containers(Calls):
+    def container_create(
+        self, account: str, container: str, properties: Properties | None = None, **kwargs: Any
+    ) -> bool:
+        """Returns whether the container is new. `system` has its system properties."""
+        system = kwargs.get("system") or {}
+        settings, frozen = _system.settings(system, None), _system.frozen(system)
+        properties = {**(properties or {}), **_system.kept_as_properties(system)}
+        with self._container(account, container, kwargs) as box:
+            new = box.create(properties=present(properties), **settings)
+            if new and frozen:
+                box.freeze()
+            return new
+
+    def container_create_many(
+        self, account: str, containers: Iterable[str], properties: Properties | None = None, **kwargs: Any
+    ) -> list[tuple[str, bool]]:
+        """Returns each name, and whether its container is new."""
+        return [(name, self.container_create(account, name, properties, **kwargs)) for name in containers]
+
+    def container_delete(self, account: str, container: str, **kwargs: Any) -> None:
+        with self._container(account, container, kwargs) as box:
+            try:
+                box.destroy()
+            except cairn.Frozen:
+                raise
+            except cairn.Conflict as error:
+                raise exc.ContainerNotEmpty(409, 438, str(error)) from error
+
+    def container_get_properties(
+        self, account: str, container: str, properties: object = None, **kwargs: Any
+    ) -> dict[str, dict[str, str]]:
+        """All `properties`, and the `system` properties."""
+        with self._container(account, container, kwargs) as box:
+            return _system.shown(box.show(), self.namespace)
+
+    def container_show(self, account: str, container: str, **kwargs: Any) -> dict[str, dict[str, str]]:
+        return self.container_get_properties(account, container, **kwargs)
+
+    def container_set_properties(
+        self, account: str, container: str, properties: Properties | None = None, clear: bool = False, **kwargs: Any
+    ) -> None:
+        """Sets properties, and with `system` system properties. `clear` first removes all of the former."""
+        system = kwargs.get("system") or {}
+        frozen = _system.frozen(system)
+        with self._container(account, container, kwargs) as box:
+            before = box.show() if system or clear else None
+            settings = _system.settings(system, before.versioning if before else None)
+            kept = {_system.DELAY: before.properties.get(_system.DELAY)} if before and clear else {}
+            properties = {**kept, **(properties or {}), **_system.kept_as_properties(system)}
+            if frozen is False:
+                box.thaw()
+            if properties or settings or frozen is None:
+                box.configure(**changes(properties), clear=clear, **settings)
+            if frozen:
+                box.freeze()
+
+    def container_del_properties(self, account: str, container: str, properties: Iterable[str], **kwargs: Any) -> None:
+        """Removes the named properties; all for an empty list."""
+        names = dict.fromkeys(properties)
+        self.container_set_properties(account, container, names, clear=not names, **kwargs)
+
+    def container_update(
+        self, account: str, container: str, metadata: Properties | None, clear: bool = False, **kwargs: Any
+    ) -> None:
+        deprecated("container_set_properties")
+        self.container_set_properties(account, container, metadata, clear or not metadata, **kwargs)
+
+    def container_flush(self, account: str, container: str, fast: bool = False, **kwargs: Any) -> None:
+        """Deletes all objects; with `fast`, every version for good."""
+        with self._container(account, container, kwargs) as box:
+            box.flush(fast=fast)
+
+    def container_purge(self, account: str, container: str, maxvers: int | str | None = None, **kwargs: Any) -> None:
+        """Removes the versions beyond `maxvers`, or beyond those that the container keeps."""
+        self._purge(account, container, None, maxvers, kwargs)
+
+    def content_purge(
+        self, account: str, reference: str, path: str, maxvers: int | str | None = None, **kwargs: Any
+    ) -> None:
+        """As `container_purge`, for one object."""
+        self._purge(account, reference, path, maxvers, kwargs)
+
+    def container_touch(self, account: str, container: str, **kwargs: Any) -> None:
+        with self._container(account, container, kwargs) as box:
+            box.mark_changed()
+
+    def container_refresh(self, account: str, container: str, attempts: int = 3, **kwargs: Any) -> None:
+        """Counts the contents anew, and tells the account."""
+        with self._container(account, container, kwargs) as box:
+            box.refresh()
+            box.mark_changed()
+
+    def container_snapshot(
+        self, account: str, container: str, dst_account: str, dst_container: str, batch: int = 100, **kwargs: Any
+    ) -> None:
+        """Makes a new, frozen container with the same objects."""
+        with self._container(account, container, kwargs) as box:
+            box.snapshot(named(self._client, dst_account, dst_container))
+
+    def resolve_cid(self, cid: str, **kwargs: Any) -> tuple[str, str]:
+        """The account and the name of the container with an id."""
+        with self._container("", "", kwargs | {"cid": cid}) as box:
+            return box.account, box.name
+
+    def _purge(
+        self, account: str, container: str, name: str | None, maxvers: int | str | None, kwargs: dict[str, Any]
+    ) -> None:
+        keep = None if maxvers is None else number("maxvers", maxvers)
+        with self._container(account, container, kwargs) as box:
+            delay = _system.deleted_delay(box.show())
+            if keep is None or keep >= 0:
+                box.purge(name, keep=keep, markers_older_than=delay)

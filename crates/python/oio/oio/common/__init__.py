@@ -1,0 +1,1 @@
+"""The exceptions and functions that applications of OpenIO import."""
