@@ -77,7 +77,10 @@ class ObjectEntry:
 
 @dataclass(frozen=True)
 class ObjectInfo(ObjectEntry):
-    """A version with its whole description. `method` says how its chunks are coded."""
+    """A version with its whole description. `method` says how its chunks are coded.
+
+    Each header is also the property `swift:NAME`, by which `update` changes it.
+    """
 
     properties: dict[str, str]
     headers: dict[str, str]

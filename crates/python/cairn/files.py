@@ -89,9 +89,14 @@ class _RawWriter(io.RawIOBase):
 
     def write(self, buffer: "ReadableBuffer", /) -> int:
         piece = memoryview(buffer).cast("B")[:PIECE_BYTES]
-        self._upload.write(bytes(piece))
-        self._position += len(piece)
-        return len(piece)
+        try:
+            self._upload.write(bytes(piece))
+            self._position += len(piece)
+            return len(piece)
+        except BaseException:
+            # After a signal, the buffer above would write the same piece again.
+            self._upload.abandon()
+            raise
 
     def finish(self) -> Stored:
         return _decode.answer(Stored, json.loads(self._upload.finish()))

@@ -1,0 +1,70 @@
+"""A server for all tests, and a container for each."""
+
+import os
+import subprocess
+import sys
+import time
+import uuid
+
+import cairn
+import pytest
+from daemon import PATIENCE_SECONDS, Daemon, binary
+
+collect_ignore = [] if os.environ.get("CAIRN_OPENIO") else ["test_openio.py"]
+
+
+@pytest.fixture(scope="session")
+def server_binary():
+    return binary()
+
+
+@pytest.fixture(scope="session")
+def server(server_binary):
+    with Daemon(server_binary) as daemon:
+        daemon.cairn("policy", "set", "TESTS", "ec/algo=rs_vand,k=4,m=2", "--chunk-blocks", 4, "--default")
+        yield daemon
+    assert not daemon.faults()
+
+
+@pytest.fixture(scope="session")
+def credentials(server):
+    return server.ready["credentials"]
+
+
+@pytest.fixture
+def client(credentials):
+    """A client in an account of its own."""
+    return cairn.Client(credentials, account=uuid.uuid4().hex)
+
+
+@pytest.fixture
+def box(client):
+    container = client.container("box")
+    container.create()
+    return container
+
+
+@pytest.fixture
+def python(credentials, tmp_path):
+    """Runs Python in an empty directory, with the server's credentials; its output."""
+
+    def run(*arguments):
+        done = subprocess.run([sys.executable, *map(str, arguments)], cwd=tmp_path, text=True, capture_output=True,
+                              env=os.environ | {"CAIRN_CREDENTIALS": credentials}, timeout=2 * PATIENCE_SECONDS)
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout
+
+    return run
+
+
+@pytest.fixture
+def eventually():
+    """Waits until a condition holds."""
+
+    def wait(condition):
+        deadline = time.monotonic() + PATIENCE_SECONDS
+        while not condition():
+            assert time.monotonic() < deadline, "the condition never held"
+            time.sleep(0.02)
+
+    return wait

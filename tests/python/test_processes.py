@@ -1,0 +1,85 @@
+"""Forks, signals and the end of the interpreter."""
+
+import os
+import re
+import signal
+import socket
+import threading
+from contextlib import contextmanager
+from itertools import repeat
+from pathlib import Path
+
+import cairn
+import pytest
+
+CHUNK = re.compile(r"[0-9a-f]{32}.*")
+
+
+def test_eight_forked_workers_make_800_objects(python):
+    assert python(Path(__file__).with_name("forks.py")) == "800\n"
+
+
+def test_the_interpreter_ends_with_open_files(python, box):
+    box.put("a", bytes(8 << 20))
+    python("-c", f"""if True:
+        import cairn
+        box = cairn.Client(account="{box.account}").container("box")
+        reader, writer = box.open("a"), box.open("b", "wb")
+        writer.write(reader.read(3 << 20))
+    """)
+    assert list(box) == ["a"]
+
+
+@contextmanager
+def ctrl_c_after(wait):
+    """Expects a KeyboardInterrupt, which comes once `wait` has returned in another thread."""
+    thread = threading.Thread(target=lambda: (wait(), os.kill(os.getpid(), signal.SIGINT)))
+    with pytest.raises(KeyboardInterrupt):
+        thread.start()
+        yield
+    thread.join()
+
+
+@pytest.fixture
+def silent():
+    """A server that never answers, and a client of it."""
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        yield server, cairn.Client(address=f"127.0.0.1:{server.getsockname()[1]}", user="nobody", key="k" * 32)
+
+
+@pytest.mark.timeout(20)
+@pytest.mark.parametrize("call", [
+    lambda box: box.show(), lambda box: box.read("a"), lambda box: box.put("a", bytes(64 << 20)),
+    lambda box: box.put("a", Path(__file__)),
+], ids=["call", "read", "bytes", "path"])
+def test_ctrl_c_ends_a_waiting_call(silent, call):
+    server, client = silent
+    with ctrl_c_after(lambda: server.accept()[0].close()):
+        call(client.container("box", account="any"))
+
+
+def test_ctrl_c_in_an_upload_leaves_no_object_and_no_chunk(server, box, eventually):
+    def files():
+        return {path for path in Path(server.data).rglob("*") if CHUNK.fullmatch(path.name)}
+
+    before, piece = files(), os.urandom(1 << 20)
+    with ctrl_c_after(lambda: eventually(lambda: len(files() - before) > 12)):
+        box.put("a", repeat(piece))
+    assert "a" not in box
+    eventually(lambda: not files() - before)
+
+
+@pytest.mark.timeout(20)
+def test_a_signal_handler_stores_while_a_call_waits(silent, box):
+    def handler(*_):
+        box.put("from the handler", b"1")
+        raise KeyboardInterrupt
+
+    server, client = silent
+    previous = signal.signal(signal.SIGINT, handler)
+    try:
+        with ctrl_c_after(lambda: server.accept()[0].close()):
+            client.accounts()
+    finally:
+        signal.signal(signal.SIGINT, previous)
+    assert box.read("from the handler") == b"1"
