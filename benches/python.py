@@ -1,0 +1,76 @@
+#!/usr/bin/env python3
+"""CPU seconds of a transfer of 64 MiB from Python, beside the command line.
+
+The interpreter that runs this must have the module `cairn`. Each transfer has a process of its own. *call* counts
+from after `import cairn`, with the client's start and login; *process* adds the interpreter's start and the import.
+"""
+
+import argparse
+import os
+import resource
+import statistics
+import subprocess
+import sys
+from collections import defaultdict
+from pathlib import Path
+
+from subject import positive, run, started
+
+SIZE = 64 << 20
+
+PROGRAM = """
+import time, cairn
+from pathlib import Path
+start = time.process_time()
+box = cairn.Client(account="bench").container("box")
+{}
+print(time.process_time() - start)
+"""
+
+# Each command is the floor of the statements behind it.
+ROWS = {
+    "object put box a in": ['box.put("a", Path("in"), md5=True)', 'box.put("a", open("in", "rb"), md5=True)'],
+    "object put box a in --no-md5": ['box.put("a", Path("in"))', 'box.put("a", open("in", "rb"))'],
+    "object get box a out": ['box.download("a", "out")', 'box.read("a")', 'for _ in box.stream("a")[1]: pass'],
+}
+
+
+def cost(command: list[str], directory: str, environment: dict[str, str]) -> tuple[float, str]:
+    """The CPU seconds of a process, and its output."""
+    before = resource.getrusage(resource.RUSAGE_CHILDREN)
+    output = subprocess.check_output(command, cwd=directory, env=environment, text=True)
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime, output
+
+
+def measure(binary: str, credentials: str, directory: str, rounds: int) -> None:
+    Path(directory, "in").write_bytes(os.urandom(SIZE))
+    environment = os.environ | {"CAIRN_CREDENTIALS": credentials, "CAIRN_ACCOUNT": "bench"}
+    process, call = defaultdict[str, list[float]](list), defaultdict[str, list[float]](list)
+    for _ in range(rounds):
+        for floor, statements in ROWS.items():
+            process[floor].append(cost([binary, *floor.split()], directory, environment)[0])
+            for statement in statements:
+                seconds, output = cost([sys.executable, "-c", PROGRAM.format(statement)], directory, environment)
+                process[statement].append(seconds)
+                call[statement].append(float(output))
+    print("| Python | command line | its seconds | call | process |\n|---|---|---|---|---|")
+    for floor, statements in ROWS.items():
+        least = statistics.median(process[floor])
+        for statement in statements:
+            ratios = " | ".join(f"{statistics.median(seconds[statement]) / least:.2f}" for seconds in (call, process))
+            print(f"| `{statement}` | `{floor}` | {least:.3f} | {ratios} |")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("binary", type=os.path.abspath)
+    parser.add_argument("--rounds", type=positive, default=15)
+    arguments = parser.parse_args()
+    with started(arguments.binary, 1) as subject:
+        credentials = subject.server.daemon.ready()["credentials"]
+        measure(arguments.binary, credentials, str(subject.data.parent), arguments.rounds)
+
+
+if __name__ == "__main__":
+    run(main)
