@@ -51,7 +51,7 @@ class Trial:
         eventually(words, lambda: words in str(self.cli("cluster", "status")["problems"]), pause=0.5)
 
     def wait_until_empty(self):
-        eventually("the bucket has no chunk", lambda: not self.provider.files(CHUNKS), pause=0.5)
+        eventually("the bucket has no chunk", lambda: not self.provider.files(CHUNKS), pause=2)
 
     def ordinary_policies_keep_out(self):
         for number in range(20):

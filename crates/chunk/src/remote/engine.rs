@@ -12,8 +12,8 @@ use futures::{StreamExt, stream};
 use model::ChunkName;
 use std::{ops::Bound, sync::Arc};
 
-/// Deletions under way at a time.
-const DELETIONS: usize = 16;
+/// Blobs that are deleted at a time, and chunks of each.
+const BLOBS: usize = 4;
 
 #[async_trait]
 impl Engine for Remote {
@@ -53,13 +53,15 @@ impl Engine for Remote {
     }
 
     async fn delete(&self, names: Vec<ChunkName>) -> Vec<Result<bool, VolumeError>> {
-        let delete = |name| async move {
-            self.wait_for_upload(&name).await;
-            let was_there = self.remove(&name).await?;
-            self.mark(vec![name], false).await?;
-            Ok(was_there)
-        };
-        stream::iter(names).map(delete).buffered(DELETIONS).collect().await
+        let mut answers = Vec::with_capacity(names.len());
+        let blobs: Vec<_> =
+            names.chunk_by(|a, b| a.blob == b.blob).map(<[ChunkName]>::to_vec).collect();
+        let mut deleted =
+            stream::iter(blobs).map(|names| self.delete_of_blob(names)).buffered(BLOBS);
+        while let Some(of_blob) = deleted.next().await {
+            answers.extend(of_blob);
+        }
+        answers
     }
 
     async fn list(&self, after: &str, limit: usize) -> Result<Vec<ChunkName>, VolumeError> {
@@ -136,14 +138,43 @@ impl Remote {
         self.0.config.capacity.saturating_sub(self.0.state.lock().used.1)
     }
 
-    /// Deletes every version of a chunk, and answers whether there was one.
-    pub(super) async fn remove(&self, name: &ChunkName) -> Result<bool, VolumeError> {
-        self.check_held()?;
-        let mut versions = match self.bucket().versions(&key(name)).await {
-            Ok((versions, _)) => versions,
-            Err(error) => return Err(self.judge(name, error).await),
+    /// One listing serves all chunks of a blob, unless it has very many.
+    async fn delete_of_blob(&self, names: Vec<ChunkName>) -> Vec<Result<bool, VolumeError>> {
+        for name in &names {
+            self.wait_for_upload(name).await;
+        }
+        let listed = match &names[..] {
+            [first, _, ..] if self.check_held().is_ok() => {
+                self.bucket().versions(&format!("{CHUNKS}{}.", first.blob)).await.ok()
+            }
+            _ => None,
         };
-        versions.retain(|it| it.name == key(name));
+        let listed = listed.and_then(|(versions, more)| (!more).then_some(versions));
+        let listed = listed.as_deref();
+        let delete = |name| async move {
+            let was_there = self.remove(&name, listed).await?;
+            self.mark(vec![name], false).await?;
+            Ok(was_there)
+        };
+        stream::iter(names).map(delete).buffered(BLOBS).collect().await
+    }
+
+    /// Deletes every version of a chunk, and answers whether there was one. They are listed unless that is done.
+    pub(super) async fn remove(
+        &self,
+        name: &ChunkName,
+        listed: Option<&[bucket::File]>,
+    ) -> Result<bool, VolumeError> {
+        self.check_held()?;
+        let whole = key(name);
+        let mut versions = match listed {
+            Some(listed) => listed.iter().filter(|it| it.name == whole).cloned().collect(),
+            None => match self.bucket().versions(&whole).await {
+                Ok((versions, _)) => versions,
+                Err(error) => return Err(self.judge(name, error).await),
+            },
+        };
+        versions.retain(|it| it.name == whole);
         for version in &versions {
             self.check_held()?;
             if let Err(error) = self.bucket().delete(version).await {

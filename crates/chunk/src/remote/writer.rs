@@ -98,7 +98,7 @@ impl Upload {
             };
             if tell.send(outcome).is_err_and(|unheard| unheard.is_ok()) {
                 // If that fails, the comparison finds the chunk.
-                let _ = remote.remove(name).await;
+                let _ = remote.remove(name, None).await;
             }
         });
         told.await.unwrap_or_else(|_| Err(remote.unreachable("the server is stopping")))
