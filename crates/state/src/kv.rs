@@ -149,7 +149,7 @@ kinds! {
     Members = 0x65,
     Slots = 0x66,
     User = 0x67,
-    VolumeKind = 0x68,
+    VolumeClass = 0x68,
     PolicyClass = 0x69,
     AccessKey = 0x6A,
     UserAccessKey = 0x6B,

@@ -154,7 +154,59 @@ fn a_restore_beside_a_living_cluster_takes_over_only_when_that_stops() {
     let new = Numbered::store(&scene, &client, 12..24);
     let ended = cluster.restart_or_end(old, |_| None).unwrap().log;
     assert!(ended.contains(&address), "{ended}");
+    order_deletions_of_the_first_era(&scene, &cluster);
     Numbered::check(&scene, &client, &[objects, new].concat());
+}
+
+/// As orders of the old node would that arrive late.
+fn order_deletions_of_the_first_era(scene: &Scene, cluster: &Cluster) {
+    let key = transport::Secret::read(&scene.path("secret")).unwrap().access_key();
+    for volume in cluster.volumes(0) {
+        let chunks = chunk_files(&volume)
+            .iter()
+            .map(|it| it.file_name().unwrap().to_str().unwrap().into())
+            .collect();
+        let order = proto::v1::DeleteChunksRequest { volume: numbered(&volume).0, chunks, era: 0 };
+        let refusal = scene.run(async {
+            let connector = std::sync::Arc::new(transport::TcpConnector);
+            let channel =
+                transport::channel(connector, cluster.address(Role::Chunk(0)), &key, PATIENCE)
+                    .unwrap();
+            proto::v1::volumes_client::VolumesClient::new(channel).delete_chunks(order).await
+        });
+        assert!(refusal.unwrap_err().message().contains("another era"));
+    }
+}
+
+#[test]
+fn a_last_copy_that_the_backup_was_about_to_delete_stays() {
+    let scene = Scene::new();
+    let (mut cluster, mut operator) = cluster(&scene, 1, &[4]);
+    let (volumes, address) = (cluster.volumes(0), cluster.address(Role::Meta(0)).to_owned());
+    let (bytes, put) =
+        (Numbered(1).bytes(), "cairn object put c o /backups/content --policy SINGLE");
+    scene.file("content", &bytes);
+    operator.run(put).ok();
+    let source = volumes.iter().find(|it| !chunk_files(it).is_empty()).unwrap();
+    operator.run("cairn worker set deletions --pause 1h").ok();
+    operator.run(&format!("cairn volume drain {} --wait 50s", numbered(source))).ok();
+    operator.run(BACKUP).ok();
+    destroy(&mut cluster, &[Role::Meta(0)]);
+    let copies =
+        volumes.iter().filter(|it| *it != source).map(|it| crate::harness::empty_volume(it));
+    assert_eq!(copies.sum::<usize>(), 1);
+    // Its index is built anew.
+    cluster.kill(Role::Chunk(0));
+    operator.restore(&mut cluster, &address);
+    cluster.restart(&[Role::Chunk(0)]);
+    assert_eq!(operator.searched()["adopted"], 1);
+    operator.run("cairn worker set moves --pause 1h").ok();
+    operator.run("cairn recovery finish").ok();
+    operator.run("cairn worker set deletions --resume").ok();
+    eventually("the queue is empty", PATIENCE, || {
+        (cluster.store.status()["deletions_queued"] == 0).then_some(())
+    });
+    assert!(operator.run("cairn object get c o -").ok().out == bytes);
 }
 
 #[test]

@@ -15,7 +15,7 @@ impl Record for OfVolume {}
 impl Record for OfPolicy {}
 
 pub(crate) fn volumes() -> Key {
-    Key::new(Kind::VolumeKind)
+    Key::new(Kind::VolumeClass)
 }
 
 pub(crate) fn policies() -> Key {
