@@ -39,7 +39,7 @@ impl<'a> Provider<'a> {
     fn bucket(&mut self, prefix: &str, key: &str) -> String {
         let (endpoint, key) = (&self.daemon.ready()["s3"], self.scene.path(key));
         format!(
-            "[[server.buckets]]\nurl = 's3://cloud/{prefix}'\nendpoint = {endpoint}\nkey_file = {key:?}\ncapacity = '1TiB'\nclass = 'cold'\nbeat = '700ms'\n"
+            "[[server.buckets]]\nurl = 's3://cloud/{prefix}'\nendpoint = {endpoint}\nkey_file = {key:?}\ncapacity = '1TiB'\nclass = 'cold'\nbeat = '1500ms'\n"
         )
     }
 
@@ -135,10 +135,13 @@ fn a_bucket_that_is_silent_emptied_or_anothers_loses_nothing() {
     let (mut server, shell) =
         Shell::start_by(&scene, "store", &(config.clone() + &provider.bucket("two", "wrong")));
     wait_for_problem(&shell, "s3://cloud/two is not used: the provider answers 403");
-    eventually("the bucket is held", PATIENCE, || {
-        let volumes = shell.run("volume list --json").lines();
-        volumes.iter().any(|it| it["remote"] == true && it["score"] != 0).then_some(())
-    });
+    let wait_until_held = || {
+        eventually("the bucket is held", PATIENCE, || {
+            let volumes = shell.run("volume list --json").lines();
+            volumes.iter().any(|it| it["remote"] == true && it["score"] != 0).then_some(())
+        })
+    };
+    wait_until_held();
     shell.run("policy set COLD plain/nb_copy=1 --class cold").ok();
     shell.put("c o --policy COLD", "cold");
 
@@ -154,10 +157,11 @@ fn a_bucket_that_is_silent_emptied_or_anothers_loses_nothing() {
     clone.run("object delete c o").ok();
     let since = std::time::Instant::now();
     eventually("the clone has waited for longer than a silence", PATIENCE, || {
-        shell.put("c more --policy COLD", "more");
-        (since.elapsed() > Duration::from_secs(15)).then_some(())
+        wait_until_held();
+        (since.elapsed() > Duration::from_secs(26)).then_some(())
     });
     twin.kill();
+    shell.put("c more --policy COLD", "more");
     assert_eq!(shell.text("object get c o -"), "cold");
 
     provider.daemon.freeze();

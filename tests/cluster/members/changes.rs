@@ -80,6 +80,11 @@ fn a_dead_node_and_a_living_leader_are_replaced() {
 
     let successor = operator.join(&mut cluster, Some(&address));
     operator.wait_for_nodes(1, "waiting");
+    // Two of three voters admit each other, though they are only half of the nodes.
+    cluster.kill(successor);
+    cluster.kill(Role::Meta(0));
+    cluster.restart(&[Role::Meta(0)]);
+    cluster.restart(&[successor]);
     operator.run("cairn member replace node3:7800").ok();
     operator.run(THREE_VOTERS).ok();
     load.goes_on();

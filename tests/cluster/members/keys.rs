@@ -52,6 +52,19 @@ fn machines_join_by_tokens_and_speak_nothing_but_tls() {
     Numbered::check(&scene, &client, &Numbered::store(&scene, &client, 0..6));
     store.wait_until_packed();
 
+    // Neither kind of token serves as the other.
+    let (cluster, root) = (client.cluster(), client::TokenKind::Console("root".parse().unwrap()));
+    let [console, machine] = [root, client::TokenKind::Machine]
+        .map(|kind| scene.run(cluster.create_token(kind, PATIENCE)).unwrap());
+    assert!(scene.run(console.redeem(&addresses[..1], PATIENCE)).is_err());
+    assert!(scene.run(cluster.redeem_console_token(&machine.secret)).is_err());
+    assert!(scene.run(machine.redeem(&addresses[..1], PATIENCE)).is_ok());
+    assert_eq!(
+        scene.run(cluster.redeem_console_token(&console.secret)).unwrap().to_string(),
+        "root"
+    );
+    assert!(scene.run(cluster.redeem_console_token(&console.secret)).is_err());
+
     // The key comes first in a token, then its secret.
     let changed = |at: usize| {
         format!(
@@ -106,6 +119,11 @@ fn the_secret_changes_in_three_steps_while_the_cluster_works() {
     let meta = cluster.address(Role::Meta(0));
     let old = operator.run(&format!("cairn user list --secret-file /etc/cairn/old --meta {meta}"));
     assert!(old.code != Some(0), "{old:?}");
+    let [stolen, now] =
+        ["old", "secret"].map(|file| std::fs::read_to_string(scene.path(file)).unwrap());
+    let public_key = |text: &str| transport::Secret::parse(text).unwrap().public_key();
+    assert_eq!(public_key(&stolen), public_key(&now));
+    assert_ne!(public_key(&stolen), public_key(now.split("identity").next().unwrap()));
     // A new key is sealed by the master key, which the new secret opens.
     assert_ne!(operator.run("cairn key create root --json").json(), key);
 }

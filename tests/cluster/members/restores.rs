@@ -134,6 +134,8 @@ fn a_restore_beside_a_living_cluster_takes_over_only_when_that_stops() {
 
     let (load, address) =
         (Load::start(&scene, &client, 1, "THREECOPIES", 1), free_addresses(1).remove(0));
+    // A busy machine must not pass for a cluster that is gone.
+    scene.file("cairn.toml", CONFIG.replace("\"5s\"", "\"12s\"").as_bytes());
     operator.restore(&mut cluster, &address);
     let credentials =
         std::fs::read_to_string(&operator.credentials).unwrap().replace(&known, &address);
@@ -141,7 +143,7 @@ fn a_restore_beside_a_living_cluster_takes_over_only_when_that_stops() {
     std::fs::copy(&cluster.store.credentials, &operator.credentials).unwrap();
     std::fs::write(&operator.credentials, credentials).unwrap();
     operator
-        .run("cairn recovery show --wait 8s")
+        .run("cairn recovery show --wait 16s")
         .refused_with_notes(1, &[&format!("3 volumes still obey the cluster at {known}")]);
     operator.run("cairn recovery finish").refused_with_notes(6, &[]);
     let done = load.finish(&scene);

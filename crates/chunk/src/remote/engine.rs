@@ -13,7 +13,8 @@ use model::ChunkName;
 use std::{ops::Bound, sync::Arc};
 
 /// Blobs that are deleted at a time, and chunks of each.
-const BLOBS: usize = 4;
+const BLOBS: usize = 16;
+const OF_BLOB: usize = 4;
 
 #[async_trait]
 impl Engine for Remote {
@@ -156,7 +157,7 @@ impl Remote {
             self.mark(vec![name], false).await?;
             Ok(was_there)
         };
-        stream::iter(names).map(delete).buffered(BLOBS).collect().await
+        stream::iter(names).map(delete).buffered(OF_BLOB).collect().await
     }
 
     /// Deletes every version of a chunk, and answers whether there was one. They are listed unless that is done.

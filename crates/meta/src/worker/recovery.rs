@@ -28,7 +28,8 @@ const RETRY: Duration = Duration::from_secs(30);
 /// Rows in one command: each takes a kilobyte at most.
 const COMMAND_ROWS: usize = 200;
 
-/// Younger chunks without an owner are taken for uploads under way, in milliseconds.
+/// Younger blobs that lack chunks are taken for uploads under way, in milliseconds. Whole ones count at any age: the
+/// old nodes may have written until a moment ago.
 const UPLOADING: u64 = 60_000;
 
 pub(super) struct Adopter {
@@ -147,13 +148,14 @@ impl Lead {
         let blobs: Vec<_> = strays.chunk_by(|a, b| a.0.blob == b.0.blob).collect();
         for chunks in blobs {
             let is_old = chunks.iter().any(|(chunk, _)| chunk.write.millis() < before);
-            if is_old && read::is_unclaimed(&*view, &chunks[0].0.blob, recovery).map_err(failed)? {
+            if read::is_unclaimed(&*view, &chunks[0].0.blob, recovery).map_err(failed)? {
                 let remains =
                     Remains::gather(chunks, |chunk, volume| self.label(map, chunk, volume)).await?;
                 // A stored backup does not know itself.
                 let is_of_users = |it: &Remains| {
                     it.extent.blob.is_pack() || it.label.account.as_str() != SYSTEM_ACCOUNT
                 };
+                let remains = remains.filter(|it| is_old || it.written().is_some());
                 unclaimed.extend(remains.filter(is_of_users).map(|it| (it, chunks.len() as u64)));
             }
         }

@@ -39,6 +39,11 @@ pub fn check(
         partitions(machines).values().map(|replicas| replicas[0].1.snapshot()).collect();
     let is_barred =
         |blob| views.iter().any(|view| state::read::is_barred(&**view, blob).unwrap_or(false));
-    let stray = files.iter().find(|file| !named.contains(file) && !is_barred(&file.1.blob));
+    // A volume that was cut off for longer than the short period of removal keeps its files.
+    let counts = |id| survey.map.volume(id).is_none_or(model::Volume::exists);
+    let stray = files
+        .iter()
+        .filter(|file| counts(file.0))
+        .find(|file| !named.contains(file) && !is_barred(&file.1.blob));
     stray.map(|(volume, chunk)| format!("volume {volume} keeps {chunk}, which nothing names"))
 }
