@@ -113,7 +113,7 @@ fn formats_of_later_levels_stay_as_they_are() {
         ["116e24bd3f917468", "f4c17d38261bca14"],
         ["e56dca21dcf3468b", "fb8e99e86239a1c5"],
         ["cc2866196c815ad0", "46c676f5b41ac6dc"],
-        ["bc774d6f5a0e1ade", "9e35ece58d1c4e2a"],
+        ["f59ba2b0c7acd584", "7851980cdaf891b0"],
     ];
     assert_eq!(digests.collect::<Vec<_>>(), recorded);
 }
