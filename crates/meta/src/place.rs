@@ -16,7 +16,7 @@ use proto::v1;
 use std::{collections::BTreeSet, time::Duration};
 use tokio::time::Instant;
 
-/// How long the process at an address may take to say who it is: less than the node that
+/// How long the process at an address may take to give its id: less than the node that
 /// waits to be admitted gives its peers for the whole answer.
 const PATIENCE: Duration = Duration::from_secs(1);
 
