@@ -1,7 +1,13 @@
-# Alert rules for Prometheus. Scrape /metrics of every metadata node.
+# Alert rules for Prometheus. Scrape /metrics of every daemon.
 groups:
   - name: cairn
     rules:
+      # Every daemon has `cairn_secret_info`, so this finds Cairn's targets under any job name.
+      - alert: CairnDaemonSilent
+        expr: up == 0 and on (job, instance) last_over_time(cairn_secret_info[7d])
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "The daemon at {{ $labels.instance }} does not answer: see `cairn cluster status`"}
       - alert: CairnNoToleranceLeft
         expr: min by (policy) (cairn_survives) < 1 and min by (policy) (cairn_survives) < min by (policy) (cairn_survives_at_best)
         labels: {severity: critical}
@@ -12,7 +18,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "Objects of {{ $labels.policy }} lack chunks: see `cairn cluster health`"}
       - alert: CairnNotCounted
-        expr: cairn_proof_age_seconds{kind="census"} != cairn_proof_age_seconds{kind="census"} # NaN
+        expr: count(cairn_proof_age_seconds{kind="census"} != cairn_proof_age_seconds{kind="census"}) > 0 # NaN
         for: 1h
         labels: {severity: warning}
         annotations: {summary: "A partition has no count, so the safety of its objects is unknown: see `cairn cluster health`"}

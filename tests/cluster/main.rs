@@ -14,6 +14,7 @@ mod classes;
 mod codes;
 mod commands;
 mod crashes;
+mod dashboards;
 mod disks;
 mod documents;
 mod expiry;

@@ -69,6 +69,7 @@ fn the_debian_package_and_the_archive_install_a_store_that_works() {
         "usr/share/man/man1/cairn-object-put.1.gz",
         "usr/share/bash-completion/completions/cairn",
         "usr/share/doc/cairn/copyright",
+        "usr/share/doc/cairn/grafana/safety.json",
     ] {
         assert!(root.join(file).is_file(), "{file}");
     }

@@ -1,0 +1,135 @@
+//! The dashboards and alert rules in `deploy` name only metrics and labels that a server has.
+//!
+//! Expressions and `/metrics` are both reduced to *terms*: `name`, `name{label}` and
+//! `name{label=value}`.
+
+use crate::harness::{
+    Scene, Store, content, empty_volume, eventually, get, server_arguments, volumes_of,
+};
+use serde_json::Value;
+use std::{collections::BTreeSet, time::Duration};
+
+const DEPLOY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../deploy");
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Labels that Prometheus adds when it scrapes.
+const TARGET_LABELS: [&str; 2] = ["job", "instance"];
+
+/// The queries of all panels.
+fn dashboard_expressions() -> Vec<String> {
+    let mut expressions = Vec::new();
+    for entry in std::fs::read_dir(format!("{DEPLOY}/grafana")).unwrap() {
+        let text = std::fs::read_to_string(entry.unwrap().path()).unwrap();
+        let dashboard: Value = serde_json::from_str(&text).unwrap();
+        for panel in dashboard["panels"].as_array().unwrap() {
+            for target in panel["targets"].as_array().unwrap() {
+                expressions.push(target["expr"].as_str().unwrap().to_owned());
+            }
+        }
+    }
+    assert!(!expressions.is_empty());
+    expressions
+}
+
+/// The expressions of all rules. Each must fit on one line.
+fn alert_expressions() -> Vec<String> {
+    let text = std::fs::read_to_string(format!("{DEPLOY}/alerts.yml")).unwrap();
+    let lines = text.lines().filter_map(|line| line.trim().strip_prefix("expr:"));
+    let expressions: Vec<String> = lines.map(str::to_owned).collect();
+    assert_eq!(expressions.len(), text.matches("- alert:").count());
+    expressions
+}
+
+fn is_in_name(letter: char) -> bool {
+    letter.is_ascii_alphanumeric() || letter == '_'
+}
+
+/// The terms of the sample or selector at the start of a text, its metric's name first.
+fn series_terms(text: &str) -> Vec<String> {
+    let (name, rest) = text.split_at(text.find(|it: char| !is_in_name(it)).unwrap_or(text.len()));
+    let matchers = rest.strip_prefix('{').map_or("", |rest| rest.split_once('}').unwrap().0);
+    let mut terms = vec![name.to_owned()];
+    let mut parts = matchers.split('"');
+    while let (Some(matcher), Some(values)) = (parts.next(), parts.next()) {
+        let label = matcher.trim_matches(|it: char| !is_in_name(it));
+        terms.push(format!("{name}{{{label}}}"));
+        // Of a regular expression, only the alternatives that are plain words can be looked up.
+        let is_plain = |value: &&str| !matcher.contains('~') || value.chars().all(is_in_name);
+        for value in values.split('|').filter(is_plain) {
+            terms.push(format!("{name}{{{label}={value}}}"));
+        }
+    }
+    terms
+}
+
+/// The terms that an expression needs. Each of its metrics must have the labels that it groups by.
+fn expression_terms(expression: &str) -> Vec<String> {
+    let groups = [" by (", " on ("].into_iter().flat_map(|word| expression.split(word).skip(1));
+    let labels = groups.flat_map(|rest| rest.split_once(')').unwrap().0.split(',')).map(str::trim);
+    let labels: Vec<&str> = labels.filter(|label| !TARGET_LABELS.contains(label)).collect();
+    let mut terms = Vec::new();
+    for (at, _) in expression.match_indices("cairn_") {
+        let selector = series_terms(&expression[at..]);
+        terms.extend(labels.iter().map(|label| format!("{}{{{label}}}", selector[0])));
+        terms.extend(selector);
+    }
+    assert!(!terms.is_empty(), "no metric in {expression}");
+    terms
+}
+
+/// Causes the events without which a metric is absent.
+fn exercise(scene: &Scene, ready: &Value) {
+    let store = Store { credentials: ready["credentials"].as_str().unwrap().into() };
+    store.wait_until_healthy();
+    // Too large for a pack, so it has a chunk on each volume at once.
+    let file = scene.file("file", &content(1, 300_000));
+    store.cli(&["container", "create", "c"]).ok();
+    store.cli(&["object", "put", "c", "o", file.to_str().unwrap()]).ok();
+    store.cli(&["object", "get", "c", "o", "-"]).ok();
+
+    for (protocol, path) in [("s3", "/"), ("swift", "/info")] {
+        let address = ready[protocol].as_str().unwrap().strip_prefix("http://").unwrap();
+        assert_eq!(get(address, path).0, 200, "{protocol}");
+    }
+
+    let volumes = volumes_of(ready);
+    assert_eq!(empty_volume(&volumes[0]), 1);
+    store.cli(&["object", "repair", "c", "o"]).ok();
+    // The command asks for a census, which gives the policy its gauges.
+    store.cli(&["cluster", "health"]).ok();
+    std::fs::rename(&volumes[0], scene.path("unplugged")).unwrap();
+}
+
+#[test]
+fn an_expression_needs_its_metrics_labels_and_plain_values() {
+    let expression = r#"sum by (job, a) (cairn_x{b="0.5", c!~"d|5.."}) / cairn_y"#;
+    let terms = "cairn_x{a} cairn_x cairn_x{b} cairn_x{b=0.5} cairn_x{c} cairn_x{c=d} \
+                 cairn_y{a} cairn_y";
+    assert_eq!(expression_terms(expression).join(" "), terms);
+}
+
+#[test]
+fn a_server_has_every_metric_and_label_that_dashboards_and_alerts_name() {
+    let expressions = [dashboard_expressions(), alert_expressions()].concat();
+    let mut missing: BTreeSet<String> =
+        expressions.iter().flat_map(|expression| expression_terms(expression)).collect();
+
+    let scene = Scene::new();
+    let mut server = scene.daemon("server", &server_arguments(&scene, &scene.path("data")));
+    let ready = server.ready();
+    exercise(&scene, &ready);
+
+    let mut shown = 0;
+    eventually("/metrics has the terms that were last printed as missing", PATIENCE, || {
+        let metrics = get(ready["address"].as_str().unwrap(), "/metrics").1;
+        for term in metrics.lines().flat_map(series_terms) {
+            missing.remove(&term);
+        }
+        if missing.len() != shown {
+            shown = missing.len();
+            eprintln!("missing: {missing:?}");
+        }
+        missing.is_empty().then_some(())
+    });
+}
