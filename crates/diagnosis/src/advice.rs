@@ -2,13 +2,17 @@
 
 mod findings;
 mod plans;
+mod states;
 
 use crate::{
-    DrainPlan, Explanation, Health, RebalancePlan, Room, StopVerdict, Verdict, VolumeName,
+    DrainPlan, Explanation, Health, RebalancePlan, RebuildPlan, Room, StopVerdict, Verdict,
+    VolumeName,
     words::{count, human, span},
 };
 use model::{VolumeId, Worker};
 use serde::Serialize;
+
+pub use states::{pass_counts, volume_state};
 
 const UNDER_WAY: &str = "a count is under way, which --wait waits for";
 
@@ -23,6 +27,8 @@ pub enum Topic<'a> {
     Stop(&'a StopVerdict),
     /// The plan of a drain.
     Drain(&'a DrainPlan),
+    /// The plan of a rebuild.
+    Rebuild(&'a RebuildPlan),
     /// The plan of a rebalance.
     Rebalance(&'a RebalancePlan),
     /// The losses that an object survives.
@@ -47,6 +53,9 @@ pub struct Note {
     pub text: String,
     /// The operator's next step, if there is one.
     pub step: Option<String>,
+    /// The volume that it is about.
+    #[serde(skip)]
+    pub volume: Option<VolumeId>,
 }
 
 /// Puts a value into words.
@@ -56,7 +65,9 @@ pub fn advice(topic: Topic<'_>) -> Advice {
             let counting = (!health.counted).then(|| {
                 note("count", format!("recent objects are not counted: {UNDER_WAY}"), None)
             });
-            let findings = health.findings.iter().filter_map(|it| findings::note_of(it, health));
+            let findings = health.findings.iter().filter_map(|it| {
+                Some(Note { volume: it.volume(), ..findings::note_of(it, health)? })
+            });
             let notes = findings
                 .chain(waiting(health))
                 .chain(counting)
@@ -66,6 +77,7 @@ pub fn advice(topic: Topic<'_>) -> Advice {
         Topic::Without(health, domain) => plain(without(health, domain)),
         Topic::Stop(verdict) => plans::stop(verdict),
         Topic::Drain(plan) => plans::drain(plan),
+        Topic::Rebuild(plan) => plans::rebuild(plan),
         Topic::Rebalance(plan) => plans::rebalance(plan),
         Topic::Object(explanation) => plain(object(explanation)),
     }
@@ -76,7 +88,7 @@ fn plain(verdict: String) -> Advice {
 }
 
 fn note(label: &'static str, text: String, step: impl Into<Option<String>>) -> Note {
-    Note { label, text, step: step.into() }
+    Note { label, text, step: step.into(), volume: None }
 }
 
 /// `survives the loss of any 2 more volumes`, for a singular subject.

@@ -85,6 +85,22 @@ findings! {
     VolumeEmpty = "volume_empty" { volume: VolumeName, out: bool }
 }
 
+impl Finding {
+    /// The volume that it is about.
+    pub fn volume(&self) -> Option<VolumeId> {
+        match self {
+            Self::NamedInTrash { volume }
+            | Self::VolumeDown { volume, .. }
+            | Self::OlderCopy { volume }
+            | Self::GarbageHeld { volume, .. }
+            | Self::SlowVolume { volume, .. }
+            | Self::Draining { volume, .. }
+            | Self::VolumeEmpty { volume, .. } => Some(volume.id),
+            _ => None,
+        }
+    }
+}
+
 impl Survey {
     pub(crate) fn findings(&self, room: &Room, workers: &[WorkerHealth]) -> Vec<Finding> {
         let mut found = Vec::new();

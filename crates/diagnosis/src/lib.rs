@@ -13,7 +13,7 @@
 //!
 //! - `tally`: the count of a partition's metachunks; `survey`: the counts of all partitions.
 //! - `health`, `finding`, `workers`: the verdict, and everything that deserves a look.
-//! - `plan`, `stop`, `explain`: the effect of a drain or rebalance, of a host's stop, and on one object.
+//! - `plan`, `stop`, `explain`: the effect of a drain, rebuild or rebalance, of a host's stop, and on one object.
 //! - `advice`: the words for all of these values; [`words`] has those for sizes and times.
 #![forbid(unsafe_code)]
 
@@ -36,12 +36,12 @@ mod workers;
 #[cfg(test)]
 mod tests;
 
-pub use advice::{Advice, Note, Topic, advice};
+pub use advice::{Advice, Note, Topic, advice, pass_counts, volume_state};
 pub use examine::{Report, problems, write_problems};
 pub use explain::{Explanation, UsableChunks};
 pub use finding::{Finding, VolumeName};
 pub use health::{DomainHealth, Health, PolicyHealth, Room, Verdict};
-pub use plan::{DrainPlan, Obstacle, RebalancePlan};
+pub use plan::{DrainPlan, Obstacle, RebalancePlan, RebuildPlan};
 pub use problem::{Kind, Problem};
 pub use rebuild::Rebuild;
 pub use status::{

@@ -1,4 +1,4 @@
-//! The effect of a drain or a rebalance, before it begins.
+//! The effect of a drain, a rebuild or a rebalance, before it begins.
 
 use crate::{Survey, VolumeName, health::is_target};
 use model::{Administrative, Liveness, Load, PolicyName, Volume, VolumeId, Worker};
@@ -54,6 +54,21 @@ pub enum Obstacle {
     },
 }
 
+/// The effect of declaring a volume lost.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct RebuildPlan {
+    /// The volume.
+    pub volume: VolumeName,
+    /// Its chunks; unknown while some partitions have no count.
+    pub load: Option<Load>,
+    /// Whether it still answers, so that a drain would cost no protection.
+    pub is_up: bool,
+    /// The limit of repairs in bytes a second; 0 is none.
+    pub rate: u64,
+    /// The volumes or bytes that repairs will wait for.
+    pub obstacle: Option<Obstacle>,
+}
+
 /// The effect of a rebalance, at most: chunks that find no better place stay.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct RebalancePlan {
@@ -92,6 +107,35 @@ impl Survey {
         plans.reduce(join).unwrap_or_else(|| self.drain_within(None, ids))
     }
 
+    /// The effect of rebuilding a volume's chunks on the others.
+    pub fn rebuild_plan(&self, volume: &Volume) -> RebuildPlan {
+        let load = (self.uncounted() == 0).then(|| self.load(volume.id));
+        let others = self.pool(volume.class()).filter(|it| is_target(it) && it.id != volume.id);
+        RebuildPlan {
+            volume: volume.into(),
+            load,
+            is_up: volume.liveness == Liveness::Up,
+            rate: self.settings.rate(Worker::Repair),
+            obstacle: self.shortage(volume.class(), others, load.unwrap_or_default().bytes),
+        }
+    }
+
+    /// The volumes or bytes that `others` lack to take more chunks.
+    fn shortage<'a>(
+        &self,
+        class: Option<&model::Class>,
+        others: impl Iterator<Item = &'a Volume>,
+        bytes: u64,
+    ) -> Option<Obstacle> {
+        let (left, free) = others.fold((0, 0), |sum, it| (sum.0 + 1, sum.1 + it.free));
+        match self.widest(class) {
+            Some((policy, method)) if left < method.width() => {
+                Some(Obstacle::Volumes { policy, needed: method.width(), left })
+            }
+            _ => (bytes > free).then(|| Obstacle::Bytes { lacking: bytes - free }),
+        }
+    }
+
     fn drain_within(&self, class: Option<&model::Class>, ids: &[VolumeId]) -> DrainPlan {
         let named = || self.map.volumes.iter().filter(|volume| ids.contains(&volume.id));
         let before = || self.pool(class).filter(|volume| is_target(volume));
@@ -107,14 +151,10 @@ impl Survey {
         let is_lost = |it: &&Volume| {
             it.liveness == Liveness::Down || it.administrative == Administrative::Out
         };
-        let (left, widest) = (others().count(), self.widest(class));
-        let obstacle = match (named().find(is_lost), widest) {
+        let obstacle = match named().find(is_lost) {
             _ if self.uncounted() > 0 => Some(Obstacle::Uncounted),
-            (Some(volume), _) => Some(Obstacle::Lost { volume: volume.id }),
-            (_, Some((policy, method))) if left < method.width() => {
-                Some(Obstacle::Volumes { policy, needed: method.width(), left })
-            }
-            _ => (bytes > free).then(|| Obstacle::Bytes { lacking: bytes - free }),
+            Some(volume) => Some(Obstacle::Lost { volume: volume.id }),
+            None => self.shortage(class, others(), bytes),
         };
         let counts = self.censuses().flat_map(|census| &census.policies);
         let mut counts = counts.filter(|it| self.map.classes.get(&it.policy) == class);
@@ -127,7 +167,7 @@ impl Survey {
             volumes: named().map(Into::into).collect(),
             load,
             rate,
-            seconds: largest.max(load.bytes / left.max(1) as u64).checked_div(rate),
+            seconds: largest.max(load.bytes / others().count().max(1) as u64).checked_div(rate),
             fill_after: percent(capacity.saturating_sub(free) + bytes, capacity),
             crowds: crowds.map(|count| count.policy.clone()),
             obstacle,

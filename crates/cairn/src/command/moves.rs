@@ -56,7 +56,7 @@ pub async fn rebalance(command: RebalanceCommand, output: Output) -> anyhow::Res
         let survey = worker::pass(&cluster, Worker::Moves, moving.wait, output).await?;
         output.note(&match survey.worker(Worker::Moves).last.filter(|_| moving.wait.is_some()) {
             Some(counts) => {
-                format!("the rebalance is done{}", worker::found(Worker::Moves, counts))
+                format!("the rebalance is done{}", diagnosis::pass_counts(Worker::Moves, counts))
             }
             None => "the rebalance has begun: `cairn worker list` shows its progress".to_owned(),
         });

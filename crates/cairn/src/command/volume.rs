@@ -7,7 +7,7 @@ use crate::{
     output::{Output, Table, printable, size, time},
 };
 use client::{Client, Survey};
-use diagnosis::{Rebuild, leaders};
+use diagnosis::{Rebuild, leaders, volume_state};
 use model::{Administrative, ClusterMap, ErrorKind, Liveness, Load, Subject, Volume, VolumeId};
 use serde::Serialize;
 use std::time::Duration;
@@ -124,15 +124,6 @@ async fn shown<'a>(client: &Client, map: &ClusterMap, volumes: &'a [Volume]) -> 
     volumes.iter().map(shown).collect()
 }
 
-/// How far the rebuild of a volume is.
-fn progress(rebuild: &Rebuild) -> String {
-    match (rebuild.searching, rebuild.is_done()) {
-        (_, true) => "done, empty".to_owned(),
-        (0, _) => format!("{} chunks left", rebuild.left_text()),
-        _ => format!("searching, {} %", rebuild.searched / 10),
-    }
-}
-
 /// The new administrative state of a volume.
 #[derive(Serialize)]
 struct Changed {
@@ -151,25 +142,6 @@ pub fn known(map: &ClusterMap, id: VolumeId) -> anyhow::Result<&Volume> {
         let why = format!("there is no volume {id}; `cairn volume list` shows those there are");
         anyhow::Error::new(model::Error::new(ErrorKind::NotFound, Subject::Volume, why))
     })
-}
-
-/// `up` or `down`, and what the operator wants of it.
-pub fn state(volume: &Volume) -> String {
-    let liveness = match volume.liveness {
-        _ if !volume.exists() => return "removed".to_owned(),
-        Liveness::Up => "up",
-        Liveness::Down => "down",
-    };
-    format!("{liveness}, {}", wanted(volume))
-}
-
-fn wanted(volume: &Volume) -> &'static str {
-    match volume.administrative {
-        Administrative::In => "in",
-        Administrative::Locked => "locked",
-        Administrative::Draining => "draining",
-        Administrative::Out => "out",
-    }
 }
 
 /// The volume's score for new chunks, which is not known while it is down.
@@ -194,7 +166,7 @@ fn table(volumes: &[Shown<'_>]) -> String {
     for Shown { volume, rebuild, .. } in volumes {
         table.row([
             volume.id.to_string(),
-            state(volume),
+            volume_state(volume),
             score(volume),
             size::human(volume.free),
             size::human(volume.capacity),
@@ -202,7 +174,7 @@ fn table(volumes: &[Shown<'_>]) -> String {
                 format!("{} ({class})", volume.location)
             }),
             volume.address.clone(),
-            rebuild.as_ref().map(progress).unwrap_or_default(),
+            rebuild.as_ref().map(Rebuild::progress).unwrap_or_default(),
         ]);
     }
     let trouble = volumes
@@ -232,12 +204,12 @@ fn details(volume: &Volume, load: Option<Load>, is_spare: bool) -> String {
 }
 
 fn text(Counted { shown: Shown { volume, rebuild, .. }, load, is_spare }: &Counted<'_>) -> String {
-    let rebuild = rebuild.as_ref().map(|r| format!("rebuild   {}\n", progress(r)));
+    let rebuild = rebuild.as_ref().map(|r| format!("rebuild   {}\n", r.progress()));
     format!(
         "volume    {}\nstate     {}\nscore     {}\nfree      {} ({})\ncapacity  {} ({})\n\
          location  {}\naddress   {}\nidentity  {}\n{}",
         volume.id,
-        state(volume),
+        volume_state(volume),
         score(volume),
         volume.free,
         size::human(volume.free),

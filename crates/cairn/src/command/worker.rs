@@ -5,10 +5,9 @@ use crate::{
     arguments::{WorkerAction, WorkerCommand, WorkerSettings},
     config::Span,
     failure::{Exit, usage},
-    output::{Output, Table, printable, size, time},
+    output::{Output, Table, printable, time},
 };
 use client::{Cluster, Survey, Worker, WorkerChange, WorkerHealth};
-use model::{PassCounts, Unit};
 
 pub async fn run(command: WorkerCommand, output: Output) -> anyhow::Result<Exit> {
     let cluster = session::open(&command.access, output).await?.cluster();
@@ -75,7 +74,7 @@ pub async fn pass(
         let health = with_request(survey.clone()).worker(worker);
         let is_done = !health.requested;
         (!is_done)
-            .then(|| format!("{worker} is {} {}", state(&health, survey.time), progress(&health)))
+            .then(|| format!("{worker} is {} {}", health.state(survey.time), progress(&health)))
     };
     Ok(with_request(match wait {
         Some(wait) => waiting::until_done(cluster, wait, output, missing).await?,
@@ -87,23 +86,14 @@ fn table(workers: &[WorkerHealth], now: u64) -> String {
     let mut table =
         Table::new(&["WORKER", "STATE", ">PASS", ">RATE", ">LIMIT", ">PERIOD", "LAST PASS"]);
     for it in workers {
-        let rate = |rate| match (it.unit, rate) {
-            (None, _) | (_, 0) => String::new(),
-            (Some(Unit::Bytes), _) => format!("{}/s", size::human(rate)),
-            (Some(Unit::Chunks), _) => format!("{rate}/s"),
-        };
-        let last = it.proof.map(|since| {
-            let counts = it.last.map(|counts| found(it.worker, counts)).unwrap_or_default();
-            format!("began {} ago{counts}", time::span(now.saturating_sub(since) / 1_000_000))
-        });
         let period = it.period_seconds.map(time::span).unwrap_or_default().replace(" 0h", "");
-        let (name, last) = (it.worker.to_string(), last.unwrap_or_default());
+        let (name, last) = (it.worker.to_string(), it.last_pass(now).unwrap_or_default());
         table.row([
             name,
-            state(it, now),
+            it.state(now),
             progress(it),
-            rate(it.per_second),
-            rate(it.rate),
+            it.speed(it.per_second),
+            it.speed(it.rate),
             period,
             last,
         ]);
@@ -113,32 +103,6 @@ fn table(workers: &[WorkerHealth], now: u64) -> String {
     table.render() + &workers.iter().filter_map(trouble).collect::<String>()
 }
 
-fn state(worker: &WorkerHealth, now: u64) -> String {
-    match worker.paused_until {
-        Some(until) => format!("paused for {}", time::span(until.saturating_sub(now) / 1_000_000)),
-        None if worker.trouble.is_some() => "failing".to_owned(),
-        None if worker.late => "late".to_owned(),
-        None if worker.busy || worker.requested => "running".to_owned(),
-        None => "idle".to_owned(),
-    }
-}
-
 fn progress(worker: &WorkerHealth) -> String {
     worker.permille.map(|done| format!("{} %", done / 10)).unwrap_or_default()
-}
-
-/// The counts of a pass that are not zero, after a colon.
-pub fn found(worker: Worker, counts: PassCounts) -> String {
-    let PassCounts { missing, trashed, purged, kept, moved, stuck, .. } = counts;
-    let counts = [
-        (missing, if worker == Worker::Scrub { "damaged" } else { "missing" }),
-        (trashed, "to the trash"),
-        (purged, "purged"),
-        (kept, "kept as last copies"),
-        (moved, "moved"),
-        (stuck, "could not move"),
-    ];
-    let told: Vec<_> =
-        counts.iter().filter(|it| it.0 > 0).map(|(n, words)| format!("{n} {words}")).collect();
-    if told.is_empty() { String::new() } else { format!(": {}", told.join(", ")) }
 }

@@ -2,7 +2,7 @@
 
 use super::{Advice, note};
 use crate::{
-    DrainPlan, Objection, Obstacle, RebalancePlan, StopVerdict,
+    DrainPlan, Objection, Obstacle, RebalancePlan, RebuildPlan, StopVerdict,
     words::{count, human, span},
 };
 
@@ -67,6 +67,38 @@ pub(super) fn drain(plan: &DrainPlan) -> Advice {
         note("warning", text, "add disks to other hosts, then run `cairn rebalance`".to_owned())
     });
     Advice { verdict, notes: crowds.collect() }
+}
+
+pub(super) fn rebuild(plan: &RebuildPlan) -> Advice {
+    let chunks = plan.load.map_or("Its chunks, which are not counted yet,".to_owned(), |load| {
+        format!("Its chunks ({}, {})", load.chunks, human(load.bytes))
+    });
+    let time = plan.load.filter(|_| plan.rate > 0).map(|load| {
+        format!(", in {} or more at {}/s", span((load.bytes / plan.rate).max(1)), human(plan.rate))
+    });
+    let id = plan.volume.id;
+    let verdict = format!(
+        "Volume {id} is set out. {chunks} are rebuilt on the other volumes{}.",
+        time.unwrap_or_default()
+    );
+    let living = plan.is_up.then(|| {
+        let text = format!(
+            "volume {id} answers: its objects survive one loss less until the rebuild is done"
+        );
+        note("warning", text, format!("`cairn volume drain {id}` empties it without that"))
+    });
+    let lacking = match &plan.obstacle {
+        Some(Obstacle::Volumes { policy, needed, left }) => Some(format!(
+            "{policy} needs {needed} volumes, and {left} would be left: its repairs wait"
+        )),
+        Some(Obstacle::Bytes { lacking }) => {
+            Some(format!("the other volumes lack {}: some repairs wait", human(*lacking)))
+        }
+        _ => None,
+    };
+    let step = "mount a new disk, and reload its chunk server".to_owned();
+    let lacking = lacking.map(|text| note("warning", text, step));
+    Advice { verdict, notes: living.into_iter().chain(lacking).collect() }
 }
 
 pub(super) fn rebalance(plan: &RebalancePlan) -> Advice {
