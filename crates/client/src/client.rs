@@ -109,6 +109,15 @@ impl Client {
         Client { inner: self.inner.clone(), rules: Some(rules) }
     }
 
+    /// The same connections, with the rights of the user whose token this is. For daemons, which can
+    /// make tokens. Calls are denied once it has expired.
+    pub fn with_token(&self, token: &str) -> Client {
+        self.with(
+            self.inner.metadata.of_session(Session::of_token(token)),
+            self.inner.servers.clone(),
+        )
+    }
+
     fn with(&self, metadata: Metadata, servers: Arc<ChunkServers>) -> Client {
         let inner = &self.inner;
         Client {

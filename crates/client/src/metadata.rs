@@ -99,6 +99,7 @@ pub(crate) fn with_level<T>(message: T) -> Request<T> {
 /// The metadata servers of a cluster, as a client sees them.
 pub(crate) struct Metadata {
     shared: Arc<Shared>,
+    session: Arc<Session>,
     /// The request of the application that all calls are for, if it was said.
     trace: Option<TraceId>,
     /// When every call must have ended, whatever the deadline of one of them.
@@ -115,7 +116,6 @@ impl std::ops::Deref for Metadata {
 /// The state that a client shares with those derived from it. A gateway derives one for each request.
 pub(crate) struct Shared {
     connector: Arc<dyn Connect>,
-    session: Arc<Session>,
     seeds: Arc<[String]>,
     deadline: Duration,
     random: Random,
@@ -138,7 +138,6 @@ impl Metadata {
     ) -> Self {
         let shared = Shared {
             connector,
-            session,
             seeds: seeds.into(),
             deadline,
             random,
@@ -148,7 +147,7 @@ impl Metadata {
             map: Mutex::default(),
             time: ClusterTime::default(),
         };
-        Self { shared: Arc::new(shared), trace: None, end: None }
+        Self { shared: Arc::new(shared), session, trace: None, end: None }
     }
 
     /// Every metadata node known, in turn by chance.
@@ -182,8 +181,14 @@ impl Metadata {
         Self { trace: Some(trace.clone()), ..self.ending(self.end) }
     }
 
+    /// The same servers, for another caller.
+    pub(crate) fn of_session(&self, session: Session) -> Self {
+        Self { session: Arc::new(session), ..self.ending(self.end) }
+    }
+
     fn ending(&self, end: Option<Instant>) -> Self {
-        Self { shared: self.shared.clone(), trace: self.trace.clone(), end }
+        let (shared, session) = (self.shared.clone(), self.session.clone());
+        Self { shared, session, trace: self.trace.clone(), end }
     }
 
     /// When its calls must have ended, if that was said.

@@ -50,6 +50,13 @@ impl Session {
         Self { user, bearer, token: Mutex::default(), turn: tokio::sync::Mutex::default() }
     }
 
+    /// A session that shows one token, and cannot renew it.
+    pub(crate) fn of_token(token: &str) -> Self {
+        let bearer = Bearer::default();
+        bearer.set(token);
+        Self { user: None, bearer, token: Mutex::default(), turn: tokio::sync::Mutex::default() }
+    }
+
     /// The token or key that is shown.
     pub(crate) fn bearer(&self) -> &Bearer {
         &self.bearer
