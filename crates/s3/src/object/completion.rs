@@ -99,13 +99,18 @@ impl Completion {
                 .detail("ProposedSize", small.size)
                 .detail("MinSizeAllowed", least));
         }
+        Ok(Self::of_parts(upload, parts))
+    }
+
+    /// Of these parts, in this order.
+    pub fn of_parts(upload: &Upload, parts: Vec<Part>) -> Self {
         let md5 = parts.iter().fold(Md5::new(), |all, part| all.chain_update(part.md5));
-        Ok(Self {
+        Self {
             size: parts.iter().map(|part| part.size).sum(),
             etag: format!("{}-{}", hex::encode(md5.finalize()), parts.len()),
             checksum: combined(upload, &parts),
             parts,
-        })
+        }
     }
 
     /// Compares the object with the size and the checksum that the request's headers announce.

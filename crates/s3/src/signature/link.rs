@@ -2,11 +2,17 @@
 
 use super::{
     canonical,
+    chain::Chain,
     proof::Proof,
-    scope::{MAX_SKEW_SECONDS, Scope, check_algorithm, parse_time},
+    scope::{ALGORITHM, MAX_SKEW_SECONDS, Scope, check_algorithm, format_time, parse_time},
 };
-use crate::{Code, Result, checksum, query::Query, time};
-use http::{HeaderMap, HeaderName, HeaderValue, request::Parts};
+use crate::{
+    Code, Result, checksum,
+    query::{Query, escape},
+    time,
+};
+use http::{HeaderMap, HeaderName, HeaderValue, Request, header::HOST, request::Parts};
+use model::{AccessKeyId, SecretKey};
 
 const MALFORMED: Code = Code::AuthorizationQueryParametersError;
 
@@ -29,6 +35,33 @@ pub fn read(head: &Parts, query: &Query, now: u64) -> Result<Proof> {
     canonical::check_signed(&head.headers, signed, as_parameter, MALFORMED)?;
     let texts = canonical::texts(head, query, signed, &scope)?;
     Proof::new(key, Some(scope), texts, signature)
+}
+
+/// A link that lets anybody read `path` at the host of `origin`, for `life` seconds from `now`. The path is
+/// escaped already, and `origin` is like `https://s3.example:9000`.
+///
+/// # Errors
+/// Origin and path make no URL.
+pub fn presign(
+    (origin, path): (&str, &str),
+    (key, secret): (&AccessKeyId, &SecretKey),
+    now: u64,
+    life: u64,
+) -> Result<String> {
+    let time = format_time(now);
+    let credential = format!("{key}/{}/us-east-1/s3/aws4_request", &time[..8]);
+    let link = format!(
+        "{origin}{path}?X-Amz-Algorithm={ALGORITHM}&X-Amz-Credential={}&X-Amz-Date={time}\
+         &X-Amz-Expires={life}&X-Amz-SignedHeaders=host",
+        escape(&credential)
+    );
+    let host = origin.split_once("://").unwrap_or_default().1;
+    let request = Request::get(&link).header(HOST, host).body(());
+    let (head, ()) = request.map_err(|_| Code::InvalidURI.because("That is no URL."))?.into_parts();
+    let (_, scope) = Scope::read(&credential, &time, MALFORMED)?;
+    let query = Query::parse(head.uri.query().unwrap_or_default())?;
+    let texts = canonical::texts(&head, &query, "host", &scope)?;
+    Ok(format!("{link}&X-Amz-Signature={}", Chain::new(scope.key(secret), scope).sign(&texts[0])))
 }
 
 fn check_life(time: &str, life: &str, now: u64) -> Result<()> {

@@ -17,6 +17,7 @@ mod version2;
 pub use chain::Chain;
 pub use framing::Framing;
 pub use header::sign;
+pub use link::presign;
 pub use proof::{Proof, Verifier, unknown_key};
 pub(crate) use {
     link::is_header,
