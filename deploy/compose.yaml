@@ -3,6 +3,7 @@
 #
 #   docker compose --file deploy/compose.yaml up --build --detach --wait
 #   docker compose --file deploy/compose.yaml run --rm cli cluster status
+#   docker compose --file deploy/compose.yaml run --rm cli console    # prints a link for the browser
 #   docker compose --file deploy/compose.yaml run --rm --volume "$PWD:/here:ro" cli \
 #       object put photos cat.jpg /here/cat.jpg
 #   docker compose --file deploy/compose.yaml run --rm cli user create demo:me --role admin
@@ -124,6 +125,7 @@ services:
       CAIRN_LISTEN: 0.0.0.0:8080
       CAIRN_CDN_LISTEN: 0.0.0.0:8081
       CAIRN_S3_LISTEN: 0.0.0.0:9000
+      CAIRN_CONSOLE_LISTEN: 0.0.0.0:9001
       CAIRN_ADMIN_LISTEN: 127.0.0.1:7800
       CAIRN_META: meta1:7800,meta2:7800,meta3:7800
       CAIRN_SECRET_FILE: /cluster/secret
@@ -131,7 +133,7 @@ services:
     healthcheck:
       <<: *health
       test: *ready
-    ports: ["127.0.0.1:8080:8080", "127.0.0.1:8081:8081", "127.0.0.1:9000:9000"]
+    ports: ["127.0.0.1:8080:8080", "127.0.0.1:8081:8081", "127.0.0.1:9000:9000", "127.0.0.1:9001:9001"]
     volumes: [cluster:/cluster:ro]
 
   # The command line: docker compose run --rm cli ...

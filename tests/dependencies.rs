@@ -165,7 +165,7 @@ fn trespasses(modules: &Modules) -> Vec<String> {
         "http" => 1,
         "config" => 2,
         "objects" => 3,
-        "swift" | "s3" => 4,
+        "swift" | "s3" | "console" => 4,
         "serve" => 5,
         "lib" => 6,
         other => panic!("give the room {other} a floor"),

@@ -1,8 +1,8 @@
-//! Writing the file that [`Credentials`] are read from.
+//! Writing the file that [`Credentials`] are read from, and making access keys and links for its user.
 
 use anyhow::Context;
-use client::{AccessKeyId, Client, Credentials, SecretKey, UserName};
-use std::{fs::DirBuilder, os::unix::fs::DirBuilderExt, path::Path};
+use client::{AccessKeyId, Client, Credentials, SecretKey, TokenKind, UserName};
+use std::{fs::DirBuilder, os::unix::fs::DirBuilderExt, path::Path, time::Duration};
 
 /// Writes a new file, which only its owner can read, in a directory that is made for it if there
 /// is none.
@@ -35,6 +35,21 @@ pub fn update(credentials: &Credentials, path: &Path) -> anyhow::Result<()> {
 /// Both halves of a new access key.
 pub fn random_s3_key() -> (AccessKeyId, SecretKey) {
     (AccessKeyId::generate(rand::random()), SecretKey::generate(rand::random()))
+}
+
+/// How long a link into the console is good, unless the operator says.
+pub const LINK_LIFE: Duration = Duration::from_secs(3600);
+
+/// A link that logs a user in to the console at `url`, once. Behind `#`, its code reaches no log and no proxy.
+pub async fn console_link(
+    client: &Client,
+    url: &str,
+    user: UserName,
+    life: Duration,
+) -> Result<String, client::Error> {
+    let named = s3::query::escape(&user.to_string()).into_owned();
+    let token = client.cluster().create_token(TokenKind::Console(user), life).await?;
+    Ok(format!("{url}/enter#{named}.{:032x}", u128::from_be_bytes(token.secret)))
 }
 
 /// Creates an access key for the user of a file, and writes it there.

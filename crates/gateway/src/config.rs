@@ -3,6 +3,7 @@
 use crate::http::{outbound::Outbound, tls::Tls};
 use client::AccountName;
 use std::{fmt, num::NonZeroU32, time::Duration};
+use transport::Keys;
 
 /// What an operator may want to be otherwise.
 #[derive(Debug, Clone)]
@@ -27,6 +28,21 @@ pub struct Config {
     pub cdn: Option<Cdn>,
     /// The settings of S3's API.
     pub s3: S3,
+    /// The settings of the console, if it is served.
+    pub console: Option<Console>,
+}
+
+/// The settings of the console.
+#[derive(Debug, Clone)]
+pub struct Console {
+    /// The URL under which browsers reach it through a proxy.
+    pub public_url: Option<String>,
+    /// The port at which this gateway serves S3.
+    pub s3_port: Option<u16>,
+    /// The port at which it serves Swift.
+    pub swift_port: Option<u16>,
+    /// The cluster's keys. The console signs cookies, and makes tokens of its users.
+    pub keys: Keys,
 }
 
 /// The settings of S3's API.
@@ -120,6 +136,7 @@ impl Default for Config {
             tls: None,
             cdn: None,
             s3: S3::default(),
+            console: None,
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Which protocol a listener speaks.
 
 use crate::{
+    console,
     http::{
         front::Front,
         headers,
@@ -24,6 +25,8 @@ pub enum Face {
     S3,
     /// The websites of buckets.
     Website,
+    /// The pages for browsers.
+    Console,
 }
 
 /// Serves everyone who connects until `shutdown` is ready, as [`transport::accept`] does.
@@ -41,6 +44,7 @@ pub async fn serve(
             Face::Cdn => config.cdn.as_ref().and_then(|cdn| cdn.public_url.clone()),
             Face::S3 => config.s3.public_url.clone(),
             Face::Website => None,
+            Face::Console => config.console.as_ref().and_then(|it| it.public_url.clone()),
         },
         // boto3 would show the metadata `color` as `Color`.
         title_case: matches!(face, Face::Swift | Face::Cdn),
@@ -48,14 +52,17 @@ pub async fn serve(
         idle_timeout: config.idle_timeout,
         seams: gateway.seams.clone(),
     };
+    let memory = console::Memory::default();
     let answer = move |front: Front, request| {
         let gateway = gateway.traced(&front.transaction);
+        let memory = memory.clone();
         async move {
             let mut response = match face {
                 Face::Swift => Box::pin(swift::route::answer(&gateway, &front, request)).await,
                 Face::Cdn => Box::pin(swift::web::cdn::answer(&gateway, &front, request)).await,
                 Face::S3 => Box::pin(s3::serve::answer(&gateway, &front, request)).await,
                 Face::Website => Box::pin(s3::site::answer(&gateway, &front, request)).await,
+                Face::Console => Box::pin(console::answer(&gateway, memory, &front, request)).await,
             };
             // Hyper would take the system's clock.
             let date = time::http_seconds(gateway.seams.now_seconds());

@@ -53,6 +53,8 @@ pub struct Keys {
     /// What gateways sign the tokens with that they give to users: good at every gateway, and
     /// nowhere else.
     pub gateway: TokenKey,
+    /// Signs the cookies of the console.
+    pub console: TokenKey,
     /// What capabilities for chunks are signed with.
     pub capabilities: CapabilityKey,
     /// The secret itself, for machines that join.

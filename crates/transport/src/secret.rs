@@ -108,6 +108,7 @@ impl Secret {
             daemon: self.access_key(),
             tokens: TokenKey::new(self.derive("cairn token key v1")),
             gateway: TokenKey::new(self.derive("cairn gateway token key v1")),
+            console: TokenKey::new(self.derive("cairn console session key v1")),
             capabilities: CapabilityKey::new(self.derive("cairn capability key v1")),
             secret: self.clone(),
         }

@@ -143,6 +143,13 @@ pub struct GatewaySettings {
     /// The URL of public containers, where it is not the host that clients came to with that port
     #[arg(long, value_name = "URL", env = "CAIRN_CDN_URL", hide_env_values = true)]
     pub cdn_url: Option<String>,
+    /// Where the console is served to browsers; `none` serves none [default: 127.0.0.1:9001 for a
+    /// server, none for a gateway]
+    #[arg(long, value_name = "HOST:PORT", env = "CAIRN_CONSOLE_LISTEN", hide_env_values = true)]
+    pub console_listen: Option<String>,
+    /// The URL that browsers show for the console, where a proxy stands before it
+    #[arg(long, value_name = "URL", env = "CAIRN_CONSOLE_URL", hide_env_values = true)]
+    pub console_url: Option<String>,
     /// The certificates to show clients, the gateway's own first, in PEM; they speak TLS then
     #[arg(long, value_name = "FILE", env = "CAIRN_TLS_CERT", hide_env_values = true)]
     pub tls_cert: Option<PathBuf>,

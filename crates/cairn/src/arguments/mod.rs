@@ -39,7 +39,7 @@ pub use upkeep::{
     GarbageAction, GarbageCommand, HealthArgs, HostAction, HostCommand, Moving, RebalanceCommand,
     WorkerAction, WorkerCommand, WorkerSettings,
 };
-pub use user::{GivenKey, UserAccess, UserAction, UserCommand, Who};
+pub use user::{ConsoleCommand, GivenKey, UserAccess, UserAction, UserCommand, Who};
 
 use crate::config::Span;
 use clap::{Args, Parser, Subcommand, ValueEnum};
@@ -121,6 +121,8 @@ pub enum Command {
     Chunk(ChunkArgs),
     /// Run a gateway of a cluster: the APIs of S3 and OpenStack Swift
     Gateway(Box<GatewayArgs>),
+    /// Print a link that logs in to the console in a browser
+    Console(ConsoleCommand),
     /// Create, show, change and delete accounts
     Account(AccountCommand),
     /// Create, show, change and delete containers

@@ -1,6 +1,7 @@
 //! Users and their keys.
 
 use super::{Access, STORE};
+use crate::config::Span;
 use clap::{Args, Subcommand};
 use std::{ffi::OsString, path::PathBuf};
 
@@ -134,4 +135,25 @@ pub struct GivenKey {
     /// Ask for the key on the terminal, without showing it
     #[arg(long)]
     pub ask_key: bool,
+}
+
+/// `cairn console`.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+The link is good once: pass it on as a password. Only operators can make one. Everybody can also log in
+with name and key.
+
+Example: cairn console --url https://console.example")]
+pub struct ConsoleCommand {
+    /// The URL at which the browser reaches the console [default: http://127.0.0.1:9001]
+    #[arg(long, value_name = "URL", env = "CAIRN_CONSOLE_URL", hide_env_values = true)]
+    pub url: Option<String>,
+    /// The user that the link logs in [default: that of the credentials]
+    #[arg(long, value_name = "USER")]
+    pub user: Option<client::UserName>,
+    /// How long the link is good, at most 1d [default: 1h]
+    #[arg(long, value_name = "TIME")]
+    pub lifetime: Option<Span>,
+    #[command(flatten)]
+    pub access: Access,
 }

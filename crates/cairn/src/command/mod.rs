@@ -4,6 +4,7 @@
 mod account;
 mod backup;
 mod cluster;
+mod console;
 mod container;
 mod each;
 mod garbage;
@@ -51,6 +52,7 @@ pub async fn run(command: Command, output: Output) -> anyhow::Result<Exit> {
         Command::Host(command) => return host::run(command, output).await,
         Command::Rebalance(command) => return moves::rebalance(command, output).await,
         Command::Worker(command) => return worker::run(command, output).await,
+        Command::Console(command) => console::run(command, output).await?,
         Command::Garbage(command) => garbage::run(command, output).await?,
         Command::Member(command) => member::run(command, output).await?,
         Command::Token(command) => join::token(command, output).await?,

@@ -44,7 +44,7 @@ pub fn open_unreached(access: &Access) -> anyhow::Result<Client> {
 }
 
 /// Reads the credentials file that the user named, or the first of the usual ones that exists.
-fn credentials(access: &Access) -> anyhow::Result<Credentials> {
+pub fn credentials(access: &Access) -> anyhow::Result<Credentials> {
     Ok(match &access.credentials {
         Some(path) => Credentials::read(path)?,
         None => Credentials::from_env()?,

@@ -93,6 +93,8 @@ pub struct GatewaySection {
     pub regions: Vec<String>,
     pub cdn_listen: Option<String>,
     pub cdn_url: Option<String>,
+    pub console_listen: Option<String>,
+    pub console_url: Option<String>,
     pub tls_cert: Option<PathBuf>,
     pub tls_key: Option<PathBuf>,
 }

@@ -11,7 +11,7 @@ mod volume;
 
 pub use cluster::ClusterTls;
 pub use file::File;
-pub use listeners::Listeners;
+pub use listeners::{DEFAULT_CONSOLE, Listeners};
 pub use units::{Bytes, Span};
 pub use volume::{Volume, VolumeSpec};
 
@@ -207,14 +207,15 @@ impl Server {
         let reserve = metadata.founding.reserve.map(|bytes| bytes.0);
         let listen = args.swift_listen.or(section.swift_listen);
         let listen = listen.unwrap_or_else(|| DEFAULT_SWIFT_LISTEN.to_owned());
-        let listeners = Listeners::new(Address { listen, advertise: None }, &args.gateway, &file);
+        let listeners = Listeners::new(Address { listen, advertise: None }, &args.gateway, &file)?
+            .with_console();
         let gateway = gateway_settings(args.gateway, &file)?;
         Ok(Self { tls, data, address, volumes, reserve, metadata, listeners, gateway })
     }
 }
 
 /// A URL that paths are put behind.
-fn base_url(url: &str) -> anyhow::Result<String> {
+pub fn base_url(url: &str) -> anyhow::Result<String> {
     let base = url.trim_end_matches('/');
     let parsed: Option<http::Uri> = base.parse().ok();
     let whole = |uri: &http::Uri| {
@@ -269,6 +270,8 @@ fn gateway_settings(flags: GatewaySettings, file: &File) -> anyhow::Result<gatew
         },
         tls,
         s3: file.s3.under(flags.s3)?,
+        // It needs the cluster's keys.
+        console: None,
         // Its port is known when it listens.
         cdn: Some(gateway::Cdn { port: 0, public_url: url(flags.cdn_url, &section.cdn_url)? }),
     })
@@ -292,7 +295,7 @@ impl Gateway {
         let gateway = gateway_settings(args.gateway.clone(), &file)?;
         let said = (file.gateway.listen.clone(), file.gateway.advertise.clone());
         let swift = Address::new(args.common, said, DEFAULT_SWIFT_LISTEN);
-        let listeners = Listeners::new(swift, &args.gateway, &file);
+        let listeners = Listeners::new(swift, &args.gateway, &file)?;
         let section = file.gateway;
         let meta = either(args.meta, section.meta);
         if meta.is_empty() {

@@ -24,6 +24,7 @@ pub struct Front {
     listeners: Vec<(Face, TcpListener)>,
     /// A gateway whose S3 is turned off leaves lifecycle passes and notifications to the others.
     takes_jobs: bool,
+    console_url: Option<String>,
     pub endpoints: Endpoints,
 }
 
@@ -33,7 +34,13 @@ impl Front {
     /// Call it after the process has bound its other ports: one of them may be S3's default.
     pub async fn bind(at: &Listeners, swift_flag: &str, settings: Config) -> anyhow::Result<Self> {
         let (listeners, endpoints) = Default::default();
-        let mut front = Self { settings, listeners, takes_jobs: at.s3.is_some(), endpoints };
+        let mut front = Self {
+            settings,
+            listeners,
+            takes_jobs: at.s3.is_some(),
+            console_url: at.console_url.clone(),
+            endpoints,
+        };
         let swift = front.listen(Face::Swift, &at.swift, swift_flag).await;
         let swift = swift.context("the gateway for Swift cannot start")?;
         let cdn = front.listen(Face::Cdn, &at.cdn, "--cdn-listen").await;
@@ -48,8 +55,15 @@ impl Front {
             }
             s3 => s3.context("S3 cannot be served")?,
         };
+        let console = match front.listen(Face::Console, &at.console, "--console-listen").await {
+            Err(error) if !at.console_named => {
+                tracing::warn!("the console is not served: {}", chain(&error));
+                None
+            }
+            console => console.context("the console cannot be served")?,
+        };
         let region = front.settings.s3.region.clone();
-        front.endpoints = Endpoints { swift, cdn, s3, website, region };
+        front.endpoints = Endpoints { swift, cdn, s3, website, console, region };
         Ok(front)
     }
 
@@ -67,6 +81,7 @@ impl Front {
             Face::Cdn => self.settings.cdn.as_ref().and_then(|cdn| cdn.public_url.clone()),
             Face::S3 => self.settings.s3.public_url.clone(),
             Face::Website => None,
+            Face::Console => self.console_url.clone(),
         };
         self.listeners.push((face, listener));
         let scheme = if self.settings.tls.is_some() { "https" } else { "http" };
@@ -81,9 +96,18 @@ impl Front {
     /// The gateway for these listeners, with the clock of `seams`.
     pub fn gateway(&self, client: Client, keys: &Keys, seams: Seams) -> Gateway {
         let mut settings = self.settings.clone();
-        let cdn = self.listeners.iter().find(|(face, _)| matches!(face, Face::Cdn));
-        let port = cdn.and_then(|(_, listener)| listener.local_addr().ok()).map(|at| at.port());
-        settings.cdn = settings.cdn.zip(port).map(|(cdn, port)| gateway::Cdn { port, ..cdn });
+        let port = |wanted| {
+            let (_, listener) = self.listeners.iter().find(|(face, _)| *face == wanted)?;
+            Some(listener.local_addr().ok()?.port())
+        };
+        settings.cdn =
+            settings.cdn.zip(port(Face::Cdn)).map(|(cdn, port)| gateway::Cdn { port, ..cdn });
+        settings.console = port(Face::Console).map(|_| gateway::Console {
+            public_url: self.console_url.clone(),
+            s3_port: port(Face::S3),
+            swift_port: port(Face::Swift),
+            keys: keys.clone(),
+        });
         Gateway::new(settings, client, keys.gateway.clone(), seams)
     }
 

@@ -67,6 +67,13 @@ pub async fn settle_s3_key(client: &Client, file: &Path) -> bool {
     added.inspect_err(|error| tracing::warn!("{}", chain(error))).is_ok()
 }
 
+/// A link into the console for the user of the file. The store serves without one.
+pub async fn link(client: &Client, url: &str, file: &Path) -> Option<String> {
+    let user = Credentials::read(file).ok()?.user().clone();
+    let link = credentials::console_link(client, url, user, credentials::LINK_LIFE).await;
+    link.inspect_err(|error| tracing::warn!(%error, "no link into the console was made")).ok()
+}
+
 async fn has_operator(client: &Client) -> Result<bool, Error> {
     Ok(client.users().list(None).await?.iter().any(|user| user.role == Role::Operator))
 }

@@ -18,7 +18,12 @@ use anyhow::Context;
 use chunk::{ChunkServer, Directory};
 use client::{Client, Credentials};
 use model::ClusterMap;
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    io::{IsTerminal, stdout},
+    path::PathBuf,
+    sync::Arc,
+    time::Duration,
+};
 use transport::{App, Connect, Health, HttpPool, LocalConnector, Secret};
 
 /// How long the start waits for every volume before it goes on with those there are.
@@ -111,6 +116,12 @@ pub async fn run(config: Server, reload: Reload, output: Output) -> anyhow::Resu
         }
         let mut ready = Ready::new("server", address.clone(), data.path().to_path_buf());
         ready.has_s3_key = endpoints.s3.is_some() && operator::settle_s3_key(&client, &file).await;
+        // Others may read a journal or a file.
+        if let Some(url) =
+            endpoints.console.as_ref().filter(|_| !output.json && stdout().is_terminal())
+        {
+            ready.link = operator::link(&client, url, &file).await;
+        }
         ready.credentials = has_file.then_some(file);
         ready.volumes = paths(&server);
         if let Ok(map) = map {

@@ -1,7 +1,7 @@
 //! What a daemon says once it serves.
 
 use super::raise::quoted;
-use crate::output::Output;
+use crate::{config::DEFAULT_CONSOLE, output::Output};
 use serde::Serialize;
 use std::{
     io,
@@ -9,7 +9,7 @@ use std::{
 };
 
 /// A daemon that serves, as scripts are told in one line.
-#[derive(Debug, Serialize)]
+#[derive(Serialize)]
 pub struct Ready {
     /// Always true: the line says that requests are answered now.
     pub ready: bool,
@@ -27,6 +27,9 @@ pub struct Ready {
     /// Whether the credentials have an access key that works.
     #[serde(skip)]
     pub has_s3_key: bool,
+    /// A link into the console that is good once. It is made only for a terminal.
+    #[serde(skip)]
+    pub link: Option<String>,
     /// Its data directory, if it keeps anything.
     #[serde(skip_serializing_if = "is_none")]
     pub data: PathBuf,
@@ -59,6 +62,9 @@ pub struct Endpoints {
     /// Where buckets are served as websites.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub website: Option<String>,
+    /// Where the console is served.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub console: Option<String>,
     /// The region of S3.
     #[serde(skip)]
     pub region: String,
@@ -79,6 +85,7 @@ impl Ready {
             address,
             endpoints: Endpoints::default(),
             has_s3_key: false,
+            link: None,
             data,
             credentials: None,
             volumes: Vec::new(),
@@ -100,6 +107,7 @@ impl Ready {
             _ => &self.address,
         };
         let mut text = format!("cairn {} serves on {address}\n", self.role);
+        text.extend(self.console());
         let login = swift.as_ref().map(|swift| format!("{swift}/auth/v1.0"));
         for (name, url) in [("s3", s3), ("websites", website), ("swift", &login), ("public", cdn)] {
             if let Some(url) = url {
@@ -134,6 +142,21 @@ impl Ready {
             );
         }
         text
+    }
+
+    /// The line about the console.
+    fn console(&self) -> Option<String> {
+        let url = self.endpoints.console.as_ref()?;
+        let command = match url.strip_prefix("http://") {
+            Some(DEFAULT_CONSOLE) => "cairn console".to_owned(),
+            _ => format!("cairn console --url {url}"),
+        };
+        Some(match &self.link {
+            Some(link) => format!(
+                "  console      {link}\n               (good once, for an hour; another: {command})\n"
+            ),
+            None => format!("  console      {url}  (a link that logs in: {command})\n"),
+        })
     }
 
     /// Commands for clients of S3. They read the secret from the file, since this text gets logged.

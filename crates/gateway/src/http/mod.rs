@@ -8,6 +8,7 @@ pub mod form_data;
 pub mod front;
 pub mod headers;
 pub mod linger;
+pub mod media_type;
 pub mod meters;
 pub mod outbound;
 pub mod path;

@@ -2,9 +2,6 @@
 
 use percent_encoding::percent_decode;
 
-/// The most parameters that are looked at.
-const MOST: usize = 256;
-
 /// A query of which something is no UTF-8.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the query is no UTF-8")]
@@ -15,6 +12,9 @@ pub struct NotUtf8;
 pub struct Query(Vec<(String, String)>);
 
 impl Query {
+    /// The most parameters that are looked at.
+    pub const MOST: usize = 256;
+
     /// From what stands behind the question mark.
     ///
     /// # Errors
@@ -25,7 +25,7 @@ impl Query {
             percent_decode(spaced.as_bytes()).decode_utf8().ok().map(|text| text.into_owned())
         };
         let mut pairs = Vec::new();
-        for pair in text.split('&').filter(|pair| !pair.is_empty()).take(MOST) {
+        for pair in text.split('&').filter(|pair| !pair.is_empty()).take(Self::MOST) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
             let pair = decode(name).zip(decode(value)).ok_or(NotUtf8)?;
             pairs.push(pair);
@@ -36,6 +36,11 @@ impl Query {
     /// The last value of a parameter.
     pub fn get(&self, name: &str) -> Option<&str> {
         self.0.iter().rev().find(|(n, _)| n == name).map(|(_, value)| value.as_str())
+    }
+
+    /// All values of a parameter.
+    pub fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
+        self.0.iter().filter(move |(n, _)| n == name).map(|(_, value)| value.as_str())
     }
 
     /// The last value of a parameter, if it is not empty.
@@ -91,7 +96,7 @@ mod tests {
         #[test]
         fn no_query_does_harm(text in "[a&=%0-9f+]{0,40}|\\PC{0,40}") {
             if let Ok(query) = Query::parse(&text) {
-                prop_assert!(query.0.len() <= MOST);
+                prop_assert!(query.0.len() <= Query::MOST);
             }
         }
     }

@@ -5,11 +5,15 @@ use crate::objects::{
     gateway::Gateway,
     place::Place,
     reader::{Looked, Reader},
-    rights::{Action, NothingNamed, Privileges, Rights},
+    rights::{Action, NothingNamed, OfTheStore, Privileges, Rights},
 };
-use client::{Client, Rules};
+use client::{Client, Rules, User};
 use s3::{access::Request, settings::Settings};
 use std::sync::Arc;
+use transport::{Claims, TokenKey};
+
+/// The life of a token that is made for one request. A transfer may take that long.
+const TOKEN_SECONDS: u64 = 2 * 24 * 3600;
 
 /// Access to the store. A handler gets it once the caller's rights are checked; the gateway's own
 /// jobs and look-ups get it from [`Authority::of_gateway`].
@@ -63,6 +67,19 @@ impl Authority {
     pub fn of_gateway(gateway: &Gateway) -> Self {
         let privileges = Privileges { owner: true, exceeds_quotas: true };
         Self::new(gateway, Arc::new(NothingNamed), Rules::S3, privileges)
+    }
+
+    /// The store with S3's rules and with the rights of a user, which the store checks itself. `tokens` is
+    /// the key of its tokens.
+    pub fn of_user(gateway: &Gateway, user: &User, tokens: &TokenKey) -> Self {
+        let User { name, role, revision, .. } = user.clone();
+        let expires = gateway.seams.now_seconds() + TOKEN_SECONDS;
+        let privileges = Privileges { owner: false, exceeds_quotas: !role.is_of_account() };
+        let mut authority =
+            Self::new(gateway, Arc::new(OfTheStore(privileges)), Rules::S3, privileges);
+        let token = tokens.mint(&Claims { user: name, role, expires, revision });
+        authority.reader.client = authority.reader.client.with_token(&token);
+        authority
     }
 
     fn for_caller(self, request: &Request<'_>) -> Self {

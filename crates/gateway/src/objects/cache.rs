@@ -106,6 +106,11 @@ impl Gateway {
         if let Some(found) = self.memory.users.get(user).and_then(Seen::fresh) {
             return Ok(found);
         }
+        Box::pin(self.user_now(user)).await
+    }
+
+    /// A user as it is now.
+    pub async fn user_now(&self, user: &UserName) -> Result<Option<Arc<User>>, Error> {
         let found = absent_is_none(Box::pin(self.client.users().show(user)).await)?.map(Arc::new);
         self.memory.users.insert(user.clone(), Seen(Instant::now(), found.clone()));
         Ok(found)

@@ -10,6 +10,7 @@
 
 pub mod archive;
 pub mod authority;
+pub mod bucket;
 pub mod cache;
 pub mod content;
 pub mod delete;
@@ -27,6 +28,7 @@ pub mod level;
 pub mod listing;
 pub mod md5;
 pub mod pace;
+pub mod parts;
 pub mod place;
 pub mod properties;
 pub mod quota;

@@ -61,3 +61,12 @@ impl Rights for NothingNamed {
         Box::pin(async { Err(Error::Denied) })
     }
 }
+
+/// The rights of a caller whose own token goes to the store, which refuses all else.
+pub struct OfTheStore(pub Privileges);
+
+impl Rights for OfTheStore {
+    fn permit<'a>(&'a self, _: Action<'a>) -> BoxFuture<'a, Result<Privileges, Error>> {
+        Box::pin(async { Ok(self.0) })
+    }
+}

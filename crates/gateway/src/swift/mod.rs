@@ -14,7 +14,7 @@ pub(crate) mod large;
 pub(crate) mod limits;
 pub(crate) mod listing;
 pub(crate) mod login;
-pub mod media_type;
+
 pub(crate) mod metadata;
 pub(crate) mod object;
 pub(crate) mod object_headers;
@@ -28,3 +28,5 @@ pub(crate) mod store;
 pub(crate) mod versions;
 pub(crate) mod versions_location;
 pub(crate) mod web;
+
+pub use crate::http::media_type;

@@ -1,6 +1,7 @@
 //! Headers about objects, in requests and answers.
 
 use crate::{
+    http::media_type,
     http::{headers, query::is_true, time},
     objects::{
         authority::Authority,
@@ -8,7 +9,7 @@ use crate::{
         large::{link::Link, slo::Large},
         reader::{Found, Kind},
     },
-    swift::{call::Call, limits, media_type, metadata, path::Target, refusal::Refusal},
+    swift::{call::Call, limits, metadata, path::Target, refusal::Refusal},
 };
 use client::{Condition, Description, Object, ObjectName};
 use http::{HeaderMap, StatusCode, header};

@@ -5,7 +5,6 @@ use crate::{
     http::headers,
     objects::{authority::Authority, gateway::Gateway},
     s3::{
-        bucket::claim::claim,
         buckets,
         call::Call,
         refusal::{Outcome, Result},
@@ -101,7 +100,7 @@ impl NewBucket<'_> {
     }
 
     async fn claim(&self) -> Result<()> {
-        if claim(self.gateway, &self.authority, self.account, self.name).await? {
+        if self.authority.claim(self.account, self.name).await? {
             return Ok(());
         }
         let message = "Another account has a bucket of this name. Choose another name.";

@@ -1,6 +1,5 @@
 //! Operations on buckets and their settings.
 
-mod claim;
 pub mod create;
 pub mod delete;
 pub mod head;

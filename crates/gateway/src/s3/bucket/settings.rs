@@ -3,9 +3,8 @@
 
 use crate::{
     http::headers,
-    objects::{archive::Archive, authority::Authority},
+    objects::{authority::Authority, bucket::check_no_archive},
     s3::{
-        bucket::claim::claim,
         buckets::{self, Bucket},
         call::Call,
         jobs::webhook,
@@ -90,52 +89,27 @@ async fn put_document(
     bucket: &Bucket,
     kind: DocumentKind,
 ) -> Result<()> {
-    use DocumentKind::{Acl, Cors, Policy, Website};
     let owner = bucket.account();
     let document = match kind {
-        Acl => Document::Acl(call.new_acl(bucket, owner).await?),
+        DocumentKind::Acl => Document::Acl(call.new_acl(bucket, owner).await?),
         _ => Document::parse(
             kind,
             &call.body.collect(&call.headers, call.route.operation).await?,
             owner,
         )?,
     };
-    let stored = document.stored(owner)?;
     check(call, bucket, &document).await?;
-    // These are meant for strangers, who find a container that S3 did not create only by its claim.
-    if matches!(kind, Acl | Policy | Cors | Website)
-        && !secure_name(call, authority, bucket).await?
-        && document.is_for_outsiders(owner)
-    {
-        let message = "Another account has a bucket of this name, so only your own account can \
-                       reach this one. Share the objects from a bucket with another name.";
-        return Err(Code::InvalidBucketState.because(message).into());
-    }
-    authority.client().put_document(&bucket.container, kind, stored).await?;
-    Ok(())
+    authority.put_document(&bucket.container, &bucket.settings, &document).await
 }
 
-/// Claims the bucket's name if it is free; tells whether the name leads to this bucket.
-async fn secure_name(call: &Call, authority: &Authority, bucket: &Bucket) -> Result<bool> {
-    let (owner, name) = (bucket.account(), bucket.name());
-    Ok(call.gateway.claimed(name).await?.is_some_and(|it| it.account == *owner)
-        || claim(&call.gateway, authority, owner, name).await?)
-}
-
-/// Refuses a document that does not go with the bucket or with the gateway.
+/// Refuses a document that does not go with the request or with the gateway.
 async fn check(call: &Call, bucket: &Bucket, document: &Document) -> Result<()> {
     match document {
-        Document::Policy(policy) => {
+        Document::Policy(_) => {
             let locks_out = call.header("x-amz-confirm-remove-self-bucket-access")?;
             if locks_out.is_some_and(|text| text.eq_ignore_ascii_case("true")) {
                 return Err(s3::Error::not_implemented("ConfirmRemoveSelfBucketAccess").into());
             }
-            policy.check_resources(bucket.name())?;
-            bucket.settings.admit_policy(policy)?;
-        }
-        Document::Lifecycle(it) if it.prefix_of_revisions().is_some() => check_no_archive(bucket)?,
-        Document::Ownership(it) => {
-            it.check_acl(bucket.settings.acl.as_deref(), bucket.account())?
         }
         Document::Notifications(it) => {
             webhook::verify(&call.gateway, &bucket.container, it, &call.headers).await?
@@ -145,17 +119,9 @@ async fn check(call: &Call, bucket: &Bucket, document: &Document) -> Result<()> 
     Ok(())
 }
 
-fn check_no_archive(bucket: &Bucket) -> Result<()> {
-    let message = "Swift keeps this bucket's versions in another container. Turn that off first.";
-    match Archive::of(&bucket.container) {
-        Some(_) => Err(Code::InvalidBucketState.because(message).into()),
-        None => Ok(()),
-    }
-}
-
 async fn put_versioning(call: &mut Call, authority: &Authority, bucket: &Bucket) -> Result<()> {
     let versioning = versioning::from_xml(&call.xml().await?, &bucket.container)?;
-    check_no_archive(bucket)?;
+    check_no_archive(&bucket.container)?;
     let update = authority.client().update_container(bucket.account(), bucket.name());
     Ok(update.versioning(versioning).await?)
 }

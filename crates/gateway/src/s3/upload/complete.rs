@@ -1,7 +1,7 @@
 //! CompleteMultipartUpload.
 
 use crate::{
-    objects::{archive::Overwrite, authority::Authority, quota, request::requested},
+    objects::parts,
     s3::{
         buckets::Bucket,
         call::Call,
@@ -14,7 +14,7 @@ use crate::{
         upload::find,
     },
 };
-use client::{Changed, MAX_PARTS, PartsPage, Upload, Which};
+use client::{Changed, PartsPage, Upload};
 use http::header;
 use s3::{
     Code,
@@ -39,10 +39,13 @@ pub async fn complete(call: &mut Call, bucket: &Bucket) -> Outcome {
     let document = call.xml().await?;
     let listed = completion::listed(&document)?;
     for _ in 0..TRIES {
-        let page = all_parts(&authority, bucket, &upload).await?;
+        let page = parts::all(&authority, &bucket.container, &upload).await?;
         let completion = compare(&listed, &page, call.gateway.config.s3.least_part_bytes)?;
         completion.check(&call.headers)?;
-        if let Some(stored) = commit(call, &authority, bucket, &page.upload, &completion).await? {
+        let request = request::of(call, bucket, condition::of_write(&call.headers)?);
+        let stored =
+            parts::complete(&authority, &bucket.container, &page.upload, &completion, request);
+        if let Some(stored) = stored.await? {
             return answer(call, bucket, &upload, &completion, &stored);
         }
     }
@@ -59,21 +62,6 @@ async fn check_key(call: &Call, upload: &Upload) -> Result<()> {
     Ok(())
 }
 
-async fn all_parts(authority: &Authority, bucket: &Bucket, upload: &Upload) -> Result<PartsPage> {
-    let (client, account, name) = (authority.client(), bucket.account(), bucket.name());
-    let (mut parts, mut after) = (Vec::new(), 0);
-    loop {
-        let mut page =
-            client.list_parts(account, name, &upload.object, upload.id, after, MAX_PARTS).await?;
-        let next = page.parts.last().filter(|_| page.truncated).map(|part| part.number);
-        parts.append(&mut page.parts);
-        match next {
-            Some(next) => after = next,
-            None => return Ok(PartsPage { parts, ..page }),
-        }
-    }
-}
-
 /// An upload that is completed exists only for a request that lists the same parts.
 fn compare(listed: &[Listed<'_>], page: &PartsPage, least: u64) -> Result<Completion> {
     let completion = Completion::of(&page.upload, listed, &page.parts, least);
@@ -81,42 +69,6 @@ fn compare(listed: &[Listed<'_>], page: &PartsPage, least: u64) -> Result<Comple
         return Err(Refusal::no_upload());
     }
     Ok(completion?)
-}
-
-/// The version that the upload became; none if one of its parts has changed since it was read.
-async fn commit(
-    call: &Call,
-    authority: &Authority,
-    bucket: &Bucket,
-    upload: &Upload,
-    completion: &Completion,
-) -> Result<Option<Changed>> {
-    let request = request::of(call, bucket, condition::of_write(&call.headers)?);
-    let place = bucket.place(&upload.object, Which::Current);
-    let mut overwrite = None;
-    if !upload.completed {
-        // The bytes of the parts count already.
-        quota::check(authority, place.account, &bucket.container, Some(0)).await?;
-        overwrite = Overwrite::begin(authority, &bucket.container, place).await?;
-    }
-    let mut complete = authority
-        .client()
-        .complete_upload(place.account, place.container, place.object, upload.id, &completion.parts)
-        .etag(completion.etag.clone());
-    if let Some(checksum) = &completion.checksum {
-        complete = complete.checksum(checksum.clone());
-    }
-    if overwrite.is_some() {
-        complete = complete.keep_latest();
-    }
-    let stored = match requested!(complete, request).await {
-        Err(error @ client::Error::Conflict(_)) if !error.is_frozen() => return Ok(None),
-        stored => stored?,
-    };
-    if let Some(overwrite) = overwrite {
-        overwrite.finish(authority, place, stored.version, stored.id).await;
-    }
-    Ok(Some(stored))
 }
 
 fn answer(

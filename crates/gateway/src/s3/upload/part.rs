@@ -2,7 +2,7 @@
 
 use crate::{
     http::headers,
-    objects::{authority::Authority, encryption::DataKey, inflow, quota},
+    objects::{authority::Authority, encryption::DataKey, parts},
     s3::{
         buckets::Bucket,
         call::Call,
@@ -68,8 +68,8 @@ struct Slot {
     container: Arc<Container>,
     upload: Upload,
     number: u32,
-    /// The upload's data key, and a new salt.
-    key: Option<(DataKey, [u8; 12])>,
+    /// The upload's data key.
+    key: Option<DataKey>,
 }
 
 impl Slot {
@@ -77,25 +77,20 @@ impl Slot {
         let number = completion::part_number(call.query.get("partNumber").unwrap_or_default())?;
         let (authority, PartsPage { upload, .. }) = find::open(call, bucket, 0, 0).await?;
         let key = keys::open(call, upload.protection.encryption.as_ref(), encryption::KEY).await?;
-        let key = key.map(|key| (key, call.gateway.seams.bytes()));
         Ok(Self { authority, container: bucket.container.clone(), upload, number, key })
     }
 
     async fn fill(&self, intake: Intake) -> Result<Part> {
         let Self { authority, container, upload, number, key } = self;
-        let room = quota::check(authority, &container.account, container, intake.length).await?;
-        let cipher = key.as_ref().map(|(key, salt)| key.cipher(Some(*salt), 0));
-        let (source, at_end) = inflow::prepare(intake.source, cipher, intake.verify, room);
-        let mut put = authority
-            .client()
-            .put_part(&container.account, &container.name, upload, *number, source)
-            .at_end(at_end);
-        if let Some(length) = intake.length {
-            put = put.expect_length(length);
-        }
-        if let Some((_, salt)) = key {
-            put = put.salt(*salt);
-        }
-        Ok(put.await?)
+        let Intake { source, length, verify, .. } = intake;
+        Ok(parts::put(
+            authority,
+            container,
+            (upload, *number),
+            key.as_ref(),
+            (source, length),
+            verify,
+        )
+        .await?)
     }
 }

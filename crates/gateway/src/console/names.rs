@@ -1,0 +1,125 @@
+//! Text from users as HTML: markup is escaped, and characters that cannot be seen are spelled out.
+
+use askama::filters::HtmlSafe;
+use std::fmt;
+
+/// HTML that a template takes as it is.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Markup(String);
+
+impl HtmlSafe for Markup {}
+
+impl fmt::Display for Markup {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl Markup {
+    /// The output of a template, which has escaped its values.
+    pub fn of(template: &impl askama::Template) -> Self {
+        Self(template.render().expect("values of templates are written to a string without errors"))
+    }
+
+    fn push(&mut self, c: char, spelling: Option<String>) {
+        match (spelling, c) {
+            (Some(word), _) => self.0.extend([r#"<span class="odd">"#, &word, "</span>"]),
+            (_, '<') => self.0 += "&lt;",
+            (_, '>') => self.0 += "&gt;",
+            (_, '&') => self.0 += "&amp;",
+            (_, '"') => self.0 += "&quot;",
+            (_, '\'') => self.0 += "&#39;",
+            _ => self.0.push(c),
+        }
+    }
+}
+
+/// The number of a character that has no shape, looks like a blank, or turns the direction of the text.
+/// `console.js` has the same list.
+fn number(c: char) -> Option<String> {
+    let is_hidden = c.is_control()
+        || (c.is_whitespace() && c != ' ')
+        || matches!(c, '\u{ad}' | '\u{34f}' | '\u{61c}' | '\u{115f}' | '\u{1160}' | '\u{17b4}' | '\u{17b5}'
+            | '\u{180b}'..='\u{180f}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}'
+            | '\u{2060}'..='\u{206f}' | '\u{2800}' | '\u{3164}' | '\u{feff}' | '\u{ffa0}'
+            | '\u{fff0}'..='\u{fffb}' | '\u{e0000}'..='\u{e0fff}');
+    is_hidden.then(|| format!("U+{:04X}", u32::from(c)))
+}
+
+/// The characters of a name, with the words for those that a browser would hide.
+fn characters(name: &str) -> impl Iterator<Item = (char, Option<String>)> {
+    name.char_indices().map(|(at, c)| {
+        let is_lost = c == ' ' && (at == 0 || at + 1 == name.len() || name[..at].ends_with(' '));
+        (c, number(c).or_else(|| is_lost.then(|| "blank".to_owned())))
+    })
+}
+
+/// A name, which keeps its direction to itself.
+pub fn name(text: &str) -> Markup {
+    let mut markup = Markup("<bdi>".to_owned());
+    if text.is_empty() {
+        markup.push(' ', Some("no name".to_owned()));
+    }
+    characters(text).for_each(|(c, spelling)| markup.push(c, spelling));
+    markup.0 += "</bdi>";
+    markup
+}
+
+/// A name for titles and labels, which take no markup.
+pub fn spelled(text: &str) -> String {
+    characters(text).map(|(c, word)| word.map_or(c.to_string(), |it| format!("[{it}]"))).collect()
+}
+
+/// A sentence that may have names in it. Words between backticks are commands.
+pub fn prose(text: &str) -> Markup {
+    let (mut markup, mut ticks) = (Markup::default(), text.matches('`').count() / 2 * 2);
+    for c in text.chars() {
+        if c == '`' && ticks > 0 {
+            markup.0 += if ticks % 2 == 0 { "<code>" } else { "</code>" };
+            ticks -= 1;
+        } else {
+            markup.push(c, number(c));
+        }
+    }
+    markup
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    #[test]
+    fn names_are_text() {
+        let odd = |word: &str| format!(r#"<span class="odd">{word}</span>"#);
+        let table = [
+            ("снег 2.jpg", "снег 2.jpg".to_owned()),
+            ("<b a='1'>\"&", "&lt;b a=&#39;1&#39;&gt;&quot;&amp;".to_owned()),
+            ("a\u{202e}gpj.exe", format!("a{}gpj.exe", odd("U+202E"))),
+            ("a\nb", format!("a{}b", odd("U+000A"))),
+            (" a  b ", format!("{0}a {0}b{0}", odd("blank"))),
+            ("", odd("no name")),
+        ];
+        for (text, inside) in table {
+            assert_eq!(name(text).0, format!("<bdi>{inside}</bdi>"));
+        }
+        assert_eq!(spelled("a\u{200b}<b> "), "a[U+200B]<b>[blank]");
+    }
+
+    #[test]
+    fn commands_in_sentences_are_code() {
+        assert_eq!(prose("run `a <b>`, not `c").0, "run <code>a &lt;b&gt;</code>, not `c");
+    }
+
+    proptest! {
+        #[test]
+        fn no_text_makes_an_element(text in "[<>\"'&` a\u{202e}\n]{0,40}|\\PC{0,1024}") {
+            for Markup(mut html) in [name(&text), prose(&text)] {
+                for own in ["<bdi>", "</bdi>", "<code>", "</code>", r#"<span class="odd">"#, "</span>"] {
+                    html = html.replace(own, "");
+                }
+                prop_assert!(!html.contains(['<', '>', '"', '\'', '\u{202e}', '\n']));
+            }
+        }
+    }
+}

@@ -1,0 +1,201 @@
+//! Deleting names, folders and containers: first a question, then rounds of a bounded time.
+
+use crate::{
+    console::{
+        call::Call,
+        failure::{Failure, Result},
+        links::{Folder, link},
+        names::{Markup, name, prose},
+        pages::pieces::crumbs,
+        reply::{self, Outcome, Section},
+        selection::Chosen,
+        words::{count, human, sentence},
+    },
+    objects::delete::delete_many,
+};
+use askama::Template;
+use client::{Container, ErrorKind, ListedName, ObjectName, Version, Which};
+use model::Right;
+use std::{collections::VecDeque, time::Duration};
+use tokio::time::Instant;
+
+/// One request deletes for so long.
+const ROUND: Duration = Duration::from_secs(10);
+
+/// Names in one call.
+const BATCH: u32 = 1000;
+
+#[derive(Template)]
+#[template(path = "delete.html")]
+struct Deletion {
+    crumbs: Markup,
+    action: String,
+    back: String,
+    values: Vec<String>,
+    stage: Stage,
+}
+
+enum Stage {
+    Names {
+        names: Vec<(Markup, bool)>,
+        keeps_versions: bool,
+    },
+    Container {
+        name: Markup,
+        contents: Option<String>,
+    },
+    /// Some are gone, and more are to come.
+    Round {
+        gone: String,
+    },
+    /// The work has ended, and some were refused.
+    Refused {
+        gone: String,
+        kept: String,
+        why: Markup,
+    },
+}
+
+/// The state that a round hands to the next.
+struct Sweep<'a> {
+    call: &'a Call,
+    container: Container,
+    /// Whether the container goes too, with all its versions.
+    is_whole: bool,
+    chosen: VecDeque<Chosen>,
+    /// The last entry that was done in the first of the chosen.
+    after: (String, Option<Version>),
+    gone: u64,
+    kept: u64,
+    why: String,
+}
+
+/// Asks, or deletes for a round.
+pub async fn delete(call: &Call) -> Outcome {
+    call.need(Right::Write)?;
+    let (folder, is_whole) = (call.folder()?, call.query.has("whole"));
+    let container = call.container(&folder).await?;
+    let mut sweep = Sweep {
+        chosen: if is_whole { vec![Chosen::Folder(String::new())] } else { Chosen::all(call)? }
+            .into(),
+        after: (call.text("after").to_owned(), call.optional("version")?.map(Version)),
+        gone: call.optional("gone")?.unwrap_or(0),
+        kept: call.optional("kept")?.unwrap_or(0),
+        why: call.text("why").to_owned(),
+        call,
+        container,
+        is_whole,
+    };
+    if !call.query.has("sure") {
+        return sweep.page(&folder, sweep.question(&folder), &[("sure", "yes")]);
+    }
+    if is_whole && sweep.container.objects > 0 && call.text("typed") != folder.container.as_str() {
+        return Err(Failure::invalid("that is not the container's name, so nothing was deleted"));
+    }
+    let end = Instant::now() + ROUND;
+    while !sweep.chosen.is_empty() && Instant::now() < end {
+        Box::pin(sweep.step()).await?;
+    }
+    sweep.finish(&folder).await
+}
+
+impl Sweep<'_> {
+    fn question(&self, folder: &Folder) -> Stage {
+        let Container { objects, bytes, versioning, .. } = self.container;
+        if self.is_whole {
+            let contents =
+                (objects > 0).then(|| format!("{}, {}", count(objects, "object"), human(bytes)));
+            return Stage::Container { name: name(folder.container.as_str()), contents };
+        }
+        let shown = |it: &Chosen| {
+            (
+                name(it.name().strip_prefix(&folder.prefix).unwrap_or(it.name())),
+                matches!(it, Chosen::Folder(_)),
+            )
+        };
+        Stage::Names {
+            names: self.chosen.iter().map(shown).collect(),
+            keeps_versions: versioning.keeps_versions(),
+        }
+    }
+
+    /// Deletes a page of the first folder, or else the objects before it.
+    async fn step(&mut self) -> Result<()> {
+        let mut batch: Vec<(ObjectName, Which)> = Vec::new();
+        while let Some(Chosen::Object(name)) = self.chosen.front() {
+            batch.push((name.parse()?, Which::Current));
+            self.chosen.pop_front();
+        }
+        if let (true, Some(Chosen::Folder(prefix))) = (batch.is_empty(), self.chosen.front()) {
+            let list =
+                self.call.client().list_objects(&self.container.account, &self.container.name);
+            let page = list
+                .prefix(prefix)
+                .versions(self.is_whole)
+                .resume(self.after.clone())
+                .limit(BATCH)
+                .await?;
+            let entries = page.items.into_iter().filter_map(ListedName::entry);
+            batch.extend(entries.map(|it| (it.name, self.is_whole.then_some(it.version).into())));
+            if page.next.is_none() {
+                self.chosen.pop_front();
+            }
+            self.after = page.next.unwrap_or_default();
+        }
+        if batch.is_empty() {
+            return Ok(());
+        }
+        for outcome in delete_many(&self.call.authority, &self.container, batch).await? {
+            match outcome {
+                Ok(_) => self.gone = self.gone.saturating_add(1),
+                Err(error) if error.is_absent() => {}
+                Err(error) if error.kind() == ErrorKind::Indeterminate => return Err(error.into()),
+                Err(error) => {
+                    (self.kept, self.why) = (self.kept.saturating_add(1), error.to_string())
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn finish(&self, folder: &Folder) -> Outcome {
+        let gone = count(self.gone, "object");
+        if !self.chosen.is_empty() {
+            let numbers = [Some(self.gone), Some(self.kept), self.after.1.map(|version| version.0)];
+            let [so_far, kept, version] =
+                numbers.map(|it| it.map(|it| it.to_string()).unwrap_or_default());
+            let state = [
+                ("sure", "yes"),
+                ("typed", self.call.text("typed")),
+                ("after", &self.after.0),
+                ("version", &version),
+                ("gone", &so_far),
+                ("kept", &kept),
+                ("why", &self.why),
+            ];
+            return self.page(folder, Stage::Round { gone }, &state);
+        }
+        if self.kept > 0 {
+            let (kept, why) = (count(self.kept, "object"), prose(&sentence(&self.why)));
+            return self.page(folder, Stage::Refused { gone, kept, why }, &[]);
+        }
+        if !self.is_whole {
+            return reply::see(&folder.link("folder", &[]));
+        }
+        self.call.client().delete_container(&folder.account, &folder.container).await?;
+        self.call.gateway.forget_bucket(&folder.account, &folder.container);
+        reply::see(&link("files", &[("account", folder.account.as_str())]))
+    }
+
+    fn page(&self, folder: &Folder, stage: Stage, state: &[(&str, &str)]) -> Outcome {
+        let whole = [("whole", if self.is_whole { "yes" } else { "" })];
+        let deletion = Deletion {
+            crumbs: crumbs(folder.levels()),
+            action: folder.link("delete", &[&whole, state].concat()),
+            back: folder.link("folder", &[]),
+            values: self.chosen.iter().map(Chosen::value).collect(),
+            stage,
+        };
+        reply::page(Section::Files, "Delete", &deletion)
+    }
+}

@@ -1,0 +1,19 @@
+//! The pages.
+
+pub mod access;
+pub mod cluster;
+pub mod delete;
+pub mod files;
+pub mod folder;
+pub mod health;
+pub mod host;
+pub mod login;
+pub mod object;
+pub mod pieces;
+pub mod settings;
+pub mod share;
+pub mod trouble;
+pub mod user;
+pub mod volume;
+pub mod volumes;
+pub mod work;

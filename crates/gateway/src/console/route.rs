@@ -1,0 +1,85 @@
+//! The handler of each method and page.
+
+use crate::console::{
+    call::{Call, Visit},
+    pages::{
+        access, cluster, delete, files, folder, health, host, login, object, settings, share, user,
+        volume, volumes, work,
+    },
+    reply::Outcome,
+    session,
+    transfer::{download, form, tar, upload},
+};
+use futures::future::BoxFuture;
+use http::Method;
+
+/// A handler.
+pub enum Route {
+    /// For anybody.
+    Open(for<'a> fn(&'a Visit) -> BoxFuture<'a, Outcome>),
+    /// For a user. The fields of a form join the parameters.
+    User(for<'a> fn(&'a Call) -> BoxFuture<'a, Outcome>),
+    /// For a user, and it reads the body itself.
+    Stream(for<'a> fn(&'a mut Call) -> BoxFuture<'a, Outcome>),
+}
+
+macro_rules! routes {
+    ($($method:ident $page:literal $kind:ident $handler:path,)*) => {
+        /// The handler of a request. GET changes nothing.
+        pub fn of(method: &Method, page: &str) -> Option<Route> {
+            let method = if method == Method::HEAD { &Method::GET } else { method };
+            match (method, page) {
+                $((&Method::$method, $page) => Some(Route::$kind(|call| Box::pin($handler(call)))),)*
+                _ => None,
+            }
+        }
+    };
+}
+
+routes! {
+    GET "enter" Open login::show_link,
+    POST "enter" Open login::enter,
+    GET "login" Open login::show,
+    POST "login" Open login::log_in,
+    POST "logout" Open session::end,
+    GET "" User login::home,
+
+    GET "files" User files::show,
+    POST "files" User files::create,
+    GET "folder" User folder::show,
+    POST "folder" User folder::filter,
+    GET "object" User object::show,
+    POST "object" User object::change,
+    GET "share" User share::show,
+    POST "share" User share::sign,
+    POST "delete" User delete::delete,
+    GET "settings" User settings::show,
+    POST "settings" User settings::change,
+
+    POST "upload-begin" User upload::begin,
+    POST "upload-whole" Stream upload::whole,
+    POST "upload-part" Stream upload::part,
+    POST "upload-complete" User upload::complete,
+    POST "upload-abort" User upload::abort,
+    POST "upload" Stream form::upload,
+    GET "download" User download::download,
+    POST "tar" User tar::download,
+
+    GET "health" User health::show,
+    GET "volumes" User volumes::show,
+    POST "rebalance" User volumes::rebalance,
+    GET "volume" User volume::show,
+    POST "volume" User volume::change,
+    GET "rebuild" User volume::plan_rebuild,
+    GET "host" User host::show,
+    POST "host" User host::change,
+    GET "work" User work::show,
+    POST "work" User work::change,
+    GET "cluster" User cluster::show,
+    POST "policy" User cluster::set_policy,
+
+    GET "access" User access::show,
+    POST "key" User access::change_key,
+    GET "user" User user::show,
+    POST "user" User user::change,
+}
