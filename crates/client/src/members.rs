@@ -1,7 +1,7 @@
 //! The metadata nodes of a cluster, and the tokens by which machines join it.
 
 use crate::{Client, Cluster, Error, cluster::DIRECTORY, level::MEMBERS, metadata::ask};
-use model::{MembersReport, NodeId, TokenKind, UserName};
+use model::{MembersReport, NodeId, TokenKind, User, UserName};
 use proto::v1::{self, membership_client::MembershipClient};
 use std::time::Duration;
 use transport::{AccessKey, PublicKey, Secret};
@@ -73,7 +73,35 @@ impl Cluster {
         kind: TokenKind,
         lifetime: Duration,
     ) -> Result<OneTimeToken, Error> {
-        let secret = self.metadata.random_bytes();
+        self.put_token(kind, self.metadata.random_bytes(), lifetime).await
+    }
+
+    /// Makes a code that logs a user in to a console once, unless the user gets another key or role before.
+    pub async fn create_login_code(
+        &self,
+        user: &User,
+        lifetime: Duration,
+    ) -> Result<[u8; 16], Error> {
+        let code = self.metadata.random_bytes();
+        self.put_token(TokenKind::Console(user.name.clone()), login_secret(user, &code), lifetime)
+            .await?;
+        Ok(code)
+    }
+
+    /// Uses up such a code.
+    ///
+    /// # Errors
+    /// [`Error::Denied`] if it is used, has expired, or was not made for the user as it is now.
+    pub async fn redeem_login_code(&self, user: &User, code: &[u8; 16]) -> Result<(), Error> {
+        self.redeem_console_token(&login_secret(user, code)).await.map(drop)
+    }
+
+    async fn put_token(
+        &self,
+        kind: TokenKind,
+        secret: [u8; 16],
+        lifetime: Duration,
+    ) -> Result<OneTimeToken, Error> {
         let request = v1::CreateTokenRequest {
             request_id: self.metadata.request_id(),
             hash: blake3::hash(&secret).as_bytes().to_vec(),
@@ -121,6 +149,13 @@ impl Cluster {
             .map_err(|unanswered| unanswered.or_unavailable("no metadata node took the token"))?
             .1)
     }
+}
+
+/// The token behind a code is bound to the user's name and revision.
+fn login_secret(user: &User, code: &[u8; 16]) -> [u8; 16] {
+    let bound = [code, &user.revision.to_be_bytes()[..], user.name.to_string().as_bytes()].concat();
+    let key = blake3::derive_key("cairn login code v1", &bound);
+    std::array::from_fn(|at| key[at])
 }
 
 impl OneTimeToken {
