@@ -106,6 +106,14 @@ impl Survey {
         StopVerdict { host: host.to_owned(), objections }
     }
 
+    /// Whether every partition keeps a majority without a site, rack or host, by its full name.
+    pub fn keeps_majority_without(&self, domain: &str) -> bool {
+        self.without_majority(
+            domain,
+            volumes_in(&self.map, domain).map(|it| &*it.address).collect(),
+        ) == 0
+    }
+
     /// The partitions that would lack a majority. `servers` are the addresses of the host's chunk servers.
     fn without_majority(&self, host: &str, servers: BTreeSet<&str>) -> usize {
         // An address that several hosts share, such as that of a proxy, tells nothing.
