@@ -1,7 +1,7 @@
 //! Writing the file that [`Credentials`] are read from, and making access keys and links for its user.
 
 use anyhow::Context;
-use client::{AccessKeyId, Client, Credentials, SecretKey, TokenKind, UserName};
+use client::{AccessKeyId, Client, Credentials, SecretKey, UserName};
 use std::{fs::DirBuilder, os::unix::fs::DirBuilderExt, path::Path, time::Duration};
 
 /// Writes a new file, which only its owner can read, in a directory that is made for it if there
@@ -44,12 +44,15 @@ pub const LINK_LIFE: Duration = Duration::from_secs(3600);
 pub async fn console_link(
     client: &Client,
     url: &str,
-    user: UserName,
+    user: &UserName,
     life: Duration,
 ) -> Result<String, client::Error> {
-    let named = s3::query::escape(&user.to_string()).into_owned();
-    let token = client.cluster().create_token(TokenKind::Console(user), life).await?;
-    Ok(format!("{url}/enter#{named}.{:032x}", u128::from_be_bytes(token.secret)))
+    let code = client.cluster().create_login_code(&client.users().show(user).await?, life).await?;
+    Ok(format!(
+        "{url}/enter#{}.{:032x}",
+        s3::query::escape(&user.to_string()),
+        u128::from_be_bytes(code)
+    ))
 }
 
 /// Creates an access key for the user of a file, and writes it there.

@@ -14,11 +14,11 @@ pub async fn run(command: ConsoleCommand, output: Output) -> anyhow::Result<()> 
     let url = base_url(&url.unwrap_or_else(|| format!("http://{DEFAULT_CONSOLE}")))?;
     let client = session::open(&access, output).await?;
     let user = match user {
-        Some(user) => client.users().show(&user).await?.name,
+        Some(user) => user,
         None => session::credentials(&access)?.user().clone(),
     };
     let life = lifetime.map_or(LINK_LIFE, |span| span.0);
-    let link = console_link(&client, &url, user.clone(), life).await?;
+    let link = console_link(&client, &url, &user, life).await?;
     output.show(&json!({ "link": link, "user": user, "seconds": life.as_secs() }), |_| {
         link.clone()
     })?;

@@ -70,7 +70,7 @@ pub async fn settle_s3_key(client: &Client, file: &Path) -> bool {
 /// A link into the console for the user of the file. The store serves without one.
 pub async fn link(client: &Client, url: &str, file: &Path) -> Option<String> {
     let user = Credentials::read(file).ok()?.user().clone();
-    let link = credentials::console_link(client, url, user, credentials::LINK_LIFE).await;
+    let link = credentials::console_link(client, url, &user, credentials::LINK_LIFE).await;
     link.inspect_err(|error| tracing::warn!(%error, "no link into the console was made")).ok()
 }
 

@@ -6,7 +6,7 @@ use crate::console::{
     words::fill,
 };
 use askama::Template;
-use client::{Administrative, Health, Liveness, Volume, VolumeId};
+use client::{Administrative, Health, Liveness, Survey, Volume, VolumeId};
 use std::collections::BTreeMap;
 
 /// Above so many volumes a host is one bar, and only volumes with trouble are drawn.
@@ -35,7 +35,7 @@ struct Host {
     cells: Vec<Cell>,
 }
 
-/// Whether every object has enough chunks without a host or rack.
+/// Whether every object can be read without a host or rack.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Spare {
     Yes,
@@ -45,8 +45,9 @@ pub enum Spare {
 
 impl Spare {
     /// Of a host or rack, by its full name.
-    pub fn of(health: &Health, domain: &str) -> Self {
+    pub fn of(survey: &Survey, health: &Health, domain: &str) -> Self {
         match health.tolerates_without(domain, 0) {
+            _ if !survey.keeps_majority_without(domain) => Self::No,
             true => Self::Yes,
             false if health.counted && health.exact => Self::No,
             // Without a count of the present state, only a lower bound is known.
@@ -95,6 +96,14 @@ impl Cell {
         let label = format!("Volume {id}: {state}, {fill} % full");
         Self { id, link: of_volume("volume", id), kind, label, height: fill * 30 / 100 }
     }
+}
+
+/// Whether all volumes are on one device, whose loss no policy survives.
+pub fn is_one_disk(volumes: &[Volume]) -> bool {
+    let volumes = volumes.iter().filter(|volume| volume.exists());
+    let mut disks = volumes.map(|it| Some((&it.address, &it.standing.drive.as_ref()?.device)));
+    let first = disks.next().flatten().filter(|(_, device)| !device.is_empty());
+    first.is_some() && disks.all(|disk| disk == first)
 }
 
 impl Picture {

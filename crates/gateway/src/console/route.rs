@@ -66,6 +66,7 @@ routes! {
     POST "tar" User tar::download,
 
     GET "health" User health::show,
+    GET "state" User health::state,
     GET "volumes" User volumes::show,
     POST "rebalance" User volumes::rebalance,
     GET "volume" User volume::show,

@@ -8,8 +8,9 @@ use crate::{
         reply::{self, Outcome},
     },
     http::headers,
+    objects::{error::Error, gateway::Gateway},
 };
-use client::{Role, User};
+use client::{ErrorKind, Role, User};
 use http::header;
 use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, timeout};
@@ -40,7 +41,7 @@ pub async fn in_time<T>(work: impl Future<Output = Result<T>>) -> Result<T> {
 
 /// Finds the sender of a request.
 pub async fn sender(visit: &Visit) -> Result<Sender> {
-    let Some(claims) = claims(visit) else { return Ok(Sender::Stranger) };
+    let Some(claims) = claims(visit)? else { return Ok(Sender::Stranger) };
     let user = in_time(async {
         visit.gateway.check_s3_level().await?;
         match visit.gateway.user(&claims.user).await? {
@@ -64,19 +65,31 @@ pub async fn sender(visit: &Visit) -> Result<Sender> {
 
 /// Whether the cookie is that of an operator whom the directory has confirmed lately.
 pub fn is_recent_operator(visit: &Visit) -> bool {
-    let Some(claims) = claims(visit) else { return false };
+    let Ok(Some(claims)) = claims(visit) else { return false };
     let confirmed = visit.memory.operators.get(&claims.user);
     confirmed.is_some_and(|(revision, at)| revision == claims.revision && at.elapsed() < GRACE)
 }
 
 /// Cookies of other clusters at this host fail the signature.
-fn claims(visit: &Visit) -> Option<Claims> {
+fn claims(visit: &Visit) -> Result<Option<Claims>> {
     let lines = visit.headers.get_all(header::COOKIE).iter();
     let pairs = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
     let pairs = pairs.filter_map(|pair| str::from_utf8(pair).ok()?.trim().split_once('='));
     let now = visit.gateway.seams.now_seconds();
-    let mut own = pairs.filter(|(name, _)| name.starts_with("cairn-"));
-    own.find_map(|(_, token)| visit.settings.keys.console.verify(token, now))
+    let own = pairs.filter(|(name, _)| name.starts_with("cairn-"));
+    let mut good = own.filter_map(|(_, token)| visit.settings.keys.console.verify(token, now));
+    // A page at another port cannot replace the cookie, but it can add that of another user.
+    let two = "the browser has two sessions, so another page of this host has planted one: delete its cookies";
+    match (good.next(), good.next()) {
+        (_, Some(_)) => Err(Failure::new(ErrorKind::Denied, two)),
+        (claims, None) => Ok(claims),
+    }
+}
+
+/// Ends a request that handles many files, once its user has another key or role.
+pub async fn confirm(gateway: &Gateway, user: &User) -> std::result::Result<(), Error> {
+    let now = Box::pin(gateway.user(&user.name)).await?;
+    now.filter(|now| now.revision <= user.revision).map(drop).ok_or(Error::Denied)
 }
 
 /// Gives the browser a session of a user, and sends it to a page.

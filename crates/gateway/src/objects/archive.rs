@@ -35,7 +35,8 @@ pub const MODES: [(Mode, &str); 2] =
 
 /// The archive of a container.
 pub struct Archive {
-    mode: Mode,
+    /// The way of deletions.
+    pub mode: Mode,
     container: ContainerName,
 }
 

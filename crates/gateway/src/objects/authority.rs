@@ -82,6 +82,11 @@ impl Authority {
         authority
     }
 
+    /// The store as the gateway reaches it, with this caller's quotas.
+    pub fn as_gateway(&self) -> Self {
+        Self { privileges: self.privileges, ..Self::of_gateway(&self.gateway) }
+    }
+
     fn for_caller(self, request: &Request<'_>) -> Self {
         let signer = request.context.caller.signer();
         let exceeds_quotas = signer.is_some_and(|signer| !signer.role.is_of_account());

@@ -11,10 +11,13 @@ use crate::{
         selection::Chosen,
         words::{count, human, sentence},
     },
-    objects::delete::delete_many,
+    objects::{
+        archive::{Archive, Mode},
+        delete::delete_many,
+    },
 };
 use askama::Template;
-use client::{Container, ErrorKind, ListedName, ObjectName, Version, Which};
+use client::{Container, ErrorKind, ListedName, ObjectName, Version, Versioning, Which};
 use model::Right;
 use std::{collections::VecDeque, time::Duration};
 use tokio::time::Instant;
@@ -38,7 +41,7 @@ struct Deletion {
 enum Stage {
     Names {
         names: Vec<(Markup, bool)>,
-        keeps_versions: bool,
+        effect: &'static str,
     },
     Container {
         name: Markup,
@@ -89,7 +92,10 @@ pub async fn delete(call: &Call) -> Outcome {
     if !call.query.has("sure") {
         return sweep.page(&folder, sweep.question(&folder), &[("sure", "yes")]);
     }
-    if is_whole && sweep.container.objects > 0 && call.text("typed") != folder.container.as_str() {
+    if is_whole
+        && contents(&sweep.container).is_some()
+        && call.text("typed") != folder.container.as_str()
+    {
         return Err(Failure::invalid("that is not the container's name, so nothing was deleted"));
     }
     let end = Instant::now() + ROUND;
@@ -99,12 +105,34 @@ pub async fn delete(call: &Call) -> Outcome {
     sweep.finish(&folder).await
 }
 
+/// All that goes with a container; none if it is empty.
+fn contents(container: &Container) -> Option<String> {
+    let Container { objects, bytes, uploading, .. } = *container;
+    let open = (uploading > 0).then(|| format!(", and open uploads of {}", human(uploading)));
+    (objects > 0 || uploading > 0).then(|| {
+        format!("{}, {}{}", count(objects, "object"), human(bytes), open.unwrap_or_default())
+    })
+}
+
+/// The fate of deleted objects.
+fn effect(container: &Container) -> &'static str {
+    match (Archive::of(container).map(|archive| archive.mode), container.versioning) {
+        (Some(Mode::Stack), _) => {
+            "That cannot be undone. Swift keeps an archive of this container: where that has an older \
+             version, it takes the object's place, and the name stays."
+        }
+        (Some(Mode::History), _) => "Swift keeps an archive of this container: they move there.",
+        (None, Versioning::Unlimited | Versioning::Keep(_) | Versioning::Newest(2..)) => {
+            "The container keeps their versions: tick “deleted ones too” to find them again."
+        }
+        (None, _) => "That cannot be undone.",
+    }
+}
+
 impl Sweep<'_> {
     fn question(&self, folder: &Folder) -> Stage {
-        let Container { objects, bytes, versioning, .. } = self.container;
         if self.is_whole {
-            let contents =
-                (objects > 0).then(|| format!("{}, {}", count(objects, "object"), human(bytes)));
+            let contents = contents(&self.container);
             return Stage::Container { name: name(folder.container.as_str()), contents };
         }
         let shown = |it: &Chosen| {
@@ -115,7 +143,7 @@ impl Sweep<'_> {
         };
         Stage::Names {
             names: self.chosen.iter().map(shown).collect(),
-            keeps_versions: versioning.keeps_versions(),
+            effect: effect(&self.container),
         }
     }
 

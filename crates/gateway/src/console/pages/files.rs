@@ -6,7 +6,7 @@ use crate::console::{
     links::{Folder, link},
     names::{Markup, name, prose},
     pages::pieces::{Facts, Uploads},
-    picture::Cell,
+    picture::{Cell, is_one_disk},
     reply::{self, Outcome, Section},
     words::{grouped, human},
 };
@@ -107,11 +107,8 @@ async fn start(call: &Call, folder: &Folder) -> Start {
     endpoints.name("Swift", &call.swift_url().map(|url| url + "/auth/v1.0").unwrap_or_default());
     let safety = call.look().await.ok().map(|look| {
         let volumes = look.survey.map.volumes.iter().filter(|volume| volume.exists());
-        let disks =
-            volumes.clone().map(|it| Some((&it.address, &it.standing.drive.as_ref()?.device)));
-        let first = disks.clone().next().flatten().filter(|(_, device)| !device.is_empty());
         Safety {
-            is_one_disk: first.is_some() && disks.into_iter().all(|disk| disk == first),
+            is_one_disk: is_one_disk(&look.survey.map.volumes),
             cells: volumes.take(PAGE as usize).map(Cell::of).collect(),
             verdict: prose(&advice(Topic::Health(&look.health)).verdict),
         }
@@ -122,6 +119,8 @@ async fn start(call: &Call, folder: &Folder) -> Start {
 /// Makes a container.
 pub async fn create(call: &Call) -> Outcome {
     let folder = root(&call.account()?, call.text("container").trim().parse()?);
+    // Other names could be neither shared nor reached by S3.
+    s3::route::check_bucket_name(folder.container.as_str())?;
     call.client().create_container(&folder.account, &folder.container).await?;
     reply::see(&folder.link("folder", &[]))
 }

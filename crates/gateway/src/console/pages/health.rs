@@ -5,7 +5,7 @@ use crate::console::{
     links::of_volume,
     names::{Markup, prose},
     pages::pieces::Facts,
-    picture::{Picture, Spare},
+    picture::{Picture, Spare, is_one_disk},
     reply::{self, Outcome, Section},
     watch::Look,
     words::{capital, count, fill, grouped, human, sentence},
@@ -18,6 +18,7 @@ use client::{Administrative, Advice, Liveness, Note, Survey, Topic, Verdict, Wor
 struct Shown {
     verdict: Markup,
     is_risk: bool,
+    is_one_disk: bool,
     size: String,
     picture: Picture,
     steps: Vec<Step>,
@@ -65,11 +66,10 @@ pub async fn show(call: &Call) -> Outcome {
     let mut facts = Facts::default();
     facts.say(
         "metadata",
-        &format!(
-            "{} of {} answer",
-            survey.nodes.len(),
-            count(survey.map.nodes.len() as u64, "node")
-        ),
+        &match survey.map.nodes.len() {
+            1 => "one node".to_owned(),
+            nodes => format!("{} of {nodes} nodes answer", survey.nodes.len()),
+        },
     );
     facts.say("free", &format!("{} on the volumes", human(free)));
     for note in &plain {
@@ -85,18 +85,25 @@ pub async fn show(call: &Call) -> Outcome {
     let shown = Shown {
         verdict: prose(&verdict),
         is_risk: matches!(health.verdict, Verdict::Lost { .. } | Verdict::Reduced { survives: 0 }),
+        is_one_disk: is_one_disk(&survey.map.volumes),
         size: format!(
             "{}, {} % full",
             count(volumes.count() as u64, "volume"),
             fill(capacity, free)
         ),
-        picture: Picture::new(&survey.map.volumes, &|domain| Spare::of(health, domain)),
+        picture: Picture::new(&survey.map.volumes, &|domain| Spare::of(survey, health, domain)),
         steps: steps.iter().map(|note| step(survey, note)).collect(),
         policies: policies.collect(),
         work: work(survey),
         facts: facts.markup(),
     };
     reply::page(Section::Health, "Health", &shown)
+}
+
+/// A page of nothing but its frame, from which the script takes the sentence in the bar.
+pub async fn state(call: &Call) -> Outcome {
+    call.look().await?;
+    reply::page(Section::None, "Health", &Facts::default())
 }
 
 fn step(survey: &Survey, note: &Note) -> Step {

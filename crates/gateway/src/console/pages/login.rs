@@ -73,16 +73,16 @@ pub async fn show_link(_: &Visit) -> Outcome {
 /// Uses up the code of a link.
 pub async fn enter(visit: &Visit) -> Outcome {
     let spent = || {
-        let trouble = "That link was used already, has expired, or is not whole. The command \
-                       \"cairn console\" makes a new one. Name and key work too.";
+        let trouble = "That link was used already, has expired, is not whole, or is older than the \
+                       user's key. The command \"cairn console\" makes a new one. Name and key work too.";
         form(visit, trouble)
     };
-    let Some((named, secret)) = parse_link(visit.text("link")) else { return spent() };
+    let Some((named, code)) = parse_link(visit.text("link")) else { return spent() };
     let user = in_time(async {
-        match Box::pin(visit.own_cluster().redeem_console_token(&secret)).await {
-            // The page has shown the name in the link, so no other user is let in.
-            Ok(name) if name == named => Ok(visit.gateway.user_now(&name).await?),
-            Ok(_) | Err(Error::Denied(_)) => Ok(None),
+        let Some(user) = visit.gateway.user_now(&named).await? else { return Ok(None) };
+        match Box::pin(visit.own_cluster().redeem_login_code(&user, &code)).await {
+            Ok(()) => Ok(Some(user)),
+            Err(Error::Denied(_)) => Ok(None),
             Err(error) => Err(error.into()),
         }
     });

@@ -13,7 +13,7 @@ use crate::{
     objects::{authority::Authority, bucket::check_no_archive},
 };
 use askama::Template;
-use client::{Container, DocumentKind, Versioning};
+use client::{Container, DocumentKind, ErrorKind, Versioning};
 use model::Right;
 use s3::settings::Document;
 use serde_json::json;
@@ -36,8 +36,8 @@ struct Settings {
     title: Markup,
     facts: Markup,
     may_write: bool,
-    /// Number, words, and whether it is the present one.
-    versionings: Vec<(i64, String, bool)>,
+    /// The words of each, and whether it is the present one.
+    versionings: Vec<(String, bool)>,
     quota: String,
     policies: Vec<(String, bool)>,
     /// Only for users who may manage the account.
@@ -61,6 +61,17 @@ fn words(versioning: Versioning) -> String {
     }
 }
 
+/// The choices of a container. Their words are the values of the field.
+fn versionings(container: &Container) -> Vec<Versioning> {
+    let off =
+        if container.versioning.has_ids() { Versioning::Paused } else { Versioning::Suspended };
+    let mut all = vec![off, Versioning::Unlimited, Versioning::Newest(3), Versioning::Newest(10)];
+    if !all.contains(&container.versioning) {
+        all.push(container.versioning);
+    }
+    all
+}
+
 /// The page.
 pub async fn show(call: &Call) -> Outcome {
     let folder = call.folder()?.at("");
@@ -81,13 +92,6 @@ pub async fn show(call: &Call) -> Outcome {
         .say("locks", if container.lock.is_some() { "objects can be locked" } else { "" })
         .say("public through S3", if settings.is_public() { "yes" } else { "no" });
 
-    let off =
-        if container.versioning.has_ids() { Versioning::Paused } else { Versioning::Suspended };
-    let mut versionings =
-        vec![off, Versioning::Unlimited, Versioning::Newest(3), Versioning::Newest(10)];
-    if !versionings.contains(&container.versioning) {
-        versionings.push(container.versioning);
-    }
     let text = |(field, heading, kind): (_, _, DocumentKind)| {
         let stored =
             container.documents.get(&kind).map(|_| settings.show(kind, &container.account));
@@ -102,9 +106,9 @@ pub async fn show(call: &Call) -> Outcome {
         title: name(folder.container.as_str()),
         facts: facts.markup(),
         may_write: call.may(Right::Write),
-        versionings: versionings
+        versionings: versionings(&container)
             .into_iter()
-            .map(|it| (it.number(), words(it), it == container.versioning))
+            .map(|it| (words(it), it == container.versioning))
             .collect(),
         quota: container.quota.map(|bytes| (bytes as f64 / GIB).to_string()).unwrap_or_default(),
         policies: map
@@ -127,10 +131,19 @@ pub async fn change(call: &Call) -> Outcome {
         let update = match call.text("do") {
             "versions" => {
                 check_no_archive(&container)?;
-                update.versioning(Versioning::from_number(call.parsed("versions")?)?)
+                let chosen = versionings(&container)
+                    .into_iter()
+                    .find(|it| words(*it) == call.text("versions"));
+                update.versioning(chosen.ok_or_else(overtaken)?)
             }
             "quota" => update.quota(call.optional("quota")?.map(quota).transpose()?),
             "storage" => update.policy(call.optional("storage")?),
+            "public" if container.documents.contains_key(&DocumentKind::Policy) => {
+                return Err(overtaken());
+            }
+            "expire" if container.documents.contains_key(&DocumentKind::Lifecycle) => {
+                return Err(overtaken());
+            }
             "public" => {
                 return put(call, &container, DocumentKind::Policy, &public(&container)?).await;
             }
@@ -155,6 +168,10 @@ pub async fn change(call: &Call) -> Outcome {
     let changed = Box::pin(changed).await;
     call.gateway.forget_container(&folder.account, &folder.container);
     changed.and_then(|()| reply::see(&folder.link("settings", &[])))
+}
+
+fn overtaken() -> Failure {
+    Failure::new(ErrorKind::Conflict, "the setting was changed since the page was loaded")
 }
 
 fn quota(gibibytes: f64) -> Result<u64> {

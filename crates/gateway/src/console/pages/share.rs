@@ -39,6 +39,7 @@ struct Signed {
 
 /// The form, which shows the host before it is signed.
 pub async fn show(call: &Call) -> Outcome {
+    check_name(&call.folder()?)?;
     let has_key = own_key(call).await?.is_some();
     page(call, call.s3_url().unwrap_or_default(), has_key, None)
 }
@@ -62,6 +63,7 @@ pub async fn sign(call: &Call) -> Outcome {
         which: Which::Current,
     }))
     .await?;
+    check_name(&folder)?;
     let origin = origin(call.text("host"))
         .ok_or_else(|| Failure::invalid("the address must be like https://s3.example:9000"))?;
     let path = path(container.as_str(), object.as_str());
@@ -77,6 +79,15 @@ pub async fn sign(call: &Call) -> Outcome {
     let now = call.gateway.seams.now_seconds();
     let link = s3::signature::presign((&origin, &path), (&key, &secret), now, life)?;
     page(call, origin, true, Some(Signed { link, until: second(now + life), key }))
+}
+
+fn check_name(folder: &Folder) -> Result<()> {
+    s3::route::check_bucket_name(folder.container.as_str()).map_err(|why| {
+        Failure::invalid(format!(
+            "links are those of S3, which does not reach this container. {}",
+            why.message
+        ))
+    })
 }
 
 /// A key of the user that has all the user's rights.
@@ -117,7 +128,7 @@ fn origin(text: &str) -> Option<String> {
 fn path(container: &str, object: &str) -> Option<String> {
     let is_dots = |level: &str| [".", ".."].contains(&level);
     let key = if object.split('/').any(is_dots) { escape(object) } else { escape_path(object) };
-    (!is_dots(container) && !is_dots(object)).then(|| format!("/{}/{key}", escape(container)))
+    (!is_dots(object)).then(|| format!("/{container}/{key}"))
 }
 
 #[cfg(test)]

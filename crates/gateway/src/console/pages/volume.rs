@@ -23,6 +23,8 @@ struct Shown {
     /// The state that the button gives it, and the button's label.
     switch: Option<(&'static str, &'static str)>,
     may_rebuild: bool,
+    /// The kind of its daemon.
+    daemon: &'static str,
     stage: Stage,
     serial: Option<Markup>,
     path: Option<Markup>,
@@ -86,6 +88,11 @@ pub async fn show(call: &Call) -> Outcome {
         },
         may_rebuild: volume.administrative != Administrative::Out
             && volume.liveness == Liveness::Up,
+        daemon: if survey.map.nodes.iter().any(|it| it.address == volume.address) {
+            "server"
+        } else {
+            "chunk"
+        },
         stage: stage(survey, volume),
         serial: known(&drive.serial),
         path: known(&drive.path),

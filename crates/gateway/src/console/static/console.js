@@ -5,6 +5,8 @@ const REFRESH_MS = 5000;
 const FILES_AT_ONCE = 3;
 const TRIES = 6;
 const MOST_TROUBLES = 20;
+// Refreshes that wait for the user to copy a selected text.
+const MOST_HELD = 2;
 // The characters that `names.rs` spells out.
 const HIDDEN = /[\p{Cc}\u00ad\u034f\u061c\u115f\u1160\u17b4\u17b5\u180b-\u180f\u200b-\u200f\u202a-\u202e\u2060-\u206f\u2800\u3164\ufeff\uffa0\ufff0-\ufffb\u{e0000}-\u{e0fff}]|[^\S ]|^ | $|(?<= ) /gu;
 
@@ -43,10 +45,11 @@ function request(method, url, { body, type, onProgress, timeout = 0 }) {
 // Refreshing
 
 let shownAt = new Date();
+let held = 0;
 
-// Asks for this page again, and exchanges its marked parts. Tells whether the answer had them.
-async function refresh() {
-  const { response: page } = await request("GET", location.href, { type: "document", timeout: 25000 });
+// Asks for a page, and exchanges the marked parts that it has. Tells whether it had all.
+async function refresh(url = location.href) {
+  const { response: page } = await request("GET", url, { type: "document", timeout: 25000 });
   const isPage = Boolean(page?.getElementById("main"));
   byId("stale").hidden = isPage;
   byId("stale").textContent = `The server does not answer. This page is from ${shownAt.toLocaleTimeString()}.`;
@@ -54,13 +57,12 @@ async function refresh() {
   shownAt = new Date();
   const parts = all("[data-live], [data-follows]").map((old) => [old, page.getElementById(old.id)]);
   for (const [old, part] of parts) if (part && !old.isEqualNode(part)) exchange(old, part);
+  if (!page.getElementById("state")) byId("state")?.replaceChildren();
   return parts.every(([, part]) => part);
 }
 
-// Keeps the keyboard's place, and leaves alone a part in which the user selects text.
+// Keeps the keyboard's place.
 function exchange(old, part) {
-  const selection = getSelection();
-  if (!selection.isCollapsed && old.contains(selection.anchorNode) && old.matches("[data-live]")) return;
   const controls = (root) => all("a, button, input, select, summary", root);
   const key = (it) => [it.tagName, it.getAttribute("href"), it.name, it.getAttribute("value")].join();
   const focused = old.contains(document.activeElement) && key(document.activeElement);
@@ -71,8 +73,18 @@ function exchange(old, part) {
 async function keepFresh() {
   for (;;) {
     await pause(REFRESH_MS);
+    held = getSelection().isCollapsed ? 0 : held + 1;
+    if (document.hidden || (held > 0 && held <= MOST_HELD)) continue;
     // Another page has come in this one's place: an outage, its end, or the login.
-    if (!document.hidden && !(await refresh())) return location.reload();
+    if (!(await refresh())) return location.reload();
+  }
+}
+
+// On pages that stand still, only the operator's sentence about health follows the cluster.
+async function keepStateFresh() {
+  for (;;) {
+    await pause(2 * REFRESH_MS);
+    if (!document.hidden) await refresh("state");
   }
 }
 
@@ -154,7 +166,8 @@ class Uploads {
   async send(job) {
     const { file, taken } = job;
     const begun = await this.post("begin", { name: job.name, taken, size: file.size, modified: file.lastModified });
-    if (begun.exists) return begun;
+    // An empty folder that exists needs no question.
+    if (begun.exists) return { exists: !job.name.endsWith("/") };
     const { name, upload, part_bytes: partBytes } = begun;
     const progress = (start) => (loaded) => ((job.sent = start + loaded), this.show());
     if (!upload) return this.post("whole", { name, taken, size: file.size }, file, progress(0));
@@ -302,6 +315,7 @@ if (byId("enter")) {
   addEventListener("hashchange", () => fillLink(byId("enter")));
 }
 if (document.querySelector("[data-live]")) keepFresh();
+else if (document.querySelector("nav a[href=health]")) keepStateFresh();
 for (const button of all("[data-copy]")) button.onclick = () => copy(button);
 // The next round of a deletion. The pause leaves time to stop.
 for (const button of all("[data-press]")) setTimeout(() => button.click(), 1000);

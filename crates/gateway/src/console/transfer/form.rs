@@ -5,6 +5,7 @@ use crate::{
         call::Call,
         failure::{Failure, Result},
         reply::{self, Outcome},
+        session,
         transfer::upload,
         words::count,
     },
@@ -67,9 +68,7 @@ pub async fn upload(call: &mut Call) -> Outcome {
         store(call, &container, &name, &mut reader, replaces).await.map_err(
             |Failure { kind, text }| {
                 let why = match kind {
-                    ErrorKind::Precondition | ErrorKind::AlreadyExists => {
-                        "the name is taken; tick \"replace\""
-                    }
+                    ErrorKind::AlreadyExists => "the name is taken; tick \"replace\"",
                     _ => &text,
                 };
                 let before = count(stored, "file");
@@ -87,6 +86,7 @@ async fn store(
     reader: &mut Reader,
     replaces: bool,
 ) -> Result<()> {
+    session::confirm(&call.gateway, &call.user).await?;
     let (mut sender, receiver) = mpsc::channel(1);
     let name = name.parse()?;
     let pump = async move {

@@ -2,14 +2,17 @@
 
 use crate::{
     console::{
-        call::Call, links::Folder, reply::Outcome, selection::Chosen,
+        call::Call, links::Folder, reply::Outcome, selection::Chosen, session,
         transfer::download::attachment,
     },
-    objects::{authority::Authority, content::flowing, error::Error, place::Place, reader::How},
+    objects::{
+        authority::Authority, content::flowing, error::Error, gateway::Gateway, place::Place,
+        reader::How,
+    },
 };
-use client::{ObjectName, Which};
+use client::{ObjectName, User, Which};
 use futures::{FutureExt, StreamExt, TryStreamExt, future, stream};
-use std::io;
+use std::{io, sync::Arc};
 use tokio::io::DuplexStream;
 use tokio_tar::{Builder, EntryType, Header};
 use tokio_util::io::{ReaderStream, StreamReader};
@@ -32,6 +35,8 @@ pub async fn download(call: &Call) -> Outcome {
     let tar = Tar {
         builder: Builder::new_non_terminated(inlet),
         authority: call.authority.clone(),
+        gateway: call.gateway.clone(),
+        user: call.user.clone(),
         folder,
     };
     let failure = Box::pin(tar.write(chosen))
@@ -49,6 +54,8 @@ fn broken(error: io::Error) -> Error {
 struct Tar {
     builder: Builder<DuplexStream>,
     authority: Authority,
+    gateway: Gateway,
+    user: Arc<User>,
     folder: Folder,
 }
 
@@ -77,6 +84,7 @@ impl Tar {
     }
 
     async fn append(&mut self, object: &ObjectName) -> Result<(), Error> {
+        session::confirm(&self.gateway, &self.user).await?;
         let Folder { account, container, prefix } = &self.folder;
         let place = Place { account, container, object, which: Which::Current };
         let content = Box::pin(self.authority.reader.find(place, How::default())).await?.content;

@@ -9,7 +9,9 @@ use crate::{
     },
     http::media_type,
     objects::{
+        authority::Authority,
         encryption::DataKey,
+        error::Error,
         inflow, parts,
         place::Place,
         properties,
@@ -18,8 +20,8 @@ use crate::{
     },
 };
 use client::{
-    Condition, Container, Description, ErrorKind, KeyHolder, ListedName, MAX_PARTS, ObjectName,
-    PartsPage, Protection, Source, UploadsQuery, Which,
+    Condition, Container, Description, DocumentKind, ErrorKind, KeyHolder, ListedName, MAX_PARTS,
+    ObjectName, PartsPage, Protection, Source, UploadsQuery, Which,
 };
 use http::StatusCode;
 use model::Right;
@@ -29,7 +31,7 @@ use serde_json::{Value, json};
 /// The bytes of a part, and of the largest file that goes whole. A broken connection costs that much.
 const PART_BYTES: u64 = 64 << 20;
 
-/// The property by which an open upload knows its file again: size and time of the last change.
+/// The property by which an open upload knows its file again: size, time of the last change, and user.
 const FILE: &str = "console-file";
 
 /// Copies of one name that "keep both" numbers.
@@ -52,7 +54,7 @@ pub async fn begin(call: &Call) -> Outcome {
     if size <= PART_BYTES {
         return answer(&json!({ "name": name }));
     }
-    let file = format!("{size}-{}", call.parsed::<i64>("modified")?);
+    let file = format!("{size}-{}-{}", call.parsed::<i64>("modified")?, call.user.name);
     let (id, stored) = match left_over(call, &container, &name, &file).await? {
         Some(page) => (page.upload.id, page.parts.iter().map(|part| part.number).collect()),
         None => {
@@ -64,8 +66,7 @@ pub async fn begin(call: &Call) -> Outcome {
                 protection.encryption = Some(key.seal_for_cluster(&call.gateway).await?);
             }
             let create = call.client().create_upload(&folder.account, &folder.container, &name);
-            let create = create.description(description).protection(protection);
-            (create.initiator(call.user.name.clone()).await?, Vec::new())
+            (create.description(description).protection(protection).await?, Vec::new())
         }
     };
     answer(
@@ -82,6 +83,15 @@ pub async fn destination(call: &Call, folder: &Folder) -> Result<Container> {
             call.container(folder).await
         }
         found => found,
+    }
+}
+
+/// The store takes contents for a container with an encryption setting only from gateways. The container
+/// comes from [`destination`], which has checked role and account.
+fn writer(call: &Call, container: &Container) -> Authority {
+    match container.documents.contains_key(&DocumentKind::Encryption) {
+        true => call.authority.as_gateway(),
+        false => call.authority.clone(),
     }
 }
 
@@ -123,9 +133,7 @@ async fn left_over(
         UploadsQuery { prefix: name.to_string(), limit: MOST_OPEN, ..UploadsQuery::default() };
     let page = call.client().list_uploads(&container.account, &container.name, query).await?;
     let uploads = page.items.into_iter().filter_map(ListedName::entry);
-    for upload in
-        uploads.filter(|it| it.object == *name && it.initiator.as_ref() == Some(&call.user.name))
-    {
+    for upload in uploads.filter(|it| it.object == *name) {
         let page = Box::pin(parts::all(&call.authority, container, &upload)).await?;
         if properties::own(&page.upload.description.properties, FILE) == Some(file) {
             return Ok(Some(page));
@@ -165,16 +173,29 @@ pub async fn store(
         object: name,
         which: Which::Current,
     };
-    Box::pin(write::store(&call.authority, container, place, upload)).await?;
+    Box::pin(write::store(&writer(call, container), container, place, upload))
+        .await
+        .map_err(|it| refusal(it, replaces))?;
     Ok(())
+}
+
+/// A name that is taken has the kind `AlreadyExists`.
+fn refusal(error: Error, replaces: bool) -> Failure {
+    match &error {
+        Error::Store(store) if !replaces && store.kind() == ErrorKind::Precondition => {
+            Failure::new(ErrorKind::AlreadyExists, &error)
+        }
+        _ if replaces && error.kind() == ErrorKind::AlreadyExists => {
+            Failure::new(ErrorKind::Conflict, &error)
+        }
+        _ => error.into(),
+    }
 }
 
 /// Another writer may have taken the name since the script asked.
 fn stored(outcome: Result<()>) -> Outcome {
     match outcome {
-        Err(Failure { kind: ErrorKind::Precondition | ErrorKind::AlreadyExists, .. }) => {
-            answer(&json!({ "exists": true }))
-        }
+        Err(Failure { kind: ErrorKind::AlreadyExists, .. }) => answer(&json!({ "exists": true })),
         outcome => outcome.and_then(|()| answer(&json!({}))),
     }
 }
@@ -223,7 +244,7 @@ pub async fn part(call: &mut Call) -> Outcome {
     let (content, verify) =
         ((source, Some(part_bytes(size).min(size - start))), inflow::expecting(None));
     Box::pin(parts::put(
-        &call.authority,
+        &writer(call, &container),
         &container,
         (&upload, number),
         key.as_ref(),
@@ -243,14 +264,21 @@ pub async fn complete(call: &Call) -> Outcome {
     if completion.size != size {
         return Err(Failure::invalid("parts of the file are missing: choose it again"));
     }
-    let conditions = Vec::from_iter((call.text("taken") != "replace").then_some(Condition::Absent));
+    let replaces = call.text("taken") == "replace";
+    let conditions = Vec::from_iter((!replaces).then_some(Condition::Absent));
     let request = Request { conditions, ..Request::default() };
-    let completed =
-        Box::pin(parts::complete(&call.authority, &container, &upload, &completion, request)).await;
+    let completed = Box::pin(parts::complete(
+        &writer(call, &container),
+        &container,
+        &upload,
+        &completion,
+        request,
+    ))
+    .await;
     let overtaken = || Failure::new(ErrorKind::Unavailable, "a part was sent again meanwhile");
     stored(
         completed
-            .map_err(Failure::from)
+            .map_err(|it| refusal(it, replaces))
             .and_then(|changed| changed.map(drop).ok_or_else(overtaken)),
     )
 }

@@ -13,6 +13,7 @@ use client::{
     DescriptionChanges, LockMode, LockObject, ObjectName, Retention, Tags, Version, Which,
 };
 use jiff::{civil::Date, tz::TimeZone};
+use model::Right;
 use s3::{query::escape, settings::tags};
 
 /// Carries out the button that was pressed.
@@ -45,7 +46,10 @@ pub async fn change(call: &Call) -> Outcome {
         "release" => drop(
             client.lock_object(account, container, &object).version(version).hold(false).await?,
         ),
-        "retain" => drop(lock(call, place).await?.retention(Some(retention(call)?)).await?),
+        "retain" => {
+            let lock = lock(call, place).await?.retention(Some(retention(call)?));
+            if call.may(Right::Manage) { lock.bypass_governance() } else { lock }.await?;
+        }
         _ => return Err(Failure::invalid("the form names no change")),
     }
     reply::see(&next)
