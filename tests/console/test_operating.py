@@ -1,0 +1,149 @@
+"""Health, and the operator's steps."""
+
+import contextlib
+import os
+import shutil
+import signal
+import time
+
+from conftest import BINARY, Console
+from playwright.sync_api import expect
+from processes import ANY_PORT, Daemon, Http, Store, eventually, free_addresses
+
+
+def test_a_dead_volume_is_shown_rebuilt_and_replaced_by_keyboard(new_tab, tmp_path):
+    places = [f"paris.r{n % 2}.chunk{n % 4}.d{n}" for n in range(8)]
+    volumes = [f"--volume={tmp_path}/{place}={place}" for place in places]
+    with Console(tmp_path / "data", *volumes) as server:
+        contents = {str(number): os.urandom(200_000) for number in range(12)}
+        for name, content in contents.items():
+            server.put("c", name, content)
+        ids = {volume["location"]: volume["id"] for volume in server.cli("volume", "list")}
+        dead, old = ids[places[0]], ids[places[1]]
+        tab = new_tab(server.url)
+        tab.enter(server.link())
+        tab.open("")
+
+        def says_the_sentence(words):
+            expect(tab.page.locator("h1")).to_contain_text(words)
+            printed = server.run("cluster", "health", "--wait", "1m").stdout.decode().splitlines()[0]
+            expect(tab.page.locator("h1")).to_have_text(printed)
+
+        says_the_sentence("Every object is whole")
+        expect(tab.page.locator(".rack.risk")).to_have_count(2)
+        tab.check("health")
+
+        # A selection holds the page still only for a moment.
+        tab.page.locator("h1").select_text()
+        shutil.rmtree(tmp_path / places[0])
+        died = time.monotonic()
+        expect(tab.control("It is dead: rebuild now…")).to_be_visible(timeout=30_000)
+        print(f"the dead volume was on the page after {time.monotonic() - died:.1f} s")
+        tab.says(f"cairn volume rebuild {dead}")
+        says_the_sentence("lack chunks")
+        tab.check("health-dead")
+
+        tab.press_by_keyboard("It is dead: rebuild now…")
+        tab.says("are rebuilt on the other volumes")
+        tab.check("rebuild")
+        tab.press_by_keyboard("Start the rebuild")
+        tab.says("nothing on it is needed")
+        tab.says(f"Mount the new one at {tmp_path / places[0]}")
+
+        (tmp_path / places[0]).mkdir(exist_ok=True)
+        server.daemon.process.send_signal(signal.SIGUSR1)
+        tab.press_by_keyboard("Volumes")
+        expect(tab.control("Volume 9")).to_be_visible()
+        tab.check("volumes")
+
+        tab.press_by_keyboard(f"Volume {old}")
+        tab.says("The other volumes will be")
+        tab.check("volume")
+        tab.press_by_keyboard("Start the drain")
+        tab.press_by_keyboard("Remove the volume")
+        tab.says("The disk may be pulled")
+        assert server.cli("volume", "show", str(old))["load"]["chunks"] == 0
+        tab.press_by_keyboard("Health")
+        says_the_sentence("Every object is whole")
+        assert all(server.get("c", name) == content for name, content in contents.items())
+
+
+def test_hosts_workers_and_policies(new_tab, tmp_path):
+    with Console(tmp_path / "data") as server:
+        tab = new_tab(server.url)
+        tab.enter(server.link())
+        tab.open("health")
+        tab.says("All volumes are on one disk")
+        tab.says("must not fail now")
+        tab.open("volume?volume=1")
+        tab.says("EC42 needs 6 volumes, and 5 would be left")
+        expect(tab.control("Start the drain")).to_have_count(0)
+        tab.press("Lock: no new chunks")
+        tab.says("up, locked")
+        tab.press("Unlock")
+        tab.page.locator(".crumbs a").last.click()
+        tab.says("must not stop now")
+        tab.check("host")
+        tab.press("Pause the host", "End the pause", "Work")
+
+        for button, words in (("Pause", "paused for"), ("Set the limit", "at most 20.0 MiB/s")):
+            scrub = tab.page.locator("li", has_text="Change scrub")
+            scrub.get_by_text("Change scrub").click()
+            scrub.get_by_label("Limit").fill("20")
+            tab.check("work")
+            scrub.get_by_role("button", name=button, exact=True).click()
+            expect(scrub).to_contain_text(words)
+
+        tab.press("Cluster")
+        tab.page.get_by_text("Add a policy").click()
+        for label, value in {"Name": "EC32", "Data chunks": "3", "Losses": "2"}.items():
+            tab.page.get_by_label(label).first.fill(value)
+        tab.check("cluster")
+        tab.press("Add the policy")
+        tab.page.get_by_label("Default for new").select_option("EC32")
+        tab.press("Set the default")
+        expect(tab.page.locator("tr", has_text="EC32")).to_contain_text("default")
+        assert server.cli("object", "put", "c", "o", "-", data=bytes(100_000))["policy"] == "EC32"
+
+        tab.press("Health")
+        tab.says("Scrub is paused")
+        server.daemon.stop()
+        expect(tab.page.locator("#stale")).to_contain_text("The server does not answer")
+        tab.forgive("net::ERR_")
+
+
+def test_without_a_majority_health_names_the_silent_nodes(new_tab, tmp_path):
+    secret, credentials, addresses = str(tmp_path / "secret"), str(tmp_path / "root.toml"), free_addresses(3)
+    store, peers = Store(BINARY, credentials, Http("")), ",".join(addresses)
+    store.cli("secret", "new", secret)
+    with contextlib.ExitStack() as stack:
+
+        def start(name, role, *options):
+            return stack.enter_context(Daemon(BINARY, str(tmp_path / name), role, "--secret", secret, *options))
+
+        founding = ["--peers", peers, "--partitions", "2"]
+        metas = [start(at, "meta", "--listen", at, "--data", f"{tmp_path}/{at}", *founding) for at in addresses]
+        listen = [word for name in ("", "admin-", "console-") for word in (f"--{name}listen", ANY_PORT)]
+        url = start("gateway", "gateway", "--meta", peers, *listen).ready()["console"]
+        first = ["--secret-file", secret, "--meta", peers, "--out", credentials]
+        store.cli("user", "create", "root", "--role", "operator", "--key", "a key", *first)
+        tab, stranger = new_tab(url), new_tab(url)
+        tab.log_in("root", "a key")
+        tab.says("3 of 3 nodes answer")
+
+        for meta in metas[1:]:
+            meta.kill()
+        tab.says("Most metadata nodes do not answer")
+        for address, count in zip(addresses, (0, 1, 1), strict=True):
+            expect(tab.page.locator("li", has_text=address)).to_have_count(count)
+        tab.says("Start the silent nodes")
+        stranger.log_in("root", "a key")
+        stranger.says("Most metadata nodes do not answer")
+        assert addresses[1] not in stranger.page.content()
+        stranger.forgive("503")
+        stranger.check("outage")
+
+        metas[1].start(BINARY)
+        eventually("the node is back", metas[1].announced)
+        tab.says("2 of 3 nodes answer")
+        tab.forgive("503")
