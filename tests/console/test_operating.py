@@ -13,8 +13,9 @@ from processes import ANY_PORT, Daemon, Http, Store, eventually, free_addresses
 
 def test_a_dead_volume_is_shown_rebuilt_and_replaced_by_keyboard(new_tab, tmp_path):
     places = [f"paris.r{n % 2}.chunk{n % 4}.d{n}" for n in range(8)]
-    volumes = [f"--volume={tmp_path}/{place}={place}" for place in places]
-    with Console(tmp_path / "data", *volumes) as server:
+    volumes, settings = [f"{tmp_path}/{place}={place}" for place in places], tmp_path / "cairn.toml"
+    settings.write_text(f"server.volumes = {volumes}")
+    with Console(tmp_path / "data", "--config", str(settings)) as server:
         contents = {str(number): os.urandom(200_000) for number in range(12)}
         for name, content in contents.items():
             server.put("c", name, content)
@@ -50,7 +51,9 @@ def test_a_dead_volume_is_shown_rebuilt_and_replaced_by_keyboard(new_tab, tmp_pa
         tab.says("nothing on it is needed")
         tab.says(f"Mount the new one at {tmp_path / places[0]}")
 
-        (tmp_path / places[0]).mkdir(exist_ok=True)
+        # The old path would have to be a mount point.
+        (tmp_path / "new").mkdir()
+        settings.write_text(f"server.volumes = {[f'{tmp_path}/new={places[0]}', *volumes[1:]]}")
         server.daemon.process.send_signal(signal.SIGUSR1)
         tab.press_by_keyboard("Volumes")
         expect(tab.control("Volume 9")).to_be_visible()
