@@ -116,6 +116,14 @@ pub enum VolumeError {
         /// The reason.
         why: String,
     },
+    /// A bucket was sent a chunk, and did not say whether it has stored it.
+    #[error("the bucket {url} may or may not have stored the chunk: {why}")]
+    Unconfirmed {
+        /// The bucket.
+        url: String,
+        /// The reason.
+        why: String,
+    },
     /// The volume's index cannot answer.
     #[error("the index of volume {path} {reason}")]
     Index {
@@ -141,7 +149,7 @@ impl VolumeError {
             | Self::ReadOnly { .. }
             | Self::Unreachable { .. }
             | Self::Index { .. } => ErrorKind::Unavailable,
-            Self::Unsettled { .. } => ErrorKind::Indeterminate,
+            Self::Unsettled { .. } | Self::Unconfirmed { .. } => ErrorKind::Indeterminate,
             Self::Read { .. } => ErrorKind::Corrupt,
         }
     }

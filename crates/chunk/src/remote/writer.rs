@@ -7,7 +7,7 @@ use crate::{
     engine::{ChunkWriter, READ_BYTES},
 };
 use async_trait::async_trait;
-use bucket::{Body, Content, Sum};
+use bucket::{Body, Content, Kind, Sum};
 use bytes::Bytes;
 use disk::{File, Mode, offload};
 use futures::{StreamExt, stream};
@@ -94,6 +94,10 @@ impl Upload {
                     *used = (used.0 + 1, used.1 + bytes);
                     Ok(())
                 }
+                // A request that timed out or broke off may have reached the provider.
+                Err(error) if matches!(error.kind, Kind::Passing(_)) => {
+                    Err(unconfirmed(remote.judge(&about, error).await))
+                }
                 Err(error) => Err(remote.judge(&about, error).await),
             };
             if tell.send(outcome).is_err_and(|unheard| unheard.is_ok()) {
@@ -101,7 +105,16 @@ impl Upload {
                 let _ = remote.remove(name, None).await;
             }
         });
-        told.await.unwrap_or_else(|_| Err(remote.unreachable("the server is stopping")))
+        told.await
+            .unwrap_or_else(|_| Err(unconfirmed(remote.unreachable("the server is stopping"))))
+    }
+}
+
+/// The same failure, of an upload that may have made its chunk.
+fn unconfirmed(error: VolumeError) -> VolumeError {
+    match error {
+        VolumeError::Unreachable { url, why } => VolumeError::Unconfirmed { url, why },
+        other => other,
     }
 }
 
