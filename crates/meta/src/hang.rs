@@ -8,9 +8,10 @@ use tokio::sync::watch;
 /// Between two looks at the log.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// Looks in a row that find the same write under way, after which the disk hangs. While a leader
-/// waits for its disk it sends no heartbeats, and after 3.6 seconds the other nodes begin to elect
-/// another. So a shorter hang is waited for, and a longer one would cost the node its lead anyway.
+/// Looks in a row that find the same write under way, after which the disk hangs: they take 3 to 4
+/// seconds. While a leader waits for its disk it sends no heartbeats, and after about 3 seconds the other
+/// nodes begin to elect another. So a shorter hang is waited for, and a longer one would cost the node
+/// its lead anyway.
 const PATIENCE: u32 = 4;
 
 /// Members of a cluster of which one can be missing in an election.
