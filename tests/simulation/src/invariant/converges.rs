@@ -9,7 +9,7 @@
 use crate::machine::{HORIZON_SECONDS, Machine};
 use model::VolumeId;
 use state::{Failure, read};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use store::{MemoryStore, Store};
 
@@ -37,6 +37,14 @@ pub fn partitions(machines: &[Machine]) -> BTreeMap<String, Vec<(&str, Arc<Memor
         }
     }
     partitions
+}
+
+/// The volumes that the directory has removed. With short periods, faults can keep a sound one silent for so long.
+pub fn removed_volumes(machines: &[Machine]) -> BTreeSet<VolumeId> {
+    let replicas = partitions(machines).remove(DIRECTORY).unwrap_or_default();
+    let maps =
+        replicas.iter().filter_map(|(_, store)| read::cluster_map(&*store.snapshot()).ok()?);
+    maps.flat_map(|map| map.volumes).filter(|it| !it.exists()).map(|it| it.id).collect()
 }
 
 /// What the replicas differ in.

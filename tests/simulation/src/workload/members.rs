@@ -5,8 +5,9 @@ use super::{
     operator::{PAUSE, insist},
 };
 use crate::{invariant::Invariant, machine::Site, network::address};
-use client::{Error, MembersReport};
+use client::{Error, MembersReport, VolumeId};
 use futures::TryStreamExt;
+use std::collections::BTreeSet;
 use tokio::time::sleep;
 
 impl Worker {
@@ -80,9 +81,15 @@ impl Worker {
         Ok(())
     }
 
-    /// Ends a recovery as soon as the cluster allows it, and answers the number of adopted chunks.
-    pub async fn finish_recovery(&self) -> u64 {
+    /// Ends a recovery as soon as the cluster allows it, and answers the number of adopted chunks. Volumes that
+    /// were `removed` since the backup are set out first: the recovery would wait for them for ever.
+    pub async fn finish_recovery(&self, removed: &BTreeSet<VolumeId>) -> u64 {
         let cluster = self.client.cluster();
+        for volume in removed {
+            if insist(|| cluster.map()).await.volume(*volume).is_some_and(|it| it.exists()) {
+                insist(|| cluster.rebuild_volume(*volume, true)).await;
+            }
+        }
         loop {
             let report = insist(|| cluster.recovery()).await.unwrap_or_default();
             // Leaders that died in the middle of a pack have left some of its chunks.

@@ -3,7 +3,9 @@
 //! moved. No client works between backup and restore, so everything that they were told must still hold.
 
 use super::{Flag, Life, OPERATOR, SETTLE, START, step};
-use crate::{faults::Schedule, machine::Site, workload::Worker};
+use crate::{
+    faults::Schedule, invariant::converges::removed_volumes, machine::Site, workload::Worker,
+};
 use parking_lot::Mutex;
 use std::{sync::Arc, time::Duration};
 
@@ -142,6 +144,7 @@ impl Life<'_, '_> {
         self.drain()?;
         let time = Duration::from_millis(self.rng.below(4000));
         self.pass(time, None)?;
+        let removed = removed_volumes(&self.cluster.metas());
         self.names_of_metas().iter().for_each(|name| self.cluster.retire(name));
         self.pass(Duration::from_secs(1), None)?;
 
@@ -151,8 +154,9 @@ impl Life<'_, '_> {
         self.pass(Duration::from_secs(1), None)?;
         self.cluster.crash(&node, true);
         self.cluster.start(&node);
-        let adopted =
-            self.troubled("the recovery", |worker| async move { worker.finish_recovery().await })?;
+        let adopted = self.troubled("the recovery", |worker| async move {
+            worker.finish_recovery(&removed).await
+        })?;
         (0..adopted).for_each(|_| observer.count("chunks adopted"));
         Ok(())
     }
