@@ -4,7 +4,11 @@
 //! upload or a pack, or was removed from its disk. Invariants 3 and 4 see to it that none is removed
 //! too early.
 
-use crate::{invariant::converges::partitions, machine::Machine, observer::Observer};
+use crate::{
+    invariant::converges::{partitions, removed_volumes},
+    machine::Machine,
+    observer::Observer,
+};
 use model::{ChunkName, MAX_PARTS};
 use state::{Failure, read};
 use store::{Read, Store};
@@ -12,7 +16,9 @@ use store::{Read, Store};
 /// A chunk that was left behind, if there is one.
 pub fn check(machines: &[Machine], observer: &Observer) -> Option<String> {
     let views: Vec<_> = partitions(machines).values().map(|it| it[0].1.snapshot()).collect();
-    let lost = observer.lost_volumes();
+    // A removed volume keeps its files until an operator wipes it.
+    let mut lost = removed_volumes(machines);
+    lost.extend(observer.lost_volumes());
     let (volume, chunk) = observer.chunks_of_parts().into_iter().find(|(volume, chunk)| {
         !lost.contains(volume)
             && !views.iter().any(|view| matches!(is_in_use(&**view, chunk), Ok(true)))
