@@ -1,7 +1,9 @@
 //! The network: turmoil's, behind the seams of servers and clients.
 
 use crate::random::Rng;
+use axum::{middleware::map_response, response::Response};
 use futures::{FutureExt, future::BoxFuture};
+use http::{HeaderValue, header::DATE};
 use parking_lot::Mutex;
 use std::{
     io::{self, ErrorKind, IoSlice},
@@ -18,6 +20,7 @@ use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
     time::{Instant, Sleep, sleep},
 };
+use tonic::service::Routes;
 use transport::{BoxIo, Connect, Listener};
 use turmoil::net::{TcpListener, TcpStream};
 
@@ -40,6 +43,18 @@ const CLOSING_MILLIS: u16 = 1024;
 /// The address of a machine.
 pub fn address(machine: &str) -> String {
     format!("{machine}:{PORT}")
+}
+
+/// Routes whose answers have a fixed date. Hyper would add the real one, and HTTP/2 sends each new date in full:
+/// the lengths of answers, and so the moment at which a flaky connection breaks, would depend on the real time.
+pub fn with_fixed_date(routes: Routes) -> Routes {
+    let date = |mut response: Response| async move {
+        response
+            .headers_mut()
+            .insert(DATE, HeaderValue::from_static("Fri, 15 Jan 2027 08:00:00 GMT"));
+        response
+    };
+    routes.into_axum_router().layer(map_response(date)).into()
 }
 
 /// Accepts connections on a machine.

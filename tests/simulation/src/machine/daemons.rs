@@ -3,7 +3,7 @@
 use super::{BACKUP_FILE, META_DIR, Machine, Role, Site, policies};
 use crate::{
     buckets::webhook,
-    network::{PORT, S3_PORT, SimListener, address},
+    network::{PORT, S3_PORT, SimListener, address, with_fixed_date},
     random::Rng,
     small::stragglers,
     stores::SimStores,
@@ -87,7 +87,7 @@ impl Machine {
         };
         let packer = Packer::attach(&node, client, site.small.packer.clone());
         let routes = stragglers::intercept(Services::routes(node.clone()), site);
-        let app = App::new(node.gate(), routes, None, health, None);
+        let app = App::new(node.gate(), with_fixed_date(routes), None, health, None);
         let listener = SimListener::bind(PORT).await.map_err(failed)?;
         let serving = transport::serve(listener, app, pending(), Duration::ZERO);
         let work = async {
@@ -145,7 +145,7 @@ impl Machine {
             Arc::new(move || server.health())
         };
         let handler = Arc::new(server.http_handler(Site::keys().capabilities));
-        let app = App::new(Site::key(), routes, Some(handler), health, None);
+        let app = App::new(Site::key(), with_fixed_date(routes), Some(handler), health, None);
         let listener = SimListener::bind(PORT).await.map_err(failed)?;
         let connector = site.connector.clone();
         let directory = Directory::new(connector, Site::key(), site.metas.clone());
