@@ -19,6 +19,7 @@
 //! | `buckets`, `exchange` | S3's signatures, bucket names and webhook; HTTP to a gateway |
 //! | `order`, `heads` | the search for an order of operations; the heads after each log entry |
 //! | `small` | the stages of small contents and packs; PUTs that arrive late |
+//! | `replacement` | the steps of the replacement of a metadata node, as the stores show them |
 //! | `invariant` | the checkers, a file for each invariant |
 
 #[cfg(not(tokio_unstable))]
@@ -39,6 +40,7 @@ pub mod network;
 pub mod observer;
 pub mod order;
 pub mod random;
+pub mod replacement;
 pub mod run;
 pub mod small;
 pub mod stores;

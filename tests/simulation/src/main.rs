@@ -23,10 +23,11 @@ const USAGE: &str = "usage: tests/simulate COUNT [--from SEED] [--threads N]   r
        tests/simulate --seed SEED                        run one, and tell what happens
        --small with either: short runs about small contents and packs
        --years with either: three years with a dead disk each month
-       --members with either: metadata nodes come and go, and all are restored from a backup";
+       --members with either: metadata nodes come and go, and all are restored from a backup
+       --steps with either: a metadata node crashes at each step of a replacement";
 
 /// The flags of the scenarios other than the usual one.
-const SCENARIOS: [&str; 3] = ["--small", "--years", "--members"];
+const SCENARIOS: [&str; 4] = ["--small", "--years", "--members", "--steps"];
 
 /// The flag of a scenario.
 type Scenario = Option<&'static str>;
@@ -38,6 +39,7 @@ fn main() -> ExitCode {
         None => Options::default(),
         Some("--small") => Options::small(),
         Some("--members") => Options::members(),
+        Some("--steps") => Options::steps(),
         Some(_) => Options::years(),
     };
     match Request::parse(&arguments) {

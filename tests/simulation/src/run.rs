@@ -32,6 +32,8 @@ pub struct Options {
     pub months: u32,
     /// Whether metadata nodes come and go while clients work, and all are lost and restored in the end.
     pub members: bool,
+    /// Whether a metadata node is replaced seven times, with a crash at one step of the change each time.
+    pub steps: bool,
     /// Clients at work.
     pub clients: u32,
     /// What each of them does.
@@ -75,6 +77,7 @@ impl Default for Options {
             dense: false,
             months: 0,
             members: false,
+            steps: false,
             clients: 3,
             operations: 25,
             owners: 2,
@@ -101,9 +104,14 @@ impl Options {
         Self { months: 0, members: true, size, operations: 14, ..Self::years() }
     }
 
+    /// The scenario of [steps](Self::steps). It has no other faults.
+    pub fn steps() -> Self {
+        Self { months: 0, steps: true, menu: Menu::NONE, ..Self::years() }
+    }
+
     /// Whether the workers make their passes within seconds.
     pub fn ages(&self) -> bool {
-        self.months > 0 || self.members
+        self.months > 0 || self.members || self.steps
     }
 
     /// Three years.

@@ -1,6 +1,7 @@
 //! The life of a cluster: it comes up, clients work while things go wrong, and all is well again.
 
 mod members;
+mod steps;
 mod years;
 
 use super::{Moment, Options, raise_after};
@@ -92,6 +93,9 @@ pub(super) fn live(
     life.start(raise_after(seed, options).is_none())?;
     if options.members {
         return life.change_and_restore();
+    }
+    if options.steps {
+        return life.crash_at_each_step(seed);
     }
     if options.months > 0 {
         return life.age();

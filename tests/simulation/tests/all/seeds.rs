@@ -2,7 +2,10 @@
 //! `tests/simulate`.
 
 use parking_lot::Mutex;
-use simulation::run::{Options, run};
+use simulation::{
+    replacement::{Step, Victim},
+    run::{Options, run},
+};
 use std::collections::BTreeSet;
 
 /// Seeds of every run of the tests.
@@ -72,4 +75,17 @@ fn members_change_and_a_backup_is_restored_under_faults() {
     let verdict = run(0, &Options::members());
     assert!(verdict.violations.is_empty(), "{:#?}", verdict.violations);
     assert!(verdict.totals["chunks adopted"] > 0);
+}
+
+#[test]
+fn a_replacement_survives_the_crash_of_any_node_at_each_step() {
+    for (seed, victim) in (0..).zip(Victim::ALL) {
+        let verdict = run(seed, &Options::steps());
+        assert_eq!(verdict.violations, [], "tests/simulate --seed {seed} --steps");
+        assert!(verdict.operations["definite"] > 50, "seed {seed}: {:?}", verdict.operations);
+        for step in Step::ALL {
+            let crash = format!("crash of {victim:?} at {step:?}");
+            assert_eq!(verdict.totals.get(&crash), Some(&1), "{crash}");
+        }
+    }
 }

@@ -31,7 +31,7 @@ impl Life<'_, '_> {
         self.finish()
     }
 
-    fn names_of_metas(&self) -> Vec<String> {
+    pub(super) fn names_of_metas(&self) -> Vec<String> {
         self.cluster.metas().iter().map(|it| it.name().to_owned()).collect()
     }
 
@@ -113,7 +113,7 @@ impl Life<'_, '_> {
         Ok(std::mem::take(&mut *result.lock()))
     }
 
-    fn begin<F>(&mut self, work: impl FnOnce(Worker, Site) -> F) -> Result<Flag, String>
+    pub(super) fn begin<F>(&mut self, work: impl FnOnce(Worker, Site) -> F) -> Result<Flag, String>
     where
         F: Future<Output = Result<(), client::Error>> + 'static,
     {
@@ -123,7 +123,11 @@ impl Life<'_, '_> {
         Ok(done)
     }
 
-    fn pass(&mut self, time: Duration, mut faults: Option<Schedule>) -> Result<(), String> {
+    pub(super) fn pass(
+        &mut self,
+        time: Duration,
+        mut faults: Option<Schedule>,
+    ) -> Result<(), String> {
         let end = self.cluster.elapsed() + time;
         while self.cluster.elapsed() < end {
             faults.iter_mut().for_each(|it| it.step(self.cluster));
