@@ -3,7 +3,9 @@
 //! moved. No client works between backup and restore, so everything that they were told must still hold.
 
 use super::{Flag, Life, OPERATOR, SETTLE, START, step};
-use crate::{faults::Schedule, machine::Site, workload::Worker};
+use crate::{
+    faults::Schedule, invariant::converges::removed_volumes, machine::Site, workload::Worker,
+};
 use parking_lot::Mutex;
 use std::{sync::Arc, time::Duration};
 
@@ -29,7 +31,7 @@ impl Life<'_, '_> {
         self.finish()
     }
 
-    fn names_of_metas(&self) -> Vec<String> {
+    pub(super) fn names_of_metas(&self) -> Vec<String> {
         self.cluster.metas().iter().map(|it| it.name().to_owned()).collect()
     }
 
@@ -111,7 +113,7 @@ impl Life<'_, '_> {
         Ok(std::mem::take(&mut *result.lock()))
     }
 
-    fn begin<F>(&mut self, work: impl FnOnce(Worker, Site) -> F) -> Result<Flag, String>
+    pub(super) fn begin<F>(&mut self, work: impl FnOnce(Worker, Site) -> F) -> Result<Flag, String>
     where
         F: Future<Output = Result<(), client::Error>> + 'static,
     {
@@ -121,7 +123,11 @@ impl Life<'_, '_> {
         Ok(done)
     }
 
-    fn pass(&mut self, time: Duration, mut faults: Option<Schedule>) -> Result<(), String> {
+    pub(super) fn pass(
+        &mut self,
+        time: Duration,
+        mut faults: Option<Schedule>,
+    ) -> Result<(), String> {
         let end = self.cluster.elapsed() + time;
         while self.cluster.elapsed() < end {
             faults.iter_mut().for_each(|it| it.step(self.cluster));
@@ -142,6 +148,7 @@ impl Life<'_, '_> {
         self.drain()?;
         let time = Duration::from_millis(self.rng.below(4000));
         self.pass(time, None)?;
+        let removed = removed_volumes(&self.cluster.metas());
         self.names_of_metas().iter().for_each(|name| self.cluster.retire(name));
         self.pass(Duration::from_secs(1), None)?;
 
@@ -151,8 +158,9 @@ impl Life<'_, '_> {
         self.pass(Duration::from_secs(1), None)?;
         self.cluster.crash(&node, true);
         self.cluster.start(&node);
-        let adopted =
-            self.troubled("the recovery", |worker| async move { worker.finish_recovery().await })?;
+        let adopted = self.troubled("the recovery", |worker| async move {
+            worker.finish_recovery(&removed).await
+        })?;
         (0..adopted).for_each(|_| observer.count("chunks adopted"));
         Ok(())
     }
