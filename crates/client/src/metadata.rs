@@ -13,10 +13,12 @@ mod turns;
 pub(crate) use refusal::{Refusal, explain_older};
 
 use crate::{Error, random::Random, session::Session};
+use futures::{FutureExt, TryFutureExt, future::BoxFuture};
 use map::CachedMap;
 use model::{ClusterMap, ErrorKind, PartitionId, Slot, TraceId};
 use parking_lot::Mutex;
 use std::{
+    any::Any,
     collections::{BTreeMap, BTreeSet},
     future::Future,
     pin::pin,
@@ -32,6 +34,12 @@ use turns::{LONGEST_PAUSE, SILENCE, Unanswered};
 
 /// A connection to one metadata node.
 pub(crate) type Channel = InterceptedService<transport::Channel, Authenticated>;
+
+/// The answer of any call.
+type Answer = Box<dyn Any + Send>;
+
+/// Sends a call to one node.
+type Sender<'a> = &'a (dyn Fn(Channel) -> BoxFuture<'a, Result<Response<Answer>, Status>> + Sync);
 
 /// Listing pages have up to 8 MiB of entries; chunk tables can be as large.
 pub(crate) const MAX_MESSAGE_BYTES: usize = 16 << 20;
@@ -230,23 +238,34 @@ impl Metadata {
         send: F,
     ) -> Result<T, Error>
     where
-        F: Fn(Channel) -> Fut,
-        Fut: Future<Output = Result<Response<T>, Status>>,
+        T: Send + 'static,
+        F: Fn(Channel) -> Fut + Sync,
+        Fut: Future<Output = Result<Response<T>, Status>> + Send,
     {
-        let answer = self.call_until_answered(route, effect, send).await;
-        answer.map_err(|error| error.traced(self.trace.as_ref()))
+        let erase = |response: Response<T>| response.map(|answer| Box::new(answer) as Answer);
+        let answer =
+            self.call_erased(route, effect, &|channel| send(channel).map_ok(erase).boxed()).await?;
+        Ok(*answer.downcast().expect("the answer is that of `send`"))
     }
 
-    async fn call_until_answered<T, F, Fut>(
+    /// Compiled once. A copy of the retries for each call and each crate took 5 MB of the binary.
+    #[inline(never)]
+    fn call_erased<'a>(
+        self: &'a Arc<Self>,
+        route: Route,
+        effect: Effect,
+        send: Sender<'a>,
+    ) -> BoxFuture<'a, Result<Answer, Error>> {
+        let answer = self.call_until_answered(route, effect, send);
+        answer.map_err(|error| error.traced(self.trace.as_ref())).boxed()
+    }
+
+    async fn call_until_answered(
         self: &Arc<Self>,
         route: Route,
         effect: Effect,
-        send: F,
-    ) -> Result<T, Error>
-    where
-        F: Fn(Channel) -> Fut,
-        Fut: Future<Output = Result<Response<T>, Status>>,
-    {
+        send: Sender<'_>,
+    ) -> Result<Answer, Error> {
         let end = self.end_of_call();
         if end <= Instant::now() {
             // A fast server must not make what is too late succeed.

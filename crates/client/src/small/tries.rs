@@ -29,10 +29,10 @@ impl Tries {
         &self,
         metadata: &Arc<Metadata>,
         route: Route,
-        send: impl Fn(MetadataClient<Channel>) -> Fut,
+        send: impl Fn(MetadataClient<Channel>) -> Fut + Sync,
     ) -> Result<v1::SmallResponse, Error>
     where
-        Fut: Future<Output = Result<Response<v1::SmallResponse>, Status>>,
+        Fut: Future<Output = Result<Response<v1::SmallResponse>, Status>> + Send,
     {
         let send = &send;
         let counted = move |channel| async move {

@@ -107,7 +107,7 @@ impl<'a> SmallWrite<'a> {
         &self,
         metadata: &Arc<Metadata>,
         bytes: &Bytes,
-        object: impl Fn() -> v1::StoreObjectRequest,
+        object: impl Fn() -> v1::StoreObjectRequest + Sync,
     ) -> Result<v1::SmallResponse, Error> {
         let (route, first_sent, object) = (self.commit.place.route(), self.first_sent, &object);
         let under = move |id: Vec<u8>| {
