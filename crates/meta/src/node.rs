@@ -207,6 +207,10 @@ impl Node {
             return Err("its disk hangs: a write to the log does not end".to_owned());
         }
         self.0.registry.logged().map_err(|e| e.message)?;
+        // A leader stays one until it hears of another.
+        if self.directory().metrics().state.is_leader() && !self.is_in_majority() {
+            return Err("most metadata nodes do not answer it".to_owned());
+        }
         let leaderless = |p: &&Partition| p.metrics().current_leader.is_none();
         match self.0.partitions.values().filter(leaderless).count() {
             0 => Ok(()),

@@ -1,6 +1,8 @@
 //! Leaders that step back, and commands on their way meanwhile.
 
-use super::harness::{Cluster, PATIENCE, clock, close_all, count, create, data, leader, wait_for};
+use super::harness::{
+    Cluster, PATIENCE, Served, clock, close_all, count, create, data, leader, wait_for,
+};
 use crate::{Services, partition::Refusal};
 use model::Properties;
 use state::{Command, read};
@@ -167,4 +169,17 @@ async fn a_deletion_in_steps_that_is_repeated_spares_a_container_made_meanwhile(
     assert!(!services.create_container(make(4)).await.unwrap().created, "it is still there");
     drop(services);
     close_all(nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_that_has_lost_its_majority_is_not_ready() {
+    let cluster = Cluster::new(3);
+    let nodes = cluster.start().await;
+    let leads = |node: &Served| node.directory().metrics().state.is_leader();
+    wait_for("a leader is ready", || nodes.iter().any(|it| leads(it) && it.ready().is_ok())).await;
+    let first = nodes.iter().find(|it| leads(it)).unwrap_or(&nodes[0]).id();
+    let (left, others): (Vec<_>, Vec<_>) = nodes.into_iter().partition(|it| it.id() == first);
+    close_all(others).await;
+    wait_for("it misses the others", || left[0].ready().is_err()).await;
+    close_all(left).await;
 }
