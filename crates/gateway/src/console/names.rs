@@ -118,7 +118,7 @@ mod tests {
                 for own in ["<bdi>", "</bdi>", "<code>", "</code>", r#"<span class="odd">"#, "</span>"] {
                     html = html.replace(own, "");
                 }
-                prop_assert!(!html.contains(['<', '>', '"', '\'', '\u{202e}', '\n']));
+                prop_assert!(!html.contains(['<', '>', '"', '\'', '\u{202e}', '\n']), "{}", html);
             }
         }
     }
