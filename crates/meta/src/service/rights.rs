@@ -1,7 +1,7 @@
 //! Whether a caller may ask what it asks. What each method needs is in [`proto`]'s table, and was
 //! checked as far as the role goes before the call came here; what is left is the account.
 
-use model::{AccountName, Error, Right};
+use model::{AccountName, Error, Right, SYSTEM_ACCOUNT};
 use proto::v1;
 use tonic::Request;
 use transport::{Admitted, Caller, denied};
@@ -161,6 +161,10 @@ pub(super) fn admit<T: OfAccount>(request: Request<T>) -> Result<T, Error> {
     if message.more().is_some_and(|right| !admitted.reaches(right)) {
         return Err(denied());
     }
+    // The backups there have the users' key hashes and the sealed keys.
+    if message.account() == Some(SYSTEM_ACCOUNT) && !admitted.reaches(Right::Cluster) {
+        return Err(denied());
+    }
     let of_all = admitted.reaches(Right::Accounts);
     let confined = admitted.confined(|account| message.confine(account));
     if admitted.right.is_of_account() && !of_all && !confined {
@@ -225,6 +229,18 @@ mod tests {
                 account.map(|it| v1::UploadRef { account: it.into(), ..Default::default() });
             assert_eq!(passes(v1::StorePartRequest { upload, ..Default::default() }), expected);
         }
+    }
+
+    #[test]
+    fn only_operators_and_daemons_reach_the_system_account() {
+        let list =
+            || v1::ListObjectsRequest { account: SYSTEM_ACCOUNT.into(), ..Default::default() };
+        let callers =
+            [user("root", Role::Reseller), user("root", Role::Operator), Some(Caller::Daemon)];
+        assert_eq!(
+            callers.map(|it| admit(request(it, Right::Read, list())).is_ok()),
+            [false, true, true]
+        );
     }
 
     #[test]
