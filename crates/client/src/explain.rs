@@ -48,7 +48,11 @@ impl Client {
             None => place.await?,
         };
         let repair = self.repair_object(account, container, object);
-        let queued = repair.ask(Some(placed.located.object.entry.version), None).await?.queued;
+        let queued = match repair.ask(Some(placed.located.object.entry.version), None).await {
+            // Only writers see the repair queue.
+            Err(Error::Denied(_)) => Vec::new(),
+            answer => answer?.queued,
+        };
         let map = self.cluster().map().await?;
         let is_queued = |LocatedChunk { name, .. }: &LocatedChunk| {
             let mut of_row =
