@@ -163,3 +163,32 @@ def test_a_container_with_an_open_upload_is_not_empty(server, container):
 def test_a_shortcut_replaces_no_policy(server, container):
     admin = Visitor(server, "a:admin", container)
     assert [admin.post("settings?do=public").status_code for _ in range(2)] == [303, 409]
+
+
+def test_a_reader_sees_chunks_and_a_reseller_no_backups(server, container):
+    server.cairn("object", "put", "-a", "a", container, "large", "-", input=bytes(100_000))
+    assert "survives the loss of any 2 volumes" in Visitor(server, "a:reader", container).get("object?name=large").text
+    server.cairn("user", "create", "seller", "--role", "reseller", "--key", "a key")
+    reseller = Visitor(server, "seller", container)
+    assert reseller.get("folder").status_code == 200
+    assert reseller.get("folder", params={"account": ".cairn", "container": "backups"}).status_code == 403
+
+
+def test_a_container_that_a_lock_keeps_shows_no_deleted_object_again(server):
+    server.cairn("container", "create", "-a", "a", "deeds", "--lock", "--retention-mode", "governance",
+                 "--retention-days", "1")
+    server.cairn("object", "put", "-a", "a", "deeds", "o", "-", input=b"kept")
+    writer = Visitor(server, "a:writer", "deeds")
+    assert writer.post("delete?chosen=oo&sure").status_code == 303
+    assert "Still there: 1 object" in writer.post("delete?whole&sure&typed=deeds").text
+    assert writer.get("download?name=o").status_code == 404
+
+
+def test_a_container_goes_with_its_versions_and_markers(server):
+    server.cairn("container", "create", "-a", "a", "drafts", "--versioning", "unlimited")
+    writer = Visitor(server, "a:writer", "drafts")
+    for name in "aab":
+        assert writer.upload("whole", b"x", name=name, size=1, taken="replace") == {}
+    assert writer.post("delete?chosen=oa&sure").status_code == 303
+    assert writer.post("delete?whole&sure&typed=drafts").status_code == 303
+    assert writer.get("folder").status_code == 404

@@ -8,9 +8,9 @@ use crate::{
         watch::{Look, Watch},
     },
     http::{body::Payload, query::Query},
-    objects::{authority::Authority, gateway::Gateway},
+    objects::{archive::Archive, authority::Authority, gateway::Gateway},
 };
-use client::{AccountName, Client, Cluster, Container, ErrorKind, User, UserName};
+use client::{AccountName, Client, Cluster, Container, DocumentKind, ErrorKind, User, UserName};
 use http::{HeaderMap, Uri};
 use model::Right;
 use quick_cache::sync::Cache;
@@ -153,6 +153,15 @@ impl Call {
     pub fn folder(&self) -> Result<Folder> {
         let (account, container) = (self.account()?, self.parsed("container")?);
         Ok(Folder { account, container, prefix: String::new() }.around(self.text("prefix")))
+    }
+
+    /// The store for changes in a container that [`Self::container`] gave. Only gateways may write to a
+    /// container with an encryption setting, and its archive may be such a one.
+    pub fn writer(&self, container: &Container) -> Result<Authority> {
+        self.need(Right::Write)?;
+        let may_encrypt = container.documents.contains_key(&DocumentKind::Encryption)
+            || Archive::of(container).is_some();
+        Ok(if may_encrypt { self.authority.as_gateway() } else { self.authority.clone() })
     }
 
     /// The container of a folder as it is now. That proves the user's right to read its account.

@@ -80,6 +80,9 @@ impl From<client::Error> for Failure {
 
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
+        if error.is_dangling() {
+            return Self::new(ErrorKind::NotFound, &error);
+        }
         let Error::Store(store) = &error else { return Self::new(error.kind(), &error) };
         match (error::behind(store), &**store) {
             (Some(behind), _) => behind.clone().into(),

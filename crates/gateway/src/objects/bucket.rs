@@ -1,7 +1,7 @@
 //! A container as a bucket: the claim of its global name, and changes of its documents.
 
 use crate::objects::{archive::Archive, authority::Authority, error::Error};
-use client::{AccountName, Container, ContainerName, DocumentKind};
+use client::{AccountName, Container, ContainerName, DocumentKind, SYSTEM_ACCOUNT};
 use s3::{
     Code,
     settings::{Document, Settings},
@@ -25,6 +25,10 @@ impl Authority {
     /// Claims a container's name if it is free; tells whether the name leads to this container.
     pub async fn secure_name(&self, container: &Container) -> Result<bool, Error> {
         let Container { account, name, .. } = container;
+        // By a claim, resellers would reach the backups through S3.
+        if account.as_str() == SYSTEM_ACCOUNT {
+            return Ok(false);
+        }
         Ok(self.gateway.claimed(name).await?.is_some_and(|it| it.account == *account)
             || self.claim(account, name).await?)
     }

@@ -101,6 +101,11 @@ impl Error {
         }
     }
 
+    /// Whether a link leads to nothing.
+    pub fn is_dangling(&self) -> bool {
+        matches!(self, Self::Target(_, error) if error.is_absent())
+    }
+
     /// Whether there is nothing.
     pub fn is_absent(&self) -> bool {
         self.kind() == ErrorKind::NotFound

@@ -28,6 +28,9 @@ const ROUND: Duration = Duration::from_secs(10);
 /// Names in one call.
 const BATCH: u32 = 1000;
 
+/// The same where each takes several calls.
+const ARCHIVE_BATCH: u32 = 50;
+
 #[derive(Template)]
 #[template(path = "delete.html")]
 struct Deletion {
@@ -63,7 +66,8 @@ enum Stage {
 struct Sweep<'a> {
     call: &'a Call,
     container: Container,
-    /// Whether the container goes too, with all its versions.
+    /// Whether the container goes too. It is then swept twice: for its versions, and for its delete markers.
+    /// Those stay if a version does, which would otherwise be seen again.
     is_whole: bool,
     chosen: VecDeque<Chosen>,
     /// The last entry that was done in the first of the chosen.
@@ -79,8 +83,10 @@ pub async fn delete(call: &Call) -> Outcome {
     let (folder, is_whole) = (call.folder()?, call.query.has("whole"));
     let container = call.container(&folder).await?;
     let mut sweep = Sweep {
-        chosen: if is_whole { vec![Chosen::Folder(String::new())] } else { Chosen::all(call)? }
-            .into(),
+        chosen: match is_whole && !call.query.has("chosen") {
+            true => vec![Chosen::Folder(String::new()); 2].into(),
+            false => Chosen::all(call)?.into(),
+        },
         after: (call.text("after").to_owned(), call.optional("version")?.map(Version)),
         gone: call.optional("gone")?.unwrap_or(0),
         kept: call.optional("kept")?.unwrap_or(0),
@@ -149,8 +155,15 @@ impl Sweep<'_> {
 
     /// Deletes a page of the first folder, or else the objects before it.
     async fn step(&mut self) -> Result<()> {
+        let is_second = self.is_whole && self.chosen.len() == 1;
+        if is_second && self.kept > 0 {
+            self.chosen.clear();
+        }
+        let most = if Archive::of(&self.container).is_some() { ARCHIVE_BATCH } else { BATCH };
         let mut batch: Vec<(ObjectName, Which)> = Vec::new();
-        while let Some(Chosen::Object(name)) = self.chosen.front() {
+        while let Some(Chosen::Object(name)) =
+            self.chosen.front().filter(|_| batch.len() < most as usize)
+        {
             batch.push((name.parse()?, Which::Current));
             self.chosen.pop_front();
         }
@@ -161,9 +174,10 @@ impl Sweep<'_> {
                 .prefix(prefix)
                 .versions(self.is_whole)
                 .resume(self.after.clone())
-                .limit(BATCH)
+                .limit(most)
                 .await?;
             let entries = page.items.into_iter().filter_map(ListedName::entry);
+            let entries = entries.filter(|it| !self.is_whole || it.marker == is_second);
             batch.extend(entries.map(|it| (it.name, self.is_whole.then_some(it.version).into())));
             if page.next.is_none() {
                 self.chosen.pop_front();
@@ -173,7 +187,9 @@ impl Sweep<'_> {
         if batch.is_empty() {
             return Ok(());
         }
-        for outcome in delete_many(&self.call.authority, &self.container, batch).await? {
+        for outcome in
+            delete_many(&self.call.writer(&self.container)?, &self.container, batch).await?
+        {
             match outcome {
                 Ok(_) => self.gone = self.gone.saturating_add(1),
                 Err(error) if error.is_absent() => {}

@@ -10,7 +10,7 @@ use crate::{
         reply::{self, Outcome, Section},
         words::{count, human, moment},
     },
-    objects::{authority::Authority, bucket::check_no_archive},
+    objects::{authority::Authority, bucket::check_no_archive, quota},
 };
 use askama::Template;
 use client::{Container, DocumentKind, ErrorKind, Versioning};
@@ -88,6 +88,14 @@ pub async fn show(call: &Call) -> Outcome {
         )
         .say("versions", &words(container.versioning))
         .say("quota", &container.quota.map_or("none".to_owned(), human))
+        .name(
+            "most bytes (Swift)",
+            container.properties.get(quota::BYTES).map_or("", String::as_str),
+        )
+        .name(
+            "most objects (Swift)",
+            container.properties.get(quota::COUNT).map_or("", String::as_str),
+        )
         .name("storage policy", policy.unwrap_or(&map.default_policy).as_str())
         .say("locks", if container.lock.is_some() { "objects can be locked" } else { "" })
         .say("public through S3", if settings.is_public() { "yes" } else { "no" });

@@ -74,8 +74,8 @@ impl Tar {
             let mut entries = list.prefix(prefix).entries();
             while let Some(entry) = entries.try_next().await? {
                 match self.append(&entry.name).await {
-                    // It was deleted since it was listed.
-                    Err(error) if error.is_absent() => {}
+                    // It was deleted since it was listed, or never had a content.
+                    Err(error) if error.is_absent() || error.is_dangling() => {}
                     appended => appended?,
                 }
             }

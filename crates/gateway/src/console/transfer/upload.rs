@@ -9,19 +9,18 @@ use crate::{
     },
     http::media_type,
     objects::{
-        authority::Authority,
         encryption::DataKey,
         error::Error,
         inflow, parts,
         place::Place,
-        properties,
+        properties, quota,
         request::Request,
         write::{self, Upload},
     },
 };
 use client::{
-    Condition, Container, Description, DocumentKind, ErrorKind, KeyHolder, ListedName, MAX_PARTS,
-    ObjectName, PartsPage, Protection, Source, UploadsQuery, Which,
+    Condition, Container, Description, ErrorKind, KeyHolder, ListedName, MAX_PARTS, ObjectName,
+    PartsPage, Protection, Source, UploadsQuery, Which,
 };
 use http::StatusCode;
 use model::Right;
@@ -51,7 +50,13 @@ pub async fn begin(call: &Call) -> Outcome {
     let Some(name) = free_name(call, &folder).await? else {
         return answer(&json!({ "exists": true }));
     };
+    if let Some(refusal) =
+        container.frozen.refusal(&container.name, call.gateway.seams.now_micros())
+    {
+        return Err(refusal.into());
+    }
     if size <= PART_BYTES {
+        Box::pin(quota::check(&call.authority, &container.account, &container, Some(size))).await?;
         return answer(&json!({ "name": name }));
     }
     let file = format!("{size}-{}-{}", call.parsed::<i64>("modified")?, call.user.name);
@@ -83,15 +88,6 @@ pub async fn destination(call: &Call, folder: &Folder) -> Result<Container> {
             call.container(folder).await
         }
         found => found,
-    }
-}
-
-/// The store takes contents for a container with an encryption setting only from gateways. The container
-/// comes from [`destination`], which has checked role and account.
-fn writer(call: &Call, container: &Container) -> Authority {
-    match container.documents.contains_key(&DocumentKind::Encryption) {
-        true => call.authority.as_gateway(),
-        false => call.authority.clone(),
     }
 }
 
@@ -173,7 +169,7 @@ pub async fn store(
         object: name,
         which: Which::Current,
     };
-    Box::pin(write::store(&writer(call, container), container, place, upload))
+    Box::pin(write::store(&call.writer(container)?, container, place, upload))
         .await
         .map_err(|it| refusal(it, replaces))?;
     Ok(())
@@ -244,7 +240,7 @@ pub async fn part(call: &mut Call) -> Outcome {
     let (content, verify) =
         ((source, Some(part_bytes(size).min(size - start))), inflow::expecting(None));
     Box::pin(parts::put(
-        &writer(call, &container),
+        &call.writer(&container)?,
         &container,
         (&upload, number),
         key.as_ref(),
@@ -268,7 +264,7 @@ pub async fn complete(call: &Call) -> Outcome {
     let conditions = Vec::from_iter((!replaces).then_some(Condition::Absent));
     let request = Request { conditions, ..Request::default() };
     let completed = Box::pin(parts::complete(
-        &writer(call, &container),
+        &call.writer(&container)?,
         &container,
         &upload,
         &completion,
