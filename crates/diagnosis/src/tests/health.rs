@@ -137,3 +137,16 @@ fn full_volumes_can_neither_take_a_drain_nor_repair_a_host() {
     assert!(matches!(survey.health().room, Room::Bytes { .. }));
     assert!(matches!(survey.drain_plan(&[VolumeId(1)]).obstacle, Some(Obstacle::Bytes { .. })));
 }
+
+#[test]
+fn a_rebuild_warns_of_a_living_volume_and_of_missing_ones() {
+    let warnings = |down| {
+        let map = with_down(down);
+        let plan = survey(&map, &map).rebuild_plan(&map.volumes[0]);
+        assert!(plan.load.is_some_and(|load| load.chunks > 0));
+        advice(Topic::Rebuild(&plan)).notes.into_iter().map(|note| note.text).collect::<Vec<_>>()
+    };
+    assert!(warnings(0b11).is_empty());
+    assert!(warnings(0)[0].starts_with("volume 1 answers"));
+    assert_eq!(warnings(0b111), ["EC42 needs 6 volumes, and 5 would be left: its repairs wait"]);
+}
