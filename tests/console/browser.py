@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 import shutil
 import socket
 import socketserver
@@ -129,13 +130,13 @@ class Tab:
 
 
 class Proxy(socketserver.ThreadingTCPServer):
-    """Passes connections on, counts the bytes that browsers send, and breaks the connection that passes `cut_at`."""
+    """Serves a console below a path, counts the bytes that browsers send, and breaks a connection at `cut_at`."""
 
     daemon_threads = True
 
     def __init__(self, url: str) -> None:
         super().__init__(("127.0.0.1", 0), socketserver.BaseRequestHandler)
-        self.port, self.url = urlsplit(url).port or 0, f"http://127.0.0.1:{self.server_address[1]}"
+        self.port, self.url = urlsplit(url).port or 0, f"http://127.0.0.1:{self.server_address[1]}/below"
         self.sent, self.cut_at, self.cuts = 0, 0, 0
         # After the cut, the parts of uploads break until this is false again.
         self.stays_broken = False
@@ -149,14 +150,14 @@ class Proxy(socketserver.ThreadingTCPServer):
         with socket.create_connection(("127.0.0.1", self.port)) as server, contextlib.suppress(OSError):
             threading.Thread(target=self.pass_back, args=(server, browser), daemon=True).start()
             while (data := browser.recv(1 << 20)) and not self.breaks(data):
-                server.sendall(data)
+                server.sendall(re.sub(rb"^(GET|POST) /below/", rb"\1 /", data))
             server.shutdown(socket.SHUT_RDWR)
 
     def breaks(self, data: bytes) -> bool:
         before, self.sent = self.sent, self.sent + len(data)
         is_cut = before < self.cut_at <= self.sent
         self.cuts += is_cut
-        return is_cut or (self.stays_broken and self.cuts > 0 and data.startswith(b"POST /upload-part"))
+        return is_cut or (self.stays_broken and self.cuts > 0 and data.startswith(b"POST /below/upload-part"))
 
     @staticmethod
     def pass_back(server: socket.socket, browser: socket.socket) -> None:

@@ -11,7 +11,7 @@ import time
 import urllib.request
 
 from browser import OTHER_MACHINE
-from conftest import BINARY
+from conftest import BINARY, Console
 from playwright.sync_api import expect
 from processes import ANY_PORT, ENVIRONMENT, PATIENCE, eventually
 
@@ -167,3 +167,18 @@ def test_a_reader_finds_no_button_that_writes(new_tab, server):
     tab.open("health")
     tab.says("has the role reader")
     tab.forgive("403")
+
+
+def test_over_tls_the_cookie_is_secure(browser, tmp_path):
+    cert, key = str(tmp_path / "cert.pem"), str(tmp_path / "key.pem")
+    request = "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=127.0.0.1"
+    subprocess.run([*request.split(), "-out", cert, "-keyout", key], check=True, capture_output=True)
+    with (
+        Console(tmp_path / "data", "--tls-cert", cert, "--tls-key", key) as server,
+        browser.new_context(ignore_https_errors=True) as context,
+    ):
+        page = context.new_page()
+        page.goto(server.link())
+        page.get_by_role("button", name="Enter").click()
+        expect(page.locator("main")).to_contain_text("https://127.0.0.1")
+        assert [cookie["secure"] for cookie in context.cookies()] == [True]

@@ -117,6 +117,7 @@ def test_a_broken_connection_costs_one_part(new_tab, server, tmp_path):
             assert proxy.cuts == 1 and len(content) < proxy.sent < len(content) + PART
             tab.forgive("net::ERR_")
             tab.press("film.mkv")
+            assert tab.page.url.startswith(proxy.url)
             assert tab.download("Download").read_bytes() == content
         server.cli("object", "delete", container, "film.mkv")
 
