@@ -91,7 +91,7 @@ impl Visit {
     }
 }
 
-/// A request of a user who is logged in.
+/// A request with a valid session.
 pub struct Call {
     /// The request.
     pub visit: Visit,

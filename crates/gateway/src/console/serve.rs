@@ -16,7 +16,7 @@ use crate::{
     objects::{authority::Authority, gateway::Gateway},
 };
 use client::{ErrorKind, Role, User};
-use http::{Method, Request, Response, Uri, header};
+use http::{Method, Request, Response, StatusCode, Uri, header};
 use serde_json::json;
 use std::sync::Arc;
 use transport::Body;
@@ -35,7 +35,10 @@ pub async fn answer(
     request: Request<RequestBody>,
 ) -> Response<Body> {
     let (head, body) = request.into_parts();
-    let settings = gateway.config.console.clone().expect("only a configured console is served");
+    let Some(settings) = gateway.config.console.clone() else {
+        let error = "This gateway has no console: its settings lack `console`.";
+        return reply::json(StatusCode::NOT_FOUND, &json!({ "error": error }));
+    };
     let (base, query) = (front.base.clone(), Query::default());
     let visit =
         Visit { gateway: gateway.clone(), settings, memory, base, headers: head.headers, query };
