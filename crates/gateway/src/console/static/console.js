@@ -185,7 +185,7 @@ class Uploads {
       const { status, response } = await request("POST", `upload-${step}?${query}`, { body, type: "json", onProgress });
       if (status === 200 && response) return response;
       if (tries === TRIES || ![0, 502, 503, 504].includes(status)) {
-        const broken = "The connection broke, or the file has changed since it was chosen.";
+        const broken = "No answer came: the connection broke, or the file has changed. Look whether it was stored.";
         throw new Error(response?.error ?? (status ? `A proxy answered with status ${status}.` : broken));
       }
       await pause(250 * 2 ** tries);
