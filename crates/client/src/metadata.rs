@@ -248,7 +248,7 @@ impl Metadata {
         Ok(*answer.downcast().expect("the answer is that of `send`"))
     }
 
-    /// Compiled once. A copy of the retries for each call and each crate took 5 MB of the binary.
+    /// Compiled once. A copy of the retries for each call and each crate took over 8 MB of the binary.
     #[inline(never)]
     fn call_erased<'a>(
         self: &'a Arc<Self>,
