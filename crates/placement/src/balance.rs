@@ -18,6 +18,8 @@ struct Share {
     due: f64,
     /// The part of its bytes that it has too many at first; 0 if that is within the slack.
     gives: f64,
+    /// The probability that the volume offers a chunk.
+    offers: f64,
 }
 
 impl Balance {
@@ -39,9 +41,18 @@ impl Balance {
             let (bytes, capacity) = sums[&it.class()];
             let (has, due) = (has(it), bytes / capacity.max(1.0) * it.capacity as f64);
             let gives = if has > due * SLACK { (has - due) / has } else { 0.0 };
-            (it.id, Share { has, due, gives })
+            // More chunks are offered than have to go, because some find no place.
+            (it.id, Share { has, due, gives, offers: 2.0 * gives })
         };
         Self(volumes.iter().filter(serves).map(share).collect())
+    }
+
+    /// Makes each volume with a surplus offer all its chunks, not a random sample of them. If none of those can move,
+    /// the partition is as even as single moves can make it.
+    #[must_use]
+    pub fn offering_all(mut self) -> Self {
+        self.0.values_mut().filter(|it| it.gives > 0.0).for_each(|it| it.offers = 1.0);
+        self
     }
 
     /// The bytes that a volume gives away at most.
@@ -49,10 +60,9 @@ impl Balance {
         self.0.get(&volume).map_or(0, |share| (share.gives * share.has) as u64)
     }
 
-    /// Whether a chunk is among those that its volume offers, by a `lot` between 0 and 1. More are
-    /// offered than have to go, because some find no place.
+    /// Whether a chunk is among those that its volume offers, by a `lot` between 0 and 1.
     pub(crate) fn offers(&self, volume: VolumeId, lot: f64) -> bool {
-        self.0.get(&volume).is_some_and(|it| it.has > it.due && lot < 2.0 * it.gives)
+        self.0.get(&volume).is_some_and(|it| it.has > it.due && lot < it.offers)
     }
 
     /// How full a volume would be with so many more bytes, where its share is 1.

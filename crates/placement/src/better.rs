@@ -74,8 +74,8 @@ pub fn better(
         let filled =
             volumes.iter().filter(fits).filter_map(|to| Some((balance.fill(to.id, bytes)?, to.id)));
         let Some((fill, to)) = filled.min_by(|a, b| a.0.total_cmp(&b.0)) else { continue };
-        // Otherwise the next rebalance would move the chunk back.
-        let evens = balance.fill(from.id, -bytes).is_some_and(|left| fill <= left);
+        // The target must stay less full than the source is now, or the next rebalance would move the chunk back.
+        let evens = balance.fill(from.id, 0.0).is_some_and(|source| fill < source);
         if crowded.is_some() || evens {
             balance.moved(from.id, to, bytes);
             return Better::Move(position, to);
@@ -138,6 +138,28 @@ mod tests {
                 other => assert_eq!((other, state), (Better::Stay, Administrative::In)),
             }
         }
+    }
+
+    #[test]
+    fn a_chunk_that_is_larger_than_its_volumes_share_moves_to_a_larger_volume_and_stays() {
+        let volumes_of_row = [1, 2, 3].map(|id| Some(VolumeId(id))).to_vec();
+        let mut row = Metachunk {
+            length: 1_000_000,
+            write: WriteId(1),
+            volumes: volumes_of_row,
+            rewritten: Vec::new(),
+        };
+        let next_move = |row: &Metachunk, seed| {
+            let (mut all, loads) = volumes(std::slice::from_ref(row));
+            all.truncate(5);
+            all[4].capacity *= 2;
+            all[2].capacity *= 2;
+            let mut balance = Balance::new(&all, &loads).offering_all();
+            better((&all, &Domains::new(&all)), METHOD, row, Some(&mut balance), seed)
+        };
+        assert_eq!(next_move(&row, 0), Better::Move(0, VolumeId(5)));
+        row.volumes[0] = Some(VolumeId(5));
+        assert!((0..50).all(|seed| next_move(&row, seed) == Better::Stay));
     }
 
     #[test]
