@@ -221,6 +221,16 @@ impl Registry {
         Ok(wanted.map(|v| v.id).filter(|id| !self.hears(*id)).collect())
     }
 
+    /// Whether this node has a good heartbeat of every volume that the directory has as up. That is false for a moment
+    /// after a volume or this node has started, and until the directory has noticed that a volume is down.
+    pub fn hears_all_that_are_up(&self) -> Result<bool, Error> {
+        let (logged, current) = (self.logged()?, self.map()?);
+        let works =
+            |id| self.hears(id) && current.volume(id).is_some_and(|it| it.liveness == Liveness::Up);
+        let wanted = logged.volumes.iter().filter(|it| it.administrative != Administrative::Out);
+        Ok(wanted.filter(|it| it.liveness == Liveness::Up).all(|it| works(it.id)))
+    }
+
     /// Volumes whose logged liveness is not what this node hears, with what it should be.
     pub fn disagreements(
         &self,

@@ -183,7 +183,15 @@ fn one_server_becomes_three_and_is_then_not_missed() {
     operator.run(THREE_VOTERS).ok();
     store.wait_until_packed();
     operator.run("cairn rebalance --wait 1h").ok();
-    assert!(volumes.iter().all(|it| chunk_files(it).len() >= 8));
+    // A third of the capacity is on each machine, so each is due one copy of everything. A small chunk may stay on a
+    // volume of the first machine that has less than its share.
+    let sizes = |volume| chunk_files(volume).into_iter().map(|it| it.metadata().unwrap().len());
+    for volume in &volumes {
+        let large = sizes(volume).filter(|size| *size >= 150_000).count();
+        assert_eq!(large, 4, "{:?}", sizes(volume).collect::<Vec<_>>());
+    }
+    let again = operator.run("cairn rebalance --wait 1h").ok().error;
+    assert!(again.ends_with("the rebalance is done\n"), "{again}");
     operator.run("cairn cluster health").ok();
 
     let client = store.client(PATIENCE);

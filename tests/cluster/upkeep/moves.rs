@@ -80,6 +80,29 @@ fn a_rebalance_spreads_the_objects_of_one_host_over_new_ones() {
 }
 
 #[test]
+fn a_rebalance_that_leaves_chunks_unspread_fails_and_can_be_repeated() {
+    let scene = Scene::new();
+    let cluster = cluster(&scene, "", 1, &[2, 1]);
+    let (store, volumes) = (&cluster.store, cluster.all_volumes());
+    run(store, &format!("volume lock {}", numbered(&volumes[2]))).ok();
+    put(&scene, store, "TWOCOPIES", 0..2);
+    run(store, &format!("volume unlock {}", numbered(&volumes[2]))).ok();
+    // Without a source, no move succeeds.
+    run(store, "worker set repair --pause 1h").ok();
+    let files: Vec<_> = volumes.iter().flat_map(|it| chunk_files(it)).collect();
+    let aside = |file: &PathBuf| scene.path(file.file_name().unwrap());
+    files.iter().for_each(|file| std::fs::rename(file, aside(file)).unwrap());
+    let says = ["the rebalance is incomplete", "could not move"];
+    run(store, "rebalance --wait 2m").refused_with_notes(1, &says);
+
+    files.iter().for_each(|file| std::fs::rename(aside(file), file).unwrap());
+    run(store, "worker set repair --resume").ok();
+    run(store, "rebalance --wait 2m").ok();
+    assert_eq!(chunk_files(&volumes[2]).len(), 2);
+    check(&scene, store, 0..2);
+}
+
+#[test]
 fn a_moved_chunk_whose_copy_is_lost_is_not_deleted() {
     let scene = Scene::new();
     let mut cluster =

@@ -166,7 +166,8 @@ pub enum HostAction {
 #[command(after_help = "\
 First, metachunks are spread that the loss of one host or rack would break. Then volumes that have
 over 5 % more than their share by capacity give chunks away. `cairn worker list` shows the progress,
-and `cairn worker set moves` paces or pauses it.
+and `cairn worker set moves` paces or pauses it. With --wait, the command fails if a chunk could not
+be moved or a metachunk is still not spread.
 
 Example: cairn rebalance --plan")]
 pub struct RebalanceCommand {

@@ -52,14 +52,26 @@ pub async fn rebalance(command: RebalanceCommand, output: Output) -> anyhow::Res
     }
     let plan = survey.rebalance_plan();
     output.show(&Advised::new(plan, Topic::Rebalance(&plan)), Advised::text)?;
-    if !moving.plan {
-        let survey = worker::pass(&cluster, Worker::Moves, moving.wait, output).await?;
-        output.note(&match survey.worker(Worker::Moves).last.filter(|_| moving.wait.is_some()) {
-            Some(counts) => {
-                format!("the rebalance is done{}", diagnosis::pass_counts(Worker::Moves, counts))
-            }
-            None => "the rebalance has begun: `cairn worker list` shows its progress".to_owned(),
-        });
+    if moving.plan {
+        return Ok(Exit::Ok);
     }
+    let survey = worker::pass(&cluster, Worker::Moves, moving.wait, output).await?;
+    let Some(counts) = survey.worker(Worker::Moves).last.filter(|_| moving.wait.is_some()) else {
+        output.note("the rebalance has begun: `cairn worker list` shows its progress");
+        return Ok(Exit::Ok);
+    };
+    let summary = diagnosis::pass_counts(Worker::Moves, counts);
+    anyhow::ensure!(
+        counts.stuck == 0,
+        "the rebalance is incomplete{summary}; see `cairn cluster health`, then run it again"
+    );
+    let crowded = cluster.count_to_the_end().await?.rebalance_plan().crowded;
+    anyhow::ensure!(
+        crowded == 0,
+        "the rebalance is incomplete{summary}; {} would still not survive the loss of a host or rack: \
+         see `cairn cluster health`, then run it again",
+        size::count(crowded, "metachunk")
+    );
+    output.note(&format!("the rebalance is done{summary}"));
     Ok(Exit::Ok)
 }

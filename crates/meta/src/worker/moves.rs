@@ -2,6 +2,9 @@
 //!
 //! A move is a repair without the queue, behind all repairs. A pass begins with a census, which tells
 //! the bytes on each volume; a new leader counts and begins again, and finds less to do.
+//!
+//! A rebalance walks the partition until a walk finds nothing to move. One walk is not enough: it looks at a sample
+//! of the chunks, and drops a move whose metachunk or target has changed since the move was planned.
 
 use super::{
     IDLE, Lead, failed,
@@ -9,7 +12,8 @@ use super::{
 };
 
 use model::{
-    Administrative, ClusterMap, Error, Liveness, Metachunk, Stage, VolumeId, Worker, WorkerPass,
+    Administrative, ClusterMap, Error, Liveness, Metachunk, PassCounts, Stage, VolumeId, Worker,
+    WorkerPass,
 };
 use placement::{Balance, Better, Domains};
 use state::read::{self, TableCursor};
@@ -26,9 +30,14 @@ const AT_ONCE: usize = 4;
 /// The pause after a pass that left chunks on a draining volume: at first, and at most.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(10 * 60));
 
+/// The most walks of one rebalance. Under writes, each walk may find something to move.
+const MAX_WALKS: u32 = 5;
+
 pub(super) struct Moves {
     lead: Lead,
     walk: Option<Walk>,
+    /// The rebalance under way: its finished walks, and the chunks that they moved.
+    earlier: (u32, u64),
     /// The last pause after a pass that was stuck, its end, and the epoch of the map then.
     stuck: Option<(Duration, Instant, u64)>,
 }
@@ -40,6 +49,8 @@ struct Walk {
     balance: Option<Balance>,
     /// `None` behind the last table.
     cursor: Option<TableCursor>,
+    /// Whether the walk has planned any move.
+    has_planned: bool,
     ready: VecDeque<Plan>,
     tasks: JoinSet<(u64, u64)>,
 }
@@ -83,7 +94,7 @@ impl Work for Moves {
 
 impl Moves {
     pub(super) fn new(lead: Lead) -> Self {
-        Self { lead, walk: None, stuck: None }
+        Self { lead, walk: None, earlier: (0, 0), stuck: None }
     }
 
     /// Begins a pass, if a draining volume has chunks or a rebalance is asked for.
@@ -92,7 +103,10 @@ impl Moves {
         let map = node.0.registry.map()?;
         let requested = node.0.registry.settings().of(Worker::Moves).requested;
         let last = read::passes(&*partition.local(), Worker::Moves).map_err(failed)?.last;
-        let rebalances = self.lead.has_upkeep() && last.map_or(0, |last| last.epoch) < requested;
+        // A rebalance would leave out a volume that has just started, and then report that it is done.
+        let rebalances = self.lead.has_upkeep()
+            && last.map_or(0, |last| last.epoch) < requested
+            && node.0.registry.hears_all_that_are_up()?;
         let mut draining = map.volumes.iter().filter(|volume| {
             volume.administrative == Administrative::Draining && volume.liveness == Liveness::Up
         });
@@ -106,25 +120,31 @@ impl Moves {
         if !rebalances && !draining.any(|volume| loads.contains_key(&volume.id)) {
             return Ok(None);
         }
+        let balance = rebalances.then(|| Balance::new(&map.volumes, loads));
+        let is_first = self.earlier.0 == 0;
         Ok(Some(Walk {
             pass: WorkerPass::new(map.epoch, self.lead.log_time(), Stage::Walk),
-            balance: rebalances.then(|| Balance::new(&map.volumes, loads)),
+            balance: if is_first { balance } else { balance.map(Balance::offering_all) },
             cursor: Some(TableCursor::default()),
+            has_planned: false,
             ready: VecDeque::new(),
             tasks: JoinSet::new(),
         }))
     }
 
     async fn finish(&mut self) -> Result<(), Error> {
-        let Some(Walk { pass, balance, .. }) = &self.walk else { return Ok(()) };
+        let Some(Walk { pass, balance, has_planned, .. }) = &self.walk else { return Ok(()) };
         let Lead { node, partition } = &self.lead;
-        let mut passes = read::passes(&*partition.local(), Worker::Moves).map_err(failed)?;
-        // A drain answers no request for a rebalance.
-        let answered = passes.last.map_or(0, |last| last.epoch);
-        let epoch = if balance.is_some() { pass.epoch } else { answered };
-        passes.last = Some(WorkerPass { epoch, ..pass.clone() });
-        if self.lead.has_upkeep() {
-            self.lead.advance(Worker::Moves, &mut passes).await?;
+        let (walks, moved) = (self.earlier.0 + 1, self.earlier.1 + pass.counts.moved);
+        if balance.is_none() {
+            // A drain answers no request for a rebalance.
+            self.record(pass.clone(), None).await?;
+        } else if *has_planned && walks < MAX_WALKS {
+            self.earlier = (walks, moved);
+        } else {
+            let counts = PassCounts { moved, ..pass.counts };
+            self.record(WorkerPass { counts, ..pass.clone() }, Some(pass.epoch)).await?;
+            self.earlier = (0, 0);
         }
         let (first, longest) = PAUSES;
         let pause = self.stuck.map_or(first, |(last, ..)| (2 * last).min(longest));
@@ -132,6 +152,18 @@ impl Moves {
         node.0.board.counts.note_change(partition.id());
         self.walk = None;
         Ok(())
+    }
+
+    /// Stores a finished pass. It answers the requests for a rebalance up to the epoch `answers`.
+    async fn record(&self, pass: WorkerPass, answers: Option<u64>) -> Result<(), Error> {
+        if !self.lead.has_upkeep() {
+            return Ok(());
+        }
+        let mut passes =
+            read::passes(&*self.lead.partition.local(), Worker::Moves).map_err(failed)?;
+        let epoch = answers.or(passes.last.map(|last| last.epoch)).unwrap_or(0);
+        passes.last = Some(WorkerPass { epoch, ..pass });
+        Ok(self.lead.advance(Worker::Moves, &mut passes).await?)
     }
 }
 
@@ -161,6 +193,7 @@ impl Walk {
                         Better::Stay => break,
                     }
                 }
+                self.has_planned |= !plan.moves.is_empty();
                 self.ready.extend(Some(plan).filter(|plan| !plan.moves.is_empty()));
             }
         }
