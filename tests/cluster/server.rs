@@ -3,7 +3,7 @@
 use crate::harness::{
     Scene, Store, chunk_files, content, empty_volume, numbered, server_arguments, volumes_of,
 };
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 #[test]
 fn a_store_keeps_its_objects_over_a_restart_and_the_loss_of_two_volumes() {
@@ -58,4 +58,15 @@ fn a_store_keeps_its_objects_over_a_restart_and_the_loss_of_two_volumes() {
         assert_eq!(chunk["state"], state, "{chunk}");
     }
     assert_eq!(server.stop().code(), Some(0));
+}
+
+/// The console's first page warns by these records that all volumes are on one disk.
+#[test]
+fn a_new_store_knows_the_disks_of_its_volumes_when_it_is_ready() {
+    let scene = Scene::new();
+    let mut server = scene.daemon("server", &server_arguments(&scene, &scene.path("data")));
+    let store = Store { credentials: server.ready()["credentials"].as_str().unwrap().into() };
+    let volumes = scene.run(store.client(Duration::from_secs(30)).cluster().volumes()).unwrap();
+    assert_eq!(volumes.iter().filter(|it| it.standing.drive.is_some()).count(), 6);
+    assert_eq!(server.log().matches("the volume is registered").count(), 6, "{}", server.log());
 }

@@ -24,6 +24,7 @@ use std::{
     sync::Arc,
     time::Duration,
 };
+use tokio::sync::Notify;
 use transport::{App, Connect, Health, HttpPool, LocalConnector, Secret};
 
 /// How long the start waits for every volume before it goes on with those there are.
@@ -79,8 +80,10 @@ pub async fn run(config: Server, reload: Reload, output: Output) -> anyhow::Resu
     let directory = Arc::new(directory.serving(server.volumes().clone()));
     let client = new_client()?;
     let endpoints = front.endpoints.clone();
-    let ready = meta::wait_until_ready(node.clone());
-    let mut heartbeats = volumes::keep_known(&server, &directory, ready, &stop);
+    // Volumes register after the raise: a new store is at level 1, which does not record their disks.
+    let raised = Arc::new(Notify::new());
+    let mut heartbeats =
+        volumes::keep_known(&server, &directory, raised.clone().notified_owned(), &stop);
 
     let fronts = parking_lot::Mutex::new(None);
     let failed = async {
@@ -98,6 +101,7 @@ pub async fn run(config: Server, reload: Reload, output: Output) -> anyhow::Resu
                 .await
                 .context("the store cannot be raised to this release's level")?;
         }
+        raised.notify_one();
         let known = volumes::wait_until_known(&server, &directory, &address);
         if tokio::time::timeout(VOLUMES_WAIT, known).await.is_err() {
             tracing::warn!("not every volume is registered: the store serves without it");
