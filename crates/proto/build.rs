@@ -1,5 +1,7 @@
 //! Compiles the protocol files without a system `protoc`.
 
+mod codegen;
+
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let root = "../../proto";
     let files = [
@@ -19,17 +21,17 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     .map(|name| format!("{root}/cairn/v1/{name}.proto"));
     println!("cargo::rerun-if-changed={root}");
     let descriptors = protox::compile(&files, [root])?;
-    tonic_prost_build::configure()
-        .codec_path("crate::Codec")
+    prost_build::Config::new()
+        .service_generator(Box::<codegen::Services>::default())
         // Bodies of raft messages and snapshots are passed on, not copied.
-        .bytes(".cairn.v1.RaftMessage.payload")
-        .bytes(".cairn.v1.SnapshotPart.data")
-        .bytes(".cairn.v1.SmallBytes.bytes")
-        .bytes(".cairn.v1.BackupPart.data")
+        .bytes([
+            ".cairn.v1.RaftMessage.payload",
+            ".cairn.v1.SnapshotPart.data",
+            ".cairn.v1.SmallBytes.bytes",
+            ".cairn.v1.BackupPart.data",
+        ])
         // The order of a hash table would make the bytes of a message differ from run to run.
-        .btree_map(".cairn.v1.Census")
-        .btree_map(".cairn.v1.Passes")
-        .btree_map(".cairn.v1.Circle")
+        .btree_map([".cairn.v1.Census", ".cairn.v1.Passes", ".cairn.v1.Circle"])
         // Keys, tokens and contents are never printed.
         .skip_debug([
             ".cairn.v1.CreateAccessKeyRequest",

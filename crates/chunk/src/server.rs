@@ -182,7 +182,7 @@ impl ChunkServer {
     }
 
     /// The control service. Over `pool` it reads from other servers what it rebuilds chunks of.
-    pub fn grpc_service(&self, pool: HttpPool) -> VolumesServer<Service> {
+    pub fn grpc_service(&self, pool: HttpPool) -> VolumesServer {
         VolumesServer::new(Service::new(self.volumes.clone(), pool))
     }
 

@@ -1,6 +1,7 @@
 //! The gRPC services of Cairn and their messages, compiled from the files in `proto/`.
 //!
-//! [`v1`] is generated. `convert` turns messages into the types of [`model`] and back, checking
+//! [`v1`] is generated: its messages by prost, and its clients and servers by `codegen.rs`. They are used like
+//! tonic's, and run on the code in `rpc`. `convert` turns messages into the types of [`model`] and back, checking
 //! every bound on the way in: what has passed it needs no further checks. `status` is the one
 //! table between [`model::ErrorKind`] and gRPC's codes, `rights` the one table of what each call
 //! needs of its caller, [`Codec`] how messages become bytes.
@@ -9,11 +10,13 @@
 mod codec;
 pub mod convert;
 mod rights;
+mod rpc;
 mod status;
 
 pub use codec::Codec;
 pub use prost::Message;
 pub use rights::right_of;
+pub use rpc::client::{Transport, UnaryCall};
 pub use status::{LEADER, from_status, leader_of, level_of, to_status};
 
 /// Header of metadata calls, and trailer of refusals, with the highest feature level that the

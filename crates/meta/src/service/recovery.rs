@@ -105,9 +105,10 @@ fn conflict(why: String) -> Error {
 
 #[tonic::async_trait]
 impl Recoveries for Services {
-    type BackupStream = BoxStream<'static, Result<v1::BackupPart, Status>>;
-
-    async fn backup(&self, _: Request<v1::Empty>) -> Result<Response<Self::BackupStream>, Status> {
+    async fn backup(
+        &self,
+        _: Request<v1::Empty>,
+    ) -> Result<Response<BoxStream<'static, Result<v1::BackupPart, Status>>>, Status> {
         self.0.directory().check_leads().map_err(refuse)?;
         let parts = self.0.backup().map_err(refuse)?;
         Ok(Response::new(
