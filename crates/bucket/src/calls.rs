@@ -4,6 +4,7 @@ use crate::{
     Content, Download, Driver, Error, File, Kind, PAGE, ReadKey, Settings, Sum, b2::B2, s3::S3,
     wire,
 };
+use boxed::boxed;
 use bytes::Bytes;
 use std::{fmt, ops::Range, sync::Arc, time::Duration};
 use tokio::{
@@ -115,12 +116,14 @@ impl Bucket {
     }
 
     /// Stores a file. After an error it may be there or not.
+    #[boxed]
     pub async fn put(&self, name: &str, content: &Content) -> Result<(), Error> {
         let name = self.whole(name);
         self.repeat(UPLOAD, || self.driver.put(&name, content)).await
     }
 
     /// Stores a short file, and deletes its older versions as far as that works.
+    #[boxed]
     pub async fn replace(&self, name: &str, bytes: Bytes) -> Result<(), Error> {
         let (whole, mut sum) = (self.whole(name), self.sum());
         sum.update(&bytes);
@@ -139,12 +142,14 @@ impl Bucket {
     }
 
     /// Begins to read a range of a file.
+    #[boxed]
     pub async fn get(&self, name: &str, range: Range<u64>) -> Result<Download, Error> {
         let name = self.whole(name);
         self.repeat(CALL, || self.driver.get(&name, Some(range.clone()))).await
     }
 
     /// Reads a short file; `None` if there is none.
+    #[boxed]
     pub async fn read(&self, name: &str) -> Result<Option<Bytes>, Error> {
         let name = self.whole(name);
         found(
@@ -154,18 +159,21 @@ impl Bucket {
     }
 
     /// The length of a file; `None` if there is none.
+    #[boxed]
     pub async fn head(&self, name: &str) -> Result<Option<u64>, Error> {
         let name = self.whole(name);
         found(self.repeat(CALL, || self.driver.head(&name)).await)
     }
 
     /// Copies a file at the provider.
+    #[boxed]
     pub async fn copy(&self, from: &str, to: &str) -> Result<(), Error> {
         let (from, to) = (self.whole(from), self.whole(to));
         self.repeat(UPLOAD, || self.driver.copy(&from, &to)).await
     }
 
     /// Some of the files behind `after` in byte order, and whether there are more.
+    #[boxed]
     pub async fn list(
         &self,
         prefix: &str,
@@ -180,6 +188,7 @@ impl Bucket {
 
     /// The first versions, the newest of each name first, and whether there are more. Where the provider knows no
     /// versions, they are the files.
+    #[boxed]
     pub async fn versions(&self, prefix: &str) -> Result<(Vec<File>, bool), Error> {
         let whole = self.whole(prefix);
         match self.repeat(CALL, || self.driver.versions(&whole)).await {
@@ -189,6 +198,7 @@ impl Bucket {
     }
 
     /// Deletes a version for good. One that is gone is no error.
+    #[boxed]
     pub async fn delete(&self, file: &File) -> Result<(), Error> {
         let file = File { name: self.whole(&file.name), ..file.clone() };
         found(self.repeat(CALL, || self.driver.delete(&file)).await).map(drop)

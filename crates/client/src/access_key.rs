@@ -5,6 +5,7 @@ use crate::{
     level::KEYS,
     metadata::{DIRECTORY, Metadata, ask},
 };
+use boxed::boxed;
 use model::{AccessKey, AccessKeyId, Sealed, SecretKey, UserName};
 use proto::v1::{self, keys_client::KeysClient, update_access_key_request::Policy};
 use std::sync::Arc;
@@ -31,6 +32,7 @@ impl AccessKeys {
     /// # Errors
     /// [`Error::AlreadyExists`] if the id is taken, [`Error::Exhausted`] if the user has 100 keys,
     /// [`Error::Conflict`] if the cluster's secret does not open the master key.
+    #[boxed]
     pub async fn create(
         &self,
         user: &UserName,
@@ -51,6 +53,7 @@ impl AccessKeys {
     }
 
     /// The keys of a user, or all that the caller may see, by user and id.
+    #[boxed]
     pub async fn list(&self, user: Option<&UserName>) -> Result<Vec<AccessKey>, Error> {
         let mut keys: Vec<AccessKey> = Vec::new();
         loop {
@@ -72,6 +75,7 @@ impl AccessKeys {
     }
 
     /// Changes a key. `None` leaves a field as it is; `Some(None)` removes the policy.
+    #[boxed]
     pub async fn update(
         &self,
         id: &AccessKeyId,
@@ -89,6 +93,7 @@ impl AccessKeys {
     }
 
     /// Removes a key. Gateways remember it for some seconds.
+    #[boxed]
     pub async fn delete(&self, id: &AccessKeyId) -> Result<(), Error> {
         let request_id = self.metadata.request_id();
         let request = v1::DeleteAccessKeyRequest { request_id, id: id.to_string() };
@@ -98,6 +103,7 @@ impl AccessKeys {
 
     /// A key with its secret, be it enabled or not. For daemons. A key from before
     /// [`reset_master_key`](Self::reset_master_key) counts as absent.
+    #[boxed]
     pub async fn open(
         &self,
         id: &AccessKeyId,
@@ -119,11 +125,13 @@ impl AccessKeys {
     ///
     /// # Errors
     /// [`Error::Conflict`] if it is sealed under other secrets.
+    #[boxed]
     pub async fn master_key(&self, secret: &SealingKey) -> Result<SealingKey, Error> {
         Ok(secret.open_master(&self.seals().await?)?)
     }
 
     /// Seals the master key under the old secret and a new one. The cluster may run with either.
+    #[boxed]
     pub async fn change_secret(&self, old: &SealingKey, new: &SealingKey) -> Result<(), Error> {
         let before = self.seals().await?;
         let master = old.open_master(&before).map_err(|_| {
@@ -137,6 +145,7 @@ impl AccessKeys {
     ///
     /// # Errors
     /// [`Error::Conflict`] while the metadata nodes run with the old secret.
+    #[boxed]
     pub async fn drop_old_secret(&self) -> Result<bool, Error> {
         let before = self.seals().await?;
         if before.len() < 2 {
@@ -150,6 +159,7 @@ impl AccessKeys {
     ///
     /// # Errors
     /// [`Error::Conflict`] if the cluster's secret opens the present key, or `secret` is not of it.
+    #[boxed]
     pub async fn reset_master_key(&self, secret: &SealingKey) -> Result<(), Error> {
         let master = SealingKey::new(self.metadata.random_bytes());
         let seal = secret.seal_master(self.metadata.random_bytes(), &master);

@@ -5,6 +5,7 @@ use crate::{
     changes::{Changes, DEFAULT_LIMIT, awaitable, changes_properties, lists, takes_properties},
     metadata::{Metadata, Route, ask},
 };
+use boxed::boxed;
 use futures::{StreamExt, TryStreamExt, stream, stream::BoxStream};
 use model::{
     Account, AccountName, ContainerEntry, ListQuery, Listing, Partition, PartitionId, Properties,
@@ -26,6 +27,7 @@ impl Client {
     }
 
     /// An account with its sums and properties.
+    #[boxed]
     pub async fn show_account(&self, account: &AccountName) -> Result<Account, Error> {
         let request = v1::AccountRequest { account: account.to_string() };
         let route = Route::Slot(account.slot());
@@ -44,6 +46,7 @@ impl Client {
     }
 
     /// Deletes an account without containers; [`Error::Conflict`] if it has any.
+    #[boxed]
     pub async fn delete_account(&self, account: &AccountName) -> Result<(), Error> {
         let metadata = &self.inner.metadata;
         let request = v1::DeleteAccountRequest {
@@ -56,6 +59,7 @@ impl Client {
     }
 
     /// Every account, in byte order of names.
+    #[boxed]
     pub async fn list_accounts(&self) -> Result<Vec<AccountName>, Error> {
         self.all_accounts().try_collect().await
     }

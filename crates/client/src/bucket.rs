@@ -5,6 +5,7 @@ use crate::{
     level::{DOCUMENTS, KEYS},
     metadata::{Metadata, Route, ask},
 };
+use boxed::boxed;
 use model::{AccountName, Claim, Container, ContainerId, ContainerName, DocumentKind};
 use proto::{
     convert::document_kind_to,
@@ -28,6 +29,7 @@ impl Client {
     ///
     /// # Errors
     /// [`Error::Conflict`] if the container is frozen, or was deleted and created again.
+    #[boxed]
     pub async fn put_document(
         &self,
         container: &Container,
@@ -54,6 +56,7 @@ impl Client {
     }
 
     /// Revision and bytes of a document, if the container has one of this kind.
+    #[boxed]
     pub async fn document(
         &self,
         account: &AccountName,
@@ -79,6 +82,7 @@ impl Buckets {
     ///
     /// `replacing` is a claim whose container does not exist. It is replaced if it is a minute old and
     /// was not renewed.
+    #[boxed]
     pub async fn claim(
         &self,
         account: &AccountName,
@@ -97,6 +101,7 @@ impl Buckets {
     }
 
     /// The claim of a name.
+    #[boxed]
     pub async fn show(&self, bucket: &ContainerName) -> Result<Option<Claim>, Error> {
         let request = v1::ShowClaimRequest { bucket: bucket.to_string() };
         let route = Route::Slot(Claim::slot(bucket));
@@ -105,6 +110,7 @@ impl Buckets {
     }
 
     /// Frees a name. A claim that was renewed or replaced meanwhile stays, which is no error.
+    #[boxed]
     pub async fn release(&self, bucket: &ContainerName, claim: &Claim) -> Result<(), Error> {
         let request = v1::ReleaseBucketRequest {
             request_id: self.metadata.request_id(),

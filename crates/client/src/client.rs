@@ -11,6 +11,7 @@ use crate::{
     servers::ChunkServers,
     session::{Identity, Session},
 };
+use boxed::boxed;
 use checksum::Hashers;
 use model::{Rules, TraceId, UserKey, UserName};
 use std::{sync::Arc, time::Duration};
@@ -278,6 +279,7 @@ impl ClientBuilder {
     /// # Errors
     /// As [`ClientBuilder::build`]; [`Error::Unavailable`] if no node answers before the
     /// deadline, [`Error::Denied`] if the user or the key is wrong.
+    #[boxed]
     pub async fn connect(self) -> Result<Client, Error> {
         let client = self.build()?;
         client.inner.metadata.map().await?;

@@ -4,6 +4,7 @@ use crate::{
     Error,
     metadata::{MAX_MESSAGE_BYTES, Metadata, Route, ask},
 };
+use boxed::boxed;
 use diagnosis::{
     DiskStatus, NodeStatus, Problem, RepairStatus, ReplicaStatus, SearchStatus, WaitingStatus,
 };
@@ -64,6 +65,7 @@ pub(crate) const NODES_AT_ONCE: usize = 16;
 
 impl Cluster {
     /// The map as the directory's leader has it now.
+    #[boxed]
     pub async fn map(&self) -> Result<Arc<ClusterMap>, Error> {
         let (request, asked) = (v1::GetMapRequest { leader: true }, Instant::now());
         let answer =
@@ -72,6 +74,7 @@ impl Cluster {
     }
 
     /// The map as any node last saw it, at most about ten seconds old.
+    #[boxed]
     pub async fn cached_map(&self) -> Result<Arc<ClusterMap>, Error> {
         self.metadata.map().await
     }
@@ -84,6 +87,7 @@ impl Cluster {
     }
 
     /// The volumes, in the order of their numbers.
+    #[boxed]
     pub async fn volumes(&self) -> Result<Vec<Volume>, Error> {
         Ok(self.map().await?.volumes.clone())
     }
@@ -92,6 +96,7 @@ impl Cluster {
     ///
     /// # Errors
     /// No map can be had, or the caller may not ask.
+    #[boxed]
     pub async fn status(&self) -> Result<Vec<NodeReport>, Error> {
         let nodes = self.metadata.map().await?.nodes.clone();
         let asking = nodes
@@ -138,11 +143,13 @@ impl Cluster {
 
     /// The objects that have too few chunks left to be read, unless a volume that is down comes
     /// back. A partition whose leader changed finds its own again within minutes.
+    #[boxed]
     pub async fn lost_objects(&self) -> Result<Vec<LostObject>, Error> {
         self.list_lost(false).await
     }
 
     /// The objects that the last count could not read, also those that no repair has tried yet.
+    #[boxed]
     pub async fn unreadable_objects(&self) -> Result<Vec<LostObject>, Error> {
         self.list_lost(true).await
     }
@@ -176,6 +183,7 @@ impl Cluster {
     }
 
     /// Sets what is wanted of a volume.
+    #[boxed]
     pub async fn set_volume(
         &self,
         volume: VolumeId,
@@ -186,6 +194,7 @@ impl Cluster {
 
     /// Says that a volume is lost: its chunks are made anew elsewhere. Refused (conflict) for one
     /// that is up, unless forced.
+    #[boxed]
     pub async fn rebuild_volume(&self, volume: VolumeId, force: bool) -> Result<(), Error> {
         self.change_volume(volume, Administrative::Out, force).await
     }
@@ -207,16 +216,19 @@ impl Cluster {
     }
 
     /// Keeps new chunks off a volume.
+    #[boxed]
     pub async fn lock_volume(&self, volume: VolumeId) -> Result<(), Error> {
         self.set_volume(volume, Administrative::Locked).await
     }
 
     /// Lets a volume take chunks again.
+    #[boxed]
     pub async fn unlock_volume(&self, volume: VolumeId) -> Result<(), Error> {
         self.set_volume(volume, Administrative::In).await
     }
 
     /// Adds a policy or replaces the one of its name, and makes it the default on request.
+    #[boxed]
     pub async fn set_policy(&self, policy: Policy, make_default: bool) -> Result<(), Error> {
         let request = v1::SetPolicyRequest {
             request_id: self.metadata.request_id(),
@@ -228,6 +240,7 @@ impl Cluster {
     }
 
     /// The same, and gives the policy a class of volumes, or none. Stored objects stay where they are.
+    #[boxed]
     pub async fn set_policy_class(
         &self,
         policy: Policy,

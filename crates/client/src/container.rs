@@ -6,6 +6,7 @@ use crate::{
     level,
     metadata::{Metadata, Route, ask},
 };
+use boxed::boxed;
 use futures::{StreamExt, TryStreamExt, stream};
 use model::{
     AccountName, Container, ContainerId, ContainerLock, ContainerName, PolicyName, Properties,
@@ -96,6 +97,7 @@ impl Client {
     }
 
     /// A container with its settings, sums and properties.
+    #[boxed]
     pub async fn show_container(
         &self,
         account: &AccountName,
@@ -122,6 +124,7 @@ impl Client {
     /// Deletes a container without objects; [`Error::Conflict`] if it has any. Delete markers go
     /// with it, but under [`Client::with_rules`] those that the protocol shows count as objects.
     /// Open uploads are aborted.
+    #[boxed]
     pub async fn delete_container(
         &self,
         account: &AccountName,

@@ -1,6 +1,7 @@
 //! The bytes of an object on their way to the caller.
 
 use crate::{Damages, Error, locate::Found, memory::Room, timings::Stopwatch};
+use boxed::boxed;
 use bytes::{Bytes, BytesMut};
 use futures::{Stream, StreamExt, future::BoxFuture};
 use model::Object;
@@ -118,6 +119,7 @@ impl Download {
     ///
     /// # Errors
     /// Whatever the read fails with.
+    #[boxed]
     pub async fn bytes(mut self) -> Result<Bytes, Error> {
         let mut all = BytesMut::new();
         while let Some(bytes) = self.next().await.transpose()? {

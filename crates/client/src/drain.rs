@@ -1,6 +1,7 @@
 //! Draining objects, and addressing them by their contents.
 
 use crate::{Client, Error, changes::awaitable, container::Place, metadata::ask};
+use boxed::boxed;
 use model::{AccountName, ContainerName, ContentId, ObjectName, Precondition, Version};
 use proto::v1::{self, metadata_client::MetadataClient};
 
@@ -24,6 +25,7 @@ impl Client {
 
     /// The object and the version of a container that have a content id. Every other call takes
     /// names.
+    #[boxed]
     pub async fn resolve_content(
         &self,
         account: &AccountName,

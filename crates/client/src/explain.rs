@@ -1,6 +1,7 @@
 //! The state of each chunk of an object, and the losses that the object survives.
 
 use crate::{ChunkState, Client, Error, LocatedChunk, Placed};
+use boxed::boxed;
 use diagnosis::{Explanation, UsableChunks};
 use model::{AccountName, ClusterMap, ContainerName, ObjectName, Version};
 use serde::Serialize;
@@ -35,6 +36,7 @@ pub enum Fitness {
 impl Client {
     /// Asks for every chunk of an object, or of a version of it. Only the chunks of a pack are read and
     /// verified. The call changes nothing.
+    #[boxed]
     pub async fn explain_object(
         &self,
         account: &AccountName,

@@ -15,6 +15,7 @@ use crate::{
     small::SmallRead,
     timings::{Stopwatch, Timings},
 };
+use boxed::boxed;
 use futures::{
     StreamExt, TryStreamExt,
     future::BoxFuture,
@@ -72,6 +73,7 @@ impl GetObject {
     ///
     /// # Errors
     /// As awaiting it.
+    #[boxed]
     pub async fn open(mut self) -> Result<OpenObject, Error> {
         let watch = Stopwatch::start(self.timings.take());
         let found = Arc::new(find(&self.place, &self.object, self.which, Want::Bytes).await?);
@@ -124,6 +126,7 @@ impl OpenObject {
     ///
     /// # Errors
     /// [`Error::NoSuchObject`] if the version was removed and the deletion grace is over.
+    #[boxed]
     pub async fn part(&self, n: u32) -> Result<Option<(u64, Part)>, Error> {
         let n = u64::from(n);
         let parts = Parts::of(&self.place, &self.object().entry);

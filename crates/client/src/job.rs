@@ -5,6 +5,7 @@ use crate::{
     level::EVENTS,
     metadata::{DIRECTORY, Metadata, Route, ask},
 };
+use boxed::boxed;
 use model::{AccountName, ContainerId, ContainerName, Event, EventId, Job, JobId, JobStep};
 use proto::v1::{self, buckets_client::BucketsClient};
 use std::sync::Arc;
@@ -29,6 +30,7 @@ fn route_of(account: &AccountName, container: &ContainerName) -> Route {
 impl Jobs {
     /// The jobs that have been due longest, 1,000 at most. It is one cheap call whose answer may be a
     /// little behind; [`Jobs::record`] decides.
+    #[boxed]
     pub async fn due(&self, limit: u32) -> Result<Vec<Job>, Error> {
         let request = v1::DueJobsRequest { limit };
         let jobs = ask!(self.metadata, DIRECTORY, Read, BucketsClient::due_jobs, request, EVENTS);
@@ -36,6 +38,7 @@ impl Jobs {
     }
 
     /// A page of all jobs, behind the last one of the page before. An empty page is the end.
+    #[boxed]
     pub async fn page(&self, after: Option<&Job>) -> Result<Vec<Job>, Error> {
         let request = v1::ListJobsRequest { after: after.cloned().map(Into::into) };
         let jobs = ask!(self.metadata, DIRECTORY, Read, BucketsClient::list_jobs, request, EVENTS);
@@ -43,6 +46,7 @@ impl Jobs {
     }
 
     /// The jobs of a container.
+    #[boxed]
     pub async fn of(
         &self,
         account: &AccountName,
@@ -59,6 +63,7 @@ impl Jobs {
     ///
     /// # Errors
     /// [`Error::Conflict`] if it is not due, another step came first, or its document changed.
+    #[boxed]
     pub async fn record(&self, job: &Job, holder: JobId, step: JobStep) -> Result<Job, Error> {
         let request = v1::RecordJobRequest {
             request_id: self.metadata.request_id(),
@@ -72,6 +77,7 @@ impl Jobs {
     }
 
     /// The oldest events of a container, 1,000 at most.
+    #[boxed]
     pub async fn events(
         &self,
         account: &AccountName,
@@ -89,6 +95,7 @@ impl Jobs {
     }
 
     /// Removes the events up to and including one that [`Jobs::events`] gave. Safe to repeat.
+    #[boxed]
     pub async fn events_done(
         &self,
         account: &AccountName,

@@ -5,6 +5,7 @@ use crate::{
     Cluster, Error, NodeReport,
     metadata::{Route, ask},
 };
+use boxed::boxed;
 use diagnosis::leaders;
 use model::{ErrorKind, NodeId, PartitionId, Subject, Versioning};
 use proto::v1::{self, directory_client::DirectoryClient};
@@ -103,12 +104,14 @@ impl Cluster {
     ///
     /// # Errors
     /// Those of [`Levels::of`] and [`Cluster::status`].
+    #[boxed]
     pub async fn levels(&self, without: &[NodeId]) -> Result<Levels, Error> {
         Levels::of(&self.status().await?, without)
     }
 
     /// Raises all partitions to a level that every metadata node must know. There is no way back:
     /// an older program cannot serve them any more. Safe to repeat.
+    #[boxed]
     pub async fn raise(&self, level: u32) -> Result<(), Error> {
         let map = self.map().await?;
         // The directory comes last: it tells others that the rest is done.

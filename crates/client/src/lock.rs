@@ -7,6 +7,7 @@ use crate::{
     level::LOCKS,
     metadata::ask,
 };
+use boxed::boxed;
 use model::{AccountName, Condition, ContainerLock, ContainerName, ObjectName, Retention, Which};
 use proto::{
     convert::{conditions_to, retention_change_to, rules_to, which_to},
@@ -17,6 +18,7 @@ impl Client {
     /// Turns object lock on for a container that keeps versions, or replaces its default retention.
     /// The lock stays on for good, and the container goes on keeping versions. The default applies to
     /// new versions only. It needs the role `admin`.
+    #[boxed]
     pub async fn lock_container(
         &self,
         account: &AccountName,

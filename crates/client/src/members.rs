@@ -1,6 +1,7 @@
 //! The metadata nodes of a cluster, and the tokens by which machines join it.
 
 use crate::{Client, Cluster, Error, cluster::DIRECTORY, level::MEMBERS, metadata::ask};
+use boxed::boxed;
 use model::{MembersReport, NodeId, TokenKind, User, UserName};
 use proto::v1::{self, membership_client::MembershipClient};
 use std::time::Duration;
@@ -25,6 +26,7 @@ pub struct Welcome {
 
 impl Cluster {
     /// The metadata nodes, and how far a change of them has come.
+    #[boxed]
     pub async fn members(&self) -> Result<MembersReport, Error> {
         Ok(ask!(
             self.metadata,
@@ -40,11 +42,13 @@ impl Cluster {
 
     /// Has a node that has joined take the place of a member, which is named by its id or address. Answers the
     /// nodes that leave; they may be switched off once [`Self::members`] lacks them.
+    #[boxed]
     pub async fn replace_member(&self, name: &str) -> Result<Vec<NodeId>, Error> {
         self.change_members(vec![name.to_owned()], true).await
     }
 
     /// The same without successors. Voters go two at a time.
+    #[boxed]
     pub async fn remove_members(&self, names: &[String]) -> Result<Vec<NodeId>, Error> {
         self.change_members(names.to_vec(), false).await
     }
@@ -68,6 +72,7 @@ impl Cluster {
     }
 
     /// Makes a token that is good once, for a day at most.
+    #[boxed]
     pub async fn create_token(
         &self,
         kind: TokenKind,
@@ -77,6 +82,7 @@ impl Cluster {
     }
 
     /// Makes a code that logs a user in to a console once, unless the user gets another key or role before.
+    #[boxed]
     pub async fn create_login_code(
         &self,
         user: &User,
@@ -92,6 +98,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::Denied`] if it is used, has expired, or was not made for the user as it is now.
+    #[boxed]
     pub async fn redeem_login_code(&self, user: &User, code: &[u8; 16]) -> Result<(), Error> {
         self.redeem_console_token(&login_secret(user, code)).await.map(drop)
     }
@@ -122,6 +129,7 @@ impl Cluster {
     }
 
     /// Uses up a token for a console, and answers its user.
+    #[boxed]
     pub async fn redeem_console_token(&self, secret: &[u8; 16]) -> Result<UserName, Error> {
         Ok(self.redeem(secret, true).await?.user.parse()?)
     }
@@ -160,6 +168,7 @@ fn login_secret(user: &User, code: &[u8; 16]) -> [u8; 16] {
 
 impl OneTimeToken {
     /// Uses up a token for a machine. It is shown only to a daemon with the cluster's public key.
+    #[boxed]
     pub async fn redeem(&self, addresses: &[String], deadline: Duration) -> Result<Welcome, Error> {
         // The call needs no rights, and a client needs somebody to be.
         let nobody: AccessKey = Secret::new([0; 32]).access_key();

@@ -8,11 +8,13 @@ pub use read::BlobReader;
 pub use write::{NewBlob, WrittenBlob};
 
 use crate::{Client, Error, small};
+use boxed::boxed;
 use bytes::Bytes;
 use model::{AccountName, ContainerName, ErrorKind, Subject};
 use proto::v1;
 
 /// Reads the whole of a small content that was located, as it is stored.
+#[boxed]
 pub async fn read_located(
     client: &Client,
     account: &AccountName,

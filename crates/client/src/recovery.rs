@@ -6,6 +6,7 @@ use crate::{
     level::MEMBERS,
     metadata::{Route, ask},
 };
+use boxed::boxed;
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
 use model::{Administrative, BlobId, Liveness, PartitionId, Recovery, Remains, VolumeId};
@@ -57,6 +58,7 @@ impl Cluster {
     }
 
     /// The last recovery; `None` if the cluster was never restored.
+    #[boxed]
     pub async fn recovery(&self) -> Result<Option<RecoveryReport>, Error> {
         let (map, directory) = (self.map().await?, self.recovery_of(PartitionId::DIRECTORY).await?);
         let Some(Recovery { backup, began, finished, .. }) = directory.recovery.map(Into::into)
@@ -114,6 +116,7 @@ impl Cluster {
     /// # Errors
     /// A conflict while a volume that is not out was not searched. Without `force` also while a pack was
     /// not read, or unclaimed chunks belong to a container with object lock.
+    #[boxed]
     pub async fn finish_recovery(&self, force: bool) -> Result<(), Error> {
         let (map, open) =
             (self.map().await?, self.recovery().await?.filter(|it| it.finished.is_none()));
@@ -148,6 +151,7 @@ impl Cluster {
 
     /// The next blobs of a partition that the backup does not know, and the start of the next page. For
     /// daemons.
+    #[boxed]
     pub async fn unclaimed(
         &self,
         id: PartitionId,

@@ -5,6 +5,7 @@ use crate::{
     container::Place,
     metadata::{Route, ask},
 };
+use boxed::boxed;
 use futures::{
     FutureExt, StreamExt, TryFutureExt, TryStreamExt,
     future::{BoxFuture, pending, ready},
@@ -26,6 +27,7 @@ type Found = BTreeMap<AccountName, BTreeSet<ContainerName>>;
 
 impl Client {
     /// Tells the account of a container what it holds, as if it had just been changed.
+    #[boxed]
     pub async fn touch_container(
         &self,
         account: &AccountName,
@@ -48,6 +50,7 @@ impl Client {
     /// Counts the contents of a container, corrects its counters if they are wrong, and reports
     /// them to its account, or reports that the container does not exist, so that it is no longer
     /// listed. Answers whether it exists.
+    #[boxed]
     pub async fn refresh_container(
         &self,
         account: &AccountName,
@@ -77,6 +80,7 @@ impl Client {
 
     /// Brings the list and the counters of an account up to date: has every container that it has
     /// or lists tell its own, and sums them up anew.
+    #[boxed]
     pub async fn refresh_account(&self, account: &AccountName) -> Result<(), Error> {
         // One that does not exist gets no containers.
         self.show_account(account).await?;
@@ -85,6 +89,7 @@ impl Client {
     }
 
     /// Refreshes every account, and ends with the first error.
+    #[boxed]
     pub async fn refresh_accounts(&self) -> Result<(), Error> {
         self.refresh_each_account().try_for_each(|_| ready(Ok(()))).await
     }
@@ -184,6 +189,7 @@ impl Client {
     /// Empties the list of an account's containers, and its counters with it. The containers and
     /// their objects stay as they are: a change of a container, or its refresh, lists it again, and
     /// a refresh of the account lists all.
+    #[boxed]
     pub async fn flush_account(&self, account: &AccountName) -> Result<(), Error> {
         let (metadata, route) = (&self.inner.metadata, Route::Slot(account.slot()));
         loop {
@@ -199,6 +205,7 @@ impl Client {
     }
 
     /// Keeps a container as it is: every write to it is refused, until it is thawed.
+    #[boxed]
     pub async fn freeze_container(
         &self,
         account: &AccountName,
@@ -209,6 +216,7 @@ impl Client {
     }
 
     /// Lets a container take writes again, even if a snapshot has frozen it.
+    #[boxed]
     pub async fn thaw_container(
         &self,
         account: &AccountName,

@@ -4,6 +4,7 @@ use crate::{
     Client, Error,
     metadata::{Route, ask},
 };
+use boxed::boxed;
 use model::{AccountName, Container, ContainerId, ContainerName};
 use parking_lot::Mutex;
 use proto::v1::{self, metadata_client::MetadataClient};
@@ -22,6 +23,7 @@ impl Client {
     /// # Errors
     /// [`Error::NoSuchContainer`] if there is none; one that was asked for before may have been
     /// deleted since, which the call that uses its names then finds.
+    #[boxed]
     pub async fn resolve_container(
         &self,
         id: &ContainerId,

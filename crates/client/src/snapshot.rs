@@ -11,6 +11,7 @@ mod lease;
 use crate::{
     Client, Error, Removed, changes::awaitable, client::Inner, container::Place, metadata::ask,
 };
+use boxed::boxed;
 use entries::Entries;
 use futures::{StreamExt, TryStreamExt, stream};
 use lease::Lease;
@@ -62,6 +63,7 @@ impl Client {
     ///
     /// # Errors
     /// [`Error::NoSuchContainer`] if no snapshot into this container is under way.
+    #[boxed]
     pub async fn discard_snapshot(
         &self,
         account: &AccountName,

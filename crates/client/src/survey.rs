@@ -7,6 +7,7 @@ use crate::{
     metadata::{MAX_MESSAGE_BYTES, explain_older, with_level},
     problems,
 };
+use boxed::boxed;
 use diagnosis::Survey;
 use futures::{StreamExt, stream};
 use model::{Node, Upkeep};
@@ -26,12 +27,14 @@ impl Cluster {
     ///
     /// # Errors
     /// No metadata node answers, or the caller may not ask.
+    #[boxed]
     pub async fn survey(&self) -> Result<Survey, Error> {
         self.ask_all(false).await
     }
 
     /// The same after a new count. If that takes longer than `patience`, the survey has the earlier
     /// one, and [`Survey::is_exact`] is false.
+    #[boxed]
     pub async fn count(&self, patience: Duration) -> Result<Survey, Error> {
         let (started, mut wait) = (Instant::now(), ASK_AFTER.0);
         let mut survey = self.ask_all(true).await?;
@@ -47,6 +50,7 @@ impl Cluster {
     ///
     /// # Errors
     /// Unavailable if a partition has no leader that counts.
+    #[boxed]
     pub async fn count_to_the_end(&self) -> Result<Survey, Error> {
         let mut survey = self.count(COUNT_PATIENCE).await?;
         while survey.uncounted() == 0 && !survey.is_counted() {

@@ -7,6 +7,7 @@ use crate::{
     metadata::{Route, ask},
     survey::COUNT_PATIENCE,
 };
+use boxed::boxed;
 use diagnosis::{DrainPlan, Topic, advice, words};
 use futures::{
     StreamExt, TryStreamExt,
@@ -24,6 +25,7 @@ use std::time::Duration;
 impl Cluster {
     /// Pauses or paces a worker, or asks it for a pass; a pass of [`Worker::Moves`] is a rebalance.
     /// Answers its settings.
+    #[boxed]
     pub async fn set_worker(
         &self,
         worker: Worker,
@@ -45,6 +47,7 @@ impl Cluster {
     }
 
     /// The effect of draining volumes, by a new count. Changes nothing.
+    #[boxed]
     pub async fn plan_drain(&self, volumes: &[VolumeId]) -> Result<DrainPlan, Error> {
         let survey = self.count(COUNT_PATIENCE).await?;
         if let Some(id) = volumes.iter().find(|id| survey.map.volume(**id).is_none()) {
@@ -61,6 +64,7 @@ impl Cluster {
     ///
     /// # Errors
     /// A conflict if the plan has an obstacle, such as too few other volumes.
+    #[boxed]
     pub async fn drain_volumes(&self, volumes: &[VolumeId]) -> Result<DrainPlan, Error> {
         let plan = self.plan_drain(volumes).await?;
         if plan.obstacle.is_some() {
@@ -79,6 +83,7 @@ impl Cluster {
     ///
     /// # Errors
     /// A conflict if it has chunks in use, if the policies need it, or while objects are lost.
+    #[boxed]
     pub async fn remove_volume(&self, id: VolumeId) -> Result<(), Error> {
         let survey = self.count_to_the_end().await?;
         let plan = survey.drain_plan(&[id]);
@@ -104,11 +109,13 @@ impl Cluster {
     }
 
     /// Lets a volume be off without repair for a day at most. No time at all ends the pause.
+    #[boxed]
     pub async fn pause_volume(&self, volume: VolumeId, time: Duration) -> Result<(), Error> {
         self.mark(volume, Mark::PauseSeconds(time.as_secs())).await
     }
 
     /// Releases the brake on a volume's chunks without an owner, for one pass of the comparison.
+    #[boxed]
     pub async fn allow_garbage(&self, volume: VolumeId) -> Result<(), Error> {
         self.mark(volume, Mark::AllowGarbage(v1::Empty {})).await
     }
@@ -121,6 +128,7 @@ impl Cluster {
     }
 
     /// The chunks without an owner on a volume, page by page; then those in its trash.
+    #[boxed]
     pub async fn garbage(
         &self,
         volume: VolumeId,

@@ -12,6 +12,7 @@ pub use part::PutPart;
 pub(crate) use {complete::Completion, link::PartsCopy};
 
 use crate::{Client, Error, container::Place, level::UPLOADS, metadata::ask};
+use boxed::boxed;
 use model::{
     AccountName, ContainerName, ObjectName, PartsPage, Subject, UploadId, UploadsPage, UploadsQuery,
 };
@@ -23,6 +24,7 @@ impl Client {
     ///
     /// # Errors
     /// [`Error::NoSuchUpload`] if the object has no such upload.
+    #[boxed]
     pub async fn list_parts(
         &self,
         account: &AccountName,
@@ -43,6 +45,7 @@ impl Client {
     ///
     /// # Errors
     /// [`Error::NoSuchContainer`] if the container does not exist.
+    #[boxed]
     pub async fn list_uploads(
         &self,
         account: &AccountName,
@@ -68,6 +71,7 @@ impl Client {
     ///
     /// # Errors
     /// [`Error::NoSuchUpload`] if the upload is not open.
+    #[boxed]
     pub async fn abort_upload(
         &self,
         account: &AccountName,

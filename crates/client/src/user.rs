@@ -5,6 +5,7 @@ use crate::{
     metadata::{DIRECTORY, Metadata, ask},
     session::log_in,
 };
+use boxed::boxed;
 use model::{AccountName, Role, User, UserKey, UserName};
 use proto::{
     convert::role_to,
@@ -31,12 +32,14 @@ impl Client {
 impl Users {
     /// Makes a user; [`Error::AlreadyExists`] if there is one of this name. The key is kept
     /// hashed, and cannot be read back.
+    #[boxed]
     pub async fn create(&self, user: &UserName, role: Role, key: &UserKey) -> Result<(), Error> {
         self.put(user, Some(role), Some(key), true).await
     }
 
     /// Changes role or key of a user. Who logged in before has the old role, or the old key's
     /// token, until that expires.
+    #[boxed]
     pub async fn change(
         &self,
         user: &UserName,
@@ -70,6 +73,7 @@ impl Users {
     /// # Errors
     /// [`Error::Denied`] where the key is wrong or there is no such user, in the same words and
     /// after the same time.
+    #[boxed]
     pub async fn authenticate(&self, user: &UserName, key: &UserKey) -> Result<User, Error> {
         let answer = log_in(&self.metadata, user, key, self.metadata.end_of_call()).await?;
         let unsaid = || Error::internal("the metadata node let a user in and did not say whom");
@@ -77,6 +81,7 @@ impl Users {
     }
 
     /// A user.
+    #[boxed]
     pub async fn show(&self, user: &UserName) -> Result<User, Error> {
         let request = v1::UserRequest { name: user.to_string() };
         let user = ask!(self.metadata, DIRECTORY, Read, UsersClient::show_user, request).await?;
@@ -84,6 +89,7 @@ impl Users {
     }
 
     /// The users of an account, or all: those of no account first, then by account and name.
+    #[boxed]
     pub async fn list(&self, account: Option<&AccountName>) -> Result<Vec<User>, Error> {
         let mut users: Vec<User> = Vec::new();
         loop {
@@ -105,6 +111,7 @@ impl Users {
     }
 
     /// Removes a user. A token it has is good until it expires.
+    #[boxed]
     pub async fn delete(&self, user: &UserName) -> Result<(), Error> {
         let request = v1::DeleteUserRequest {
             request_id: self.metadata.request_id(),

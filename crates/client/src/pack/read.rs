@@ -5,6 +5,7 @@ use crate::{
     Client, Damage, Damages, Download, Error, VolumeRef,
     reader::{self, Contents, ReadContext, Section, Whereabouts},
 };
+use boxed::boxed;
 use bytes::{Bytes, BytesMut};
 use futures::{TryStreamExt, future::BoxFuture};
 use model::{Body, Extent, Object};
@@ -48,6 +49,7 @@ impl BlobReader {
     }
 
     /// Whether the blob has these bytes at `offset`, which must not be before the end of the last read.
+    #[boxed]
     pub async fn has(&mut self, offset: u64, mut expected: &[u8]) -> Result<bool, model::Error> {
         self.skip_to(offset).await?;
         while !expected.is_empty() {
@@ -59,6 +61,7 @@ impl BlobReader {
     }
 
     /// A copy of `size` bytes at `offset`, which must not be before the end of the last read.
+    #[boxed]
     pub async fn read(&mut self, offset: u64, size: u64) -> Result<Bytes, model::Error> {
         self.skip_to(offset).await?;
         let mut bytes = BytesMut::with_capacity(size as usize);

@@ -6,6 +6,7 @@ use crate::{
     leftovers::Leftovers, metachunk_writer::Placed, prepare::Prepared, writer::Placer,
     writing::Writing,
 };
+use boxed::boxed;
 use bytes::Bytes;
 use futures::{future::BoxFuture, stream};
 use model::{
@@ -36,6 +37,7 @@ pub struct NewBlob {
 
 impl NewBlob {
     /// Writes it with its policy's quorum.
+    #[boxed]
     pub async fn write(self, client: &Client) -> Result<WrittenBlob, model::Error> {
         let place = client.place(&self.account, &self.container);
         let leftovers = Arc::new(Leftovers::new(client.inner.servers.clone()));
