@@ -12,6 +12,7 @@ use crate::{
     volume::{Expected, Volume},
     watch,
 };
+use boxed::boxed;
 use disk::{Disk, offload};
 use futures::{FutureExt, future::join_all};
 use model::VolumeId;
@@ -120,11 +121,13 @@ impl ChunkServer {
     /// The configuration is wrong, or no volume can be opened. A volume whose disk is at fault
     /// ([`OpenError::is_of_the_disk`]), or that belongs to another cluster, is left out when others
     /// work: see [`Volumes::refused`]. One that is slow to open is served once it is open.
+    #[boxed]
     pub async fn open(config: Config, disk: Arc<dyn Disk>) -> Result<Self, OpenError> {
         Self::open_with(config, Seams::new(disk)).await
     }
 
     /// The same, with everything that comes from outside put in.
+    #[boxed]
     pub async fn open_with(config: Config, seams: Seams) -> Result<Self, OpenError> {
         let lock = lock_data_dir(&config, &seams).await?;
         let Outcome { opened, late, expected } = opening::open(&config, &seams).await?;
@@ -149,6 +152,7 @@ impl ChunkServer {
     ///
     /// # Errors
     /// The server's memory of its volumes cannot be read or written.
+    #[boxed]
     pub async fn reload(
         &self,
         volumes: &[VolumeConfig],
@@ -245,6 +249,7 @@ impl ChunkServer {
 
     /// Ends the work in good order: no change is taken any more, and the indexes can be
     /// believed at the next start.
+    #[boxed]
     pub async fn close(&self) {
         // All at once: one whose disk hangs keeps no other from being closed.
         join_all(self.volumes.all().iter().map(|volume| volume.close())).await;

@@ -140,10 +140,18 @@ pub async fn offload<T: Send + 'static>(
         }
         return work();
     }
-    match tokio::task::spawn_blocking(work).await {
-        Ok(value) => value,
+    match spawn_blocking(Box::new(|| Box::new(work()))).await {
+        Ok(value) => *value.downcast().expect("the value is that of `work`"),
         Err(join) => std::panic::resume_unwind(join.into_panic()),
     }
+}
+
+type Value = Box<dyn std::any::Any + Send>;
+
+/// Not generic: tokio compiles its whole task anew for each type of closure.
+#[inline(never)]
+fn spawn_blocking(work: Box<dyn FnOnce() -> Value + Send>) -> tokio::task::JoinHandle<Value> {
+    tokio::task::spawn_blocking(work)
 }
 
 /// Writes a small file so that after a crash it is either whole or as it was before:

@@ -36,4 +36,4 @@ pub use crate::s3::jobs::run as run_jobs;
 pub use config::{Cdn, Config, Console, Rates, S3, Webhook};
 pub use objects::{gateway::Gateway, kept, level::NotReady, whole};
 pub use seams::{Clock, Random, Seams};
-pub use serve::{Face, serve};
+pub use serve::{Face, serve, serve_tcp};

@@ -11,6 +11,7 @@ use crate::{
     objects::gateway::Gateway,
     s3, swift,
 };
+use boxed::boxed;
 use std::{future::Future, time::Duration};
 use transport::Listener;
 
@@ -27,6 +28,18 @@ pub enum Face {
     Website,
     /// The pages for browsers.
     Console,
+}
+
+/// [`serve`] without generics, so that this crate compiles the gateway and not its caller.
+#[boxed]
+pub async fn serve_tcp(
+    gateway: Gateway,
+    face: Face,
+    listener: tokio::net::TcpListener,
+    shutdown: futures::future::BoxFuture<'static, ()>,
+    drain: Duration,
+) {
+    serve(gateway, face, listener, shutdown, drain).await;
 }
 
 /// Serves everyone who connects until `shutdown` is ready, as [`transport::accept`] does.

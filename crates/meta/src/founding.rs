@@ -6,6 +6,7 @@
 //! id and meets nodes that belong to a cluster: it founds nothing.
 
 use crate::{Error, node::Node};
+use boxed::boxed;
 use model::{ClusterId, ClusterMap, NodeId};
 use openraft::BasicNode;
 use proto::v1;
@@ -25,6 +26,7 @@ impl Node {
     /// # Errors
     /// The data directory cannot take part: it is an older copy, of another cluster, or new where
     /// a cluster exists without it. Or the cluster knows this node elsewhere.
+    #[boxed]
     pub async fn found(&self) -> Result<bool, Error> {
         self.compare_peers();
         match self.is_joining() {

@@ -63,10 +63,7 @@ impl Packer {
 
     /// Packs and empties until `shutdown` is ready. Contents that wait then are left to the next leader.
     pub async fn run(self, shutdown: impl Future<Output = ()>) {
-        let mut tasks = JoinSet::new();
-        for partition in self.handle.0 {
-            tasks.spawn(partition.serve(self.look_every));
-        }
+        let mut tasks = self.handle.start(self.look_every);
         shutdown.await;
         tasks.shutdown().await;
         drop(self.attachment);
@@ -74,6 +71,12 @@ impl Packer {
 }
 
 impl Handle {
+    /// Not generic, or the packer would be compiled in the caller's crate.
+    #[inline(never)]
+    fn start(self, look_every: Duration) -> JoinSet<()> {
+        self.0.into_iter().map(|partition| partition.serve(look_every)).collect()
+    }
+
     /// Packs all contents that wait in the partitions which the node leads.
     ///
     /// # Errors

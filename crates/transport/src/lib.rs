@@ -34,7 +34,7 @@ pub use capability::{
 pub use channel::Channel;
 pub use connect::{Authenticated, BoxIo, Connect, Io, LocalConnector, TcpConnector, channel};
 pub use gate::{Admitted, Bearer, Caller, Gate, Seconds, denied};
-pub use listen::{Listener, MAX_CONNECTIONS, accept, serve};
+pub use listen::{Listener, MAX_CONNECTIONS, accept, serve, serve_tcp};
 pub use pool::{HttpPool, PoolError, SHORT_READ, SHORT_READ_BYTES};
 pub use seal::SealingKey;
 pub use secret::Secret;

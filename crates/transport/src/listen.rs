@@ -1,6 +1,7 @@
 //! Accepting connections until told to stop.
 
 use crate::{App, Io};
+use boxed::boxed;
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
 use std::{future::Future, io, time::Duration};
 use tokio::net::TcpListener;
@@ -39,6 +40,17 @@ pub async fn serve<L: Listener>(
 ) {
     let connection = move |io, watcher| app.clone().connection(io, Some(watcher));
     accept(MAX_CONNECTIONS, listener, connection, shutdown, drain).await;
+}
+
+/// [`serve`] without generics, so that this crate compiles the server and not its caller.
+#[boxed]
+pub async fn serve_tcp(
+    listener: TcpListener,
+    app: App,
+    shutdown: futures::future::BoxFuture<'static, ()>,
+    drain: Duration,
+) {
+    serve(listener, app, shutdown, drain).await;
 }
 
 /// Has `connection` serve everyone who connects until `shutdown` is ready; then accepts no more,

@@ -5,6 +5,7 @@ use crate::{
     app::{self, HEAD_TIMEOUT},
     local,
 };
+use boxed::boxed;
 use futures::{FutureExt, future::BoxFuture};
 use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, StatusCode, Uri, header};
 use hyper::body::Incoming;
@@ -82,6 +83,7 @@ impl HttpPool {
     }
 
     /// Sends a request to `address` (`host:port`); the request's URI has only a path.
+    #[boxed]
     pub async fn send(
         &self,
         address: &str,
@@ -101,6 +103,7 @@ impl HttpPool {
 
     /// Sends a request without a body as a [short read](SHORT_READ). It reaches an app of this process
     /// without a connection.
+    #[boxed]
     pub async fn fetch(
         &self,
         address: &str,

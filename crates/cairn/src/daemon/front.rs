@@ -115,11 +115,12 @@ impl Front {
     pub fn start(self, gateway: &Gateway, stop: &Stop) -> JoinHandle<()> {
         let mut tasks = JoinSet::new();
         for (face, listener) in self.listeners {
-            tasks.spawn(gateway::serve(gateway.clone(), face, listener, stop.wait(), DRAIN));
+            let stopped = Box::pin(stop.wait());
+            tasks.spawn(gateway::serve_tcp(gateway.clone(), face, listener, stopped, DRAIN));
         }
         if self.takes_jobs {
             // The store records the progress of jobs, so they can be dropped at any point.
-            let (jobs, stopped) = (Box::pin(gateway::run_jobs(gateway.clone())), stop.wait());
+            let (jobs, stopped) = (gateway::run_jobs(gateway.clone()), stop.wait());
             tasks.spawn(async move {
                 tokio::select! {
                     _ = jobs => {}

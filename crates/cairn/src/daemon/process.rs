@@ -71,7 +71,8 @@ impl Process {
     pub fn start(listener: TcpListener, app: App, stop: Stop) -> anyhow::Result<Self> {
         ask_for_descriptors();
         let signals = Signals::new()?;
-        let serving = tokio::spawn(transport::serve(listener, app, stop.wait(), DRAIN));
+        let stopped = Box::pin(stop.wait());
+        let serving = tokio::spawn(transport::serve_tcp(listener, app, stopped, DRAIN));
         Ok(Self { signals, stop, serving })
     }
 

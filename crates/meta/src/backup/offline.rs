@@ -7,6 +7,7 @@ use crate::{
     node::{PartitionStores, open_log, open_stores},
     raft::{LogId, LogStore, Machine, SnapshotDir},
 };
+use boxed::boxed;
 use model::{ClusterId, PartitionId};
 use state::read;
 use std::{io, path::PathBuf, sync::Arc};
@@ -18,6 +19,7 @@ use wal::Wal;
 ///
 /// # Errors
 /// A directory is in use, damaged, or of another cluster than the first.
+#[boxed]
 pub async fn offline(
     configs: &[Config],
     seams: &Seams,

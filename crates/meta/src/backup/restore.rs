@@ -10,6 +10,7 @@ use crate::{
     node::open_log,
     raft::{self, LogStore, MAX_BATCH, SnapshotDir},
 };
+use boxed::boxed;
 use model::{ClusterId, ContainerId, NodeId, PartitionId};
 use serde::Serialize;
 use state::{BeginRecovery, Command, Entry, FEATURE_LEVEL, Failure, InitCluster, read};
@@ -43,6 +44,7 @@ pub struct Restored {
 ///
 /// # Errors
 /// The directory is not empty, the backup is damaged or of a newer release, or the clock is behind it.
+#[boxed]
 pub async fn restore(
     origin: Origin<'_>,
     config: &Config,

@@ -15,6 +15,7 @@ use crate::{
     witness::Boot,
     worker::{Board, repair::Repairs},
 };
+use boxed::boxed;
 use model::{NodeId, PartitionId};
 use parking_lot::Mutex;
 use std::{
@@ -33,6 +34,7 @@ const LOG_CACHE_BYTES: usize = 16 * 1024 * 1024;
 impl Node {
     /// Opens the data directory and starts its replicas. The receiver yields what ends the
     /// node: an error of the log or of a replica, after which the process must end too.
+    #[boxed]
     pub async fn open(
         config: Config,
         seams: Seams,
@@ -116,6 +118,7 @@ impl Node {
     }
 
     /// Ends its replicas and its log, in order.
+    #[boxed]
     pub async fn close(&self) {
         for partition in self.0.partitions.values() {
             if let Err(error) = partition.raft().shutdown().await {

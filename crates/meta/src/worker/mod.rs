@@ -84,6 +84,14 @@ impl Lead {
 impl Node {
     /// Runs the workers until `shutdown` is ready.
     pub async fn run(&self, shutdown: impl Future<Output = ()>) {
+        let mut tasks = self.start_workers();
+        shutdown.await;
+        tasks.shutdown().await;
+    }
+
+    /// Not generic, or every worker would be compiled in the caller's crate.
+    #[inline(never)]
+    fn start_workers(&self) -> JoinSet<()> {
         let mut crew = Crew { node: self.clone(), tasks: JoinSet::new() };
         crew.everywhere(keeper::run);
         crew.everywhere(rest::run);
@@ -111,8 +119,7 @@ impl Node {
                 crew.at_leader(Worker::Recovery, partition, recovery::Adopter::new);
             }
         }
-        shutdown.await;
-        crew.tasks.shutdown().await;
+        crew.tasks
     }
 
     /// Runs a worker for ever: while `on_duty` holds and no operator has paused it.

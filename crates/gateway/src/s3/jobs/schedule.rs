@@ -8,6 +8,7 @@ use crate::{
         lifecycle,
     },
 };
+use boxed::boxed;
 use client::{Job, JobKind};
 use std::{
     collections::{BTreeMap, btree_map::Entry},
@@ -28,6 +29,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 
 /// Applies lifecycle rules and delivers notifications, together with the cluster's other gateways.
 /// It never returns. When it is dropped, other gateways continue its jobs within a minute.
+#[boxed]
 pub async fn run(gateway: Gateway) {
     let longest = (gateway.config.s3.lifecycle_day / 10).clamp(SHORTEST_PAUSE, LONGEST_PAUSE);
     sleep(longest).await;
