@@ -70,6 +70,14 @@ impl Balance {
         self.0.get(&volume).map(|share| (share.has + more) / share.due.max(1.0))
     }
 
+    /// Whether it is worth moving `bytes` from a volume to one that then has the fill `target`. In either case the target
+    /// stays less full than the source is now, so the next rebalance does not move the chunk back.
+    pub(crate) fn evens(&self, from: VolumeId, target: f64, bytes: f64) -> bool {
+        self.fill(from, -bytes).is_some_and(|after| target <= after)
+            // A chunk that is large beside the volumes' shares.
+            || self.fill(from, 0.0).is_some_and(|before| target * SLACK < before)
+    }
+
     pub(crate) fn moved(&mut self, from: VolumeId, to: VolumeId, bytes: f64) {
         self.0.entry(from).and_modify(|share| share.has -= bytes);
         self.0.entry(to).and_modify(|share| share.has += bytes);

@@ -18,7 +18,8 @@ pub enum Better {
 ///
 /// With a `balance`, a chunk also leaves a domain whose loss would break the metachunk, or a volume that
 /// has more than its share. Such a move never raises the most chunks that the metachunk has in one
-/// site, rack or host. No chunk leaves the class of its row. `volumes` are in the order of their numbers.
+/// site, rack or host, unless the metachunk cannot survive the loss of that domain anyway. No chunk leaves the
+/// class of its row. `volumes` are in the order of their numbers.
 pub fn better(
     (volumes, domains): (&[Volume], &Domains),
     method: Method,
@@ -64,7 +65,14 @@ pub fn better(
         let mut others = row.volumes.clone();
         others[usize::from(position)] = None;
         let mut limits = most;
-        crowded.into_iter().for_each(|(level, bound)| limits[level] = bound);
+        if let Some((level, bound)) = crowded {
+            limits[level] = bound;
+            // Where too few racks exist to survive the loss of one, that must not prevent surviving the loss of a host.
+            let is_hopeless = |wider: &usize| {
+                most[*wider] > method.parity() && domains.bound(class, *wider, method).is_none()
+            };
+            (0..level).filter(is_hopeless).for_each(|wider| limits[wider] = usize::MAX);
+        }
         let fits = |to: &&Volume| {
             to.takes_chunks()
                 && to.class() == class
@@ -74,9 +82,7 @@ pub fn better(
         let filled =
             volumes.iter().filter(fits).filter_map(|to| Some((balance.fill(to.id, bytes)?, to.id)));
         let Some((fill, to)) = filled.min_by(|a, b| a.0.total_cmp(&b.0)) else { continue };
-        // The target must stay less full than the source is now, or the next rebalance would move the chunk back.
-        let evens = balance.fill(from.id, 0.0).is_some_and(|source| fill < source);
-        if crowded.is_some() || evens {
+        if crowded.is_some() || balance.evens(from.id, fill, bytes) {
             balance.moved(from.id, to, bytes);
             return Better::Move(position, to);
         }
@@ -142,13 +148,7 @@ mod tests {
 
     #[test]
     fn a_chunk_that_is_larger_than_its_volumes_share_moves_to_a_larger_volume_and_stays() {
-        let volumes_of_row = [1, 2, 3].map(|id| Some(VolumeId(id))).to_vec();
-        let mut row = Metachunk {
-            length: 1_000_000,
-            write: WriteId(1),
-            volumes: volumes_of_row,
-            rewritten: Vec::new(),
-        };
+        let mut row = row_on(&[1, 2, 3]);
         let next_move = |row: &Metachunk, seed| {
             let (mut all, loads) = volumes(std::slice::from_ref(row));
             all.truncate(5);
@@ -160,6 +160,37 @@ mod tests {
         assert_eq!(next_move(&row, 0), Better::Move(0, VolumeId(5)));
         row.volumes[0] = Some(VolumeId(5));
         assert!((0..50).all(|seed| next_move(&row, seed) == Better::Stay));
+    }
+
+    fn row_on(volumes: &[u32]) -> Metachunk {
+        let volumes = volumes.iter().map(|id| Some(VolumeId(*id))).collect();
+        Metachunk { length: 1_000_000, write: WriteId(1), volumes, rewritten: Vec::new() }
+    }
+
+    #[test]
+    fn a_volumes_only_chunk_does_not_move_to_one_that_is_hardly_larger() {
+        let row = row_on(&[1, 3, 5]);
+        let (mut all, loads) = volumes(std::slice::from_ref(&row));
+        all[7].capacity += 1_000_000;
+        let mut balance = Balance::new(&all, &loads).offering_all();
+        let next = better((&all, &Domains::new(&all)), METHOD, &row, Some(&mut balance), 0);
+        assert_eq!(next, Better::Stay);
+    }
+
+    #[test]
+    fn with_two_racks_a_chunk_leaves_its_crowded_host_for_the_other_rack() {
+        let method: Method = "ec/algo=rs_vand,k=4,m=2".parse().unwrap();
+        let row = row_on(&[1, 2, 3, 4, 5, 6]);
+        let (mut all, loads) = volumes(std::slice::from_ref(&row));
+        for (volume, host) in
+            all.iter_mut().zip("a.h1 a.h1 a.h1 b.h2 b.h2 b.h3 b.h3 b.h4".split(' '))
+        {
+            volume.location = format!("{host}.v{}", volume.id).parse().unwrap();
+        }
+        let (domains, mut balance) = (Domains::new(&all), Balance::new(&all, &loads));
+        assert!(domains.is_crowded(method, &row.volumes));
+        let next = better((&all, &domains), method, &row, Some(&mut balance), 0);
+        assert!(matches!(next, Better::Move(0, VolumeId(7 | 8))), "{next:?}");
     }
 
     #[test]
