@@ -3,8 +3,8 @@
 //! A move is a repair without the queue, behind all repairs. A pass begins with a census, which tells
 //! the bytes on each volume; a new leader counts and begins again, and finds less to do.
 //!
-//! A rebalance walks the partition until a walk finds nothing to move. One walk is not enough: it looks at a sample
-//! of the chunks, and drops a move whose metachunk or target has changed since the move was planned.
+//! A rebalance walks the partition until a walk over all chunks finds nothing to move. The first walk looks only at a
+//! sample, and each walk drops a move whose metachunk or target has changed since the move was planned.
 
 use super::{
     IDLE, Lead, failed,
@@ -139,7 +139,7 @@ impl Moves {
         if balance.is_none() {
             // A drain answers no request for a rebalance.
             self.record(pass.clone(), None).await?;
-        } else if *has_planned && walks < MAX_WALKS {
+        } else if (*has_planned || walks == 1) && walks < MAX_WALKS {
             self.earlier = (walks, moved);
         } else {
             let counts = PassCounts { moved, ..pass.counts };
