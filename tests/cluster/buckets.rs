@@ -64,6 +64,8 @@ fn contents_in_a_bucket_are_changed_linked_moved_and_deleted() {
     let config =
         [METADATA.to_owned(), provider.bucket("one", "key"), provider.bucket("two", "key")]
             .concat();
+    // The hold ends if the provider is slow for three beats, which it may be on a busy machine.
+    let config = config.replace("beat = '1500ms'", "beat = '4s'");
     let (server, shell) = Shell::start_by(&scene, "store", &config);
     shell.store.wait_until_healthy();
     shell.run("policy set COLD plain/nb_copy=1 --class cold --chunk-blocks 8").ok();

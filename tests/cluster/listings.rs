@@ -128,6 +128,7 @@ fn objects_are_listed_counted_and_deleted_to_the_last_file() {
     // The rest is deleted, and the server killed before anything can have come of it.
     let mut delete = vec!["object", "delete", "listed"];
     delete.extend(rest.iter().map(String::as_str));
+    store.cli(&["worker", "set", "deletions", "--pause", "1h"]).ok();
     store.cli(&delete).ok();
     server.kill();
     assert!(files(&volumes) > 0, "it was killed too late to show anything");
@@ -135,6 +136,7 @@ fn objects_are_listed_counted_and_deleted_to_the_last_file() {
     server.ready();
     store.wait_until_healthy();
     assert_eq!(listed(&store, &[]), [""; 0]);
+    store.cli(&["worker", "set", "deletions", "--resume"]).ok();
     eventually("no chunk is left", PATIENCE, || (files(&volumes) == 0).then_some(()));
     eventually("nothing is queued", PATIENCE, || {
         (store.status()["deletions_queued"] == 0).then_some(())

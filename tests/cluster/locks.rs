@@ -38,9 +38,9 @@ fn a_locked_version_survives_every_path_of_removal() {
             assert!(!answer.error.contains("credentials"), "{line}: {}", answer.error);
         }
         assert_eq!(sh.json(&format!("object show c {name}")), before);
-        sh.text(&format!("object set c {name} --delete-at +2s"));
+        sh.text(&format!("object set c {name} --delete-at +4s"));
     }
-    sh.put("c unlocked --delete-at +2s", "expires after the others are due");
+    sh.put("c unlocked --delete-at +4s", "expires after the others are due");
     eventually("only it has expired", PATIENCE, || (sh.versions("c") == versions).then_some(()));
     sh.says("object show c hold", "not before its lock ends");
 

@@ -38,6 +38,8 @@ fn a_store_keeps_its_objects_over_a_restart_and_the_loss_of_two_volumes() {
     store.cli(&["object", "get", "stones", "a/b", to]).ok();
     assert!(std::fs::read(to).unwrap() == bytes);
 
+    // A repair would rebuild the chunks before the test has looked at them.
+    store.cli(&["worker", "set", "repair", "--pause", "1h"]).ok();
     let volumes = volumes_of(&ready);
     assert_eq!(volumes.len(), 6);
     assert!(volumes.iter().all(|v| chunk_files(v).len() == 1), "one chunk on each");

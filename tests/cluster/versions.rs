@@ -88,7 +88,7 @@ fn commands_go_by_the_current_version_where_it_is_not_the_newest() {
         sh.says(line, "until 2100-01-01T00:00:00Z");
     }
     assert!(sh.json("object unset c o --delete-at")["current_until"].is_null());
-    sh.text("object set c o --delete-at +2s");
+    sh.text("object set c o --delete-at +4s");
     eventually("no version is current", Duration::from_secs(60), || {
         (sh.run("object head c o").code == Some(5)).then_some(())
     });

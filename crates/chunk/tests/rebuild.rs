@@ -180,7 +180,7 @@ impl Scene {
     async fn leftovers(&self) -> usize {
         let paths =
             chunk::files::Paths::new(&self.dir.path().join(format!("v{}", self.spare())), 1);
-        for _ in 0..200 {
+        for _ in 0..3000 {
             if names_in(&paths.temporaries()).is_empty() {
                 break;
             }

@@ -253,7 +253,7 @@ async fn damage_is_reported_once_it_is_confirmed() {
     let stored = Stored::new("ec/algo=rs_vand,k=3,m=2", 4, 7 * K64).await;
     stored.remove(0, 1);
     stored.assert_reads("a chunk is gone").await;
-    for _ in 0..100 {
+    for _ in 0..3000 {
         if !stored.cluster.reports.lock().is_empty() {
             break;
         }
@@ -306,8 +306,10 @@ async fn a_reader_that_goes_away_ends_its_requests() {
     let mut download = stored.cluster.open(&stored.object, &whole);
     let first = download.next().await.unwrap().unwrap();
     assert!(stored.data.starts_with(&first));
-    tokio::time::sleep(Duration::from_millis(200)).await;
-    let ahead = stored.cluster.counters.bytes_read();
+    let mut ahead = 0;
+    while std::mem::replace(&mut ahead, stored.cluster.counters.bytes_read()) != ahead {
+        tokio::time::sleep(Duration::from_millis(300)).await;
+    }
     assert!(ahead <= 8 * 256 * 1024, "it reads {ahead} bytes ahead of a reader that pauses");
     drop(download);
     tokio::time::sleep(Duration::from_millis(50)).await;

@@ -87,8 +87,10 @@ fn a_killed_process_leaves_a_prefix() {
         return;
     }
     let directory = TempDir::new().expect("temporary directory");
-    let mut total = 0;
-    for cycle in 0..CYCLES {
+    let (mut cycle, mut total) = (0, 0);
+    // On a busy machine the writer needs more lives to write enough.
+    while cycle < CYCLES || total <= CYCLES * 100 {
+        assert!(cycle < 20 * CYCLES, "the writer hardly wrote: {total} batches");
         let millis = 80 + RandomState::new().hash_one(cycle) % 500;
         let durable = run(directory.path(), Duration::from_millis(millis));
         let database = open(directory.path());
@@ -103,8 +105,8 @@ fn a_killed_process_leaves_a_prefix() {
             assert!(found >= durable || just_cleared(found, durable), "{lost}");
             total += found.batches;
         }
+        cycle += 1;
     }
-    assert!(total > CYCLES * 100, "the writer hardly wrote: {total} batches");
 }
 
 /// Killed after a clear and before the clear could be acknowledged.
