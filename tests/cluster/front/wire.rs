@@ -176,7 +176,7 @@ impl Wire {
         while self.read.len() < length {
             self.more()?;
         }
-        Some(self.read.drain(..length).collect())
+        Some(self.split_off_front(length))
     }
 
     /// Takes some bytes of an answer's body.
@@ -185,7 +185,12 @@ impl Wire {
         while self.read.len() < count {
             self.more().expect("the connection was closed in the middle of an answer");
         }
-        self.read.drain(..count).collect()
+        self.split_off_front(count)
+    }
+
+    fn split_off_front(&mut self, count: usize) -> Vec<u8> {
+        let rest = self.read.split_off(count);
+        std::mem::replace(&mut self.read, rest)
     }
 
     /// All that comes until the other side closes.
