@@ -1,8 +1,6 @@
 //! Metadata nodes at other addresses than the known ones: those that moved, and a copy beside the original.
 
-use crate::harness::{
-    Cluster, Load, Numbered, Refusal, Role, Scene, caught_up, copy, eventually, free_addresses,
-};
+use crate::harness::{Cluster, Load, Numbered, Refusal, Role, Scene, caught_up, copy, eventually};
 use rustix::process::Signal;
 use std::time::Duration;
 
@@ -30,7 +28,7 @@ fn a_metadata_node_may_move_and_may_not_run_twice() {
     let client = cluster.store.client(PATIENCE);
     let (known, data) = (cluster.address(NODE).to_owned(), cluster.data(NODE));
     let is_back = || caught_up(&scene, &client, &known);
-    let elsewhere = free_addresses(1).remove(0);
+    let elsewhere = scene.free_address();
 
     // Nothing is written meanwhile, so that the copy lacks nothing.
     eventually("the node has everything", PATIENCE, is_back);
@@ -64,7 +62,7 @@ fn all_addresses_change_at_once() {
     let scene = Scene::new();
     let mut cluster = Cluster::start(&scene, 3, &[3]);
     let objects = Numbered::store(&scene, &cluster.store.client(PATIENCE), 0..12);
-    let (roles, addresses) = (cluster.roles(), free_addresses(3));
+    let (roles, addresses) = (cluster.roles(), scene.free_addresses(3));
     let mut credentials = std::fs::read_to_string(&cluster.store.credentials).unwrap();
     roles.iter().for_each(|&role| cluster.kill(role));
     for (number, new) in addresses.iter().enumerate() {

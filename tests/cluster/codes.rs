@@ -48,7 +48,7 @@ fn check_large(store: &Store, large: &[u8]) {
 
 #[test]
 fn every_length_is_read_whole_and_with_any_three_volumes_lost() {
-    let scene = Scene::new();
+    let scene = Scene::heavy();
     let mut cluster = Cluster::without_packs(&scene, 3, &[3, 3, 3]);
     let client = cluster.store.client(Duration::from_secs(30));
     let mut shapes: Vec<(usize, &str)> =

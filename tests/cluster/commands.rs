@@ -1,8 +1,7 @@
 //! What commands say and how they end, beyond what is wrong with a request.
 
 use crate::harness::{
-    Answer, Cluster, Daemon, Role, Scene, Store, content, eventually, free_addresses,
-    server_arguments,
+    Answer, Cluster, Daemon, Role, Scene, Store, content, eventually, server_arguments,
 };
 use std::{
     path::Path,
@@ -100,7 +99,7 @@ fn a_store_that_is_not_there_is_not_waited_for() {
     server.ready();
     Answer::finish(listed).ok();
     // So is one that listens and says nothing.
-    let silent = std::net::TcpListener::bind(free_addresses(1).remove(0)).unwrap();
+    let silent = std::net::TcpListener::bind(scene.free_address()).unwrap();
     let silent_at = silent.local_addr().unwrap().to_string();
     let text = text.replace(server.ready()["address"].as_str().unwrap(), &silent_at);
     let credentials = scene.file("silent", text.as_bytes());

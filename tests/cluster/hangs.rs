@@ -83,7 +83,7 @@ fn a_metadata_node_whose_disk_hangs_is_named_and_stops_leading() {
     let mut disks = Vec::new();
     for node in 0..3 {
         // The data directory of the node.
-        let Some(disk) = Mount::new(&scene, &format!("meta{node}-0"), 1024) else { return };
+        let Some(disk) = Mount::new(&scene, &format!("meta{node}"), 1024) else { return };
         std::fs::remove_dir(disk.path().join("lost+found")).unwrap();
         disks.push(disk);
     }

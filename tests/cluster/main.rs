@@ -1,6 +1,6 @@
 //! Cairn as it runs: the real binary, as daemons of their own over real files, killed for real.
 //!
-//! A test starts its daemons in a [`harness::Scene`], which lets one test run at a time, keeps
+//! A test starts its daemons in a [`harness::Scene`], which bounds the number of concurrent tests, keeps
 //! everything in a temporary directory, and shows the daemons' logs when the test fails.
 //! Daemons that a test leaves running are killed. Nothing waits for a fixed time: what is
 //! waited for has a deadline.

@@ -19,7 +19,7 @@ const PATIENCE: Duration = Duration::from_secs(120);
 /// without ever touching it, and one on resident memory does not exist.
 #[test]
 fn a_gibibyte_goes_up_and_down_in_128_mebibytes() {
-    let scene = Scene::new();
+    let scene = Scene::heavy();
     let mut server = scene.daemon("server", &server_arguments(&scene, &scene.path("data")));
     let ready = server.ready();
     let store = Store { credentials: ready["credentials"].as_str().unwrap().into() };
@@ -60,7 +60,7 @@ fn a_gibibyte_goes_up_and_down_in_128_mebibytes() {
 fn a_chunk_server_takes_many_streams_in_eighty_megabytes_beside_its_code() {
     const STREAMS: usize = 8;
     const BYTES: u64 = 80_000_000;
-    let scene = Scene::new();
+    let scene = Scene::heavy();
     let mut cluster = Cluster::start(&scene, 1, &[9]);
     let client = cluster.store.client(PATIENCE);
     let bytes = bytes::Bytes::from(content(1, 32 << 20));

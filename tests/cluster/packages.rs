@@ -1,6 +1,6 @@
 //! The Debian package and the archive, each unpacked and run.
 
-use crate::harness::{Answer, Daemon, Scene, program, server_arguments};
+use crate::harness::{Answer, Scene, program, server_arguments};
 use std::{
     path::{Path, PathBuf},
     process::{Command, Stdio},
@@ -29,7 +29,7 @@ fn ending(directory: &Path, end: &str) -> PathBuf {
 #[track_caller]
 fn works(scene: &Scene, name: &str, binary: &Path) {
     let arguments = server_arguments(scene, &scene.path(name));
-    let mut server = Daemon::start_by(program(binary), name, &scene.path("."), &arguments);
+    let mut server = scene.daemon_by(program(binary), name, &arguments);
     let ready = server.ready();
     let cli = |arguments: &[&str]| {
         let mut command = program(binary);

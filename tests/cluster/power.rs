@@ -166,7 +166,7 @@ impl<'a> Powered<'a> {
 }
 
 fn outlives_cuts(format: Format, cuts: u64) {
-    let scene = Scene::new();
+    let scene = Scene::heavy();
     let Some(drive) = Drive::new(&scene, format) else { return };
     let (powered, mut past) = (Powered::new(&scene, &drive), Past::default());
     let (mut server, mut store) = powered.start().unwrap();
@@ -195,7 +195,7 @@ fn a_store_on_xfs_outlives_power_cuts() {
 /// The power of the whole cluster goes at once.
 #[test]
 fn a_cluster_outlives_power_cuts() {
-    let scene = Scene::new();
+    let scene = Scene::heavy();
     let Some(drive) = Drive::new(&scene, Format::Ext4) else { return };
     let mut past = Past::default();
     let mut cluster = Cluster::start_in(&scene, drive.path(), CONFIG, 3, &[2, 2, 2]);
@@ -217,7 +217,7 @@ fn a_cluster_outlives_power_cuts() {
 /// would say nothing.
 #[test]
 fn a_drive_that_does_not_flush_is_found_out() {
-    let scene = Scene::new();
+    let scene = Scene::heavy();
     let Some(drive) = Drive::new(&scene, Format::Ext4WithoutFlush) else { return };
     let (powered, mut past) = (Powered::new(&scene, &drive), Past::default());
     let (server, store) = powered.start().unwrap();

@@ -1,8 +1,8 @@
 //! What is wrong is refused in clear words, with the exit code promised, and the store goes on.
 
 use crate::harness::{
-    Answer, Refusal, Scene, Store, chunk_files, content, eventually, exchange, free_addresses,
-    server_arguments, volumes_of,
+    Answer, Refusal, Scene, Store, chunk_files, content, eventually, exchange, server_arguments,
+    volumes_of,
 };
 use std::{
     ffi::OsString,
@@ -208,7 +208,7 @@ fn who_is_not_let_in_or_finds_nobody_is_told_so() {
     private("open", &good, 0o644).cli(&get).refused(4, &["chmod 600"]);
     private("empty", "", 0o600).cli(&get).refused(2, &["credentials"]);
 
-    let nobody = free_addresses(1).remove(0);
+    let nobody = scene.free_address();
     let text = good.replace(address, &nobody);
     let unreachable = private("unreachable", &text, 0o600);
     unreachable.cli(&get).refused_with_notes(3, &[&nobody]);

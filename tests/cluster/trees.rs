@@ -1,8 +1,8 @@
 //! Whole directories are uploaded and saved, with files of all kinds and with interruptions.
 
 use crate::harness::{
-    Answer, Cluster, Daemon, Scene, Store, chunk_files, content, eventually, server_arguments,
-    volumes_of,
+    Answer, Cluster, Daemon, Scene, Store, as_soon_as, chunk_files, content, eventually,
+    server_arguments, volumes_of,
 };
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -211,7 +211,7 @@ fn what_was_broken_off_goes_on_where_it_was() {
     }
     for (how, at_least) in ends {
         let child = store.spawn(&up);
-        eventually("some files are stored", PATIENCE, || (listed() > at_least).then_some(()));
+        as_soon_as("some files are stored", PATIENCE, || (listed() > at_least).then_some(()));
         signal(&child, how);
         let answer = Answer::finish(child);
         assert_eq!(answer.code, (how != Signal::KILL).then_some(130), "{}", answer.error);
@@ -232,7 +232,7 @@ fn what_was_broken_off_goes_on_where_it_was() {
     let saved = || originals.keys().filter(|name| back.join(name).exists()).count();
     for (how, at_least) in [(Signal::KILL, 20), (Signal::INT, 60)] {
         let child = store.spawn(&down);
-        eventually("some files are saved", PATIENCE, || (saved() > at_least).then_some(()));
+        as_soon_as("some files are saved", PATIENCE, || (saved() > at_least).then_some(()));
         signal(&child, how);
         let answer = Answer::finish(child);
         assert_eq!(answer.code, (how == Signal::INT).then_some(130), "{}", answer.error);

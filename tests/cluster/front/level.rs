@@ -3,7 +3,7 @@
 use super::PATIENCE;
 use crate::harness::{Scene, eventually, get};
 use client::Client;
-use std::{net::TcpListener, process::Command};
+use std::process::Command;
 use transport::Secret;
 
 const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/9e4b56e.tar.xz");
@@ -21,8 +21,7 @@ fn a_gateway_waits_until_its_cluster_is_raised() {
     let meta = node.ready()["address"].as_str().unwrap().to_owned();
 
     // A gateway tells its ports only when it is ready.
-    let listeners = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    let [swift, cdn, admin] = listeners.map(|listener| listener.local_addr().unwrap().to_string());
+    let [swift, cdn, admin] = [(); 3].map(|()| scene.free_address());
     let line =
         format!("gateway --listen {swift} --cdn-listen {cdn} --admin-listen {admin} --meta {meta}");
     let arguments: Vec<_> = line.split(' ').chain(["--secret", &secret]).map(Into::into).collect();

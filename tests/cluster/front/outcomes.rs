@@ -11,7 +11,7 @@ const ANSWERED: Duration = Duration::from_secs(90);
 /// The metadata stands still from before a write is committed until after everybody's patience.
 #[test]
 fn a_write_that_may_have_been_done_is_neither_said_to_be_nor_not_to_be() {
-    let mut scene = Scene::new();
+    let scene = Scene::new();
     let front = Front::start(&scene, &[]);
     let secret = scene.path("data").join("secret").display().to_string();
     let arguments: [&str; 9] = [
@@ -36,7 +36,7 @@ fn a_write_that_may_have_been_done_is_neither_said_to_be_nor_not_to_be() {
     front.server.freeze();
     // Nothing is to be stored but the object itself: only its commit is left.
     wire.send("0\r\n\r\n");
-    let reply = scene.idle(|| eventually("it is answered", ANSWERED, || wire.reply_now()));
+    let reply = eventually("it is answered", ANSWERED, || wire.reply_now());
     let said = String::from_utf8(reply.body).unwrap();
     assert!(reply.status == 503 && said.contains("not known whether"), "{}: {said}", reply.status);
     front.server.signal(Signal::CONT);

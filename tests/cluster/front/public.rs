@@ -4,7 +4,7 @@ use super::{
     Front,
     wire::{Reply, Wire},
 };
-use crate::harness::{Scene, free_addresses};
+use crate::harness::Scene;
 use serde_json::Value;
 
 /// The listener of public containers.
@@ -36,7 +36,7 @@ impl Public<'_> {
 #[test]
 fn contents_are_kept_by_caches_and_errors_are_not() {
     let scene = Scene::new();
-    let address = free_addresses(1).remove(0);
+    let address = scene.free_address();
     let front = Front::start(&scene, &["--cdn-listen", &address]);
     let public = Public { address, front: &front };
     let site = "x-container-meta-web-index: index.html\r\nx-container-meta-web-error: .html\r\n\

@@ -1,7 +1,7 @@
 //! Flags of the gateway: how fast may be written, where public containers are, what is counted.
 
 use super::{Front, PATIENCE, Wire};
-use crate::harness::{Scene, eventually, free_addresses, get};
+use crate::harness::{Scene, eventually, get};
 use std::time::{Duration, Instant};
 
 /// Four objects and one container a second.
@@ -44,7 +44,7 @@ fn who_writes_too_fast_waits_and_who_writes_much_too_fast_is_told(front: &Front)
 #[test]
 fn flags_say_where_public_containers_are_and_how_fast_may_be_written() {
     let scene = Scene::new();
-    let listen = free_addresses(1).remove(0);
+    let listen = scene.free_address();
     let front = Front::start(&scene, &["--cdn-listen", &listen]);
     requests_are_logged_and_counted(&front);
     front.put("c/page", b"for all");

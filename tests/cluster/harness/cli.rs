@@ -1,17 +1,17 @@
 //! The command line as its users have it.
 
-use super::scene::eventually;
 use serde_json::Value;
 use std::{
     ffi::OsStr,
     io::Read,
     path::Path,
     process::{Child, Command, Stdio},
+    sync::mpsc,
     time::Duration,
 };
 
 /// How long a command may take.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(180);
 
 /// The binary, with nothing of this process's settings.
 pub fn command() -> Command {
@@ -67,14 +67,17 @@ impl Answer {
             out.read_to_end(&mut bytes).unwrap();
             bytes
         });
-        let error = std::thread::spawn(move || {
+        let (sender, closed) = mpsc::channel();
+        std::thread::spawn(move || {
             let mut text = String::new();
-            error.read_to_string(&mut text).unwrap();
-            text
+            sender.send(error.read_to_string(&mut text).map(|_| text))
         });
-        let status = eventually("the command ends", PATIENCE, || child.try_wait().unwrap());
-        let (out, error) = (out.join().unwrap(), error.join().unwrap());
-        Self { code: status.code(), out, error }
+        // Standard error closes when the command exits.
+        let Ok(error) = closed.recv_timeout(TIMEOUT) else {
+            child.kill().unwrap();
+            panic!("not within {TIMEOUT:?}: the command exits; it printed {:?}", closed.recv());
+        };
+        Self { code: child.wait().unwrap().code(), out: out.join().unwrap(), error: error.unwrap() }
     }
 
     /// It must have worked.

@@ -3,14 +3,14 @@
 use super::{
     cli::{Answer, spawn},
     daemon::{Daemon, Refusal},
-    scene::{Scene, eventually},
+    scene::Scene,
     volume::volumes_of,
+    wait::eventually,
 };
 use client::{AccountName, Client, ContainerName, Credentials, ObjectName};
 use serde_json::Value;
 use std::{
     ffi::OsStr,
-    net::TcpListener,
     path::{Path, PathBuf},
     process::{Child, Stdio},
     time::Duration,
@@ -18,9 +18,6 @@ use std::{
 
 /// How long a cluster may take to be healthy.
 const HEALTHY: Duration = Duration::from_secs(60);
-
-/// How often ports that somebody else took in between are chosen again.
-const PORT_TRIES: usize = 5;
 
 /// The settings that all stores of the tests are founded with: little of everything, and a policy
 /// whose metachunks are so small that a content of a few MB has several.
@@ -194,8 +191,7 @@ impl<'a> Cluster<'a> {
         cluster
     }
 
-    /// Metadata nodes must know each other's addresses before they start: free ports are found
-    /// and let go, and found anew if somebody was quicker.
+    /// Starts metadata nodes, and returns them with their addresses as one argument.
     #[track_caller]
     fn start_metas(
         scene: &Scene,
@@ -204,48 +200,23 @@ impl<'a> Cluster<'a> {
         config: &str,
         secret: &str,
     ) -> (Vec<Member>, String) {
-        for attempt in 0..PORT_TRIES {
-            let addresses = free_addresses(count);
-            let peers = addresses.join(",");
-            let mut metas: Vec<_> = addresses
-                .iter()
-                .enumerate()
-                .map(|(number, address)| {
-                    let name = format!("meta{number}");
-                    let data = root.join(format!("{name}-{attempt}")).display().to_string();
-                    let arguments: Vec<String> = [
-                        "meta", "--config", config, "--listen", address, "--data", &data,
-                        "--peers", &peers, "--secret", secret,
-                    ]
-                    .map(Into::into)
-                    .to_vec();
-                    let daemon = Some(scene.daemon(&name, &arguments));
-                    Member { name, arguments, daemon, ready: Value::Null }
-                })
-                .collect();
-            // A node that lost its port ends at once; the others would wait for it for ever.
-            let clash = eventually("the metadata nodes serve or one ends", HEALTHY, || {
-                let mut served = 0;
-                for meta in &mut metas {
-                    let Some(daemon) = &mut meta.daemon else { continue };
-                    if !daemon.runs() {
-                        assert!(
-                            daemon.log().contains("another process listens"),
-                            "{}",
-                            daemon.log()
-                        );
-                        return Some(true);
-                    }
-                    served += usize::from(daemon.has_said_ready());
-                }
-                (served == count).then_some(false)
-            });
-            if !clash {
-                metas.iter_mut().for_each(Member::ready);
-                return (metas, peers);
-            }
-        }
-        panic!("no free ports in {PORT_TRIES} attempts");
+        let addresses = scene.free_addresses(count);
+        let peers = addresses.join(",");
+        let start = |(number, address): (usize, &String)| {
+            let name = format!("meta{number}");
+            let data = root.join(&name).display().to_string();
+            let arguments: Vec<String> = [
+                "meta", "--config", config, "--listen", address, "--data", &data, "--peers",
+                &peers, "--secret", secret,
+            ]
+            .map(Into::into)
+            .to_vec();
+            let daemon = Some(scene.daemon(&name, &arguments));
+            Member { name, arguments, daemon, ready: Value::Null }
+        };
+        let mut metas: Vec<_> = addresses.iter().enumerate().map(start).collect();
+        metas.iter_mut().for_each(Member::ready);
+        (metas, peers)
     }
 
     fn member(&self, role: Role) -> &Member {
@@ -418,12 +389,6 @@ impl Member {
     fn ready(&mut self) {
         self.ready = self.daemon.as_mut().unwrap().ready();
     }
-}
-
-/// Addresses nobody listens at just now.
-pub fn free_addresses(count: usize) -> Vec<String> {
-    let bound: Vec<_> = (0..count).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-    bound.iter().map(|listener| listener.local_addr().unwrap().to_string()).collect()
 }
 
 /// The settings of `cairn server` over a directory, on any port.

@@ -1,12 +1,18 @@
 //! A daemon: a process of the binary, its log, and its end.
 
-use super::{cli::command, scene::eventually};
+use super::{ports::Ports, wait::as_soon_as};
+use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use std::{
-    fs::{File, OpenOptions},
+    fs::OpenOptions,
+    io::{BufRead, BufReader},
     path::{Path, PathBuf},
     process::{Child, Command, ExitStatus, Stdio},
+    sync::{
+        Arc,
+        mpsc::{self, Receiver, RecvTimeoutError},
+    },
     time::Duration,
 };
 
@@ -29,7 +35,11 @@ pub struct Refusal {
 pub struct Daemon {
     name: String,
     child: Child,
-    out: PathBuf,
+    /// The lines of its standard output. The channel closes when the process exits.
+    lines: Mutex<Receiver<String>>,
+    /// The first of them, once it was received.
+    ready: Option<Value>,
+    ports: Arc<Ports>,
     log: PathBuf,
     /// Bytes of the log from earlier lives.
     before: usize,
@@ -37,26 +47,31 @@ pub struct Daemon {
 }
 
 impl Daemon {
-    /// Starts `cairn <arguments> --json`, its log in `dir`.
-    pub fn start(name: &str, dir: &Path, arguments: &[String]) -> Self {
-        Self::start_by(command(), name, dir, arguments)
-    }
-
-    /// The same by the command of another binary.
-    pub fn start_by(mut command: Command, name: &str, dir: &Path, arguments: &[String]) -> Self {
-        let (out, log) = (dir.join(format!("{name}.out")), dir.join(format!("{name}.log")));
+    /// Starts `command` with `<arguments> --json`, its log in `dir`.
+    pub(super) fn start(
+        mut command: Command,
+        name: &str,
+        dir: &Path,
+        arguments: &[String],
+        ports: Arc<Ports>,
+    ) -> Self {
+        let log = dir.join(format!("{name}.log"));
         let append = OpenOptions::new().create(true).append(true).open(&log).unwrap();
         let before = append.metadata().unwrap().len() as usize;
-        let child = command
+        let mut child = command
             .args(arguments)
             .arg("--json")
             .current_dir(dir)
             .stdin(Stdio::null())
-            .stdout(File::create(&out).unwrap())
+            .stdout(Stdio::piped())
             .stderr(append)
             .spawn()
             .unwrap();
-        Self { name: name.to_owned(), child, out, log, before, ended: false }
+        let (out, (sender, lines)) =
+            (BufReader::new(child.stdout.take().unwrap()), mpsc::channel());
+        std::thread::spawn(move || out.lines().try_for_each(|line| sender.send(line.ok()?).ok()));
+        let lines = Mutex::new(lines);
+        Self { name: name.to_owned(), child, lines, ready: None, ports, log, before, ended: false }
     }
 
     /// The number of its process.
@@ -82,10 +97,7 @@ impl Daemon {
     /// Waits until it has ended by itself.
     #[track_caller]
     pub fn ended(&mut self) -> Refusal {
-        let what = format!("{} ends by itself", self.name);
-        let status = eventually(&what, START, || self.child.try_wait().unwrap());
-        self.ended = true;
-        Refusal { code: status.code(), log: self.life() }
+        Refusal { code: self.wait_for_exit(START).code(), log: self.life() }
     }
 
     /// The line it prints once it serves.
@@ -100,21 +112,43 @@ impl Daemon {
     /// The line it prints once it serves, or how it ended instead.
     #[track_caller]
     pub fn ready_or_refused(&mut self) -> Result<Value, Refusal> {
-        let what = format!("{} serves", self.name);
-        eventually(&what, START, || {
-            let out = std::fs::read_to_string(&self.out).unwrap();
-            if out.ends_with('\n') {
-                return Some(Ok(serde_json::from_str(&out).unwrap()));
-            }
-            let status = self.child.try_wait().unwrap()?;
-            self.ended = true;
-            Some(Err(Refusal { code: status.code(), log: self.life() }))
-        })
+        match self.wait_until_ready(START) {
+            Ok(ready) => Ok(ready.clone()),
+            Err(RecvTimeoutError::Disconnected) => Err(self.ended()),
+            Err(RecvTimeoutError::Timeout) => panic!("not within {START:?}: {} serves", self.name),
+        }
     }
 
     /// Whether it has printed that it serves.
-    pub fn has_said_ready(&self) -> bool {
-        std::fs::read_to_string(&self.out).unwrap().ends_with('\n')
+    pub fn has_said_ready(&mut self) -> bool {
+        self.wait_until_ready(Duration::ZERO).is_ok()
+    }
+
+    #[track_caller]
+    fn wait_until_ready(&mut self, timeout: Duration) -> Result<&Value, RecvTimeoutError> {
+        let ready = match self.ready.take() {
+            Some(ready) => ready,
+            None => serde_json::from_str(&self.lines.lock().recv_timeout(timeout)?).unwrap(),
+        };
+        Ok(self.ready.insert(ready))
+    }
+
+    /// Waits until the process has exited. Then reserves its ports: other daemons of the test still call them, and must
+    /// not reach a daemon of another test.
+    #[track_caller]
+    fn wait_for_exit(&mut self, timeout: Duration) -> ExitStatus {
+        let closed = self.wait_until_ready(timeout).err();
+        let closed = closed.or_else(|| self.lines.lock().recv_timeout(timeout).err());
+        let closed = closed.expect("a daemon prints one line");
+        assert!(closed != RecvTimeoutError::Timeout, "not within {timeout:?}: {} exits", self.name);
+        let status = self.child.wait().unwrap();
+        self.ended = true;
+        let fields = self.ready.iter().filter_map(Value::as_object).flat_map(|it| it.values());
+        for address in fields.filter_map(|it| it.as_str()?.rsplit("://").next()?.parse().ok()) {
+            // If that fails, the test listens there itself, or the port was lost in this very moment.
+            let _ = self.ports.reserve(address);
+        }
+        status
     }
 
     /// Whether it still runs.
@@ -135,7 +169,7 @@ impl Daemon {
         self.signal(Signal::STOP);
         let tasks = format!("/proc/{}/task", self.child.id());
         let what = format!("{} stands still", self.name);
-        eventually(&what, END, || {
+        as_soon_as(&what, END, || {
             let stands = |stat: String| {
                 // The state follows the name, which is in parentheses.
                 let state = stat.rsplit_once(") ").and_then(|(_, rest)| rest.chars().next());
@@ -150,20 +184,17 @@ impl Daemon {
     }
 
     /// Ends it without notice, as a crash does.
+    #[track_caller]
     pub fn kill(&mut self) {
         self.signal(Signal::KILL);
-        self.child.wait().unwrap();
-        self.ended = true;
+        self.wait_for_exit(START);
     }
 
     /// Tells it to end, and waits until it has.
     #[track_caller]
     pub fn stop(&mut self) -> ExitStatus {
         self.signal(Signal::TERM);
-        let what = format!("{} ends when told to", self.name);
-        let status = eventually(&what, END, || self.child.try_wait().unwrap());
-        self.ended = true;
-        status
+        self.wait_for_exit(END)
     }
 }
 

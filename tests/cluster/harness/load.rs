@@ -1,9 +1,6 @@
 //! Writers at work while things break, and what must be true afterwards.
 
-use super::{
-    content::content,
-    scene::{Scene, eventually},
-};
+use super::{content::content, scene::Scene, wait::eventually};
 use client::{Client, Error, ObjectName, PolicyName, Source};
 use parking_lot::Mutex;
 use std::{

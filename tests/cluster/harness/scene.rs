@@ -1,47 +1,67 @@
 //! One test's place in the world.
 
-use super::daemon::Daemon;
+use super::{cli::command, daemon::Daemon, ports::Ports};
+use futures::executor::block_on;
 use parking_lot::{Mutex, MutexGuard};
 use std::{
+    net::Ipv4Addr,
     path::{Path, PathBuf},
+    process::Command,
     sync::Arc,
-    time::{Duration, Instant},
 };
 use tempfile::TempDir;
+use tokio::sync::{Semaphore, SemaphorePermit};
 
-/// Tests that start daemons take turns: side by side they would wait for each other's syncs.
-static TURN: Mutex<()> = Mutex::new(());
+/// Tests with daemons that run concurrently. They mostly wait for the product's timers, so two cores are enough.
+static SLOTS: Semaphore = Semaphore::const_new(5);
 
-/// How often something is looked at that has not happened yet.
-const LOOK_EVERY: Duration = Duration::from_millis(25);
+/// Held by a test that writes hundreds of megabytes. Several of them would delay the syncs of all others by seconds.
+static HEAVY: Mutex<()> = Mutex::new(());
 
 /// Bytes of the end of a log that a failed test shows.
 const LOG_SHOWN: usize = 6000;
 
 /// A temporary directory and the daemons started in it.
 pub struct Scene {
-    // Logs are shown before the directory goes, and the turn ends last.
-    logs: Arc<Mutex<Vec<PathBuf>>>,
+    // Logs are shown before the directory is removed, and the slot is freed last.
+    logs: Mutex<Vec<PathBuf>>,
     dir: TempDir,
+    ports: Arc<Ports>,
     runtime: Option<tokio::runtime::Runtime>,
-    turn: MutexGuard<'static, ()>,
+    heavy: Option<MutexGuard<'static, ()>>,
+    _slot: SemaphorePermit<'static>,
 }
 
 impl Scene {
-    /// An empty one, once no other test has one.
+    /// An empty scene. Waits for a free slot.
     pub fn new() -> Self {
-        let turn = TURN.lock();
+        let slot = block_on(SLOTS.acquire()).unwrap();
         Self {
-            logs: Arc::default(),
+            logs: Mutex::default(),
             dir: tempfile::Builder::new().prefix("cairn-cluster-").tempdir().unwrap(),
+            ports: Arc::default(),
             runtime: Some(tokio::runtime::Runtime::new().unwrap()),
-            turn,
+            heavy: None,
+            _slot: slot,
         }
     }
 
-    /// Lets other tests take turns during a long wait in which this one's daemons do nothing.
-    pub fn idle<T>(&mut self, wait: impl FnOnce() -> T) -> T {
-        MutexGuard::unlocked_fair(&mut self.turn, wait)
+    /// The scene of a test that writes hundreds of megabytes. Only one of those runs at a time.
+    pub fn heavy() -> Self {
+        let heavy = HEAVY.lock();
+        let mut scene = Self::new();
+        scene.heavy = Some(heavy);
+        scene
+    }
+
+    /// An address on 127.0.0.1 where nothing listens, and which no other test gets.
+    pub fn free_address(&self) -> String {
+        self.ports.reserve((Ipv4Addr::LOCALHOST, 0).into()).unwrap().to_string()
+    }
+
+    /// Several such addresses.
+    pub fn free_addresses(&self, count: usize) -> Vec<String> {
+        (0..count).map(|_| self.free_address()).collect()
     }
 
     /// A path in it.
@@ -58,7 +78,12 @@ impl Scene {
 
     /// Starts a daemon, `cairn <arguments>`.
     pub fn daemon(&self, name: &str, arguments: &[String]) -> Daemon {
-        let daemon = Daemon::start(name, self.dir.path(), arguments);
+        self.daemon_by(command(), name, arguments)
+    }
+
+    /// The same by the command of another binary.
+    pub fn daemon_by(&self, command: Command, name: &str, arguments: &[String]) -> Daemon {
+        let daemon = Daemon::start(command, name, self.dir.path(), arguments, self.ports.clone());
         let mut logs = self.logs.lock();
         if !logs.contains(&daemon.log_path().to_path_buf()) {
             logs.push(daemon.log_path().to_path_buf());
@@ -91,26 +116,5 @@ impl Drop for Scene {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
             eprintln!("--- {name}, its end ---\n{}", String::from_utf8_lossy(end));
         }
-    }
-}
-
-/// Looks until there is something to see; a test fails that has not seen it by the deadline.
-#[track_caller]
-pub fn eventually<T>(what: &str, deadline: Duration, mut look: impl FnMut() -> Option<T>) -> T {
-    let started = Instant::now();
-    loop {
-        if let Some(seen) = look() {
-            return seen;
-        }
-        assert!(started.elapsed() < deadline, "not within {deadline:?}: {what}");
-        std::thread::sleep(LOOK_EVERY);
-    }
-}
-
-/// Fails the test unless the call answers in time.
-pub async fn within<T>(deadline: Duration, what: &str, call: impl IntoFuture<Output = T>) -> T {
-    match tokio::time::timeout(deadline, call.into_future()).await {
-        Ok(answer) => answer,
-        Err(_) => panic!("not within {deadline:?}: {what}"),
     }
 }

@@ -151,7 +151,7 @@ fn one_server_becomes_three_and_is_then_not_missed() {
     let start = |operator: &Operator, name, line: &str| {
         scene.daemon(name, &operator.arguments(&format!("{line} --swift-listen none")))
     };
-    let addresses = free_addresses(3);
+    let addresses = scene.free_addresses(3);
     operator.new_machine("node1:7800", &addresses[0]);
     let mut first = start(
         &operator,

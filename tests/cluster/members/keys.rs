@@ -8,7 +8,7 @@ fn machines_join_by_tokens_and_speak_nothing_but_tls() {
     let scene = Scene::new();
     scene.file("cairn.toml", format!("[cluster]\ntls = 'required'\n{CONFIG}").as_bytes());
     let (store, addresses) =
-        (Store { credentials: scene.path("credentials.toml") }, free_addresses(2));
+        (Store { credentials: scene.path("credentials.toml") }, scene.free_addresses(2));
     let mut operator = Operator::new(&scene, &store.credentials);
     operator.new_machine("node1:7800", &addresses[0]);
     operator.run("cairn secret new /etc/cairn/secret").ok();

@@ -6,8 +6,7 @@ mod rescues;
 mod restores;
 
 use crate::harness::{
-    Answer, Cluster, Load, Numbered, Role, Scene, chunk_files, eventually, free_addresses,
-    numbered, program,
+    Answer, Cluster, Load, Numbered, Role, Scene, chunk_files, eventually, numbered, program,
 };
 use serde_json::Value;
 use std::{
@@ -106,7 +105,7 @@ impl<'a> Operator<'a> {
     /// Starts a metadata node that joins, at a free address unless one is given.
     #[track_caller]
     fn join(&mut self, cluster: &mut Cluster, address: Option<&str>) -> Role {
-        let address = address.map_or_else(|| free_addresses(1).remove(0), str::to_owned);
+        let address = address.map_or_else(|| self.scene.free_address(), str::to_owned);
         self.new_machine("node4:7800", &address);
         self.invite("cairn token --role meta");
         self.run("cairn join TOKEN --data /var/lib/cairn --listen node4:7800").ok();

@@ -132,8 +132,7 @@ fn a_restore_beside_a_living_cluster_takes_over_only_when_that_stops() {
         format!("cairn restore /backups/cairn.backup --data {} --address {known}", data.display());
     operator.run(&onto).refused_with_notes(1, &["in use"]);
 
-    let (load, address) =
-        (Load::start(&scene, &client, 1, "THREECOPIES", 1), free_addresses(1).remove(0));
+    let (load, address) = (Load::start(&scene, &client, 1, "THREECOPIES", 1), scene.free_address());
     // A busy machine must not pass for a cluster that is gone.
     scene.file("cairn.toml", CONFIG.replace("\"5s\"", "\"12s\"").as_bytes());
     operator.restore(&mut cluster, &address);

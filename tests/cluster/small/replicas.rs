@@ -1,9 +1,7 @@
 //! Small contents on three metadata nodes.
 
 use super::{Objects, PACK, PATIENCE, WAIT, locate, start};
-use crate::harness::{
-    Cluster, Link, Role, Scene, chunk_files, eventually, free_addresses, leader_of,
-};
+use crate::harness::{Cluster, Link, Role, Scene, chunk_files, eventually, leader_of};
 use rustix::process::Signal;
 
 /// The number of the node that leads container `c`.
@@ -54,7 +52,7 @@ fn many_writers_do_not_stop_a_partition_whose_replicas_are_behind_20_megabits() 
     wait_until_raised(&cluster);
     // A link takes over the address of each node.
     let mut nodes = Vec::new();
-    for (number, behind) in free_addresses(3).into_iter().enumerate() {
+    for (number, behind) in scene.free_addresses(3).into_iter().enumerate() {
         let role = Role::Meta(number);
         cluster.kill(role);
         let (known, mut arguments) = (cluster.address(role), cluster.arguments(role).to_vec());

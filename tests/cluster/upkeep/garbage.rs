@@ -1,7 +1,7 @@
 //! Chunks without an owner go to the trash and then away; no other chunk does.
 
 use super::*;
-use crate::harness::{Drive, Format, Load, free_addresses};
+use crate::harness::{Drive, Format, Load};
 use std::{io::Write, net::TcpStream, time::Instant};
 
 /// Links a chunk's file under old names that no metadata have.
@@ -35,7 +35,7 @@ fn the_chunks_of_killed_writers_and_gateways_go_while_others_write() {
 
     let (meta, secret) =
         (cluster.address(Role::Meta(0)), scene.path("secret").display().to_string());
-    let [swift, admin] = &free_addresses(2)[..] else { unreachable!() };
+    let [swift, admin] = &scene.free_addresses(2)[..] else { unreachable!() };
     let line = format!(
         "gateway --listen {swift} --admin-listen {admin} --cdn-listen none --meta {meta} --secret {secret}"
     );
@@ -59,8 +59,9 @@ fn the_chunks_of_killed_writers_and_gateways_go_while_others_write() {
     run(store, "worker set comparison --period 2s").ok();
     run(store, "object delete c 0 1 2 3 4 5 6 7 8 9").ok();
     let trash = || volumes.iter().map(|it| trash_of(it)).sum::<usize>();
-    eventually("garbage is in the trash", PATIENCE, || {
-        (trash() > 0 && load.fewest_acknowledged(since) > 2).then_some(())
+    eventually("garbage is in the trash", PATIENCE, || (trash() > 0).then_some(()));
+    eventually("each writer has stored objects meanwhile", PATIENCE, || {
+        (load.fewest_acknowledged(since) > 2).then_some(())
     });
     load.finish(&scene).check(&scene, &client);
     settle(&scene, store, &volumes);
@@ -139,7 +140,7 @@ fn a_named_chunk_in_the_trash_is_read_and_put_back_and_stops_purging() {
 
 #[test]
 fn a_comparison_right_after_a_power_cut_takes_no_committed_chunk() {
-    let scene = Scene::new();
+    let scene = Scene::heavy();
     let Some(drive) = Drive::new(&scene, Format::Ext4) else { return };
     let config = format!(
         "{CONFIG}reserve = \"16MiB\"\nupload_limit = \"2s\"\ndefault_policy = \"SINGLE\"\n"

@@ -1,6 +1,7 @@
 //! One chunk moves, and something happens at each step of its move.
 
 use super::*;
+use crate::harness::as_soon_as;
 
 /// The move of a chunk that is large enough to be caught on its way.
 struct Move<'a> {
@@ -23,13 +24,12 @@ impl<'a> Move<'a> {
         assert_eq!(chunk_files(&volumes[0]).len(), 1);
         run(&cluster.store, &format!("volume unlock {}", numbered(&volumes[1]))).ok();
         run(&cluster.store, "worker set deletions --pause 1h").ok();
-        let (target, began) = (Role::Chunk(1), std::time::Instant::now());
+        let target = Role::Chunk(1);
         let drain = cluster.store.spawn(&["volume", "drain", &numbered(&volumes[0]).to_string()]);
-        // The usual pause between two looks is longer than the copy takes.
-        while std::fs::read_dir(volumes[1].join("tmp")).unwrap().next().is_none() {
-            assert!(began.elapsed() < PATIENCE, "the target was not seen writing");
-            std::thread::sleep(Duration::from_millis(1));
-        }
+        as_soon_as("the target writes", PATIENCE, || {
+            std::fs::read_dir(volumes[1].join("tmp")).unwrap().next()
+        })
+        .unwrap();
         cluster.daemon(target).freeze();
         Answer::finish(drain).ok();
         Self { scene, cluster, bytes, volumes, target }

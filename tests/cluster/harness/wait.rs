@@ -1,0 +1,47 @@
+//! Waiting for a condition that no event announces.
+
+use std::time::{Duration, Instant};
+
+/// The shortest and the longest pause between two checks.
+const PAUSE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
+
+/// A pause is this many times as long as the check before it. Checks that run a command would otherwise keep a core busy.
+const PAUSE_PER_CHECK: u32 = 5;
+
+/// Repeats `check` until it returns a value. The test fails at the timeout.
+#[track_caller]
+pub fn eventually<T>(what: &str, timeout: Duration, check: impl FnMut() -> Option<T>) -> T {
+    poll(what, timeout, check, |took| (PAUSE_PER_CHECK * took).clamp(PAUSE.0, PAUSE.1))
+}
+
+/// Like [`eventually`], almost without pauses: for a state that passes quickly.
+#[track_caller]
+pub fn as_soon_as<T>(what: &str, timeout: Duration, check: impl FnMut() -> Option<T>) -> T {
+    poll(what, timeout, check, |_| Duration::from_millis(1))
+}
+
+#[track_caller]
+fn poll<T>(
+    what: &str,
+    timeout: Duration,
+    mut check: impl FnMut() -> Option<T>,
+    pause: impl Fn(Duration) -> Duration,
+) -> T {
+    let started = Instant::now();
+    loop {
+        let checking = Instant::now();
+        if let Some(seen) = check() {
+            return seen;
+        }
+        assert!(started.elapsed() < timeout, "not within {timeout:?}: {what}");
+        std::thread::sleep(pause(checking.elapsed()));
+    }
+}
+
+/// Fails the test unless the call returns in time.
+pub async fn within<T>(timeout: Duration, what: &str, call: impl IntoFuture<Output = T>) -> T {
+    match tokio::time::timeout(timeout, call.into_future()).await {
+        Ok(answer) => answer,
+        Err(_) => panic!("not within {timeout:?}: {what}"),
+    }
+}
