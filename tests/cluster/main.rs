@@ -11,6 +11,7 @@ mod addresses;
 mod backups;
 mod buckets;
 mod classes;
+mod clients;
 mod codes;
 mod commands;
 mod crashes;
