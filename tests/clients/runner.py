@@ -2,6 +2,7 @@
 
   tests/clients/run                          everything, on a server of its own
   tests/clients/run --binary target/debug/cairn clients -k listings
+  tests/clients/run swift                    the three parts for Swift: clients, functional and reallife
   tests/clients/run functional --only Slo    Swift's own functional tests alone
   tests/clients/run s3 -k rclone             those of S3, which start their own servers
   tests/clients/run --full                   with real life in full size: 5 GB, and a minute of 64 clients
@@ -53,7 +54,7 @@ def parts(which, rest, url):
     functional = [sys.executable, "functional", url, *(rest if which == "functional" else [])]
     life = [sys.executable, "-m", "pytest", "-q", "-s", "test_reallife.py", *(rest if which == "reallife" else [])]
     every = {"clients": clients, "functional": functional, "reallife": life}
-    return every if which == "all" else {which: every[which]}
+    return every if which in ("all", "swift") else {which: every[which]}
 
 
 def main():
@@ -64,7 +65,8 @@ def main():
     parser.add_argument("--server", action="append", default=[], metavar="OPTION",
                         help="one more option for the server; may be repeated")
     parser.add_argument("--full", action="store_true", help="real life in full size")
-    parser.add_argument("part", nargs="?", default="all", choices=["all", "clients", "functional", "reallife", "s3"])
+    parser.add_argument("part", nargs="?", default="all",
+                        choices=["all", "swift", "clients", "functional", "reallife", "s3"])
     arguments, rest = parser.parse_known_args()
     if arguments.full:
         os.environ.update(CAIRN_REALLIFE_GB="5", CAIRN_REALLIFE_OBJECTS="100000", CAIRN_REALLIFE_SECONDS="60")
