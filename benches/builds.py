@@ -1,0 +1,74 @@
+#!/usr/bin/env python3
+"""Does one build of the server cost more CPU time than another?
+
+In each round both binaries run `cairn server` over a new store, and get the same S3 requests in short alternating
+turns, so that a change in the machine's speed affects both. A PUT of 4 KiB counts until its object is packed.
+Use a quiet machine, and TMPDIR=/dev/shm: the CPU time of a disk's syncs varies by more than two builds do.
+"""
+
+import argparse
+import statistics
+from collections import Counter, defaultdict
+
+from subject import UNSIGNED, Subject, positive, run, started
+
+# Objects of one turn, by KiB.
+OBJECTS = {4: 500, 1024: 20}
+
+# Turns of each binary in a round, for each kind of request.
+TURNS = 8
+
+
+def measure(subjects: list[Subject], kib: int) -> dict[str, list[float]]:
+    """Each subject's CPU seconds for one request of each method."""
+    size, objects = kib << 10, OBJECTS[kib]
+    [bucket] = {subject.new_bucket(UNSIGNED) for subject in subjects}
+    costs = {}
+    for method in "PUT", "GET", "HEAD":
+        began = [subject.server.daemon.cpu_seconds() for subject in subjects]
+        requests = Counter[Subject]()
+        for turn in range(TURNS):
+            paths = [f"{bucket}/{turn}-{n}" for n in range(objects)]
+            for subject in subjects[:: -1 if turn % 2 else 1]:
+                if method == "PUT":
+                    requests[subject] += len(subject.fill(UNSIGNED, paths, size))
+                else:
+                    # A HEAD is as cheap for a large object as for a small one, so it needs as many requests.
+                    asked = paths * (OBJECTS[4] // objects if method == "HEAD" else 2)
+                    calls = [subject.call(UNSIGNED, method, path, least=size * (method == "GET")) for path in asked]
+                    requests[subject] += len(subject.send(UNSIGNED, calls))
+        for subject in subjects * (method == "PUT"):
+            subject.wait_for_packs()
+        spent = [subject.server.daemon.cpu_seconds() - at for subject, at in zip(subjects, began, strict=True)]
+        costs[method] = [seconds / requests[subject] for subject, seconds in zip(subjects, spent, strict=True)]
+    return costs
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("old", help="the binary to compare with")
+    parser.add_argument("new", help="the binary in question")
+    parser.add_argument("--rounds", type=positive, default=12, help="rounds, of which the median is shown (12)")
+    parser.add_argument("--at-once", type=positive, default=8, help="connections (8)")
+    options = parser.parse_args()
+    rows: dict[str, list[list[float]]] = defaultdict(list)
+    for number in range(options.rounds):
+        order = -1 if number % 2 else 1
+        first, second = [options.old, options.new][::order]
+        with (
+            started(first, options.at_once, pack_after="1s") as one,
+            started(second, options.at_once, pack_after="1s") as other,
+        ):
+            for kib in OBJECTS:
+                for method, costs in measure([one, other], kib).items():
+                    rows[f"{method} {kib} KiB"].append(costs[::order])
+    print(f"| CPU seconds per 1000 | old | new | new / old | lowest | highest |\n{'|---' * 6}|")
+    for request, pairs in rows.items():
+        old, new = (1000 * statistics.median(side) for side in zip(*pairs, strict=True))
+        ratios = [new / old for old, new in pairs]
+        spread = f"{min(ratios):.2f} | {max(ratios):.2f}"
+        print(f"| {request} | {old:.3f} | {new:.3f} | {statistics.median(ratios):.2f} | {spread} |")
+
+
+if __name__ == "__main__":
+    run(main)
