@@ -23,9 +23,13 @@ PARTS = {
     "small": small.old_clients,
 }
 
+# The release's own profile optimises every crate and macro, which takes longer than it saves these tests.
+UNOPTIMISED = ["--config=profile.dev.opt-level=0", '--config=profile.dev.package."*".opt-level=0']
 
-def build(source: Path, target: Path) -> Path:
-    subprocess.run(["cargo", "build", "--locked", "--bin", "cairn", "--target-dir", target], cwd=source, check=True)
+
+def build(source: Path, target: Path, *options: str) -> Path:
+    command = ["cargo", "build", "--locked", "--bin", "cairn", "--target-dir", str(target), *options]
+    subprocess.run(command, cwd=source, check=True)
     return target / "debug/cairn"
 
 
@@ -38,7 +42,7 @@ def released() -> Path:
         with tempfile.TemporaryDirectory(dir=cache) as source:
             archive = subprocess.check_output(["git", "archive", RELEASE], cwd=TREE)
             subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)
-            build(Path(source), Path(source, "target")).rename(binary)
+            build(Path(source), Path(source, "target"), *UNOPTIMISED).rename(binary)
     return binary
 
 
