@@ -6,7 +6,9 @@ use crate::{
     observer::Observer,
     versions,
 };
-use client::{Error, ListedName, PolicyName, Repaired, Role, Survey, Versioning, VolumeId};
+use client::{
+    Error, Finding, ListedName, PolicyName, Repaired, Role, Survey, Versioning, VolumeId,
+};
 use futures::future::{join_all, try_join_all};
 use std::time::Duration;
 use tokio::time::sleep;
@@ -120,7 +122,19 @@ impl Worker {
     ) -> Result<(), Error> {
         let cluster = self.client.cluster();
         let since = insist(|| cluster.survey()).await.time;
-        while !in_order(&insist(|| cluster.count(PAUSE)).await, since) {
+        loop {
+            let survey = insist(|| cluster.count(PAUSE)).await;
+            if in_order(&survey, since) {
+                break;
+            }
+            // A backup may name a chunk that was moved and trashed later. Without a restore, the alarm is a fault.
+            for finding in survey.health().findings {
+                if let Finding::NamedInTrash { volume } = finding
+                    && insist(|| cluster.recovery()).await.is_some()
+                {
+                    insist(|| cluster.allow_garbage(volume.id)).await;
+                }
+            }
             sleep(5 * PAUSE).await;
         }
         let map = insist(|| cluster.map()).await;
