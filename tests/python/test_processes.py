@@ -30,6 +30,14 @@ def test_the_interpreter_ends_with_open_files(python, box):
     assert list(box) == ["a"]
 
 
+@pytest.fixture(autouse=True)
+def ctrl_c_is_not_ignored():
+    """A shell starts its background jobs with SIGINT ignored, and Python then installs no handler."""
+    previous = signal.signal(signal.SIGINT, signal.default_int_handler)
+    yield
+    signal.signal(signal.SIGINT, previous)
+
+
 @contextmanager
 def ctrl_c_after(wait):
     """Expects a KeyboardInterrupt, which comes once `wait` has returned in another thread."""
