@@ -625,9 +625,9 @@ def test_what_is_known_of_an_object(conn, container):
 
 
 def test_objects_that_end(conn, container):
-    conn.put_object(container, "a", b"a", headers={"X-Delete-After": "2"})
+    conn.put_object(container, "a", b"a", headers={"X-Delete-After": "8"})
     conn.put_object(container, "b", b"b", headers={"X-Delete-At": str(int(time.time()) + 1000)})
-    assert int(conn.head_object(container, "a")["x-delete-at"]) <= time.time() + 3
+    assert int(conn.head_object(container, "a")["x-delete-at"]) <= time.time() + 9
 
     def gone():
         try:

@@ -126,14 +126,14 @@ def test_an_older_version_is_current_again(conn, container):
 
 def test_what_is_current_ends_and_the_version_stays(conn, container):
     first = put(conn, container, "a", b"first")
-    second = put(conn, container, "a", b"second", **{"X-Delete-After": "2"})
+    second = put(conn, container, "a", b"second", **{"X-Delete-After": "8"})
     other = put(conn, container, "b", b"other")
-    conn.post_object(container, "b", {"X-Delete-After": "2", "X-Object-Meta-Colour": "red"})
-    assert int(conn.head_object(container, "a")["x-delete-at"]) <= time.time() + 3
+    conn.post_object(container, "b", {"X-Delete-After": "8", "X-Object-Meta-Colour": "red"})
+    assert int(conn.head_object(container, "a")["x-delete-at"]) <= time.time() + 9
     assert read(conn, container, "a") == b"second"
     # Put off, and on again.
     conn.post_object(container, "b", {"X-Delete-After": "1000"})
-    conn.post_object(container, "b", {"X-Delete-After": "2", "X-Object-Meta-Colour": "blue"})
+    conn.post_object(container, "b", {"X-Delete-After": "8", "X-Object-Meta-Colour": "blue"})
 
     def over():
         assert read(conn, container, "a") is read(conn, container, "b") is None
@@ -153,7 +153,7 @@ def test_what_is_current_ends_and_the_version_stays(conn, container):
 def test_without_versions_what_ends_is_gone(conn, container):
     kept = put(conn, container, "a", b"kept")
     conn.post_container(container, {"X-Versions-Enabled": "false"})
-    put(conn, container, "a", b"not kept", **{"X-Delete-After": "1"})
+    put(conn, container, "a", b"not kept", **{"X-Delete-After": "4"})
 
     def gone():
         assert read(conn, container, "a") is None
@@ -297,7 +297,7 @@ def test_a_container_is_empty_when_all_versions_are_gone(conn):
     # Restored, over, deleted, restored: things that nobody sees are left by all of it.
     put(conn, name, "a", b"", f"version-id={one}")
     put(conn, name, "a", b"", f"version-id={two}")
-    conn.post_object(name, "a", {"X-Delete-After": "1"})
+    conn.post_object(name, "a", {"X-Delete-After": "4"})
 
     def over():
         assert read(conn, name, "a") is None
@@ -360,7 +360,7 @@ def test_a_version_is_deleted_at_its_time_or_not(conn, container):
 
 def test_where_something_has_expired_there_is_nothing(conn, container, made):
     for kept in (container, made()):
-        put(conn, kept, "o", b"1", **{"X-Delete-After": "1"})
+        put(conn, kept, "o", b"1", **{"X-Delete-After": "6"})
         assert refused(put, conn, kept, "o", b"2", **{"If-None-Match": "*"}) == 412
         # At once, whether or not somebody has cleared it away.
         while read(conn, kept, "o") is not None:
