@@ -33,7 +33,7 @@ CARGO_TEST = ["cargo", "test", "--workspace", "--locked"]
 TEST_THREADS = {"crates": 4, "cluster": 16}
 
 # Programs that run concurrently, by the kind of their tests.
-PROGRAMS = {"crates": 2, "cluster": 1, "clients": 2}
+PROGRAMS = {"crates": 2, "cluster": 1, "clients": 1}
 
 
 @dataclass(frozen=True)

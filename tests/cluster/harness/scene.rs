@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 /// Tests with daemons that run concurrently. They mostly wait for the product's timers, so two cores are enough.
-static SLOTS: Semaphore = Semaphore::const_new(5);
+static SLOTS: Semaphore = Semaphore::const_new(4);
 
 /// Held by a test that writes hundreds of megabytes. Several of them would delay the syncs of all others by seconds.
 static HEAVY: Mutex<()> = Mutex::new(());
