@@ -148,7 +148,7 @@ pub async fn offload<T: Send + 'static>(
 
 type Value = Box<dyn std::any::Any + Send>;
 
-/// Not generic: tokio compiles its whole task anew for each type of closure.
+/// Not generic, because the code of a tokio task is compiled again for each type of closure.
 #[inline(never)]
 fn spawn_blocking(work: Box<dyn FnOnce() -> Value + Send>) -> tokio::task::JoinHandle<Value> {
     tokio::task::spawn_blocking(work)
