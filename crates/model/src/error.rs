@@ -3,34 +3,34 @@
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// What kind of failure it was: enough for a caller to decide what to do.
+/// The category of a failure, from which a caller decides how to react.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ErrorKind {
-    /// The request is wrong in itself; do not repeat it.
+    /// The request is invalid; do not retry it.
     Invalid,
-    /// Nobody vouches for the caller.
+    /// The caller is not authenticated.
     Unauthenticated,
-    /// The caller may not do this.
+    /// The caller lacks the permission.
     Denied,
-    /// What was named does not exist.
+    /// The resource does not exist.
     NotFound,
-    /// What should be new exists.
+    /// The resource to be created already exists.
     AlreadyExists,
     /// A condition the caller stated does not hold.
     Precondition,
-    /// The state of the thing does not allow it (not empty, frozen, re-created meanwhile).
+    /// The resource's state forbids the operation (not empty, frozen, re-created meanwhile).
     Conflict,
-    /// Space, quota or a limit is used up.
+    /// Free space, a quota or a limit is exhausted.
     Exhausted,
-    /// It certainly did not happen; trying again later may work.
+    /// The operation certainly had no effect; a later retry may succeed.
     Unavailable,
-    /// It may or may not have happened.
+    /// The operation may or may not have taken effect.
     Indeterminate,
-    /// Stored data is damaged beyond what is left to rebuild it.
+    /// Stored data is damaged beyond repair.
     Corrupt,
-    /// A defect of ours.
+    /// A bug in Cairn.
     Internal,
-    /// The object's content was drained on purpose: its metadata is all that is left.
+    /// The object's data was discarded on purpose; only its metadata remains.
     Drained,
 }
 
@@ -52,7 +52,7 @@ impl ErrorKind {
         Self::Drained,
     ];
 
-    /// The kind's name as machines see it.
+    /// The machine-readable name.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Invalid => "invalid",
@@ -78,7 +78,7 @@ impl fmt::Display for ErrorKind {
     }
 }
 
-/// What an error is about, where callers tell cases of one kind apart.
+/// The kind of resource that an error concerns. Callers use it to distinguish errors of one kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Subject {
     /// Nothing in particular.
@@ -119,16 +119,16 @@ impl Subject {
     ];
 }
 
-/// A failure as services report it: its kind, its subject, and a sentence that says what
-/// failed, where, and what to do.
+/// A failure as services report it: its kind, its subject, and a message that states what failed, where, and what to
+/// do.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("{message}")]
 pub struct Error {
-    /// What a caller can decide on.
+    /// The category of the failure.
     pub kind: ErrorKind,
-    /// What it is about.
+    /// The kind of resource concerned.
     pub subject: Subject,
-    /// For people.
+    /// The human-readable message.
     pub message: String,
 }
 
@@ -138,7 +138,7 @@ impl Error {
         Self { kind, subject, message: message.into() }
     }
 
-    /// The request is wrong in itself.
+    /// The request is invalid.
     pub fn invalid(message: impl Into<String>) -> Self {
         Self::new(ErrorKind::Invalid, Subject::Request, message)
     }
@@ -148,17 +148,17 @@ impl Error {
         Self::new(ErrorKind::NotFound, subject, message)
     }
 
-    /// It did not happen; later it may.
+    /// The operation had no effect; a later retry may succeed.
     pub fn unavailable(message: impl Into<String>) -> Self {
         Self::new(ErrorKind::Unavailable, Subject::Request, message)
     }
 
-    /// It may have happened.
+    /// The operation may have taken effect.
     pub fn indeterminate(message: impl Into<String>) -> Self {
         Self::new(ErrorKind::Indeterminate, Subject::Request, message)
     }
 
-    /// A defect of ours.
+    /// A bug in Cairn.
     pub fn internal(message: impl Into<String>) -> Self {
         Self::new(ErrorKind::Internal, Subject::Request, message)
     }

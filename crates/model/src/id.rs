@@ -78,36 +78,36 @@ macro_rules! bytes_id {
 }
 
 bytes_id!(
-    /// A cluster, drawn at random when it is created.
+    /// A cluster's id, chosen at random when the cluster is created.
     ClusterId, 16, "a cluster id"
 );
 bytes_id!(
-    /// A container: BLAKE3 over the length-prefixed names of its account and itself.
+    /// A container's id: the BLAKE3 hash of the length-prefixed account name and container name.
     ContainerId, 32, "a container id"
 );
 bytes_id!(
-    /// A body of bytes: two routing bytes of its container's slot, and 14 random ones.
+    /// A blob's id: two routing bytes (its container's slot) and 14 random bytes.
     BlobId, 16, "a blob id"
 );
 bytes_id!(
-    /// A content, unique in its container. The one that the writer chose, or else the bytes of
-    /// the blob it was first committed with.
+    /// Identifies an object's data within its container. The writer may choose it; the default is the id of the
+    /// blob that the data was first committed with.
     ContentId, 16, "a content id"
 );
 bytes_id!(
-    /// An upload made of parts: two routing bytes as in a blob id, seven of log time, seven random ones.
+    /// A multipart upload's id: two routing bytes as in a blob id, seven bytes of Raft log time and seven random bytes.
     UploadId, 16, "an upload id"
 );
 bytes_id!(
-    /// A long piece of work that a client runs, drawn at random when it starts.
+    /// The id of a client's long-running job, chosen at random when the job starts.
     JobId, 16, "a job id"
 );
 bytes_id!(
-    /// A client's name for one mutation; a repetition is answered, not applied again.
+    /// A client's idempotency key for one mutation. A retry returns the result without applying it again.
     RequestId, 16, "a request id"
 );
 bytes_id!(
-    /// BLAKE3 of a content.
+    /// The BLAKE3 hash of an object's data.
     Hash, 32, "a hash"
 );
 
@@ -131,7 +131,7 @@ macro_rules! number_id {
             type Err = Error;
             fn from_str(s: &str) -> Result<Self, Error> {
                 s.parse().map(Self).map_err(|_| {
-                    Error::invalid(format!("{:?} is not the number of a {}", s,
+                    Error::invalid(format!("{:?} is not a valid {} number", s,
                         stringify!($name).trim_end_matches("Id").to_lowercase()))
                 })
             }
@@ -140,23 +140,23 @@ macro_rules! number_id {
 }
 
 number_id!(
-    /// A metadata node: minted with its data directory, so a wiped directory is a new node.
+    /// A metadata node. The id is generated with its data directory, so a wiped directory is a new node.
     NodeId, u64
 );
 number_id!(
-    /// A volume; the directory hands numbers out in order and never reuses one.
+    /// A volume. The directory partition assigns the numbers in order and never reuses one.
     VolumeId, u32
 );
 number_id!(
-    /// A slice of the metadata. Partition 0 is the directory.
+    /// A shard of the metadata. Partition 0 is the directory, which holds the cluster map and the users.
     PartitionId, u32
 );
 number_id!(
-    /// A version of an object: log time of its commit in microseconds since 1970, in steps of 10.
+    /// The number of an object version: Raft log time of its commit in microseconds since 1970, in steps of 10.
     Version, u64
 );
 number_id!(
-    /// One of the 65,536 slots that container ids hash to.
+    /// One of the 65,536 slots that container ids hash to. Each partition owns a range of slots.
     Slot, u16
 );
 
@@ -165,19 +165,19 @@ impl PartitionId {
     pub const DIRECTORY: PartitionId = PartitionId(0);
 }
 
-/// One copy of a chunk ever made: 48 bits of log time in milliseconds, 16 random bits.
+/// Distinguishes the writes of one chunk position: 48 bits of Raft log time in milliseconds, 16 random bits.
 /// Shown as 16 hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct WriteId(pub u64);
 
 impl WriteId {
-    /// Mints an id from log time in milliseconds and 16 random bits.
+    /// Creates an id from Raft log time in milliseconds and 16 random bits.
     pub fn new(millis: u64, random: u16) -> Self {
         Self((millis << 16) | u64::from(random))
     }
 
-    /// The log time of its minting, in milliseconds since 1970.
+    /// The Raft log time of its creation, in milliseconds since 1970.
     pub fn millis(self) -> u64 {
         self.0 >> 16
     }
@@ -205,7 +205,7 @@ impl FromStr for WriteId {
 }
 
 impl ContainerId {
-    /// The id of a container, from its names.
+    /// Computes the id of a container from its account and name.
     pub fn of(account: &AccountName, container: &ContainerName) -> Self {
         let mut hasher = blake3::Hasher::new();
         for name in [account.as_str(), container.as_str()] {
@@ -215,14 +215,14 @@ impl ContainerId {
         Self(*hasher.finalize().as_bytes())
     }
 
-    /// The slot its metadata lives in.
+    /// The slot that stores the container's metadata.
     pub fn slot(&self) -> Slot {
         Slot(u16::from_be_bytes([self.0[0], self.0[1]]))
     }
 }
 
 impl AccountName {
-    /// The slot the account's record and container list live in.
+    /// The slot that stores the account's record and its container list.
     pub fn slot(&self) -> Slot {
         let hash = blake3::hash(self.as_str().as_bytes());
         Slot(u16::from_be_bytes([hash.as_bytes()[0], hash.as_bytes()[1]]))
@@ -230,17 +230,17 @@ impl AccountName {
 }
 
 impl From<BlobId> for ContentId {
-    /// The id of a content whose writer chose none.
+    /// The default content id, used if the writer chose none.
     fn from(blob: BlobId) -> Self {
         Self(blob.0)
     }
 }
 
 impl BlobId {
-    /// Of what no upload made: a delete marker, say.
+    /// The placeholder for entries without a blob, such as delete markers.
     pub const NONE: BlobId = BlobId([0; 16]);
 
-    /// A blob of a container in `slot`, from 14 random bytes.
+    /// Creates a blob id for a container in `slot`, from 14 random bytes.
     pub fn new(slot: Slot, random: [u8; 14]) -> Self {
         let mut bytes = [0; 16];
         bytes[..2].copy_from_slice(&slot.0.to_be_bytes());
@@ -248,7 +248,7 @@ impl BlobId {
         Self(bytes)
     }
 
-    /// The slot of the container it was prepared for: where its owner is asked.
+    /// The slot of the container that the blob was prepared for. Requests about the blob are routed by it.
     pub fn slot(&self) -> Slot {
         Slot(u16::from_be_bytes([self.0[0], self.0[1]]))
     }

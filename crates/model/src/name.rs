@@ -1,8 +1,11 @@
-//! Names that people give, within their bounds.
+//! Validated names of accounts, containers and objects.
 
-use crate::{Error, Properties};
+use crate::Error;
 use serde::{Deserialize, Deserializer, Serialize, de};
-use std::{fmt, str::FromStr, sync::Arc};
+use std::{collections::BTreeMap, fmt, str::FromStr, sync::Arc};
+
+/// User-defined keys and values.
+pub type Properties = BTreeMap<String, String>;
 
 macro_rules! name {
     ($(#[$doc:meta])* $name:ident, $what:literal, $max:literal) => {
@@ -79,10 +82,13 @@ name!(
     ObjectName, "an object", 1024
 );
 
-/// All properties of one object, container or account together, keys and values, in bytes.
+/// Maximum total size of the keys and values of one object's, container's or account's properties, in bytes.
 const MAX_PROPERTIES_BYTES: usize = 64 * 1024;
 
-/// Refuses properties with empty keys or of more than 64 KiB in all.
+/// The property keys of the secrets that sign Swift's temporary URLs and forms, in accounts and containers.
+pub const TEMP_URL_KEYS: [&str; 2] = ["temp-url-key", "temp-url-key-2"];
+
+/// Rejects properties that have an empty key or exceed 64 KiB in total.
 pub fn check_properties(properties: &Properties) -> Result<(), Error> {
     let mut bytes = 0;
     for (key, value) in properties {

@@ -1,24 +1,24 @@
-//! Storage policies: how contents are kept.
+//! Storage policies: how object data is replicated or erasure-coded.
 
 use crate::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::{fmt, str::FromStr, sync::Arc};
 
-/// Bytes of fragment in a full block, and so the unit of encoding, checking and sending.
+/// The size of a full block, which holds one fragment. It is the unit of encoding, checksums and transfer.
 pub const BLOCK_BYTES: u64 = 64 * 1024;
 
-/// Most chunks of a metachunk: the codes are over 256 elements, the masks are 32 bits.
+/// Maximum chunks per metachunk: the codes work over GF(256), and position masks have 32 bits.
 pub const MAX_WIDTH: usize = 32;
 
-/// Most blocks of a chunk: with their check sums and the footer they stay under 64 MiB.
+/// Maximum blocks per chunk. With their checksums and the footer they stay under 64 MiB.
 pub const MAX_CHUNK_BLOCKS: u32 = 1008;
 
-/// How the stripes of a content become fragments.
+/// How stripes are encoded into fragments.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Method {
-    /// The same fragment, `copies` times.
+    /// Replication: every chunk holds the same data.
     Copies {
-        /// 1 or more.
+        /// The number of copies, 1 or more.
         copies: u8,
     },
     /// `data` fragments and `parity` fragments of a systematic Reed-Solomon code.
@@ -34,11 +34,11 @@ impl Method {
     /// Checks the bounds: at least one data fragment, at most 32 in all.
     pub fn checked(self) -> Result<Self, Error> {
         let (k, m) = (self.data(), self.parity());
-        let sound = match self {
+        let is_valid = match self {
             Self::Copies { copies } => copies >= 1,
             Self::Erasure { data, parity } => data >= 1 && parity >= 1,
         };
-        if !sound || self.width() > MAX_WIDTH {
+        if !is_valid || self.width() > MAX_WIDTH {
             return Err(Error::invalid(format!(
                 "a policy needs at least one data fragment and at most {MAX_WIDTH} chunks in all, \
                  not {k}+{m}"
@@ -68,13 +68,13 @@ impl Method {
         self.data() + self.parity()
     }
 
-    /// Bytes of fragments in each chunk of a metachunk of `length` bytes, give or take a stripe's padding.
+    /// Bytes of fragments in each chunk of a metachunk of `length` bytes, ignoring the padding of the last stripe.
     pub fn chunk_bytes(self, length: u64) -> u64 {
         length.div_ceil(self.data() as u64)
     }
 
-    /// Chunks that must be durable before a write is acknowledged: k+1 for erasure codes, a
-    /// majority of the copies, and two wherever there are two or more.
+    /// The write quorum: the chunks that must be durable before a write is acknowledged. It is k+1 for an erasure code,
+    /// and otherwise a majority of the copies.
     pub fn quorum(self) -> usize {
         match self {
             Self::Copies { copies: 0 | 1 } => 1,
@@ -94,18 +94,19 @@ impl fmt::Display for Method {
     }
 }
 
-/// Names of the code in `algo`. The first is ours; the others are those of OpenIO for a
-/// Vandermonde Reed-Solomon code by its library, which is the same as far as a policy says it.
+/// Accepted values of `algo`. The first is Cairn's. The others are OpenIO's library-specific names for a
+/// Vandermonde Reed-Solomon code, which are equivalent as far as a policy is concerned.
 const VANDERMONDE: [&str; 4] =
     ["rs_vand", "liberasurecode_rs_vand", "isa_l_rs_vand", "jerasure_rs_vand"];
 
-/// Other parameters, such as OpenIO's `distance`, are passed over.
+/// Other parameters, such as OpenIO's `distance`, are ignored.
 impl FromStr for Method {
     type Err = Error;
     fn from_str(s: &str) -> Result<Self, Error> {
         let fail = || {
             Error::invalid(format!(
-                "{:?} is not a chunk method; write plain/nb_copy=3 or ec/algo=rs_vand,k=6,m=3",
+                "{:?} is not a valid chunk method; write it like plain/nb_copy=3 or \
+                 ec/algo=rs_vand,k=6,m=3",
                 s.chars().take(80).collect::<String>()
             ))
         };
@@ -146,7 +147,7 @@ impl<'de> Deserialize<'de> for Method {
         match <(u8, u8, u8)>::deserialize(d)? {
             (0, copies, 0) => Self::Copies { copies },
             (1, data, parity) => Self::Erasure { data, parity },
-            other => return Err(de::Error::custom(format!("chunk method {other:?} is unknown"))),
+            other => return Err(de::Error::custom(format!("unknown chunk method {other:?}"))),
         }
         .checked()
         .map_err(de::Error::custom)
@@ -168,11 +169,11 @@ impl PolicyName {
 impl FromStr for PolicyName {
     type Err = Error;
     fn from_str(s: &str) -> Result<Self, Error> {
-        let sound = (1..=32).contains(&s.len())
+        let is_valid = (1..=32).contains(&s.len())
             && s.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_".contains(&b));
-        if !sound {
+        if !is_valid {
             return Err(Error::invalid(format!(
-                "{:?} is not a policy name: 1 to 32 letters, digits, '-' and '_'",
+                "{:?} is not a valid policy name: use 1 to 32 letters, digits, '-' and '_'",
                 s.chars().take(80).collect::<String>()
             )));
         }
@@ -198,31 +199,31 @@ impl fmt::Debug for PolicyName {
     }
 }
 
-/// Which policy takes over below which size: objects of at most `bytes` go to `policy`.
+/// A policy's rule for small objects: those of at most `bytes` use `policy` instead.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SmallObjects {
-    /// Largest object that goes to `policy`.
+    /// The size in bytes of the largest object that uses `policy`.
     pub bytes: u64,
-    /// The policy for the small ones.
+    /// The policy for small objects.
     pub policy: PolicyName,
 }
 
-/// A named way of keeping contents.
+/// A storage policy: a named erasure code or number of copies.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
     /// Its name.
     pub name: PolicyName,
-    /// Copies or code.
+    /// Replication or erasure coding.
     pub method: Method,
-    /// Blocks of a full chunk (64 KiB of fragment each); the last chunk row may be shorter.
+    /// The number of 64 KiB blocks in a full chunk. The chunks of an object's last metachunk may be shorter.
     pub chunk_blocks: u32,
     /// Another policy for small objects.
     pub small: Option<SmallObjects>,
 }
 
 impl Policy {
-    /// Blocks of a full chunk unless the operator says otherwise: 32 MiB of fragment. Larger
-    /// chunks save syncs, smaller ones lose less when a volume fails in mid-write.
+    /// The default number of blocks in a full chunk: 32 MiB. Larger chunks need fewer syncs; smaller ones lose less
+    /// when a volume fails during a write.
     pub const DEFAULT_CHUNK_BLOCKS: u32 = 512;
 
     /// A policy with chunks of the default size.
@@ -231,7 +232,7 @@ impl Policy {
             .checked()
     }
 
-    /// Checks the bounds of its parts.
+    /// Validates the method and the chunk size.
     pub fn checked(self) -> Result<Self, Error> {
         self.method.checked()?;
         if !(1..=MAX_CHUNK_BLOCKS).contains(&self.chunk_blocks) {
@@ -251,7 +252,7 @@ impl Policy {
             copies("SINGLE", 1),
             copies("TWOCOPIES", 2),
             copies("THREECOPIES", 3),
-            // For three machines of two disks: it can be written with one machine off.
+            // For three machines with two disks each: writes still succeed with one machine down.
             code("EC22", 2, 2),
             code("EC42", 4, 2),
             code("EC63", 6, 3),
@@ -263,7 +264,7 @@ impl Policy {
         .collect()
     }
 
-    /// Bytes of content in a full metachunk.
+    /// Bytes of object data in a full metachunk.
     pub fn metachunk_bytes(&self) -> u64 {
         self.method.data() as u64 * u64::from(self.chunk_blocks) * BLOCK_BYTES
     }
@@ -274,7 +275,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn methods_read_back_and_have_the_quorum_of_the_design() {
+    fn methods_round_trip_and_have_the_documented_quorum() {
         let table = [
             ("plain/nb_copy=1", 1, 0, 1),
             ("plain/nb_copy=2", 1, 1, 2),
@@ -298,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn all_built_in_policies_are_there() {
+    fn built_in_policies_are_complete() {
         let names: Vec<_> = Policy::built_in().iter().map(|p| p.name.to_string()).collect();
         let copies = ["SINGLE", "TWOCOPIES", "THREECOPIES"];
         let codes = ["EC22", "EC42", "EC63", "EC84", "EC124"];

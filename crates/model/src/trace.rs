@@ -1,10 +1,10 @@
-//! The id under which an application's request is found in the logs of all servers.
+//! Trace IDs, which identify an application's request in the logs of all servers.
 
 use crate::Error;
 use std::{fmt, str::FromStr, sync::Arc};
 
-/// The id that an application gives to a request of its own: 1 to 128 letters, digits and
-/// `-_.:/=+`. It has no space and no quote, so that it is one word in every log.
+/// An ID that an application assigns to its request: 1 to 128 letters, digits and `-_.:/=+`. It contains no spaces or
+/// quotes, so it is a single word in every log.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct TraceId(Arc<str>);
 
@@ -21,12 +21,12 @@ impl TraceId {
 impl FromStr for TraceId {
     type Err = Error;
     fn from_str(s: &str) -> Result<Self, Error> {
-        let sound = (1..=Self::MAX_BYTES).contains(&s.len())
+        let is_valid = (1..=Self::MAX_BYTES).contains(&s.len())
             && s.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_.:/=+".contains(&b));
-        match sound {
+        match is_valid {
             true => Ok(Self(s.into())),
             false => Err(Error::invalid(format!(
-                "{:?} is not a trace id: 1 to {} letters, digits and -_.:/=+",
+                "{:?} is not a trace id: use 1 to {} letters, digits and -_.:/=+",
                 s.chars().take(80).collect::<String>(),
                 Self::MAX_BYTES
             ))),

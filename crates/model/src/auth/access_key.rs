@@ -1,53 +1,53 @@
-//! Access keys, with which clients of S3 sign their requests.
+//! Access keys, with which S3 clients sign their requests.
 
 use crate::{Error, ErrorKind, Subject, UserName};
 use serde::{Deserialize, Deserializer, Serialize, de};
 use std::{fmt, str::FromStr, sync::Arc};
 
-/// Most access keys of one user.
+/// Maximum number of access keys per user.
 pub const MAX_ACCESS_KEYS: usize = 100;
 
-/// The public half of an access key.
+/// An S3 access key ID.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(transparent)]
 pub struct AccessKeyId(Arc<str>);
 
-/// The secret half of an access key. It is never printed by accident.
+/// An S3 secret access key. `Debug` redacts it.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SecretKey(Arc<str>);
 
-/// Bytes that only the holder of a key can open: nonce, cipher text and tag.
+/// Encrypted and authenticated bytes: nonce, ciphertext and tag.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sealed(pub Vec<u8>);
 
 /// An access key without its secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AccessKey {
-    /// Its id.
+    /// The access key ID.
     pub id: AccessKeyId,
-    /// The user whose rights it has.
+    /// The user whose rights the key grants.
     pub user: UserName,
-    /// Log time of its creation, in microseconds since 1970.
+    /// Raft log time of its creation, in microseconds since 1970.
     pub created: u64,
-    /// Whether it can be used.
+    /// Whether the key can be used.
     pub enabled: bool,
-    /// A policy in IAM's language that narrows those rights.
+    /// An IAM policy that restricts the user's rights when this key is used.
     pub policy: Option<String>,
 }
 
-/// One character of `alphabet`, whose length divides 256, for each random byte.
-fn spelled(random: &[u8], alphabet: &[u8]) -> String {
+/// Maps each random byte to a character of `alphabet`, whose length must divide 256.
+fn encode_random(random: &[u8], alphabet: &[u8]) -> String {
     random.iter().map(|byte| char::from(alphabet[usize::from(*byte) % alphabet.len()])).collect()
 }
 
-fn refused(message: &str) -> Error {
+fn invalid_key(message: &str) -> Error {
     Error::new(ErrorKind::Invalid, Subject::User, message)
 }
 
 impl AccessKeyId {
-    /// An id of 20 characters, as those of AWS have.
+    /// Generates an ID of 20 characters, the length that AWS uses.
     pub fn generate(random: [u8; 18]) -> Self {
-        Self(format!("CK{}", spelled(&random, b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567")).into())
+        Self(format!("CK{}", encode_random(&random, b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567")).into())
     }
 
     /// The id.
@@ -59,12 +59,12 @@ impl AccessKeyId {
 impl FromStr for AccessKeyId {
     type Err = Error;
     fn from_str(s: &str) -> Result<Self, Error> {
-        let fits = |byte: u8| byte.is_ascii_graphic() && !b"/,=".contains(&byte);
-        match (3..=128).contains(&s.len()) && s.bytes().all(fits) {
+        let is_allowed = |byte: u8| byte.is_ascii_graphic() && !b"/,=".contains(&byte);
+        match (3..=128).contains(&s.len()) && s.bytes().all(is_allowed) {
             true => Ok(Self(s.into())),
-            false => Err(refused(
-                "an access key has 3 to 128 printable ASCII characters, without blanks and \
-                 without / , =",
+            false => Err(invalid_key(
+                "an access key ID must have 3 to 128 printable ASCII characters, and no \
+                 space, '/', ',' or '='",
             )),
         }
     }
@@ -83,12 +83,12 @@ impl fmt::Display for AccessKeyId {
 }
 
 impl SecretKey {
-    /// A secret of 200 bits in 40 characters, none of which needs quoting in a shell or a URL.
+    /// Generates a secret of 200 bits in 40 characters, none of which needs quoting in a shell or a URL.
     pub fn generate(random: [u8; 40]) -> Self {
-        Self(spelled(&random, b"abcdefghijklmnopqrstuvwxyz234567").into())
+        Self(encode_random(&random, b"abcdefghijklmnopqrstuvwxyz234567").into())
     }
 
-    /// The secret itself.
+    /// The secret in plaintext.
     pub fn reveal(&self) -> &str {
         &self.0
     }
@@ -99,7 +99,9 @@ impl FromStr for SecretKey {
     fn from_str(s: &str) -> Result<Self, Error> {
         match (8..=128).contains(&s.chars().count()) && !s.chars().any(char::is_control) {
             true => Ok(Self(s.into())),
-            false => Err(refused("a secret key has 8 to 128 characters and no control characters")),
+            false => Err(invalid_key(
+                "a secret key must have 8 to 128 characters, and no control characters",
+            )),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The purposes of tokens that are good once.
+//! The purposes of single-use tokens.
 
 use crate::UserName;
 use serde::{Deserialize, Serialize};
@@ -6,13 +6,13 @@ use serde::{Deserialize, Serialize};
 /// The purpose of a token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TokenKind {
-    /// A machine joins, and gets the cluster's secret.
+    /// Lets a machine join the cluster and receive the cluster secret.
     Machine,
-    /// A browser logs in to a console as this user.
+    /// Logs a browser in to the console as this user.
     Console(UserName),
 }
 
 impl TokenKind {
-    /// The longest life of a token, in seconds.
+    /// Maximum lifetime of a token, in seconds.
     pub const MAX_SECONDS: u64 = 24 * 3600;
 }

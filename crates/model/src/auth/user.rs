@@ -1,54 +1,54 @@
-//! Users: who they are, what they may do, and the keys that prove it.
+//! Users, their roles and their keys.
 
 use crate::{AccountName, Error, ErrorKind, Subject};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::{fmt, str::FromStr, sync::Arc};
 
-/// What a call needs of its caller, from the least to the most.
+/// The privilege that a call requires, from lowest to highest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Right {
-    /// Nothing: logging in.
+    /// No credentials are needed, as for logging in.
     Anyone,
-    /// To be a user or a daemon.
+    /// Any authenticated user or daemon, whatever its role.
     Known,
-    /// To read the account that the call names, and all in it.
+    /// Read the call's account and everything in it.
     Read,
-    /// To change containers and objects of the account.
+    /// Change the containers and objects of the call's account.
     Write,
-    /// To change the account itself.
+    /// Change the call's account itself.
     Manage,
-    /// To make and delete accounts, and to see which there are.
+    /// Create, delete and list accounts.
     Accounts,
-    /// To see and change the cluster as a whole, its users among it.
+    /// Inspect and administer the cluster, including its users.
     Cluster,
-    /// To be a daemon of the cluster.
+    /// Only callers that have the cluster secret.
     Daemon,
 }
 
 impl Right {
-    /// Whether it is about one account, which the call names.
+    /// Whether the right applies to the single account that the call specifies.
     pub fn is_of_account(self) -> bool {
         matches!(self, Self::Read | Self::Write | Self::Manage)
     }
 }
 
-/// What a user may do.
+/// A user's role, which determines the user's rights.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
-    /// Everything, the cluster's administration included.
+    /// Full access, including the administration of the cluster.
     Operator,
-    /// Everything in all accounts.
+    /// Full access to all accounts.
     Reseller,
-    /// Everything in one account.
+    /// Full access to one account.
     Admin,
-    /// Containers and objects of one account.
+    /// Reads and writes the containers and objects of one account.
     Writer,
-    /// Reading of one account.
+    /// Reads one account.
     Reader,
-    /// Nothing of its own: what access control lists grant it, at a gateway.
+    /// No rights of its own, only those that ACLs grant at a gateway.
     Member,
-    /// As a member; and its token takes others into the accounts of services, at a gateway.
+    /// Like a member; at a gateway, its token also gives other users access to service accounts.
     Service,
 }
 
@@ -64,7 +64,7 @@ impl Role {
         Self::Service,
     ];
 
-    /// Its name, as people and machines see it.
+    /// The name in commands and JSON.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Operator => "operator",
@@ -77,12 +77,12 @@ impl Role {
         }
     }
 
-    /// Whether its users belong to one account.
+    /// Whether users with this role belong to one account.
     pub fn is_of_account(self) -> bool {
         self.reach() < Right::Accounts
     }
 
-    /// The most it may at metadata nodes; all that is less, it may too.
+    /// The role's highest right at metadata nodes. It includes all lower rights.
     pub fn reach(self) -> Right {
         match self {
             Self::Operator => Right::Cluster,
@@ -106,13 +106,13 @@ impl FromStr for Role {
     fn from_str(s: &str) -> Result<Self, Error> {
         Self::ALL.into_iter().find(|role| role.as_str() == s).ok_or_else(|| {
             let names = Self::ALL.map(Self::as_str).join(", ");
-            user_error(format!("there is no role {s:?}; there are {names}"))
+            user_error(format!("unknown role {s:?}; the roles are {names}"))
         })
     }
 }
 
-/// A user's name: `account:user` where the user belongs to an account, else `user`. The part
-/// behind the account has 1 to 256 bytes of UTF-8, without colons and control characters.
+/// A user's name: `account:user` if the user belongs to an account, else `user`. The user part has 1 to 256
+/// bytes of UTF-8, without colons or control characters.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct UserName {
     account: Option<AccountName>,
@@ -120,54 +120,54 @@ pub struct UserName {
 }
 
 impl UserName {
-    /// The longest part behind the account, in bytes of UTF-8.
+    /// Maximum length of the user part, in bytes of UTF-8.
     pub const MAX_USER_BYTES: usize = 256;
 
-    /// The user `user` of an account, or of none.
+    /// Creates the name of a user who belongs to `account`, or to no account.
     ///
     /// # Errors
-    /// A part is out of its bounds, or the account has a colon in its name.
+    /// `user` is empty or too long, or contains a colon or a control character; or `account` contains a colon.
     pub fn new(account: Option<AccountName>, user: &str) -> Result<Self, Error> {
         if account.as_ref().is_some_and(|account| account.as_str().contains(':')) {
-            let message = "an account with a colon in its name cannot have users of its own";
+            let message = "an account whose name contains a colon cannot have users";
             return Err(user_error(message));
         }
         if user.is_empty() || user.len() > Self::MAX_USER_BYTES {
             return Err(user_error(format!(
-                "the name of a user has 1 to {} bytes, not {}",
+                "a user name must have 1 to {} bytes, not {}",
                 Self::MAX_USER_BYTES,
                 user.len()
             )));
         }
         if user.chars().any(|c| c == ':' || c.is_control()) {
             return Err(user_error(
-                "the name of a user has no colons and no control characters; a user of an \
-                 account is written account:user",
+                "a user name must not contain colons or control characters; write a user of \
+                 an account as account:user",
             ));
         }
         Ok(Self { account, user: user.into() })
     }
 
-    /// The account it belongs to.
+    /// The account that the user belongs to.
     pub fn account(&self) -> Option<&AccountName> {
         self.account.as_ref()
     }
 
-    /// The part behind the account.
+    /// The name without the account.
     pub fn user(&self) -> &str {
         &self.user
     }
 
-    /// Refuses a name that a new user should not have: HTTP drops spaces at the ends of a header,
-    /// so the user could not log in at a gateway.
+    /// Validates the name of a new user. HTTP strips spaces around a header value, so a user with such a name
+    /// could not log in at a gateway.
     ///
     /// # Errors
-    /// It begins or ends with a space.
+    /// The name begins or ends with a space.
     pub fn check_new(&self) -> Result<(), Error> {
-        check_ends("the name of a user", &self.to_string())
+        check_no_outer_spaces("a user name", &self.to_string())
     }
 
-    /// Refuses a role that does not go with it.
+    /// Rejects an account role for a user without an account, and the reverse.
     pub fn check_role(&self, role: Role) -> Result<(), Error> {
         match (&self.account, role.is_of_account()) {
             (Some(_), true) | (None, false) => Ok(()),
@@ -221,55 +221,55 @@ impl<'de> Deserialize<'de> for UserName {
     }
 }
 
-/// A user, without the proof of its key.
+/// A user, without the key hash.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct User {
-    /// Its name.
+    /// The user's name.
     pub name: UserName,
-    /// What it may do.
+    /// The user's role.
     pub role: Role,
-    /// The log index of the last change of key or role.
+    /// The credential generation (not an object revision): the Raft log index of the last change of key or role.
     pub revision: u64,
-    /// Microseconds since 1970.
+    /// The creation time, in microseconds since 1970.
     pub created: u64,
     /// When key or role last changed, in microseconds since 1970.
     pub changed: u64,
 }
 
-/// The key of a user: what proves who it is. Never printed by `Debug`.
+/// A user's key (password). Never printed by `Debug`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct UserKey(Arc<str>);
 
-/// What generated keys begin with, so that they are known for what they are where they turn up.
-const GENERATED: &str = "cairn_";
+/// The prefix of generated keys, which makes a leaked key recognizable.
+const GENERATED_PREFIX: &str = "cairn_";
 
 impl UserKey {
     /// The longest key, in bytes of UTF-8.
     pub const MAX_BYTES: usize = 1024;
 
-    /// A key of 256 random bits.
+    /// Generates a key of 256 random bits.
     pub fn generate(random: [u8; 32]) -> Self {
         let digits: String = random.iter().map(|byte| format!("{byte:02x}")).collect();
-        Self(format!("{GENERATED}{digits}").into())
+        Self(format!("{GENERATED_PREFIX}{digits}").into())
     }
 
-    /// Refuses a key that a user should not be given: HTTP drops spaces at the ends of a header,
-    /// so the user could not log in at a gateway.
+    /// Validates a new key. HTTP strips spaces around a header value, so a user with such a key could not log in
+    /// at a gateway.
     ///
     /// # Errors
-    /// It begins or ends with a space.
+    /// The key begins or ends with a space.
     pub fn check_new(&self) -> Result<(), Error> {
-        check_ends("the key of a user", &self.0)
+        check_no_outer_spaces("a user's key", &self.0)
     }
 
-    /// The key itself, to be stored or sent where only its owner reads.
+    /// The plaintext key. Store or send it only where nobody but its owner can read it.
     pub fn reveal(&self) -> &str {
         &self.0
     }
 
-    /// Whether it has the form of a generated key, so that nobody can guess it.
+    /// Whether the key has the form of a generated one, which cannot be guessed.
     pub fn is_generated(&self) -> bool {
-        let digits = self.0.strip_prefix(GENERATED);
+        let digits = self.0.strip_prefix(GENERATED_PREFIX);
         let digit = |b: u8| b.is_ascii_digit() || (b'a'..=b'f').contains(&b);
         digits.is_some_and(|digits| digits.len() == 64 && digits.bytes().all(digit))
     }
@@ -280,7 +280,7 @@ impl FromStr for UserKey {
     fn from_str(s: &str) -> Result<Self, Error> {
         if s.is_empty() || s.len() > Self::MAX_BYTES || s.chars().any(char::is_control) {
             return Err(user_error(format!(
-                "the key of a user has 1 to {} bytes and no control characters",
+                "a user's key must have 1 to {} bytes, and no control characters",
                 Self::MAX_BYTES
             )));
         }
@@ -294,12 +294,12 @@ impl fmt::Debug for UserKey {
     }
 }
 
-/// What is kept of a key: enough to know it again, not to show it. Never printed by `Debug`.
+/// The stored hash of a key, enough to verify the key but not to recover it. Never printed by `Debug`.
 #[derive(Clone, PartialEq, Eq, Serialize)]
 pub struct KeyHash(Vec<u8>);
 
 impl KeyHash {
-    /// The longest one, in bytes.
+    /// The maximum length, in bytes.
     pub const MAX_BYTES: usize = 256;
 
     /// Its bytes.
@@ -313,7 +313,7 @@ impl TryFrom<Vec<u8>> for KeyHash {
     fn try_from(bytes: Vec<u8>) -> Result<Self, Error> {
         match (1..=Self::MAX_BYTES).contains(&bytes.len()) {
             true => Ok(Self(bytes)),
-            false => Err(Error::invalid("the hash of a key is out of its bounds")),
+            false => Err(Error::invalid("a key hash must have 1 to 256 bytes")),
         }
     }
 }
@@ -330,11 +330,11 @@ impl fmt::Debug for KeyHash {
     }
 }
 
-fn check_ends(what: &str, text: &str) -> Result<(), Error> {
+fn check_no_outer_spaces(label: &str, text: &str) -> Result<(), Error> {
     match text.starts_with(' ') || text.ends_with(' ') {
         true => Err(user_error(format!(
-            "{what} must not begin or end with a space: HTTP drops it, and the user could not log \
-             in at a gateway"
+            "{label} must not begin or end with a space: HTTP strips such spaces, so the user \
+             could not log in at a gateway"
         ))),
         false => Ok(()),
     }
@@ -349,16 +349,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn new_users_have_names_and_keys_that_http_leaves_as_they_are() {
-        for (text, good) in [("a b", true), ("a ", false), (" a", false), (" ", false)] {
-            assert_eq!(text.parse::<UserKey>().unwrap().check_new().is_ok(), good, "{text:?}");
-            assert_eq!(text.parse::<UserName>().unwrap().check_new().is_ok(), good, "{text:?}");
+    fn new_names_and_keys_reject_outer_spaces() {
+        for (text, is_valid) in [("a b", true), ("a ", false), (" a", false), (" ", false)] {
+            assert_eq!(text.parse::<UserKey>().unwrap().check_new().is_ok(), is_valid, "{text:?}");
+            assert_eq!(text.parse::<UserName>().unwrap().check_new().is_ok(), is_valid, "{text:?}");
         }
         assert!("a :b".parse::<UserName>().unwrap().check_new().is_ok());
     }
 
     #[test]
-    fn names_read_back_and_have_one_account() {
+    fn user_names_round_trip_and_have_at_most_one_account() {
         for text in ["root", "acme:alice", "acme:a b@c.d", "é:é"] {
             let name: UserName = text.parse().unwrap();
             assert_eq!(name.to_string(), text);
@@ -372,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn roles_reach_as_far_as_they_say() {
+    fn each_role_has_its_documented_rights() {
         let table = [
             (Role::Operator, [true, true, true, true, true, false]),
             (Role::Reseller, [true, true, true, true, false, false]),
@@ -390,8 +390,8 @@ mod tests {
             Right::Cluster,
             Right::Daemon,
         ];
-        for (role, may) in table {
-            assert_eq!(rights.map(|right| right <= role.reach()), may, "{role}");
+        for (role, expected) in table {
+            assert_eq!(rights.map(|right| right <= role.reach()), expected, "{role}");
             assert!(Right::Known <= role.reach(), "{role}");
             assert_eq!(role.as_str().parse::<Role>().unwrap(), role);
         }
@@ -410,8 +410,8 @@ mod tests {
         assert!(key.is_generated() && key.reveal().len() == 70);
         let own: UserKey = "testing".parse().unwrap();
         assert!(!own.is_generated());
-        for shown in [format!("{key:?}"), format!("{own:?}")] {
-            assert_eq!(shown, "UserKey(..)");
+        for printed in [format!("{key:?}"), format!("{own:?}")] {
+            assert_eq!(printed, "UserKey(..)");
         }
         assert!(!key.reveal().to_uppercase().parse::<UserKey>().unwrap().is_generated());
         for bad in ["", "a\nb", &"x".repeat(1025)] {

@@ -1,5 +1,5 @@
-//! Classes of volumes. The chunks of a policy go to the volumes of its class, and volumes are compared, counted and
-//! chosen within a class only.
+//! Volume classes, like Ceph's device classes. A policy writes to the volumes of its class, and volumes are
+//! compared, counted and chosen only within a class.
 
 use crate::{ClusterMap, Error, PolicyName, Volume, VolumeId};
 use serde::{Deserialize, Serialize};
@@ -16,7 +16,8 @@ impl FromStr for Class {
         text.parse().ok().filter(|_| text != "none").map(Self).ok_or_else(|| {
             let text: String = text.chars().take(80).collect();
             Error::invalid(format!(
-                "{text:?} is not a class: 1 to 32 letters, digits, '-' and '_', other than \"none\""
+                "{text:?} is not a valid volume class: use 1 to 32 letters, digits, '-' and \
+                 '_'; \"none\" is reserved"
             ))
         })
     }
@@ -35,22 +36,22 @@ impl fmt::Display for Class {
     }
 }
 
-/// The sort of a volume. The default is a disk without a class.
+/// A volume's class and backend. The default is a disk without a class.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VolumeKind {
-    /// Its class.
+    /// The volume's class.
     pub class: Option<Class>,
-    /// Whether it is a bucket at a provider. A class has disks or buckets, never both.
+    /// Whether it is a remote volume: a provider's bucket. A class never mixes disks and remote volumes.
     pub remote: bool,
 }
 
 impl Volume {
-    /// Its class.
+    /// The volume's class.
     pub fn class(&self) -> Option<&Class> {
         self.standing.kind.class.as_ref()
     }
 
-    /// Whether it is a bucket at a provider.
+    /// Whether it is a remote volume: a provider's bucket.
     pub fn is_remote(&self) -> bool {
         self.standing.kind.remote
     }
@@ -62,11 +63,11 @@ impl ClusterMap {
         self.volumes.iter().map(Volume::class).chain([None]).collect()
     }
 
-    /// The volumes of a class.
+    /// The volumes of a class. (This is unrelated to Ceph's pools.)
     pub fn pool(&self, class: Option<&Class>) -> Cow<'_, [Volume]> {
-        match self.volumes.iter().all(|it| it.class() == class) {
+        match self.volumes.iter().all(|item| item.class() == class) {
             true => Cow::Borrowed(&self.volumes),
-            false => self.volumes.iter().filter(|it| it.class() == class).cloned().collect(),
+            false => self.volumes.iter().filter(|item| item.class() == class).cloned().collect(),
         }
     }
 
@@ -75,19 +76,22 @@ impl ClusterMap {
         self.pool(self.classes.get(policy))
     }
 
-    /// The class that most volumes of a row have; in a tie that of the lowest position. Chunks that are made anew
-    /// or moved go there, so a changed policy moves nothing.
-    pub fn class_of_row(&self, row: &[Option<VolumeId>]) -> Option<&Class> {
-        most_common(row.iter().flatten().filter_map(|id| self.volume(*id)).map(Volume::class))
+    /// The most common class among the volumes of a metachunk (a "row" of a chunk map); the lowest position breaks a
+    /// tie. Rebuilt and moved chunks are placed in this class, so changing a policy moves no data.
+    pub fn class_of_row(&self, volumes: &[Option<VolumeId>]) -> Option<&Class> {
+        most_common(volumes.iter().flatten().filter_map(|id| self.volume(*id)).map(Volume::class))
     }
 }
 
-/// The first of the most common classes.
+/// Returns the most common class. In a tie, the first one wins.
 pub fn most_common<'a>(
     classes: impl DoubleEndedIterator<Item = Option<&'a Class>> + Clone,
 ) -> Option<&'a Class> {
     classes.clone().flatten().next()?;
-    classes.clone().rev().max_by_key(|class| classes.clone().filter(|it| it == class).count())?
+    classes
+        .clone()
+        .rev()
+        .max_by_key(|class| classes.clone().filter(|item| item == class).count())?
 }
 
 #[cfg(test)]
@@ -95,9 +99,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_row_belongs_to_the_class_of_most_and_then_of_its_first_volume() {
-        let of = |row: &str| {
-            let classes: Vec<Option<Class>> = row.split(' ').map(|it| it.parse().ok()).collect();
+    fn the_most_common_class_wins_and_the_first_breaks_ties() {
+        let of = |volumes: &str| {
+            let classes: Vec<Option<Class>> =
+                volumes.split(' ').map(|item| item.parse().ok()).collect();
             most_common(classes.iter().map(Option::as_ref)).map(ToString::to_string)
         };
         assert_eq!(of("a b b").as_deref(), Some("b"));

@@ -1,4 +1,4 @@
-//! Where a volume is.
+//! A volume's failure domains.
 
 use crate::Error;
 use serde::{Deserialize, Deserializer, Serialize, de};
@@ -11,7 +11,7 @@ use std::{fmt, str::FromStr};
 pub struct Location(String);
 
 impl Location {
-    /// The deepest path.
+    /// Maximum number of levels.
     pub const MAX_LEVELS: usize = 4;
 
     /// The path as written.
@@ -19,12 +19,12 @@ impl Location {
         &self.0
     }
 
-    /// The prefixes that name its failure domains, widest first, without the disk itself.
+    /// The path prefixes that identify the failure domains, widest first, excluding the disk itself.
     pub fn domains(&self) -> impl Iterator<Item = &str> {
         self.0.match_indices('.').map(|(at, _)| &self.0[..at])
     }
 
-    /// The domain of the machine: everything but the last level; the whole path if there is one.
+    /// The host's domain: all but the last level, or the whole path if it has only one level.
     pub fn host(&self) -> &str {
         self.0.rsplit_once('.').map_or(&self.0, |(host, _)| host)
     }
@@ -34,15 +34,15 @@ impl FromStr for Location {
     type Err = Error;
     fn from_str(s: &str) -> Result<Self, Error> {
         let levels = s.split('.').count();
-        let sound = |level: &str| {
+        let is_valid = |level: &str| {
             !level.is_empty()
                 && level.len() <= 64
                 && level.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_".contains(&b))
         };
-        if levels > Self::MAX_LEVELS || !s.split('.').all(sound) {
+        if levels > Self::MAX_LEVELS || !s.split('.').all(is_valid) {
             return Err(Error::invalid(format!(
-                "{:?} is not a location: one to {} levels of letters, digits, '-' and '_', \
-                 separated by dots, as in site.rack.host.disk",
+                "{:?} is not a valid location: use 1 to {} levels of letters, digits, '-' \
+                 and '_', separated by dots, as in site.rack.host.disk",
                 s.chars().take(80).collect::<String>(),
                 Self::MAX_LEVELS
             )));

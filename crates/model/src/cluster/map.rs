@@ -1,4 +1,4 @@
-//! The cluster map: what exists, where, and in which state.
+//! The cluster map: nodes, volumes, policies and partitions, and their state.
 
 use crate::{
     ClusterId, Error, ErrorKind, Location, NodeId, PartitionId, Policy, PolicyName, Slot, Standing,
@@ -6,27 +6,27 @@ use crate::{
 };
 use serde::{Deserialize, Serialize};
 
-/// Whether a volume answers.
+/// Whether a volume responds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Liveness {
     /// Its server sends heartbeats and the volume works.
     Up,
-    /// Nothing was heard for the grace period, or the volume failed.
+    /// No heartbeat arrived within the grace period, or the volume failed.
     Down,
 }
 
-/// What the operator wants of a volume.
+/// A volume's administrative state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Administrative {
-    /// It takes new chunks.
+    /// Accepts new chunks.
     In,
-    /// It takes no new chunks and keeps what it has.
+    /// Accepts no new chunks, but keeps the existing ones.
     Locked,
-    /// Its chunks move elsewhere.
+    /// Its chunks are being moved to other volumes.
     Draining,
-    /// It holds nothing any more; its chunks count as lost.
+    /// Marked out: its chunks count as lost, and are rebuilt elsewhere.
     Out,
 }
 
@@ -35,29 +35,29 @@ pub enum Administrative {
 pub struct Volume {
     /// Its number.
     pub id: VolumeId,
-    /// The identity written on it when it was formatted, in hexadecimal.
+    /// The identity that was written on the volume when it was formatted, in hexadecimal.
     pub identity: String,
     /// Its chunk server's address, `host:port`.
     pub address: String,
-    /// Where it is.
+    /// Its failure domains.
     pub location: Location,
-    /// Bytes it can hold.
+    /// The capacity in bytes.
     pub capacity: u64,
     /// Bytes free, as last reported.
     pub free: u64,
-    /// 0 (takes nothing) to 100, from free space, load and recent errors.
+    /// Its placement weight, from 0 (no new chunks) to 100, based on free space, load and recent errors.
     pub score: u8,
-    /// Whether it answers.
+    /// Whether it responds.
     pub liveness: Liveness,
-    /// What the operator wants of it.
+    /// Its administrative state.
     pub administrative: Administrative,
-    /// Why it does not work although its server answers: it failed, or its disk hangs.
+    /// The error, if the volume does not work although its server responds: it failed, or its disk hangs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trouble: Option<String>,
-    /// Its past, and its disk.
+    /// The volume's status in the directory partition: its history, its disk and its class.
     #[serde(default)]
     pub standing: Standing,
-    /// Its condition.
+    /// Its health, from the latest heartbeat.
     #[serde(default)]
     pub vitals: Vitals,
 }
@@ -66,28 +66,29 @@ impl Volume {
     /// The longest pause of a volume, in seconds.
     pub const MAX_PAUSE_SECONDS: u64 = 24 * 3600;
 
-    /// Whether it is still one of the cluster's: not removed. Writes count on its replacement.
+    /// Whether the volume has not been removed. Writes assume that such a volume is replaced if it fails.
     pub fn exists(&self) -> bool {
         self.standing.removed.is_none()
     }
 
-    /// Whether it may be off without repair at `now`, in microseconds since 1970.
+    /// Whether the volume is paused at `now`, in microseconds since 1970. A paused volume may be down without
+    /// triggering repair.
     pub fn is_paused(&self, now: u64) -> bool {
         self.standing.paused_until.is_some_and(|until| now < until)
     }
 
-    /// Whether health does without its chunks at `now`: it is down, out or paused.
+    /// Whether health checks treat its chunks as unavailable at `now`: it is down, out or paused.
     pub fn is_off(&self, now: u64) -> bool {
         self.liveness == Liveness::Down
             || self.administrative == Administrative::Out
             || self.is_paused(now)
     }
-    /// Whether new chunks may go to it.
+    /// Whether the volume accepts new chunks.
     pub fn takes_chunks(&self) -> bool {
         self.is_in_service() && self.score > 0
     }
 
-    /// Whether it would take new chunks if it had room for them.
+    /// Whether the volume would accept new chunks if it had free space.
     pub fn is_full(&self) -> bool {
         self.is_in_service() && self.score == 0 && self.vitals.trouble.is_none()
     }
@@ -97,20 +98,20 @@ impl Volume {
     }
 }
 
-/// What a chunk server says of one volume in a heartbeat.
+/// A chunk server's report on one volume in a heartbeat.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VolumeReport {
     /// Its number.
     pub id: VolumeId,
-    /// Bytes it can hold.
+    /// The capacity in bytes.
     pub capacity: u64,
     /// Bytes free.
     pub free: u64,
-    /// 0 to 100.
+    /// The placement weight, from 0 to 100.
     pub score: u8,
-    /// Why it does not work, if it does not: it failed, or its disk hangs.
+    /// The error, if the volume has failed or its disk hangs.
     pub failed: Option<String>,
-    /// Its condition.
+    /// Its health.
     pub vitals: Vitals,
 }
 
@@ -119,7 +120,7 @@ pub struct VolumeReport {
 pub struct Node {
     /// Its id.
     pub id: NodeId,
-    /// Where it listens, `host:port`.
+    /// The listen address, `host:port`.
     pub address: String,
 }
 
@@ -128,16 +129,17 @@ pub struct Node {
 pub struct Partition {
     /// Its number.
     pub id: PartitionId,
-    /// Its replicas.
+    /// The nodes with a replica.
     pub members: Vec<NodeId>,
 }
 
-/// Which partition owns which slot: ranges in order, without gaps.
+/// The assignment of slots to partitions, as ordered ranges without gaps. A slot is one of the 65,536 values that
+/// container ids hash to.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartitionTable(Vec<(Slot, PartitionId)>);
 
 impl PartitionTable {
-    /// The 65,536 slots in `count` equal ranges for the partitions 1 to `count`.
+    /// Divides the 65,536 slots into `count` equal ranges, for the partitions 1 to `count`.
     pub fn even(count: u32) -> Self {
         let first = |n: u32| Slot((u64::from(n) * 65_536 / u64::from(count.max(1))) as u16);
         Self((0..count.max(1)).map(|n| (first(n), PartitionId(n + 1))).collect())
@@ -148,7 +150,7 @@ impl PartitionTable {
         &self.0
     }
 
-    /// From ranges as [`PartitionTable::ranges`] gives them.
+    /// Builds a table from ranges in the form of [`PartitionTable::ranges`].
     pub fn from_ranges(ranges: Vec<(Slot, PartitionId)>) -> Result<Self, Error> {
         let ordered = ranges.windows(2).all(|w| w[0].0 < w[1].0);
         if !ordered || ranges.first().is_none_or(|(slot, _)| *slot != Slot(0)) {
@@ -164,12 +166,12 @@ impl PartitionTable {
     }
 }
 
-/// The cluster as the directory knows it.
+/// The cluster's topology and policies, as stored in the directory partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterMap {
-    /// Grows with every logged change.
+    /// The map's version, which increases with every logged change.
     pub epoch: u64,
-    /// The cluster.
+    /// The cluster's id.
     pub cluster: ClusterId,
     /// Metadata nodes.
     pub nodes: Vec<Node>,
@@ -180,40 +182,39 @@ pub struct ClusterMap {
     /// The classes of the policies that have one.
     #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
     pub classes: std::collections::BTreeMap<PolicyName, crate::Class>,
-    /// The policy of containers that name none.
+    /// The policy of containers that specify none.
     pub default_policy: PolicyName,
-    /// The data partitions (the directory has the same members as its nodes).
+    /// The data partitions. The directory partition is not listed; its members are `nodes`.
     pub partitions: Vec<Partition>,
-    /// Who owns which slot.
+    /// The assignment of slots to partitions.
     pub slots: PartitionTable,
 }
 
 impl ClusterMap {
-    /// The volume with a number.
+    /// Looks up a volume by number.
     pub fn volume(&self, id: VolumeId) -> Option<&Volume> {
         self.volumes.binary_search_by_key(&id, |v| v.id).ok().and_then(|at| self.volumes.get(at))
     }
 
-    /// The metadata node with an id.
+    /// Looks up a metadata node by id.
     pub fn node(&self, id: NodeId) -> Option<&Node> {
         self.nodes.iter().find(|n| n.id == id)
     }
 
-    /// Whether the default policy cannot be written because volumes are full. The store then takes
-    /// only deletes.
+    /// Whether the default policy cannot be written because volumes are full. The cluster then accepts only deletes.
     pub fn is_full(&self) -> bool {
         self.lacks_room_on(self.policy(&self.default_policy).map_or(1, |p| p.method.quorum()))
     }
 
-    /// Whether fewer than `needed` volumes of the default policy take chunks, only because some are full.
+    /// Whether fewer than `needed` volumes of the default policy accept chunks, only because some lack free space.
     pub fn lacks_room_on(&self, needed: usize) -> bool {
         let pool = self.pool_of(&self.default_policy);
-        let count = |is: fn(&Volume) -> bool| pool.iter().filter(|v| is(v)).count();
-        let (take, full) = (count(Volume::takes_chunks), count(Volume::is_full));
-        take < needed && take + full >= needed
+        let count = |predicate: fn(&Volume) -> bool| pool.iter().filter(|v| predicate(v)).count();
+        let (writable, full) = (count(Volume::takes_chunks), count(Volume::is_full));
+        writable < needed && writable + full >= needed
     }
 
-    /// The policy of a name, or an error that lists the names there are.
+    /// Looks up a policy by name. The error lists the existing names.
     pub fn policy(&self, name: &PolicyName) -> Result<&Policy, Error> {
         self.policies.iter().find(|p| p.name == *name).ok_or_else(|| {
             let known: Vec<_> = self.policies.iter().map(|p| p.name.as_str()).collect();
@@ -225,15 +226,15 @@ impl ClusterMap {
         })
     }
 
-    /// The policy for an object: the one asked for, or the container's, or the default; and
-    /// the one it hands small objects to, if the size is known and small.
+    /// Chooses an object's policy: the requested one, else the container's, else the default. If the size is
+    /// known and small enough, returns that policy's small-object policy instead.
     pub fn choose_policy(
         &self,
-        asked: Option<&PolicyName>,
+        requested: Option<&PolicyName>,
         container: Option<&PolicyName>,
         size: Option<u64>,
     ) -> Result<&Policy, Error> {
-        let policy = self.policy(asked.or(container).unwrap_or(&self.default_policy))?;
+        let policy = self.policy(requested.or(container).unwrap_or(&self.default_policy))?;
         match (&policy.small, size) {
             (Some(small), Some(size)) if size <= small.bytes => self.policy(&small.policy),
             _ => Ok(policy),
@@ -246,7 +247,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_store_is_full_when_room_is_all_that_writes_lack() {
+    fn the_cluster_is_full_only_if_writes_fail_for_lack_of_space() {
         let volume = |id, state| Volume {
             id: VolumeId(id),
             identity: String::new(),
@@ -281,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn every_slot_has_one_partition_in_fair_ranges() {
+    fn slots_are_divided_evenly_among_partitions() {
         for count in [1, 3, 16, 65_536] {
             let table = PartitionTable::even(count);
             let mut counts = std::collections::BTreeMap::<u32, u32>::new();

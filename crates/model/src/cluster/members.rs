@@ -1,176 +1,186 @@
-//! The metadata nodes that a cluster wants, and the rules for changing them.
+//! The desired membership of the metadata nodes, and the rules for changing it.
 
 use crate::{Error, ErrorKind, NodeId, Subject};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// The most voters that a change leads to.
+/// Maximum number of voters after a membership change.
 pub const MAX_VOTERS: usize = 5;
 
-/// The most nodes that may wait to become voters.
+/// Maximum number of nodes that wait to become voters.
 const MAX_WAITING: usize = 4;
 
-/// A metadata node in the directory.
+/// A metadata node, as the directory partition records it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
     /// Its id.
     pub id: NodeId,
-    /// Where it listens. A successor may have the same address.
+    /// The listen address. A replacement node may have the same address.
     pub address: String,
-    /// Whether it is to go as soon as the others can do without it.
+    /// Whether the node is to be removed as soon as the others no longer need it.
     pub leaving: bool,
 }
 
-/// The metadata nodes. Each group's leader changes its group until it agrees.
+/// The desired membership. Each Raft group's leader reconfigures its group until it matches.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Members {
     /// Voters and learners, by id.
     pub nodes: Vec<Member>,
-    /// The goal: the voters of every group.
+    /// The target voter set of every group.
     pub voters: BTreeSet<NodeId>,
-    /// No goal has fewer voters. So a leaving voter waits for its successor.
+    /// The minimum size of the target voter set. A leaving voter therefore waits for its replacement.
     pub size: u32,
 }
 
 impl Members {
-    /// The node with an id.
+    /// Looks up a node by id.
     pub fn node(&self, id: NodeId) -> Option<&Member> {
-        self.nodes.iter().find(|it| it.id == id)
+        self.nodes.iter().find(|node| node.id == id)
     }
 
-    /// The node that an operator names by id or address. Of two at one address it is the voter.
-    pub fn named(&self, name: &str) -> Result<&Member, Error> {
-        let found = self.nodes.iter().filter(|it| it.address == name || it.id.to_string() == name);
-        found.max_by_key(|it| self.voters.contains(&it.id)).ok_or_else(|| {
+    /// Looks up a node by id or address. If two nodes share the address, returns the voter.
+    pub fn find_by_name(&self, name: &str) -> Result<&Member, Error> {
+        let matching =
+            self.nodes.iter().filter(|node| node.address == name || node.id.to_string() == name);
+        matching.max_by_key(|node| self.voters.contains(&node.id)).ok_or_else(|| {
             let name: String = name.chars().take(80).collect();
-            let why = format!("there is no metadata node {name:?}: see `cairn member list`");
-            Error::not_found(Subject::Node, why)
+            let message = format!("metadata node {name:?} does not exist; see `cairn member list`");
+            Error::not_found(Subject::Node, message)
         })
     }
 
-    /// The nodes that would become voters.
+    /// The learners that are waiting to become voters.
     pub fn waiting(&self) -> impl Iterator<Item = &Member> {
-        self.nodes.iter().filter(|it| !it.leaving && !self.voters.contains(&it.id))
+        self.nodes.iter().filter(|node| !node.leaving && !self.voters.contains(&node.id))
     }
 
-    fn staying(&self) -> BTreeSet<NodeId> {
-        let stays = |id: &NodeId| self.node(*id).is_some_and(|it| !it.leaving);
+    fn remaining_voters(&self) -> BTreeSet<NodeId> {
+        let stays = |id: &NodeId| self.node(*id).is_some_and(|node| !node.leaving);
         self.voters.iter().copied().filter(stays).collect()
     }
 
-    /// Adds a learner. One that waited at the same address has lost its data, and goes.
+    /// Adds a learner. An earlier learner at the same address has lost its data, and is marked as leaving.
     pub fn join(&mut self, id: NodeId, address: &str) -> Result<(), Error> {
         if self.node(id).is_some() {
             return Ok(());
         }
-        let gone: Vec<_> =
-            self.waiting().filter(|it| it.address == address).map(|it| it.id).collect();
-        self.leave(&gone);
+        let superseded: Vec<_> =
+            self.waiting().filter(|node| node.address == address).map(|node| node.id).collect();
+        self.mark_leaving(&superseded);
         if self.waiting().count() >= MAX_WAITING {
             return Err(conflict(format!(
-                "{MAX_WAITING} nodes wait to become members already: `cairn member remove` drops one"
+                "{MAX_WAITING} nodes are already waiting to become voters; remove one with \
+                 `cairn member remove`"
             )));
         }
         self.nodes.push(Member { id, address: address.to_owned(), leaving: false });
-        self.nodes.sort_by_key(|it| it.id);
+        self.nodes.sort_by_key(|node| node.id);
         Ok(())
     }
 
-    /// Has a waiting node take the place of a voter.
+    /// Replaces a voter with a waiting node.
     pub fn replace(&mut self, name: &str) -> Result<(), Error> {
-        let id = self.named(name)?.id;
+        let id = self.find_by_name(name)?.id;
         if !self.voters.contains(&id) {
             return Err(conflict(format!(
-                "{name} has no vote: `cairn member remove {name}` drops it"
+                "{name} is not a voter, so it needs no replacement; remove it with `cairn \
+                 member remove {name}`"
             )));
         }
-        self.leave(&[id]);
-        if self.staying().len() + self.waiting().count() < self.size as usize {
+        self.mark_leaving(&[id]);
+        if self.remaining_voters().len() + self.waiting().count() < self.size as usize {
             return Err(conflict(format!(
-                "no node waits to take the place of {name}: start one with `cairn token --role meta` \
-                 and `cairn join` first"
+                "no node is waiting to replace {name}; first add one with `cairn token \
+                 --role meta` and `cairn join`"
             )));
         }
         Ok(())
     }
 
-    /// Removes nodes without successors. `answering` are the nodes that work now.
-    pub fn remove(&mut self, names: &[String], answering: &BTreeSet<NodeId>) -> Result<(), Error> {
-        let ids = names.iter().map(|name| Ok(self.named(name)?.id));
-        let (ids, before) = (ids.collect::<Result<Vec<_>, Error>>()?, self.staying());
-        self.leave(&ids);
-        let staying = self.staying();
-        if staying == before {
+    /// Removes nodes without replacing them. `responding` are the nodes that currently respond.
+    pub fn remove(&mut self, names: &[String], responding: &BTreeSet<NodeId>) -> Result<(), Error> {
+        let ids = names.iter().map(|name| Ok(self.find_by_name(name)?.id));
+        let (ids, before) = (ids.collect::<Result<Vec<_>, Error>>()?, self.remaining_voters());
+        self.mark_leaving(&ids);
+        let remaining = self.remaining_voters();
+        if remaining == before {
             return Ok(());
         }
-        if before.len() - staying.len() > 2 || staying.is_empty() {
+        if before.len() - remaining.len() > 2 || remaining.is_empty() {
             return Err(conflict(format!(
-                "{} of {} members cannot go at once: remove two at a time, and keep one. If most \
-                 are lost, `cairn backup --offline` and `cairn restore` go on with the rest",
-                before.len() - staying.len(),
+                "cannot remove {} of {} voters in one step: remove at most two at a time, \
+                 and keep one. If a majority is lost, recover from the remaining nodes with \
+                 `cairn backup --offline` and `cairn restore`",
+                before.len() - remaining.len(),
                 before.len()
             )));
         }
-        if staying.len().is_multiple_of(2) {
+        if remaining.len().is_multiple_of(2) {
             return Err(conflict(format!(
-                "{} members survive no more losses than {}: remove two at a time, or put another \
-                 node in the place of one with `cairn member replace`",
-                staying.len(),
-                staying.len() - 1
+                "{} voters would tolerate no more failures than {}: remove two at a time, or \
+                 replace one with `cairn member replace`",
+                remaining.len(),
+                remaining.len() - 1
             )));
         }
-        if !is_majority(&staying, answering) {
+        if !is_majority(&remaining, responding) {
             return Err(conflict(
-                "most of the members that would stay do not answer: remove the silent ones, or start \
-                 them first"
+                "a majority of the remaining voters would not respond: remove the \
+                 unresponsive nodes instead, or start them first"
                     .to_owned(),
             ));
         }
-        self.size = staying.len() as u32;
+        self.size = remaining.len() as u32;
         Ok(())
     }
 
-    fn leave(&mut self, ids: &[NodeId]) {
-        self.nodes.iter_mut().filter(|it| ids.contains(&it.id)).for_each(|it| it.leaving = true);
+    fn mark_leaving(&mut self, ids: &[NodeId]) {
+        self.nodes
+            .iter_mut()
+            .filter(|node| ids.contains(&node.id))
+            .for_each(|node| node.leaving = true);
     }
 
-    /// The next goal, once all groups have reached this one. `ready` nodes answer and have caught up.
-    pub fn next_goal(&self, ready: &BTreeSet<NodeId>) -> Option<BTreeSet<NodeId>> {
-        let mut goal = self.staying();
+    /// The next target voter set, once all groups have reached the current one. `ready` nodes respond and have
+    /// caught up.
+    pub fn next_voter_set(&self, ready: &BTreeSet<NodeId>) -> Option<BTreeSet<NodeId>> {
+        let mut target = self.remaining_voters();
         let successors: Vec<_> =
-            self.waiting().map(|it| it.id).filter(|id| ready.contains(id)).collect();
-        let at_hand = goal.len() + successors.len();
-        let odd = at_hand.min(MAX_VOTERS).checked_sub(1)? | 1;
-        let size = odd.max(self.size as usize);
-        goal.extend(successors.iter().take(size.saturating_sub(goal.len())));
-        (goal.len() >= size && goal != self.voters && is_majority(&goal, ready)).then_some(goal)
+            self.waiting().map(|node| node.id).filter(|id| ready.contains(id)).collect();
+        let available = target.len() + successors.len();
+        let largest_odd_size = available.min(MAX_VOTERS).checked_sub(1)? | 1;
+        let size = largest_odd_size.max(self.size as usize);
+        target.extend(successors.iter().take(size.saturating_sub(target.len())));
+        (target.len() >= size && target != self.voters && is_majority(&target, ready))
+            .then_some(target)
     }
 }
 
-fn is_majority(of: &BTreeSet<NodeId>, those: &BTreeSet<NodeId>) -> bool {
-    2 * of.intersection(those).count() > of.len()
+fn is_majority(voters: &BTreeSet<NodeId>, nodes: &BTreeSet<NodeId>) -> bool {
+    2 * voters.intersection(nodes).count() > voters.len()
 }
 
-fn conflict(why: String) -> Error {
-    Error::new(ErrorKind::Conflict, Subject::Node, why)
+fn conflict(message: String) -> Error {
+    Error::new(ErrorKind::Conflict, Subject::Node, message)
 }
 
-/// The members as the directory's leader sees them.
+/// The membership, as the leader of the directory partition sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct MembersReport {
     /// Every node.
     pub nodes: Vec<MemberReport>,
-    /// The groups: the directory and the data partitions.
+    /// The number of Raft groups: the directory partition and the data partitions.
     pub groups: u32,
-    /// Those whose voters are the wanted ones.
+    /// The number of groups whose voters already match the target voter set.
     pub changed: u32,
 }
 
 impl MembersReport {
-    /// The nodes that answer and have caught up in every group.
+    /// The nodes that respond and have caught up in every group.
     pub fn ready(&self) -> BTreeSet<NodeId> {
-        let ready = self.nodes.iter().filter(|it| it.trouble.is_none() && it.copied == self.groups);
-        ready.map(|it| it.member.id).collect()
+        let ready =
+            self.nodes.iter().filter(|node| node.trouble.is_none() && node.copied == self.groups);
+        ready.map(|node| node.member.id).collect()
     }
 }
 
@@ -180,13 +190,13 @@ pub struct MemberReport {
     /// The node.
     #[serde(flatten)]
     pub member: Member,
-    /// Whether it is among the wanted voters.
+    /// Whether it is in the target voter set.
     pub votes: bool,
-    /// Groups in which it has caught up.
+    /// The number of groups in which the node has caught up.
     pub copied: u32,
-    /// Groups that it leads.
+    /// The number of groups that the node leads.
     pub leads: u32,
-    /// Why it cannot serve, if it cannot.
+    /// The error that prevents the node from serving, if any.
     pub trouble: Option<String>,
 }
 
@@ -207,7 +217,7 @@ mod tests {
 
     #[test]
     fn groups_grow_to_odd_numbers_of_nodes_that_have_caught_up() {
-        for (voters, waiting, ready, goal) in [
+        for (voters, waiting, ready, target) in [
             ("a", "b", "ab", None),
             ("a", "bc", "ab", None),
             ("a", "bc", "abc", Some("abc")),
@@ -218,7 +228,11 @@ mod tests {
             ("ab", "", "ab", None),
             ("ab", "c", "abc", Some("abc")),
         ] {
-            assert_eq!(members(voters, waiting).next_goal(&ids(ready)), goal.map(ids), "{ready}");
+            assert_eq!(
+                members(voters, waiting).next_voter_set(&ids(ready)),
+                target.map(ids),
+                "{ready}"
+            );
         }
     }
 
@@ -228,30 +242,30 @@ mod tests {
         let mut members = members("abc", "");
         members.join(NodeId(b'd'.into()), "c").unwrap();
         members.replace("c").unwrap();
-        assert_eq!(members.next_goal(&ids("ab")), None);
-        assert_eq!(members.next_goal(&ids("d")), None, "no majority would answer");
-        assert_eq!(members.next_goal(&ids("abd")), Some(ids("abd")));
+        assert_eq!(members.next_voter_set(&ids("ab")), None);
+        assert_eq!(members.next_voter_set(&ids("d")), None, "no majority would respond");
+        assert_eq!(members.next_voter_set(&ids("abd")), Some(ids("abd")));
     }
 
     #[test]
-    fn voters_go_two_at_a_time_and_leave_a_majority() {
-        let remove = |voters, names: &str, answering| {
-            let (mut members, answering) = (members(voters, "z"), ids(answering));
+    fn voters_are_removed_in_pairs_and_a_majority_must_remain() {
+        let remove = |voters, names: &str, responding| {
+            let (mut members, responding) = (members(voters, "z"), ids(responding));
             let names: Vec<_> = names.chars().map(String::from).collect();
-            members.remove(&names, &answering).map(|()| members.next_goal(&answering))
+            members.remove(&names, &responding).map(|()| members.next_voter_set(&responding))
         };
         assert_eq!(remove("abcde", "de", "abc"), Ok(Some(ids("abc"))));
         assert_eq!(remove("abc", "bc", "ab"), Ok(Some(ids("a"))));
         assert_eq!(remove("abc", "z", "abc"), Ok(None));
-        for (voters, names, answering, says) in [
+        for (voters, names, responding, expected) in [
             ("abc", "c", "abc", "member replace"),
             ("abc", "abc", "abc", "keep one"),
             ("abcde", "bcde", "abcde", "two at a time"),
-            ("abc", "ab", "ab", "do not answer"),
+            ("abc", "ab", "ab", "would not respond"),
             ("abc", "q", "abc", "member list"),
         ] {
-            let why = remove(voters, names, answering).unwrap_err().message;
-            assert!(why.contains(says), "{why}");
+            let message = remove(voters, names, responding).unwrap_err().message;
+            assert!(message.contains(expected), "{message}");
         }
     }
 }

@@ -1,87 +1,92 @@
-//! The history of a volume as the directory records it, and its condition as heartbeats tell it.
+//! A volume's history as the directory partition records it, and its health as heartbeats report it.
 
 use crate::Error;
 use serde::{Deserialize, Serialize};
 
-/// The directory's record of a volume's past. Times are microseconds since 1970.
+/// A volume's status: the directory partition's record of its history. Times are microseconds since 1970.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Standing {
-    /// When it was removed. A removed volume is out, and never comes back.
+    /// When the volume was removed. A removed volume is permanently out.
     pub removed: Option<u64>,
-    /// Since when it is down.
+    /// When the volume went down, if it is down.
     pub down_since: Option<u64>,
-    /// Until when it may be off without repair.
+    /// The end of a pause, during which the volume may be down without triggering repair.
     pub paused_until: Option<u64>,
-    /// The epoch of the map in which it came back as an older copy of itself; 0 if it never did.
+    /// The map epoch in which the volume was found rolled back to an older state; 0 if that never happened.
     pub reverted: u64,
-    /// The epoch of the map in which an operator last allowed its garbage to go; 0 if none did.
+    /// The map epoch in which an operator last allowed the deletion of its garbage; 0 if never.
     pub garbage_allowed: u64,
     /// Its disk, as of its last registration.
     pub drive: Option<Drive>,
-    /// Its class, and whether it is a bucket. That has a record of its own.
+    /// Its class, and whether it is remote. Stored in a separate record.
     #[serde(skip)]
     pub kind: crate::VolumeKind,
 }
 
-/// The disk of a volume. Fields that the machine does not tell are empty.
+/// A volume's disk. Fields that the operating system does not report are empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Drive {
     /// The volume's directory.
     pub path: String,
     /// The device's number, `major:minor`.
     pub device: String,
-    /// The maker's name for it.
+    /// The model name.
     pub model: String,
-    /// The number on its label.
+    /// The serial number.
     pub serial: String,
 }
 
 impl Drive {
-    /// The longest field, in bytes.
+    /// The maximum length of each field, in bytes.
     const MAX_BYTES: usize = 4096;
 
-    /// Refuses fields that are out of bounds.
+    /// Rejects fields that are too long.
     pub fn check(&self) -> Result<(), Error> {
         let Self { path, device, model, serial } = self;
         if [path, device, model, serial].iter().any(|field| field.len() > Self::MAX_BYTES) {
-            let most = Self::MAX_BYTES;
-            return Err(Error::invalid(format!("a disk's path or name has over {most} bytes")));
+            let max_bytes = Self::MAX_BYTES;
+            return Err(Error::invalid(format!(
+                "a disk's path or name has over {max_bytes} bytes"
+            )));
         }
         Ok(())
     }
 }
 
-/// The condition of a volume by its latest heartbeat.
+/// A volume's health, from its latest heartbeat.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Vitals {
     /// How long its recent reads and syncs took on average, in microseconds; 0 if there were none.
     pub latency_micros: u64,
-    /// Whether it has been much slower than the others for long. It gets hardly any new chunks then.
+    /// Whether the volume has long been much slower than the others. It then receives few new chunks.
     pub slow: bool,
-    /// Seconds by which its server's clock is ahead of the cluster's; 0 if that is 5 s at most.
+    /// Seconds by which its server's clock is ahead of the cluster's; 0 if the skew is at most 5 s.
     pub clock_ahead_seconds: i64,
-    /// Absent while it is unheard, and of a server of an older release.
+    /// Scrub progress. `None` while heartbeats are missing, or if the server runs an older release.
     pub scrub: Option<ScrubStatus>,
-    /// Why a bucket takes no changes for now. Its chunks are not lost by that.
+    /// The error with which a remote volume currently rejects changes. This does not mean that its chunks are lost.
     #[serde(skip)]
     pub trouble: Option<String>,
+    /// The exhausted resource, if the volume is full. Servers of older releases do not report it.
+    #[serde(skip)]
+    pub shortage: Option<String>,
 }
 
-/// How far the reading of a volume's chunks is.
+/// The progress of a volume's scrub.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScrubStatus {
     /// The start of the last complete pass, in microseconds since 1970.
     pub read_since: Option<u64>,
-    /// Damaged chunks that this pass found.
+    /// The damaged chunks that the current pass has found or, between passes, that the last one found.
     pub damaged: u64,
-    /// Thousandths of the pass under way.
+    /// The progress of the current pass, in thousandths.
     pub permille: Option<u32>,
-    /// Whether that pass will not end within its period.
+    /// Whether the current pass will not finish within its period.
     pub late: bool,
-    /// Bytes read in a second, lately.
+    /// The recent read rate, in bytes per second.
     pub bytes_per_second: u64,
-    /// The request for a pass that the last complete one answered, as in [`crate::WorkerSetting`].
+    /// The map epoch of the scrub request that the last complete pass satisfied, as in [`crate::WorkerSetting`].
     pub requested: u64,
-    /// Why the scrub fails, if it does.
+    /// The error, if the scrub is failing.
     pub trouble: Option<String>,
 }

@@ -1,34 +1,35 @@
-//! The additions that make a container a bucket of S3: a global name, and documents.
+//! What an S3 bucket adds to a container: a globally unique name, and bucket configurations, such as its policy or its
+//! CORS rules. Public names call a bucket configuration a "document".
 
 use crate::{AccountName, ContainerName, JobKind, Slot};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The longest document, in bytes.
+/// Maximum size of a bucket configuration, in bytes.
 pub const MAX_DOCUMENT_BYTES: usize = 128 * 1024;
 
-/// An account's claim of a bucket name.
+/// An account's reservation of a bucket name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claim {
     /// The account.
     pub account: AccountName,
-    /// Log time at which it was made or last renewed, in microseconds since 1970.
+    /// Raft log time at which the reservation was made or last renewed, in microseconds since 1970.
     pub time: u64,
 }
 
 impl Claim {
-    /// The slot that keeps the claim of a name.
+    /// The slot that stores the reservation of a name.
     pub fn slot(bucket: &ContainerName) -> Slot {
         let [first, second, ..] = *blake3::hash(bucket.as_str().as_bytes()).as_bytes();
         Slot(u16::from_be_bytes([first, second]))
     }
 }
 
-/// The documents of a container, each with a revision that grows with every change.
+/// A container's bucket configurations, each with a change counter that increases with every change.
 pub type Documents = BTreeMap<DocumentKind, u64>;
 
-/// A setting of a container whose bytes only gateways understand. Records know the kinds by their
-/// numbers.
+/// A kind of bucket configuration. Only gateways parse the configurations. Stored records identify the kinds
+/// by number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[allow(missing_docs, reason = "the names are those of S3's settings")]
@@ -60,7 +61,7 @@ impl DocumentKind {
         Self::Tags,
     ];
 
-    /// The job that exists as long as a container has such a document.
+    /// The job that exists as long as a container has this configuration.
     pub fn job(self) -> Option<JobKind> {
         match self {
             Self::Lifecycle => Some(JobKind::Lifecycle),

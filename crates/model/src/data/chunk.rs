@@ -1,4 +1,4 @@
-//! Chunks and the tables that say where they are.
+//! Chunk names, and the chunk maps that record where chunks are.
 
 use crate::{BlobId, Error, Method, PolicyName, VolumeId, WriteId};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
@@ -8,13 +8,13 @@ use std::{fmt, str::FromStr};
 /// replaced, never reused.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ChunkName {
-    /// The body the chunk belongs to.
+    /// The blob that the chunk belongs to.
     pub blob: BlobId,
     /// Number of the metachunk within the blob, from 0.
     pub metachunk: u32,
     /// Position within the metachunk: data fragments first, then parity.
     pub position: u8,
-    /// Which copy ever made of this position it is.
+    /// Distinguishes this chunk from all others ever written for the same position.
     pub write: WriteId,
 }
 
@@ -47,7 +47,7 @@ impl FromStr for ChunkName {
             position: part()?.parse().map_err(|_| fail())?,
             write: part()?.parse().map_err(|_| fail())?,
         };
-        // One name, one spelling: no signs, leading zeros, upper case or further parts.
+        // Accept only the canonical form: no signs, leading zeros, upper case or further parts.
         if parts.next().is_some() || name.to_string() != s {
             return Err(fail());
         }
@@ -75,16 +75,16 @@ impl<'de> Deserialize<'de> for ChunkName {
     }
 }
 
-/// One row of a chunk table: where the chunks of a metachunk are.
+/// The chunk locations of one metachunk: one entry of a chunk map.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Metachunk {
-    /// Bytes of content in it.
+    /// Bytes of object data in the metachunk.
     pub length: u64,
-    /// The write id of its chunks.
+    /// The write id of its chunks, except for those in `rewritten`.
     pub write: WriteId,
     /// The volume of each position; `None` where no chunk is durable.
     pub volumes: Vec<Option<VolumeId>>,
-    /// Positions that were rebuilt or moved since, with the write id of the newer chunk.
+    /// Positions that were rebuilt or moved after the upload, each with the write id of the newer chunk.
     pub rewritten: Vec<(u8, WriteId)>,
 }
 
@@ -94,40 +94,43 @@ impl Metachunk {
         self.rewritten.iter().find(|(p, _)| *p == position).map_or(self.write, |(_, w)| *w)
     }
 
-    /// Positions that have a chunk.
+    /// The number of positions that have a durable chunk.
     pub fn durable(&self) -> usize {
         self.volumes.iter().flatten().count()
     }
 
-    /// Names a chunk at its position, if there is such a position.
+    /// Records that `chunk` is stored on `volume`, replacing the previous chunk of its position. Ignores a position
+    /// that is out of range.
     pub fn name(&mut self, chunk: &ChunkName, volume: VolumeId) {
-        let Some(place) = self.volumes.get_mut(usize::from(chunk.position)) else { return };
-        *place = Some(volume);
+        let Some(entry) = self.volumes.get_mut(usize::from(chunk.position)) else { return };
+        *entry = Some(volume);
         self.rewritten.retain(|(position, _)| *position != chunk.position);
         self.rewritten.extend((chunk.write != self.write).then_some((chunk.position, chunk.write)));
         self.rewritten.sort_unstable();
     }
 }
 
-/// A run of metachunks written under one blob id.
+/// A run of metachunks written under one blob id. An object has several extents if it was appended to, truncated or
+/// uploaded in parts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Extent {
-    /// Names its chunks.
+    /// The blob id, with which its chunk names begin.
     pub blob: BlobId,
-    /// The blob under which its bytes were first written: footers and check sums name it.
+    /// The blob under which the bytes were first written, which differs from `blob` in a link or a snapshot. Footers
+    /// and checksums refer to this id.
     pub origin: BlobId,
     /// The policy it was written with.
     pub policy: PolicyName,
     /// How its stripes were encoded.
     pub method: Method,
-    /// Blocks of a full chunk.
+    /// The number of blocks in a full chunk.
     pub chunk_blocks: u32,
-    /// Its rows; the number of a metachunk is its index here.
+    /// The chunk map, indexed by metachunk number.
     pub metachunks: Vec<Metachunk>,
 }
 
 impl Extent {
-    /// Bytes of content in it.
+    /// Bytes of object data in the extent.
     pub fn length(&self) -> u64 {
         self.metachunks.iter().map(|m| m.length).sum()
     }
@@ -142,10 +145,15 @@ impl Extent {
         })
     }
 
-    /// The name of the chunk at a place of the table.
+    /// The name of the chunk at a position of a metachunk.
     pub fn chunk_name(&self, metachunk: u32, position: u8) -> Option<ChunkName> {
-        let row = self.metachunks.get(metachunk as usize)?;
-        Some(ChunkName { blob: self.blob, metachunk, position, write: row.write_of(position) })
+        let locations = self.metachunks.get(metachunk as usize)?;
+        Some(ChunkName {
+            blob: self.blob,
+            metachunk,
+            position,
+            write: locations.write_of(position),
+        })
     }
 }
 
@@ -154,7 +162,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_chunk_name_has_one_spelling() {
+    fn only_canonical_chunk_names_parse() {
         let text = "000102030405060708090a0b0c0d0e0f.7.11.0123456789abcdef";
         let name: ChunkName = text.parse().unwrap();
         assert_eq!((name.metachunk, name.position, name.to_string()), (7, 11, text.to_owned()));

@@ -1,7 +1,8 @@
-//! The description of an object: all that it says beside its content.
+//! An object's metadata (`Description`): media type, headers, tags, checksum and user properties.
 //!
-//! The first release knew only a media type and properties, and its gateway kept notes as parameters
-//! of the one and headers among the others. Its records, commands and callers have this *flat* form.
+//! Release 0.1 had only a media type and properties. Its gateway stored listing attributes as parameters of the media
+//! type, and headers as properties. This is the *flat* form, which the records, commands and clients of release 0.1
+//! use.
 
 use crate::{Error, Properties, check_properties};
 use serde::{Deserialize, Serialize};
@@ -13,26 +14,26 @@ const MAX_MEDIA_TYPE_BYTES: usize = 512;
 /// The longest checksum, in bytes: a SHA-512.
 const MAX_CHECKSUM_BYTES: usize = 64;
 
-/// Most tags of an object, and most characters of a key and of a value, as in S3.
+/// S3's limits: tags per object, characters per key, and characters per value.
 const MAX_TAGS: (usize, usize, usize) = (10, 128, 256);
 
 /// The prefix of the keys that headers have in the flat form.
 const HEADER_PREFIX: &str = "swift:";
 
-/// Labels of an object. They can change without modifying it, also under a lock.
+/// Object tags. Changing them does not modify the object, and is allowed under object lock.
 pub type Tags = BTreeMap<String, String>;
 
 /// Headers that gateways send with an object.
 pub type Headers = BTreeMap<Header, String>;
 
-/// All that an object says beside its content.
+/// An object's metadata.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Description {
     /// The media type.
     pub media_type: String,
-    /// A gateway's notes for listings.
+    /// Listing attributes, set by a gateway.
     pub notes: Notes,
-    /// The checksum that the writer gave. An append or a truncation drops it.
+    /// The checksum that the writer supplied. An append or a truncation drops it.
     pub checksum: Option<Checksum>,
     /// Headers that gateways send with the object.
     pub headers: Headers,
@@ -42,29 +43,30 @@ pub struct Description {
     pub properties: Properties,
 }
 
-/// Facts about the content that a manifest or a link stands for. Listings show them.
+/// Listing attributes: values that listings show in place of the object's own. They describe the data that a Swift
+/// manifest or symlink refers to; a multipart object has its ETag here.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notes {
-    /// Bytes of that content.
+    /// The size of the data that the object refers to, in bytes.
     pub bytes: Option<u64>,
-    /// Its entity tag.
+    /// The ETag of that data.
     pub etag: Option<String>,
     /// Whether the object is a symbolic link.
     pub link: bool,
 }
 
-/// A checksum of a content. The store keeps it and does not verify it.
+/// A checksum of an object's data. The metadata nodes record it without verifying it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Checksum {
     /// Its algorithm.
     pub algorithm: ChecksumAlgorithm,
-    /// Whether it is a sum over the sums of parts, not over the bytes.
+    /// Whether it is computed over the checksums of the parts instead of the data.
     pub composite: bool,
     /// Its bytes, at most 64.
     pub value: Vec<u8>,
 }
 
-/// The checksum algorithms of S3. Records know them by their numbers.
+/// S3's checksum algorithms. Stored records identify them by number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[allow(missing_docs, reason = "the names are those of the algorithms")]
@@ -97,10 +99,10 @@ impl ChecksumAlgorithm {
     ];
 }
 
-/// A header that is kept with an object. Records know them by their numbers.
+/// An HTTP header that is stored with an object. Stored records identify the headers by number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[allow(missing_docs, reason = "`Header::name` spells them out")]
+#[allow(missing_docs, reason = "`Header::name` returns the HTTP names")]
 pub enum Header {
     Encoding,
     Disposition,
@@ -123,7 +125,7 @@ impl Header {
         Self::Redirect,
     ];
 
-    /// Its name in HTTP, in small letters.
+    /// The lower-case HTTP name.
     pub fn name(self) -> &'static str {
         match self {
             Self::Encoding => "content-encoding",
@@ -136,20 +138,20 @@ impl Header {
         }
     }
 
-    /// The header that has a name in HTTP, given in small letters.
+    /// Looks up a header by its lower-case HTTP name.
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|header| header.name() == name)
     }
 }
 
 impl Notes {
-    /// Whether nothing is noted.
+    /// Whether no attribute is set.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 
-    /// Splits a media type of the flat form. Parameters that would not come back byte for byte stay
-    /// in the media type.
+    /// Splits a flat media type into the media type and the listing attributes. Parameters that would not
+    /// round-trip byte for byte stay in the media type.
     pub fn split(flat: &str) -> (&str, Self) {
         let names = [";swift_bytes=", ";swift_etag=", ";swift_link="];
         let at = names.iter().filter_map(|name| flat.find(name)).min();
@@ -169,7 +171,7 @@ impl Notes {
     }
 }
 
-/// The parameters behind the media type in the flat form.
+/// The parameters that follow the media type in the flat form.
 impl fmt::Display for Notes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(bytes) = self.bytes {
@@ -183,8 +185,7 @@ impl fmt::Display for Notes {
 }
 
 impl Description {
-    /// Reads the flat form. [`Self::flat_media_type`] and [`Self::flat_properties`] give it back
-    /// unchanged.
+    /// Parses the flat form. [`Self::flat_media_type`] and [`Self::flat_properties`] reproduce it exactly.
     pub fn from_flat(media_type: &str, properties: Properties) -> Self {
         let (media_type, notes) = Notes::split(media_type);
         let mut description = Self { media_type: media_type.to_owned(), notes, ..Self::default() };
@@ -192,7 +193,7 @@ impl Description {
         description
     }
 
-    /// Replaces properties and headers by those of the flat form.
+    /// Replaces the properties and headers with those of the flat form.
     pub fn set_flat_properties(&mut self, mut properties: Properties) {
         self.headers.clear();
         properties.retain(|key, value| {
@@ -203,12 +204,12 @@ impl Description {
         self.properties = properties;
     }
 
-    /// The media type with the notes behind it.
+    /// The media type, followed by the listing attributes.
     pub fn flat_media_type(&self) -> String {
         format!("{}{}", self.media_type, self.notes)
     }
 
-    /// The properties with the headers among them.
+    /// The properties in the flat form, which includes the headers.
     pub fn flat_properties(&self) -> Properties {
         let mut properties = self.properties.clone();
         for (header, value) in &self.headers {
@@ -217,8 +218,8 @@ impl Description {
         properties
     }
 
-    /// Refuses a description that is out of bounds. The bounds are those of the flat form, so that
-    /// every caller can write back a description that it has read.
+    /// Rejects metadata that exceeds the limits. The limits apply to the flat form, so that every caller can
+    /// write back what it has read.
     pub fn check(&self) -> Result<(), Error> {
         check_properties(&self.flat_properties())?;
         let length = self.flat_media_type().len();
@@ -245,12 +246,12 @@ impl Description {
     }
 }
 
-/// Changes of a description. Each part that is given replaces that part as a whole.
+/// An update of an object's metadata. Each field that is set replaces the old value as a whole.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DescriptionChanges {
     /// The media type.
     pub media_type: Option<String>,
-    /// The notes.
+    /// The listing attributes.
     pub notes: Option<Notes>,
     /// The headers.
     pub headers: Option<Headers>,
@@ -261,7 +262,7 @@ pub struct DescriptionChanges {
 }
 
 impl DescriptionChanges {
-    /// The description after the changes.
+    /// Returns the metadata with these changes applied.
     pub fn apply_to(self, before: Description) -> Description {
         Description {
             media_type: self.media_type.unwrap_or(before.media_type),

@@ -1,4 +1,4 @@
-//! Changes of objects that wait to be delivered as notifications.
+//! Object events that are queued for delivery as notifications.
 
 use crate::{ObjectName, UserName, VersionId};
 use serde::{Deserialize, Serialize};
@@ -15,13 +15,13 @@ pub struct Cause {
     pub via: Via,
 }
 
-/// Kinds of requests that lead to the same command, and that notifications tell apart.
+/// Kinds of requests that result in the same command, but that notifications distinguish.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Via {
-    /// None of the others.
+    /// Any other request.
     #[default]
     Request,
-    /// A browser's form.
+    /// A browser's form upload.
     Form,
     /// A copy.
     Copy,
@@ -34,18 +34,18 @@ pub enum Via {
 pub enum EventKind {
     /// A version was stored.
     Stored,
-    /// An upload was completed.
+    /// A multipart upload was completed.
     Completed,
-    /// A revision was removed for good.
+    /// A version or delete marker was permanently removed.
     Removed,
     /// A delete marker was added.
     Marked,
 }
 
-/// The place of an event in the order of its container.
+/// An event's position in its container's event order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct EventId {
-    /// The sequence of the command.
+    /// The sequence number of the command.
     pub sequence: u64,
     /// Its number among the events of that command.
     pub number: u16,
@@ -54,20 +54,20 @@ pub struct EventId {
 /// A change of an object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Event {
-    /// Its place in the order.
+    /// Its position in the event order.
     pub id: EventId,
     /// Its kind.
     pub kind: EventKind,
-    /// Log time, in microseconds since 1970.
+    /// Raft log time, in microseconds since 1970.
     pub time: u64,
     /// The object.
     pub object: ObjectName,
-    /// The revision.
+    /// The version or delete marker.
     pub version: Option<VersionId>,
-    /// Bytes of a new version.
+    /// The size of a new version, in bytes.
     pub size: u64,
-    /// The entity tag of a new version.
+    /// The ETag of a new version.
     pub etag: Option<String>,
-    /// The request.
+    /// The request that caused the change.
     pub cause: Cause,
 }

@@ -1,4 +1,4 @@
-//! Work on a container that gateways share.
+//! Per-container background jobs, which gateways lease and run.
 
 use crate::{AccountName, ContainerId, ContainerName, JobId};
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,7 @@ pub enum JobKind {
     Notifications,
 }
 
-/// A job. It exists as long as its container has the document of its kind.
+/// A job. It exists as long as its container has the corresponding bucket configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Job {
     /// Its kind.
@@ -22,26 +22,26 @@ pub struct Job {
     pub account: AccountName,
     /// The container.
     pub container: ContainerName,
-    /// The revision of the document. A new document starts the pass anew.
+    /// The change counter of the job's bucket configuration. A new configuration restarts the pass.
     pub document: u64,
-    /// The gateway that has it, until it is due again.
+    /// The gateway that holds the lease, until the job is due again.
     pub holder: Option<JobId>,
-    /// Log time from which it can be taken, in microseconds since 1970. None: no event waits.
+    /// Raft log time from which the job can be leased, in microseconds since 1970. `None` if no event is queued.
     pub due: Option<u64>,
-    /// Where the pass goes on, in the gateways' own form; empty at its start. At most 4 KiB.
+    /// Where the pass resumes, in a format that only gateways parse. Empty at the start; at most 4 KiB.
     pub cursor: Vec<u8>,
     /// Counts of the pass so far.
     pub counts: JobCounts,
     /// The last complete pass.
     pub last: Option<Pass>,
-    /// Events that wait.
+    /// The number of queued events.
     pub waiting: u64,
-    /// Events that were dropped because too many waited.
+    /// Events that were dropped because the queue was full.
     pub dropped: u64,
 }
 
 impl Job {
-    /// Its place in the order of all jobs.
+    /// The job's sort key in listings.
     pub fn place(&self) -> (ContainerId, JobKind) {
         (ContainerId::of(&self.account, &self.container), self.kind)
     }
@@ -50,40 +50,40 @@ impl Job {
 /// Counts of a pass.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobCounts {
-    /// Revisions, uploads or events that were looked at.
+    /// Versions, delete markers, uploads or events that were examined.
     pub seen: u64,
     /// Actions or deliveries that succeeded.
     pub done: u64,
-    /// Those that failed.
+    /// Actions or deliveries that failed.
     pub failed: u64,
 }
 
 /// A complete pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pass {
-    /// Log time of its end, in microseconds since 1970.
+    /// Raft log time of its end, in microseconds since 1970.
     pub ended: u64,
     /// Its counts.
     pub counts: JobCounts,
 }
 
-/// A step of a job's holder.
+/// An update from the gateway that runs a job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JobStep {
-    /// Takes a job that is due, or renews the lease, and records the progress.
+    /// Acquires the lease on a due job or renews it, and records the progress.
     Hold {
-        /// Microseconds until others may take it; five minutes at most.
+        /// The lease duration in microseconds; at most five minutes.
         lease: u64,
-        /// Where the pass goes on.
+        /// Where the pass resumes.
         cursor: Vec<u8>,
         /// Counts of the pass so far.
         counts: JobCounts,
     },
-    /// Ends the pass.
+    /// Finishes the pass.
     End {
         /// Its counts.
         counts: JobCounts,
-        /// Microseconds until the next is due. A delivery is due only while events wait.
+        /// Microseconds until the next pass is due. A notifications job is due only while events are queued.
         pause: u64,
     },
 }

@@ -9,13 +9,13 @@ const DAY_SECONDS: u64 = 24 * 3600;
 /// The longest default retention, as in S3.
 const MAX_YEARS: u32 = 100;
 
-/// How strict a retention is.
+/// The retention mode, as in S3.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LockMode {
-    /// A request that asks to bypass it can shorten it, or remove the version.
+    /// A request with the bypass flag can shorten the retention or remove the version.
     Governance,
-    /// It can only be prolonged.
+    /// The retention can only be extended.
     Compliance,
 }
 
@@ -28,19 +28,34 @@ impl fmt::Display for LockMode {
     }
 }
 
-/// Keeps a version until a time.
+/// Protects a version until a given time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retention {
-    /// How strict it is.
+    /// The retention mode.
     pub mode: LockMode,
-    /// Its end, in seconds since 1970.
+    /// The retain-until time, in seconds since 1970.
     pub until: u64,
+}
+
+impl Retention {
+    /// Validates a retention that a user typed: rejects an end more than 100 years after `now`. That is probably a
+    /// typo, which compliance mode would make permanent.
+    pub fn check_typed(self, now: u64) -> Result<Self, Error> {
+        if self.until.saturating_sub(now) > Period::Years(MAX_YEARS).seconds() {
+            let message = format!(
+                "a retention can last at most {MAX_YEARS} years; write its end as a date, \
+                 such as 2027-01-31"
+            );
+            return Err(Error::invalid(message));
+        }
+        Ok(self)
+    }
 }
 
 /// The lock of a version. The default locks nothing.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lock {
-    /// Its retention, which may have ended.
+    /// The retention, which may have expired.
     pub retention: Option<Retention>,
     /// A legal hold keeps the version until the hold is released. Nothing bypasses it.
     pub hold: bool,
@@ -52,8 +67,8 @@ impl Lock {
         *self == Self::default()
     }
 
-    /// When a version with this lock expires that is to go at `delete_at`: not before its retention
-    /// ends, and never under a hold. In seconds since 1970.
+    /// When a version with this lock and `delete_at` expires, in seconds since 1970: not before its retention
+    /// ends, and never under a legal hold.
     pub fn expiry(self, delete_at: Option<u64>) -> Option<u64> {
         let retained = self.retention.map_or(0, |retention| retention.until);
         delete_at.filter(|_| !self.hold).map(|at| at.max(retained))
@@ -66,7 +81,7 @@ impl Lock {
 pub enum Period {
     /// Days of 24 hours.
     Days(u32),
-    /// Years of 365 days, with as many leap days as they can hold.
+    /// Years of 365 days, plus the maximum possible number of leap days.
     Years(u32),
 }
 
@@ -80,7 +95,7 @@ impl Period {
             }
     }
 
-    /// Refuses less than a day and more than 100 years.
+    /// Rejects less than a day and more than 100 years.
     pub fn check(self) -> Result<(), Error> {
         if (DAY_SECONDS..=Self::Years(MAX_YEARS).seconds()).contains(&self.seconds()) {
             return Ok(());
@@ -89,18 +104,18 @@ impl Period {
     }
 }
 
-/// The retention of new versions that bring none.
+/// The retention of new versions that specify none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DefaultRetention {
-    /// How strict it is.
+    /// The retention mode.
     pub mode: LockMode,
-    /// How long it lasts from the creation of a version.
+    /// The duration, counted from the creation of a version.
     pub period: Period,
 }
 
 /// Object lock of a container. Once it is on, it stays on, and the container keeps versions.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ContainerLock {
-    /// Absent: versions are locked only on request.
+    /// The default retention. Without one, versions are locked only on request.
     pub default: Option<DefaultRetention>,
 }

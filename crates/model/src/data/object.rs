@@ -3,31 +3,27 @@
 use crate::{
     AccountName, Assembly, Checksum, ContainerId, ContainerLock, ContainerName, ContentId,
     Description, Documents, Encryption, Error, ErrorKind, Extent, Grant, Hash, JobId, Lock, Method,
-    Notes, ObjectName, PolicyName, Rules, Subject, Tags, Version, VersionId,
+    Notes, ObjectName, PolicyName, Properties, Rules, Subject, Tags, Version, VersionId,
 };
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
-
-/// User-defined keys and values.
-pub type Properties = BTreeMap<String, String>;
 
 /// An account.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Account {
     /// Its name.
     pub name: AccountName,
-    /// Containers listed in it.
+    /// The number of containers in the account's listing.
     pub containers: u64,
-    /// Versions in all its containers, delete markers not counted, as last reported by them: as
-    /// the sums below.
+    /// The number of versions in all its containers, excluding delete markers. Like the totals below, it is based on
+    /// the containers' last reports.
     pub objects: u64,
     /// Bytes of all versions.
     pub bytes: u64,
-    /// Names whose newest version is no delete marker.
+    /// The number of objects whose newest version is not a delete marker.
     pub live_objects: u64,
     /// Bytes of those versions.
     pub live_bytes: u64,
-    /// Log time of its creation, in microseconds since 1970.
+    /// Raft log time of its creation, in microseconds since 1970.
     pub created: u64,
     /// User properties.
     pub properties: Properties,
@@ -38,45 +34,46 @@ pub struct Account {
 pub struct ContainerEntry {
     /// Its name.
     pub name: ContainerName,
-    /// Versions in it, delete markers not counted.
+    /// The number of versions in the container, excluding delete markers.
     pub objects: u64,
     /// Bytes of all versions.
     pub bytes: u64,
-    /// Names whose newest version is no delete marker.
+    /// The number of objects whose newest version is not a delete marker.
     pub live_objects: u64,
     /// Bytes of those versions.
     pub live_bytes: u64,
-    /// Log time of its last change, in microseconds since 1970.
+    /// Raft log time of its last change, in microseconds since 1970.
     pub modified: u64,
-    /// Log time of its creation. Absent until a container of an earlier release has changed again.
+    /// Raft log time of its creation. For a container of release 0.1, absent until the container changes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub created: Option<u64>,
 }
 
-/// How refusals by a container that is frozen for good end: of a write, and of a snapshot. They
-/// are recorded with the requests they answer, so their words stay.
-const FROZEN_FOR_GOOD: [&str; 2] = ["is frozen until somebody thaws it", "is frozen for good"];
+/// The endings of the errors with which a permanently frozen container rejects a write and a snapshot. They must not
+/// change, because clients of releases 0.1 and 0.2 match them.
+const PERMANENTLY_FROZEN_SUFFIXES: [&str; 2] =
+    ["is frozen until somebody thaws it", "is frozen for good"];
 
-/// Whether a container takes no writes.
+/// Whether a container rejects writes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Frozen {
-    /// It takes them.
+    /// Writes are accepted.
     #[default]
     No,
-    /// It takes none until a job is done with it, or its lease is over.
+    /// Writes are rejected until a job finishes or its lease expires.
     Lease {
         /// The job that holds the lease.
         job: JobId,
-        /// Log time at which the lease ends unless it is renewed, in microseconds since 1970.
+        /// Raft log time at which the lease expires unless it is renewed, in microseconds since 1970.
         until: u64,
     },
-    /// It takes none until somebody thaws it.
+    /// Writes are rejected until the container is thawed.
     Forever,
 }
 
 impl Frozen {
-    /// Whether writes are refused at a log time.
+    /// Whether writes are rejected at Raft log time `now`.
     pub fn at(self, now: u64) -> bool {
         match self {
             Self::No => false,
@@ -85,28 +82,27 @@ impl Frozen {
         }
     }
 
-    /// Whether a container refused something because it is frozen: for good, or while a snapshot
-    /// is made.
+    /// Whether `error` is a rejection because a container is frozen, either permanently or during a snapshot.
     pub fn refused(error: &Error) -> bool {
         error.subject == Subject::Container
             && match error.kind {
                 ErrorKind::Unavailable => true,
                 ErrorKind::Conflict => {
-                    FROZEN_FOR_GOOD.iter().any(|end| error.message.ends_with(end))
+                    PERMANENTLY_FROZEN_SUFFIXES.iter().any(|suffix| error.message.ends_with(suffix))
                 }
                 _ => false,
             }
     }
 
-    /// How a write to a container is refused at a log time, if it is.
+    /// The error for a write at Raft log time `now`, if the container is frozen then.
     pub fn refusal(self, container: &ContainerName, now: u64) -> Option<Error> {
-        let refuse = |kind, message| Some(Error::new(kind, Subject::Container, message));
+        let reject = |kind, message| Some(Error::new(kind, Subject::Container, message));
         match self {
-            Self::Lease { .. } if self.at(now) => refuse(
+            Self::Lease { .. } if self.at(now) => reject(
                 ErrorKind::Unavailable,
                 format!("container {container} is frozen while a snapshot of it is made"),
             ),
-            Self::Forever => refuse(
+            Self::Forever => reject(
                 ErrorKind::Conflict,
                 format!("container {container} is frozen until somebody thaws it"),
             ),
@@ -118,25 +114,26 @@ impl Frozen {
 /// How many versions of an object a container keeps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Versioning {
-    /// An object that exists cannot be overwritten.
+    /// No versioning, and an object that exists cannot be overwritten.
     Disabled,
-    /// An overwrite removes the version before it: one version of each object.
+    /// Versioning is off: an overwrite removes the previous version. Despite the name, this is not S3's *Suspended*,
+    /// which is `Paused`.
     Suspended,
-    /// Every version is kept.
+    /// Every version is kept: S3's *Enabled*.
     Unlimited,
-    /// Every version is kept until a purge keeps the newest so many (2 or more).
+    /// Every version is kept until a purge, which keeps the newest N (2 or more).
     Keep(u32),
-    /// Kept versions stay. An overwrite replaces only the null version: the one that was written
-    /// while versions were not kept.
+    /// S3's *Suspended*: existing versions stay, and an overwrite replaces only the null version, which was
+    /// written while versions were not kept.
     Paused,
-    /// The newest so many versions are kept (1 to 100): an overwrite removes all older revisions
+    /// The newest N versions are kept (1 to 100). An overwrite removes all older versions and delete markers
     /// that are not locked.
     Newest(u32),
 }
 
 impl Versioning {
-    /// OpenIO's number for it: 0, 1, below 0, or N. `Newest(n)` is n too. `Paused` is below 0, so
-    /// that a purge by this number spares the versions that were kept.
+    /// OpenIO's number for the mode: 0, 1, below 0, or N. `Newest(n)` is also n. `Paused` is below 0, so that a purge
+    /// by this number spares the existing versions.
     pub fn number(self) -> i64 {
         match self {
             Self::Disabled => 0,
@@ -146,24 +143,24 @@ impl Versioning {
         }
     }
 
-    /// From OpenIO's number.
+    /// Converts OpenIO's number.
     pub fn from_number(number: i64) -> Result<Self, Error> {
         Ok(match number {
             ..0 => Self::Unlimited,
             0 => Self::Disabled,
             1 => Self::Suspended,
             n => Self::Keep(u32::try_from(n).map_err(|_| {
-                Error::invalid(format!("cannot keep {n} versions; the most is {}", u32::MAX))
+                Error::invalid(format!("cannot keep {n} versions; the maximum is {}", u32::MAX))
             })?),
         })
     }
 
-    /// Whether an overwrite keeps the version before it and a delete leaves a marker.
+    /// Whether an overwrite keeps the previous version, and a delete adds a delete marker.
     pub fn keeps_versions(self) -> bool {
         matches!(self, Self::Unlimited | Self::Keep(_) | Self::Newest(_))
     }
 
-    /// Whether clients of gateways are told ids of versions: these are kept, or were.
+    /// Whether gateways expose version ids: versions are kept now, or were kept before.
     pub fn has_ids(self) -> bool {
         self.keeps_versions() || self == Self::Paused
     }
@@ -178,132 +175,133 @@ pub struct Container {
     pub account: AccountName,
     /// Its name.
     pub name: ContainerName,
-    /// Which of the containers that ever had this name it is: commits name it.
+    /// Distinguishes this container from earlier ones of the same name. Commits specify it, so they fail if the
+    /// container was re-created meanwhile.
     pub incarnation: u64,
-    /// Log time of its creation, in microseconds since 1970.
+    /// Raft log time of its creation, in microseconds since 1970.
     pub created: u64,
-    /// Log time of its last change, in microseconds since 1970.
+    /// Raft log time of its last change, in microseconds since 1970.
     pub modified: u64,
-    /// Its own policy; the cluster's default otherwise.
+    /// The container's policy. `None` means the cluster's default.
     pub policy: Option<PolicyName>,
     /// How many versions it keeps.
     pub versioning: Versioning,
-    /// Its object lock, if that is on.
+    /// The object lock configuration, if object lock is enabled.
     #[serde(default)]
     pub lock: Option<ContainerLock>,
-    /// Most bytes it may hold.
+    /// Its quota in bytes.
     pub quota: Option<u64>,
-    /// Versions stored, delete markers not counted.
+    /// The number of versions in the container, excluding delete markers.
     pub objects: u64,
     /// Bytes of all versions.
     pub bytes: u64,
-    /// Names whose newest version is no delete marker.
+    /// The number of objects whose newest version is not a delete marker.
     pub live_objects: u64,
     /// Bytes of those versions.
     pub live_bytes: u64,
     /// Bytes of the parts of open uploads. Quotas count them.
     #[serde(default)]
     pub uploading: u64,
-    /// Its documents.
+    /// Its bucket configurations.
     #[serde(default, skip_serializing_if = "Documents::is_empty")]
     pub documents: Documents,
-    /// Whether it takes no writes.
+    /// Whether it rejects writes.
     pub frozen: Frozen,
-    /// The container it is a snapshot of.
+    /// The source container, if this one is a snapshot.
     pub snapshot_of: Option<ContainerId>,
     /// User properties.
     pub properties: Properties,
 }
 
-/// What a version's bytes are.
+/// The data of a version.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Body {
     /// Nothing: the version is a delete marker.
     Marker,
-    /// Extents, in the order of the content; none for an empty content.
+    /// The extents in order; none for an empty object.
     Extents(Vec<Extent>),
 }
 
-/// A version of an object, in listings and heads.
+/// A summary of an object version, for listings and HEAD requests.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObjectEntry {
     /// The object's name.
     pub name: ObjectName,
     /// Its version.
     pub version: Version,
-    /// Its id for clients of gateways. The null revision has none in a container that has no ids
+    /// The version id that gateways expose. The null version has none in a container without version ids
     /// ([`Versioning::has_ids`]).
     #[serde(skip)]
     pub id: Option<VersionId>,
-    /// Whether it is the current version of its name, or the delete marker in its place.
+    /// Whether this is the object's current version, or the delete marker in its place.
     pub latest: bool,
-    /// Log time at which it was made current, in microseconds since 1970, unless it is current just
-    /// because it is the newest.
+    /// Raft log time at which the version was explicitly made current, in microseconds since 1970. `None` if it is
+    /// current only because it is the newest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub current_since: Option<u64>,
-    /// When it ceases to be current, in seconds since 1970. It stays as a version.
+    /// When the version becomes noncurrent, in seconds since 1970. It is not deleted then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub current_until: Option<u64>,
     /// Whether it is a delete marker.
     pub marker: bool,
-    /// Whether its content was drained: the metadata is all that is left.
+    /// Whether the version's data was discarded, so that only the metadata remains. Unrelated to draining a volume.
     pub drained: bool,
-    /// The id of its content; zeros for a delete marker.
+    /// The id of the version's data; zeros for a delete marker.
     pub content: ContentId,
-    /// Bytes of content.
+    /// The size in bytes.
     pub size: u64,
-    /// BLAKE3 of the content; absent where it is not known (after an append, say).
+    /// The BLAKE3 hash of the data, if known. It is unknown after an append, for example.
     pub hash: Option<Hash>,
-    /// MD5 of the content, where the writer asked for it.
+    /// The MD5 of the data, if the writer requested it.
     #[serde(with = "md5_hex")]
     pub md5: Option<[u8; 16]>,
-    /// The media type with the notes behind it; [`Self::media_type`] has it alone.
+    /// The media type, followed by the listing attributes. [`Self::media_type`] omits them.
     pub mime_type: String,
-    /// A gateway's notes.
+    /// Listing attributes, set by a gateway.
     #[serde(default, skip_serializing_if = "Notes::is_empty")]
     pub notes: Notes,
-    /// The checksum that the writer gave.
+    /// The checksum that the writer supplied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checksum: Option<Checksum>,
     /// Its retention and legal hold.
     #[serde(default, skip_serializing_if = "Lock::is_empty")]
     pub lock: Lock,
-    /// The account that owns it, unless that is the container's.
+    /// The owning account, if it differs from the container's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<AccountName>,
-    /// The upload that it was completed from. Its entity tag is then in the notes.
+    /// The multipart upload that created it. Its ETag is then in `notes`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parts: Option<Assembly>,
     /// The policy it was written with.
     pub policy: PolicyName,
-    /// Log time of the first commit of this version, in microseconds since 1970.
+    /// Raft log time of the first commit of this version, in microseconds since 1970.
     pub created: u64,
-    /// Log time of the last change of its data or properties, in microseconds since 1970.
+    /// Raft log time of the last change of its data or properties, in microseconds since 1970.
     pub modified: u64,
-    /// When the version goes by itself, in seconds since 1970. Of a delete marker: since when what
-    /// it covers is over, unless somebody deleted that.
+    /// The expiry time, in seconds since 1970. A delete marker has one only if it was added because the version below
+    /// it expired, and not by a delete request.
     pub delete_at: Option<u64>,
-    /// User properties, in listings that asked for them.
+    /// User properties, if the listing requested them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub properties: Option<Properties>,
-    /// Tags, in listings that asked for them.
+    /// Tags, if the listing requested them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tags: Option<Tags>,
 }
 
 impl ObjectEntry {
-    /// The media type that the writer gave.
+    /// The media type that the writer supplied.
     pub fn media_type(&self) -> &str {
         self.mime_type.strip_suffix(&self.notes.to_string()).unwrap_or(&self.mime_type)
     }
 
-    /// When the version expires, in seconds since 1970: at `delete_at`, unless a lock keeps it.
-    /// Reads find it until the store has removed it, some seconds later.
+    /// When the version expires, in seconds since 1970: at `delete_at`, unless a lock keeps it. Reads find it until the
+    /// expiry worker has removed it, some seconds later.
     pub fn expires(&self) -> Option<u64> {
         self.lock.expiry(self.delete_at).filter(|_| !self.marker)
     }
 
-    /// The entity tag in hexadecimal: MD5 where there is one, else BLAKE3.
+    /// The ETag in hexadecimal: the MD5 if known, else the BLAKE3 hash.
     pub fn etag(&self) -> Option<String> {
         match (&self.md5, &self.hash) {
             (Some(md5), _) => Some(hex::encode(md5)),
@@ -334,32 +332,31 @@ mod md5_hex {
     }
 }
 
-/// A version of an object, whole: what a locate answers.
+/// The full record of an object version, as a locate request returns it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Object {
-    /// What listings show of it.
+    /// The summary that listings show.
     #[serde(flatten)]
     pub entry: ObjectEntry,
-    /// User properties, with the headers among them ([`Description::flat_properties`]).
+    /// User properties and headers, as in [`Description::flat_properties`].
     pub properties: Properties,
-    /// Its description.
+    /// Its metadata.
     #[serde(skip)]
     pub description: Description,
-    /// Its access list, as [`Protection::grants`](crate::Protection::grants).
+    /// Its ACL, as in [`Protection::grants`](crate::Protection::grants).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grants: Option<Vec<Grant>>,
-    /// The key of its content, if a gateway encrypted that.
+    /// The data key, if a gateway encrypted the object.
     #[serde(skip)]
     pub encryption: Option<Encryption>,
-    /// How its content is encoded; `None` where there is none: of a delete marker, an empty object
-    /// and a drained one.
+    /// How its data is encoded. `None` for a delete marker, an empty object, or one whose data was discarded.
     pub method: Option<Method>,
-    /// Where its bytes are.
+    /// The locations of its data.
     pub body: Body,
 }
 
 impl Object {
-    /// Its extents; none for a delete marker or an empty content.
+    /// The extents; none for a delete marker or an empty object.
     pub fn extents(&self) -> &[Extent] {
         match &self.body {
             Body::Extents(extents) => extents,
@@ -368,56 +365,42 @@ impl Object {
     }
 }
 
-/// What must hold of an object when a command is applied.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Precondition {
-    /// Nothing.
-    #[default]
-    None,
-    /// No live object has the name; one that is to go by now is none.
-    Absent,
-    /// The latest version is this one.
-    Version(Version),
-    /// The latest version's entity tag is this one, in hexadecimal.
-    Etag(String),
-}
-
-/// Which part of a listing is wanted.
+/// The parameters of a listing.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListQuery {
     /// Names that start with this.
     pub prefix: String,
-    /// Fold names that have this behind the prefix into one entry.
+    /// Names that contain this after the prefix are rolled up into a common prefix.
     pub delimiter: String,
-    /// Only names after this one (before it in reverse), exclusive; with `marker_version`, also
-    /// what follows that version of this name.
+    /// Only names after this one (before it in reverse), exclusive. With `marker_version`, also the versions of this
+    /// name that follow that version.
     pub marker: String,
-    /// The version of `marker` that the page before ended with.
+    /// The version of `marker` with which the previous page ended.
     pub marker_version: Option<Version>,
     /// Only names before this one (after it in reverse), exclusive.
     pub end_marker: String,
-    /// Most entries wanted; the server may give fewer.
+    /// Maximum number of entries; the server may return fewer.
     pub limit: u32,
-    /// Every version and marker, not only the newest live ones.
+    /// List every version and delete marker, not only the current versions.
     pub versions: bool,
     /// Only names whose newest version is a delete marker.
     pub deleted: bool,
-    /// Names whose newest version is a delete marker too, beside the live ones.
+    /// Also list names whose newest version is a delete marker.
     pub with_deleted: bool,
-    /// User properties with the entries (of objects).
+    /// Include the user properties of objects.
     pub properties: bool,
-    /// Tags with the entries (of objects).
+    /// Include the tags of objects.
     pub tags: bool,
-    /// Only revisions that this protocol shows. Swift shows no delete markers that cover an expired
-    /// version. Neither shows the empty versions by which the gateway of the first release named the
-    /// current version: that version is current in their place.
+    /// List only the entries that this protocol shows. Swift hides delete markers that were added when a version
+    /// expired. Both protocols hide the empty versions with which the gateway of release 0.1 pointed to the current
+    /// version, and show their target as current.
     pub rules: Option<Rules>,
     /// The same entries in the reverse order: the last name first, and of each name the oldest
     /// version.
     pub reverse: bool,
 }
 
-/// An entry of a listing: something, or what a delimiter folded.
+/// A listing item: an entry or a common prefix.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ListedName<T> {
     /// An entry.
@@ -427,7 +410,7 @@ pub enum ListedName<T> {
 }
 
 impl<T> ListedName<T> {
-    /// The entry; `None` for what a delimiter folded.
+    /// The entry; `None` for a common prefix.
     pub fn entry(self) -> Option<T> {
         match self {
             Self::Entry(entry) => Some(entry),
@@ -436,13 +419,12 @@ impl<T> ListedName<T> {
     }
 }
 
-/// A page of a listing. What a server gives may be empty before the end, where it read through
-/// much that is not listed.
+/// A page of a listing. A page before the last may be empty if the server skipped many unlisted entries.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Listing<T> {
     /// Entries and prefixes in byte order of names, versions newest first; or in reverse.
     pub items: Vec<ListedName<T>>,
-    /// Where the next page starts, unless this is the last: marker and its version.
+    /// The marker and version of the next page, unless this is the last.
     pub next: Option<(String, Option<Version>)>,
 }
 
@@ -451,7 +433,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_by_a_frozen_container_is_told_from_others() {
+    fn frozen_errors_are_distinguished_from_other_errors() {
         let container: ContainerName = "c".parse().unwrap();
         let lease = Frozen::Lease { job: JobId([1; 16]), until: 2 };
         for frozen in [Frozen::Forever, lease] {
@@ -460,6 +442,6 @@ mod tests {
         let not_empty = "container is frozen until somebody thaws it is not empty: 1 versions";
         let not_empty = Error::new(ErrorKind::Conflict, Subject::Container, not_empty);
         assert!(!Frozen::refused(&not_empty));
-        assert!(!Frozen::refused(&Error::unavailable("no answer")));
+        assert!(!Frozen::refused(&Error::unavailable("no response")));
     }
 }

@@ -1,41 +1,41 @@
-//! Owner, access list and encryption of an object. Gateways enforce them; the store keeps them.
+//! An object's owner, ACL and encryption. The metadata nodes record them; gateways enforce them.
 
 use crate::{AccountName, Error, Sealed};
 use serde::{Deserialize, Serialize};
 
-/// Most grants of an access list.
+/// Maximum number of grants in an ACL.
 pub const MAX_GRANTS: usize = 100;
 
 /// Bytes of a sealed data key: nonce, key and tag.
 const SEALED_KEY_BYTES: usize = 12 + 32 + 16;
 
-/// Owner, access list and encryption of a new version or an upload.
+/// The owner, ACL and encryption of a new version or a multipart upload.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Protection {
-    /// The account that owns it, unless that is the container's.
+    /// The owning account, if it differs from the container's.
     pub owner: Option<AccountName>,
-    /// Its access list. Without one the owner has full control; an empty one grants nothing.
+    /// The ACL. Without one the owner has full control; an empty ACL grants nothing.
     pub grants: Option<Vec<Grant>>,
-    /// The key of its content, if a gateway encrypted that.
+    /// The data key, if a gateway encrypted the object.
     pub encryption: Option<Encryption>,
 }
 
-/// An entry of an access list.
+/// An ACL entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Grant {
-    /// Those who get the permission.
+    /// The recipient of the permission.
     pub grantee: Grantee,
     /// The permission.
     pub permission: Permission,
 }
 
-/// Those who get a permission.
+/// The recipient of a permission.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Grantee {
     /// The users of an account.
     Account(AccountName),
-    /// Everybody, without a signature too.
+    /// Everybody, including anonymous clients.
     AllUsers,
     /// Everybody who signs a request.
     AuthenticatedUsers,
@@ -43,7 +43,7 @@ pub enum Grantee {
     LogDelivery,
 }
 
-/// A permission of S3's access lists.
+/// A permission in an S3 ACL.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Permission {
@@ -51,30 +51,30 @@ pub enum Permission {
     Read,
     /// Storing and deleting the objects of a bucket.
     Write,
-    /// Reading the access list.
+    /// Reading the ACL.
     ReadAcp,
-    /// Changing the access list.
+    /// Changing the ACL.
     WriteAcp,
     /// All of these.
     FullControl,
 }
 
-/// The key of an encrypted content.
+/// The wrapped data key of an encrypted object.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Encryption {
-    /// The holder of the key that opens the seal.
+    /// The holder of the wrapping key.
     pub by: KeyHolder,
-    /// The data key.
+    /// The data key, wrapped (sealed) under the holder's key.
     pub key: Sealed,
 }
 
-/// The holder of the key under which a data key is sealed.
+/// The holder of the key that wraps a data key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum KeyHolder {
-    /// The client, which sends it with each request.
+    /// The client, which sends the key with each request (SSE-C).
     Customer,
-    /// The cluster: it is the master key.
+    /// The cluster, with its master key (SSE-S3).
     Cluster,
 }
 
@@ -84,12 +84,16 @@ impl Protection {
         *self == Self::default()
     }
 
-    /// Refuses values that are out of bounds.
+    /// Rejects values that exceed the limits.
     pub fn check(&self) -> Result<(), Error> {
         if self.grants.as_ref().is_some_and(|grants| grants.len() > MAX_GRANTS) {
-            return Err(Error::invalid(format!("an access list has at most {MAX_GRANTS} grants")));
+            return Err(Error::invalid(format!("an ACL has at most {MAX_GRANTS} grants")));
         }
-        if self.encryption.as_ref().is_some_and(|it| it.key.0.len() != SEALED_KEY_BYTES) {
+        if self
+            .encryption
+            .as_ref()
+            .is_some_and(|encryption| encryption.key.0.len() != SEALED_KEY_BYTES)
+        {
             return Err(Error::invalid(format!("a sealed data key has {SEALED_KEY_BYTES} bytes")));
         }
         Ok(())

@@ -1,18 +1,20 @@
-//! Revisions of an object, which are its versions and delete markers: their ids, and conditions on
-//! them. The log holds these types, so variants are added at the end only.
+//! Ids of and conditions on an object's revisions. A revision is a version or a delete marker. The null revision is
+//! S3's null version, which can also be a delete marker.
+//!
+//! The Raft log stores these types, so add variants only at the end.
 
-use crate::{Precondition, Version};
+use crate::Version;
 use serde::{Deserialize, Serialize};
 
 /// The protocol whose rules a request follows where S3 and Swift differ.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Rules {
-    /// Also those of the native API. A covered null revision stays the null revision while versions
-    /// are kept. When the current version is removed, the newest revision that is left is current.
+    /// S3's rules, which the native API shares. While versions are kept, a superseded null revision stays the
+    /// null revision. When the current version is removed, the newest remaining revision becomes current.
     #[default]
     S3,
-    /// A covered null revision gets its number as id. When the current version is removed, none is
-    /// current. A version with a number does not expire: it ceases to be current.
+    /// Swift's rules. A superseded null revision gets its version number as id. When the current version is removed, no
+    /// version is current. A version with a numbered id does not expire, but becomes noncurrent.
     Swift,
 }
 
@@ -20,14 +22,14 @@ pub enum Rules {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum VersionId {
-    /// Of the null revision: it was written while versions were not kept, and the next such write
-    /// replaces it. An object has one at most.
+    /// The null revision: it was written while versions were not kept, and the next such write replaces it.
+    /// An object has at most one.
     Null,
-    /// Of all others.
+    /// Any other revision.
     Number(Version),
 }
 
-/// The revision of an object that a request names.
+/// Selects the revision that a request applies to.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Which {
     /// The current version.
@@ -40,7 +42,7 @@ pub enum Which {
 }
 
 impl Which {
-    /// The number, if one is named.
+    /// The version number, if one is specified.
     pub fn number(self) -> Option<Version> {
         match self {
             Self::Number(version) => Some(version),
@@ -55,14 +57,14 @@ impl From<Option<Version>> for Which {
     }
 }
 
-/// The revision that a read asks for.
+/// Selects the revision that a read returns.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Lookup {
-    /// The revision. A delete marker is found by its id.
+    /// The revision to return. A delete marker is returned if it is selected by its id.
     pub which: Which,
-    /// Finds only revisions that this protocol shows, as [`ListQuery::rules`](crate::ListQuery).
+    /// Finds only revisions that this protocol shows, as in [`ListQuery::rules`](crate::ListQuery).
     pub rules: Option<Rules>,
-    /// Finds a delete marker in place of the current version, which is *not found* otherwise.
+    /// Whether to return the delete marker that hides the current version. Otherwise the error is *not found*.
     pub markers: bool,
 }
 
@@ -72,45 +74,58 @@ impl From<Option<Version>> for Lookup {
     }
 }
 
-/// Most conditions of one request.
+/// Maximum number of conditions per request.
 pub const MAX_CONDITIONS: usize = 16;
 
-/// A condition that is checked when a change is applied: of the revision that is removed, described
-/// or locked, otherwise of the current version. An expired version counts as absent.
+/// A condition on an object's latest version, as release 0.1 had it. It is checked when a command is applied. See also
+/// [`Condition`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Precondition {
+    /// No condition.
+    #[default]
+    None,
+    /// No live object has this name. An expired object counts as absent.
+    Absent,
+    /// The latest version is this one.
+    Version(Version),
+    /// The latest version has this ETag, in hexadecimal.
+    Etag(String),
+}
+
+/// A condition that is checked when a change is applied. It concerns the revision that is removed, updated
+/// or locked, and otherwise the current version. An expired version counts as absent.
 ///
-/// The refusal is *not found* if the condition needs a version and there is none, otherwise
-/// *precondition*.
+/// The error is *not found* if the condition needs a version and there is none, otherwise *precondition*.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Condition {
-    /// There is no version; a delete marker is none.
+    /// There is no version. A delete marker counts as none.
     Absent,
-    /// There is a version. For a removal, a delete marker is one too.
+    /// There is a version. For a removal, a delete marker also counts.
     Present,
     /// The revision has this number.
     Version(Version),
-    /// The version has this entity tag: that of its notes, else its MD5, else its BLAKE3.
+    /// The version has this ETag: the one in its listing attributes, else its MD5, else its BLAKE3 hash.
     Etag(String),
-    /// There is no version with this entity tag.
+    /// There is no version with this ETag.
     NotEtag(String),
     /// The version was last modified in this second since 1970.
     Modified(u64),
-    /// The content has this many bytes.
+    /// The version has this size in bytes.
     Size(u64),
-    /// The version ceases to be current, or else expires, in this second since 1970.
+    /// The version becomes noncurrent, or else expires, in this second since 1970.
     EndsAt(u64),
-    /// The revision is neither current nor the newest.
+    /// The revision is neither current nor the newest: a newer revision covers it.
     Covered,
-    /// A condition on the current version, whichever revision is named. Its refusal is always
-    /// *precondition*.
+    /// A condition on the current version, whichever revision is selected. Its error is always *precondition*.
     Latest(Precondition),
 }
 
-/// A revision in an answer.
+/// A version or delete marker in a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Revision {
     /// Its number.
     pub version: Version,
-    /// Its id, as [`ObjectEntry::id`](crate::ObjectEntry).
+    /// Its id, as in [`ObjectEntry::id`](crate::ObjectEntry).
     pub id: Option<VersionId>,
     /// Whether it is a delete marker.
     pub marker: bool,
@@ -119,9 +134,9 @@ pub struct Revision {
 /// The outcome of a request to remove an object or one of its revisions.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Removal {
-    /// Whether the revision that was named existed; if none was named, a current version.
+    /// Whether the selected revision existed or, if none was selected, a current version.
     pub found: bool,
-    /// The revision that is gone for good.
+    /// The revision that was permanently removed.
     pub removed: Option<Revision>,
     /// The delete marker that was added.
     pub marker: Option<Revision>,

@@ -1,38 +1,38 @@
-//! Small contents: they wait in the metadata until a pack takes them.
+//! Small objects, whose data stays inline in the metadata until it is moved into a pack.
 
 use crate::{BlobId, ContainerId, Slot};
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::{fmt, ops::Deref};
 
-/// The largest content that can travel in the command that stores it.
+/// Maximum size of inline data, which is part of the command that stores it.
 pub const MAX_SMALL_BYTES: u64 = 128 << 10;
 
-/// The account that the footers of a pack's chunks name. Their object is the pack's id.
+/// The account in the footers of a pack's chunks. The object name there is the pack's id.
 pub const PACKS_ACCOUNT: &str = ".cairn";
 
-/// The container that those footers name.
+/// The container in those footers.
 pub const PACKS_CONTAINER: &str = "packs";
 
-/// Where the bytes of a small content are.
+/// Where a small object's data is stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum SmallPlace {
-    /// In the metadata of its partition.
+    /// Not packed yet: inline in the metadata of its partition.
     Waiting {
-        /// Its number among the contents that wait there. No number is used twice.
+        /// Its number among the partition's inline data. Numbers are never reused.
         number: u64,
     },
     /// In a pack.
     Packed {
         /// The pack's blob.
         pack: BlobId,
-        /// The first byte of the content in the pack.
+        /// The offset of the data in the pack.
         offset: u64,
     },
 }
 
-/// The bytes of a small content. `Debug` shows only their number.
+/// A small object's data. `Debug` shows only the length.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct SmallBytes(pub Bytes);
 
@@ -68,41 +68,45 @@ impl<'de> Deserialize<'de> for SmallBytes {
     }
 }
 
-/// The end of a pack's id. The bytes behind the slot stay random: they choose a chunk's directory.
-const PACK_MARK: &[u8] = b"\xffpack\x00";
+/// The suffix of a pack's id. The bytes after the slot stay random: they choose a chunk's directory.
+const PACK_SUFFIX: &[u8] = b"\xffpack\x00";
 
-/// The end of the id of a pack that makes room.
-const ROOM_MARK: &[u8] = b"\xffpack\x01";
+/// The suffix of the id of a pack that is written to reclaim space in a full cluster.
+const SPACE_RECLAIMING_PACK_SUFFIX: &[u8] = b"\xffpack\x01";
 
 impl BlobId {
-    /// The id of a pack, made of the first ten bytes of this one. See also [`Self::makes_room`].
-    pub fn for_pack(mut self, makes_room: bool) -> Self {
-        self.0[10..].copy_from_slice(if makes_room { ROOM_MARK } else { PACK_MARK });
+    /// Returns a pack id that keeps the first ten bytes of this id. See also [`Self::makes_room`].
+    pub fn for_pack(mut self, reclaims_space: bool) -> Self {
+        self.0[10..].copy_from_slice(if reclaims_space {
+            SPACE_RECLAIMING_PACK_SUFFIX
+        } else {
+            PACK_SUFFIX
+        });
         self
     }
 
     /// Whether it is the id of a pack. No user gets a capability for one.
     pub fn is_pack(&self) -> bool {
-        self.0.ends_with(PACK_MARK) || self.makes_room()
+        self.0.ends_with(PACK_SUFFIX) || self.makes_room()
     }
 
-    /// Whether it is the id of a pack that replaces sparse ones in a full store. Its chunks may take
+    /// Whether it is the id of a pack that replaces sparse packs to reclaim space in a full cluster. Its chunks may use
     /// half of a volume's reserve.
     pub fn makes_room(&self) -> bool {
-        self.0.ends_with(ROOM_MARK)
+        self.0.ends_with(SPACE_RECLAIMING_PACK_SUFFIX)
     }
 }
 
 impl ContainerId {
-    /// Stands for the container in records about the packs of a slot. It is routed as they are, and no
-    /// name has it as its hash, so no user has rights to it.
+    /// The pseudo container in records about a slot's packs. It routes to that slot, and no name hashes to it, so no
+    /// user has access to it.
     pub fn of_packs(slot: Slot) -> Self {
         let mut bytes = [0; Self::LEN];
         bytes[..2].copy_from_slice(&slot.0.to_be_bytes());
         Self(bytes)
     }
 
-    /// Whether [`Self::of_packs`] made it.
+    /// Whether this is the id of a pseudo container from [`Self::of_packs`].
     pub fn is_of_packs(&self) -> bool {
         *self == Self::of_packs(self.slot())
     }

@@ -1,4 +1,4 @@
-//! Uploads made of parts.
+//! Multipart uploads.
 
 use crate::{
     BlobId, Checksum, Description, Hash, ListedName, Lock, ObjectName, PolicyName, Protection,
@@ -6,33 +6,33 @@ use crate::{
 };
 use serde::{Deserialize, Serialize};
 
-/// The highest number of a part. The first is 1.
+/// The highest part number. Parts are numbered from 1.
 pub const MAX_PARTS: u32 = 10_000;
 
-/// An upload made of parts.
+/// A multipart upload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Upload {
     /// Its id.
     pub id: UploadId,
     /// The name of the object.
     pub object: ObjectName,
-    /// Log time of its creation, in microseconds since 1970.
+    /// Raft log time of its creation, in microseconds since 1970.
     pub created: u64,
-    /// The user who began it, if one is known.
+    /// The user who created the upload, if known.
     pub initiator: Option<UserName>,
     /// The policy that its parts are written with.
     pub policy: PolicyName,
-    /// The description of the object. A checksum with an empty value names the kind that parts have.
+    /// The object's metadata. A checksum with an empty value specifies the checksum type of the parts.
     pub description: Description,
-    /// Owner, access list and encryption of the object.
+    /// The object's owner, ACL and encryption.
     pub protection: Protection,
     /// The lock of the object.
     pub lock: Lock,
-    /// Parts that are stored.
+    /// The number of stored parts.
     pub parts: u32,
-    /// Their bytes.
+    /// The total size of the stored parts, in bytes.
     pub bytes: u64,
-    /// Whether it is a version by now. The values above are then those of the version.
+    /// Whether the upload is completed. The fields above then describe the resulting version.
     pub completed: bool,
 }
 
@@ -41,28 +41,28 @@ pub struct Upload {
 pub struct Part {
     /// Its number.
     pub number: u32,
-    /// Its blob. A part that is sent again has another.
+    /// Its blob. A part that is uploaded again gets a new blob.
     pub blob: BlobId,
-    /// Log time at which it was stored, in microseconds since 1970.
+    /// Raft log time at which it was stored, in microseconds since 1970.
     pub time: u64,
-    /// Its bytes.
+    /// The size in bytes.
     pub size: u64,
     /// BLAKE3 of the stored bytes.
     pub hash: Hash,
     /// Its MD5.
     pub md5: [u8; 16],
-    /// The checksum that the writer gave.
+    /// The checksum that the writer supplied.
     pub checksum: Option<Checksum>,
-    /// Random bytes that set its cipher stream apart from all others under the upload's key.
+    /// Random bytes that make its keystream unique under the upload's key.
     pub salt: Option<[u8; 12]>,
 }
 
-/// The upload that a version was completed from.
+/// The multipart upload that created a version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Assembly {
     /// The upload.
     pub upload: UploadId,
-    /// Its parts in the version.
+    /// The number of parts in the version.
     pub count: u32,
 }
 
@@ -71,24 +71,24 @@ pub struct Assembly {
 pub struct PartsPage {
     /// The upload.
     pub upload: Upload,
-    /// Parts by rising number; of a completed upload only those that the version has.
+    /// The parts in ascending order. For a completed upload, only the parts of the version.
     pub parts: Vec<Part>,
-    /// Whether more follow.
+    /// Whether more parts follow.
     pub truncated: bool,
 }
 
-/// The open uploads of a container that a listing asks for.
+/// The parameters for listing a container's open multipart uploads.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct UploadsQuery {
     /// Names that start with this.
     pub prefix: String,
-    /// Fold names that have this behind the prefix into one entry.
+    /// Names that contain this after the prefix are rolled up into a common prefix.
     pub delimiter: String,
     /// Only names after this one; with `marker_upload`, also the later uploads of this name.
     pub marker: String,
-    /// The upload of `marker` that the page before ended with.
+    /// The upload of `marker` with which the previous page ended.
     pub marker_upload: Option<UploadId>,
-    /// Most entries wanted; the server may give fewer.
+    /// Maximum number of entries; the server may return fewer.
     pub limit: u32,
 }
 

@@ -1,72 +1,75 @@
-//! The count of a partition's metachunks, and the report of a metadata node on its background work.
+//! The census (redundancy scan) of a partition, and a metadata node's report on its background work.
 
 use crate::{ChunkName, Method, PartitionId, Passes, PolicyName, VolumeId, Worker, WorkerSettings};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The losses that the weakest of some metachunks survive.
+/// The loss tolerance of the least redundant metachunks in a set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Margin {
-    /// Further volumes that may be lost; negative if they cannot be read.
+    /// The tolerance: the number of further volumes that can be lost. Negative if the metachunks are unreadable.
     pub losses: i32,
-    /// How many metachunks are so weak.
+    /// The number of metachunks with this tolerance. If `losses` is negative, all unreadable ones.
     pub metachunks: u64,
 }
 
 impl Margin {
-    /// The margin of no metachunks.
+    /// The margin of an empty set.
     pub const NONE: Self = Self { losses: i32::MAX, metachunks: 0 };
 
-    /// The margin of these metachunks and others together.
+    /// The margin of the union of two sets.
     pub fn with(self, other: Self) -> Self {
+        let metachunks = self.metachunks + other.metachunks;
         match self.losses.cmp(&other.losses) {
+            _ if self.losses.max(other.losses) < 0 => {
+                Self { losses: self.losses.min(other.losses), metachunks }
+            }
             std::cmp::Ordering::Less => self,
             std::cmp::Ordering::Greater => other,
-            std::cmp::Ordering::Equal => {
-                Self { metachunks: self.metachunks + other.metachunks, ..self }
-            }
+            std::cmp::Ordering::Equal => Self { metachunks, ..self },
         }
     }
 }
 
-/// One walk over all chunk tables of a partition.
+/// The result of one redundancy scan over all chunk maps of a partition.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Census {
     /// Its start, in microseconds since 1970.
     pub began: u64,
-    /// The time that it worked, in microseconds.
+    /// The time spent scanning, in microseconds.
     pub took: u64,
-    /// Volumes whose chunks it did not count on.
+    /// Volumes whose chunks were treated as unavailable.
     pub off: BTreeSet<VolumeId>,
     /// The metachunks, by policy and method.
     pub policies: Vec<PolicyCount>,
-    /// The chunks that the tables name on each volume.
+    /// The referenced chunks on each volume.
     pub volumes: BTreeMap<VolumeId, Load>,
 }
 
-/// The metachunks of one policy that have one method.
+/// Census results for the metachunks of one policy and method.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PolicyCount {
     /// The policy.
     pub policy: PolicyName,
     /// The method.
     pub method: Method,
-    /// Their number.
+    /// The number of metachunks.
     pub metachunks: u64,
-    /// Those that cannot be read.
+    /// Unreadable metachunks.
     pub lost: u64,
-    /// Those that the loss of a host or rack would break although the map has better places.
+    /// Metachunks that would not survive the loss of a host or rack, although a better placement exists.
     pub crowded: u64,
-    /// Their margin.
+    /// The margin of these metachunks at the time of the census.
     pub now: Margin,
-    /// By host, rack and site: the margin without it, of those that have a chunk there.
+    /// For each host, rack and site: the margin after losing it. Covers the metachunks that have a chunk there
+    /// or are unreadable.
     pub without: BTreeMap<String, Margin>,
 }
 
-/// Chunks on a volume.
+/// The number and size of the chunks on a volume.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub struct Load {
-    /// Their number.
+    /// The number of chunks.
     pub chunks: u64,
     /// The bytes of their fragments.
     pub bytes: u64,
@@ -79,16 +82,16 @@ impl std::ops::AddAssign for Load {
     }
 }
 
-/// A metadata node's report on its background work.
+/// A metadata node's report on its maintenance (background work).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Upkeep {
     /// The cluster's time, in microseconds since 1970.
     pub time: u64,
-    /// The workers' settings, as the node knows them.
+    /// The workers' settings, as last replicated to the node.
     pub settings: WorkerSettings,
-    /// Its workers.
+    /// The node's workers.
     pub workers: Vec<WorkerReport>,
-    /// The partitions that it leads.
+    /// The partitions that the node leads.
     pub partitions: Vec<PartitionReport>,
 }
 
@@ -99,10 +102,14 @@ pub struct WorkerReport {
     pub worker: Worker,
     /// Whether it has work.
     pub busy: bool,
-    /// Units of work in a second, lately.
+    /// Recent throughput, in units of work per second.
     pub per_second: u64,
     /// Its last error or panic, until it has recovered.
     pub trouble: Option<String>,
+    /// Only for [`Worker::Backup`]: when the newest backup was stored, in microseconds since 1970.
+    pub last_backup: Option<u64>,
+    /// Only for the backup worker: whether a backup that an operator requested is still pending.
+    pub backup_ordered: bool,
 }
 
 /// A leader's report on a partition.
@@ -112,31 +119,32 @@ pub struct PartitionReport {
     pub partition: PartitionId,
     /// The leader's term.
     pub term: u64,
-    /// The last count of this leader.
+    /// This leader's last census.
     pub census: Option<Census>,
-    /// Whether no volume changed and no chunk was lost, repaired or moved since that count began.
+    /// Whether that census is up to date: no volume changed and no chunk was lost, repaired or moved since it began.
     pub current: bool,
-    /// Whether a count was asked for, and is not done.
+    /// Whether a requested census is unfinished or waits for a volume's next heartbeat.
     pub counting: bool,
-    /// Volumes that the leader does not count on now.
+    /// Volumes that the leader treats as unavailable: they are down, out or paused, did not respond, or may have lost
+    /// chunks.
     pub off: BTreeSet<VolumeId>,
-    /// The losses that every metachunk in the repair queue survives at least.
+    /// The lowest loss tolerance of any metachunk in the repair queue.
     pub queued: Option<i32>,
-    /// The passes of the comparison.
+    /// The reconciliation passes.
     pub comparison: Passes,
-    /// The passes of the moves.
+    /// The drain and rebalance passes.
     pub moves: Passes,
 }
 
-/// A chunk that no metadata names.
+/// A chunk that no metadata references.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Garbage {
     /// Its name.
     pub chunk: ChunkName,
     /// Whether it is in the trash already.
     pub in_trash: bool,
-    /// Its bytes.
+    /// The size in bytes.
     pub bytes: u64,
-    /// `account/container/object` by its footer; absent if that cannot be read.
+    /// `account/container/object` from its footer; `None` if the footer is unreadable.
     pub written_for: Option<String>,
 }

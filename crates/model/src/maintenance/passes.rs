@@ -1,95 +1,96 @@
-//! The passes of a partition's worker, as the partition records them for its next leader.
+//! The progress of a worker's passes, which a partition persists so that its next leader can resume them.
 
 use crate::{BlobId, Volume, VolumeId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The record of one worker in one partition. Times are log time in microseconds.
+/// The record of one worker in one partition. Times are Raft log time in microseconds.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Passes {
-    /// How often the record was written. A step names it, so two leaders cannot both count.
+    /// The number of updates of this record. Each update states the number that it expects, so only one of two
+    /// overlapping leaders can succeed.
     pub steps: u64,
-    /// The pass under way.
+    /// The pass in progress.
     pub current: Option<WorkerPass>,
     /// The last complete pass.
     pub last: Option<WorkerPass>,
-    /// When chunks last went to the trash.
+    /// When chunks were last moved to the trash.
     pub trashed_at: u64,
-    /// Volumes that came back as older copies and were compared since: their
-    /// [`reverted`](crate::Standing::reverted) at that time.
+    /// Volumes that were rolled back to an older state and have been reconciled since, each with its
+    /// [`reverted`](crate::Standing::reverted) epoch at that time.
     pub settled: BTreeMap<VolumeId, u64>,
-    /// Volumes whose trash held a named chunk, with the epoch of the map then. Nothing is purged
-    /// until an operator has looked.
+    /// Volumes whose trash held a referenced chunk, with the map epoch at that time. No trash is deleted until
+    /// an operator has acknowledged this.
     pub alarms: BTreeMap<VolumeId, u64>,
 }
 
 impl Passes {
-    /// Whether a volume came back as an older copy, and no pass has compared it since.
+    /// Whether a volume was rolled back to an older state, and no pass has reconciled it since.
     pub fn doubts(&self, volume: &Volume) -> bool {
         volume.standing.reverted > self.settled.get(&volume.id).copied().unwrap_or(0)
     }
 
-    /// Whether a volume's trash held a named chunk, and no operator has looked since.
+    /// Whether a volume's trash held a referenced chunk, and no operator has acknowledged that yet.
     pub fn is_alarmed_by(&self, volume: &Volume) -> bool {
         self.alarms.get(&volume.id).is_some_and(|epoch| volume.standing.garbage_allowed <= *epoch)
     }
 }
 
-/// One pass.
+/// One pass of a worker over a partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WorkerPass {
-    /// The epoch of the map at its start: it answers all requests up to that one.
+    /// The map epoch at its start. The pass satisfies all requests up to that epoch.
     pub epoch: u64,
-    /// Its start.
+    /// The start time.
     pub began: u64,
-    /// The stage that it is in.
+    /// The current stage.
     pub stage: Stage,
-    /// The first blob that the stage has not seen.
+    /// The first blob that the stage has not yet processed.
     pub position: BlobId,
-    /// The work that it did.
+    /// The work done so far.
     pub counts: PassCounts,
-    /// Volumes that did not answer at some step.
+    /// Volumes that did not respond at some step.
     pub skipped: BTreeSet<VolumeId>,
-    /// Chunks without a row that the brake left on each volume.
+    /// For each volume, the number of unreferenced chunks that the circuit breaker kept out of the trash.
     pub held: BTreeMap<VolumeId, u64>,
 }
 
 impl WorkerPass {
-    /// A pass at its start.
+    /// Creates a pass that has made no progress.
     pub fn new(epoch: u64, began: u64, stage: Stage) -> Self {
         let (counts, skipped, held) = Default::default();
         Self { epoch, began, stage, position: BlobId::NONE, counts, skipped, held }
     }
 }
 
-/// The stages of a pass, in their order. Only the comparison has the first two.
+/// The stages of a pass, in order. Only reconciliation has the first two.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Stage {
-    /// Looks for named chunks in the trash of earlier passes.
+    /// Searches the trash of earlier passes for referenced chunks.
     Review,
     /// Deletes that trash.
     Purge,
-    /// Goes through all chunks.
+    /// Scans all chunks.
     Walk,
 }
 
-/// Chunks that a pass dealt with.
+/// The number of chunks that a pass processed, by outcome.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PassCounts {
-    /// Looked at.
+    /// Chunks that were examined.
     pub chunks: u64,
-    /// Named and not on their volumes: queued for repair.
+    /// Referenced but missing from their volumes, and queued for repair.
     pub missing: u64,
-    /// Put into the trash.
+    /// Moved to the trash.
     pub trashed: u64,
     /// Deleted from the trash.
     pub purged: u64,
-    /// Not named, and kept as the last copies of their places.
+    /// Unreferenced, but kept as the last copies of their positions.
     pub kept: u64,
     /// Moved to other volumes.
     pub moved: u64,
-    /// Not moved although they should be.
+    /// Due to be moved, but could not be.
     pub stuck: u64,
 }
 

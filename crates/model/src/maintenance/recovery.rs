@@ -1,4 +1,4 @@
-//! A cluster whose metadata were restored from a backup, and the chunks that it finds.
+//! The state of a cluster after a metadata restore, and the chunks that the recovery finds on the volumes.
 
 use crate::{
     AccountName, BlobId, ChunkName, ContainerName, Error, Extent, MAX_CHUNK_BLOCKS, Metachunk,
@@ -7,54 +7,55 @@ use crate::{
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// The account of the cluster's own objects. Only operators reach it.
+/// The account of the cluster's own objects. Only operators can access it.
 pub const SYSTEM_ACCOUNT: &str = crate::PACKS_ACCOUNT;
 
-/// Its container of backups.
+/// The container of the system account that holds metadata backups.
 pub const BACKUPS_CONTAINER: &str = "backups";
 
 /// The last restore, as one partition records it. Times are microseconds since 1970.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Recovery {
-    /// The time of the restore in seconds. Volumes obey one era, and never go back to an earlier one.
+    /// The cluster's generation: the time of the restore in seconds. A volume accepts control requests from one
+    /// generation, and never returns to an earlier one.
     pub era: u64,
-    /// When the backup was begun; 0 if there was none.
+    /// When the backup started; 0 if there was none.
     pub backup: u64,
-    /// The log time of the restore.
+    /// The Raft log time of the restore.
     pub began: u64,
-    /// When an operator let garbage go.
+    /// When an operator allowed garbage collection to resume.
     pub finished: Option<u64>,
-    /// Chunks that had moved since the backup, and are named at their new places.
+    /// Chunks that had moved since the backup, and are now referenced at their new locations.
     pub adopted: u64,
-    /// The last complete look at the volumes.
+    /// The last complete scan of the volumes.
     pub pass: Option<RecoveryPass>,
 }
 
-/// The finds of one look at the volumes.
+/// The result of one scan of the volumes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecoveryPass {
     /// The volumes that listed all their chunks.
     pub volumes: BTreeSet<VolumeId>,
-    /// Chunks on them.
+    /// The number of chunks on those volumes.
     pub chunks: u64,
-    /// Chunks that the backup names on them, and that are gone.
+    /// Chunks that the backup references on those volumes, but that are missing.
     pub missing: u64,
-    /// Chunks of contents that the backup does not know.
+    /// Unclaimed chunks: those that the backup does not reference.
     pub unclaimed: u64,
-    /// Those of them that were written for containers with object lock.
+    /// Unclaimed chunks that were written for containers with object lock.
     pub locked: u64,
-    /// Unclaimed packs that could not be searched for contents of the backup.
+    /// Unclaimed packs that could not be searched for objects that the backup references.
     pub unread_packs: u64,
 }
 
-/// The words of a chunk's footer about its content.
+/// The object information in a chunk's footer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Label {
     /// The blob under which the bytes were first written.
     pub origin: BlobId,
-    /// The content that they were written for; of a part, its upload and number.
+    /// The content id that the bytes were written for. For a part, its upload and part number.
     pub content: BlobId,
-    /// Bytes of content in the metachunk.
+    /// Bytes of object data in the metachunk.
     pub length: u64,
     /// The policy.
     pub policy: PolicyName,
@@ -68,41 +69,77 @@ pub struct Label {
     pub object: ObjectName,
 }
 
-/// A blob as its chunks alone describe it.
+/// Whether a blob is encrypted, as its footers record it. Footers have no field for this. But a footer's content id and
+/// origin begin with the same two slot bytes, so the mark is XORed into the second byte of the content id.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum EncryptionMark {
+    /// The writer did not record it.
+    Unknown = 0,
+    /// Plaintext. If a pack has this mark, the pack's directory lists the objects in it that are encrypted.
+    Plain = 1,
+    /// Ciphertext, whose key is only in the metadata.
+    Encrypted = 2,
+}
+
+impl EncryptionMark {
+    /// The mark for a blob whose encryption state is known.
+    pub fn new(is_encrypted: bool) -> Self {
+        if is_encrypted { Self::Encrypted } else { Self::Plain }
+    }
+
+    /// Encodes this mark in the content id for a footer.
+    pub fn apply(self, mut content: BlobId) -> BlobId {
+        content.0[1] ^= self as u8;
+        content
+    }
+}
+
+impl Label {
+    /// Whether the blob is encrypted.
+    pub fn encryption(&self) -> EncryptionMark {
+        match self.content.slot().0 ^ self.origin.slot().0 {
+            1 => EncryptionMark::Plain,
+            2 => EncryptionMark::Encrypted,
+            _ => EncryptionMark::Unknown,
+        }
+    }
+}
+
+/// A blob reconstructed from its chunks' footers alone.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Remains {
     /// The label of its first metachunk that has one.
     pub label: Label,
-    /// Its table; without rows if too few chunks are left to read it. Nothing shows whether rows at its
-    /// end are missing.
+    /// Its chunk map, without metachunks if too few chunks remain to read the blob. Metachunks that are missing at the
+    /// end cannot be detected.
     pub extent: Extent,
 }
 
 impl Remains {
-    /// Puts the chunks of one blob, in their order, together. `describe` answers `None` for a chunk whose
-    /// footer is damaged or gone; so does this if all are.
+    /// Assembles the sorted chunks of one blob. `describe` returns `None` for a chunk whose footer is damaged or
+    /// missing. Returns `None` if that is true of all chunks.
     pub async fn gather<F: Future<Output = Result<Option<Label>, Error>>>(
         chunks: &[(ChunkName, VolumeId)],
         describe: impl Fn(ChunkName, VolumeId) -> F,
     ) -> Result<Option<Self>, Error> {
-        let (mut first, mut metachunks, mut is_whole) = (None, Vec::new(), true);
-        let rows: Vec<_> = chunks.chunk_by(|a, b| a.0.metachunk == b.0.metachunk).collect();
-        for chunks in rows {
-            let mut found = None;
+        let (mut first, mut metachunks, mut is_complete) = (None, Vec::new(), true);
+        let by_metachunk: Vec<_> = chunks.chunk_by(|a, b| a.0.metachunk == b.0.metachunk).collect();
+        for chunks in by_metachunk {
+            let mut label_in_footer = None;
             for &(chunk, volume) in chunks {
-                found = describe(chunk, volume).await?;
-                if found.is_some() {
+                label_in_footer = describe(chunk, volume).await?;
+                if label_in_footer.is_some() {
                     break;
                 }
             }
-            let Some(label) = found else {
-                is_whole = false;
+            let Some(label) = label_in_footer else {
+                is_complete = false;
                 continue;
             };
-            let row = row_of(chunks, &label);
-            is_whole &= chunks[0].0.metachunk as usize == metachunks.len()
-                && row.durable() >= label.method.data();
-            metachunks.push(row);
+            let metachunk = metachunk_from_chunks(chunks, &label);
+            is_complete &= chunks[0].0.metachunk as usize == metachunks.len()
+                && metachunk.durable() >= label.method.data();
+            metachunks.push(metachunk);
             first.get_or_insert(label);
         }
         Ok(first.map(|label| {
@@ -112,23 +149,23 @@ impl Remains {
                 policy: label.policy.clone(),
                 method: label.method,
                 chunk_blocks: MAX_CHUNK_BLOCKS,
-                metachunks: if is_whole { metachunks } else { Vec::new() },
+                metachunks: if is_complete { metachunks } else { Vec::new() },
             };
             Self { label, extent }
         }))
     }
 
-    /// When its first chunk was written, in milliseconds since 1970; `None` if it cannot be read.
+    /// When the first chunk was written, in milliseconds since 1970; `None` if the blob is unreadable.
     pub fn written(&self) -> Option<u64> {
         Some(self.extent.metachunks.first()?.write.millis())
     }
 }
 
-/// The row with the newest chunk of each position.
-fn row_of(chunks: &[(ChunkName, VolumeId)], label: &Label) -> Metachunk {
-    let write = chunks.iter().map(|it| it.0.write).fold(chunks[0].0.write, Ord::min);
+/// Builds the chunk locations of a metachunk from the newest chunk of each position.
+fn metachunk_from_chunks(chunks: &[(ChunkName, VolumeId)], label: &Label) -> Metachunk {
+    let write = chunks.iter().map(|entry| entry.0.write).fold(chunks[0].0.write, Ord::min);
     let volumes = vec![None; label.method.width()];
-    let mut row = Metachunk { length: label.length, write, volumes, rewritten: Vec::new() };
-    chunks.iter().for_each(|(chunk, volume)| row.name(chunk, *volume));
-    row
+    let mut metachunk = Metachunk { length: label.length, write, volumes, rewritten: Vec::new() };
+    chunks.iter().for_each(|(chunk, volume)| metachunk.name(chunk, *volume));
+    metachunk
 }

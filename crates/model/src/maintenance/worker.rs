@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, fmt, str::FromStr, time::Duration};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
-/// A kind of background work. Records know it by its number, so new ones come last.
+/// A kind of background work. Stored records identify it by number, so add variants only at the end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Worker {
@@ -14,43 +14,43 @@ pub enum Worker {
     Repair,
     /// Drains volumes and rebalances them.
     Moves,
-    /// Counts the losses that each metachunk survives.
+    /// The redundancy scan: counts the losses that each metachunk survives.
     Census,
-    /// Compares disks and metadata: finds missing chunks and garbage.
+    /// Reconciliation of disks and metadata: finds missing chunks and garbage.
     Comparison,
-    /// Reads every chunk.
+    /// Reads every chunk and verifies its checksums.
     Scrub,
     /// Removes volumes that are lost and empty.
     Removal,
     /// Deletes the chunks of deleted objects.
     Deletions,
-    /// Removes versions whose time has come.
+    /// Removes expired versions.
     Expiry,
     /// Removes the parts of aborted uploads.
     Parts,
-    /// Moves small contents into packs.
+    /// Moves inline data into packs.
     Packs,
-    /// Tells accounts the counters of their containers.
+    /// Propagates containers' counters to their accounts.
     Outbox,
-    /// Records which volumes answer.
+    /// Records which volumes are up.
     Liveness,
-    /// Syncs a metadata node's stores, takes snapshots, cuts its log and sets its gauges.
+    /// Syncs a metadata node's key-value stores, takes Raft snapshots, truncates its log and updates its gauges.
     Keeper,
-    /// Adds and removes metadata nodes, and spreads the lead over them.
+    /// Adds and removes metadata nodes, and balances leadership across them.
     Members,
     /// Stores a backup of the metadata in the cluster.
     Backup,
-    /// Finds chunks that moved since the backup, after a restore.
+    /// After a restore, finds the chunks that have moved since the backup.
     Recovery,
 }
 
-/// The thing that a worker's rate counts.
+/// The unit of a worker's rate limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Unit {
-    /// Bytes of chunks, for each volume.
+    /// Bytes of chunks, per volume.
     Bytes,
-    /// Chunks, for each metadata node.
+    /// Chunks, per metadata node.
     Chunks,
 }
 
@@ -75,7 +75,7 @@ impl Worker {
         Self::Recovery,
     ];
 
-    /// The longest pause. A pause that was forgotten must end.
+    /// The longest pause, so that a forgotten pause eventually expires.
     pub const MAX_PAUSE: Duration = DAY.saturating_mul(7);
 
     /// Its name in commands, JSON and metrics.
@@ -110,7 +110,7 @@ impl Worker {
         }
     }
 
-    /// The unit of its rate, if it can have one.
+    /// The unit of the worker's rate limit, if it supports one.
     pub fn unit(self) -> Option<Unit> {
         match self {
             Self::Repair | Self::Moves | Self::Scrub => Some(Unit::Bytes),
@@ -119,7 +119,7 @@ impl Worker {
         }
     }
 
-    /// Its default rate in units a second; 0 is no limit.
+    /// The default rate limit in units per second; 0 means no limit.
     pub fn rate(self) -> u64 {
         match self {
             Self::Repair => 100_000_000,
@@ -130,12 +130,17 @@ impl Worker {
         }
     }
 
-    /// Whether the cluster can do without it for a while.
+    /// Whether the worker can safely be paused.
     pub fn can_pause(self) -> bool {
         !matches!(self, Self::Census | Self::Liveness | Self::Keeper | Self::Members)
     }
 
-    /// Whether an operator can ask for a pass. A pass of the moves is a rebalance.
+    /// Whether an operator can trigger a run.
+    pub fn can_run(self) -> bool {
+        self.has_passes() || self == Self::Backup
+    }
+
+    /// Whether an operator can request a pass. A pass of `Moves` is a rebalance.
     pub fn has_passes(self) -> bool {
         matches!(self, Self::Moves | Self::Census | Self::Comparison | Self::Scrub)
     }
@@ -153,25 +158,33 @@ impl FromStr for Worker {
     fn from_str(name: &str) -> Result<Self, Error> {
         Self::ALL.into_iter().find(|worker| worker.name() == name).ok_or_else(|| {
             let name: String = name.chars().take(80).collect();
-            Error::invalid(format!("there is no worker {name:?}; there are {}", names(|_| true)))
+            Error::invalid(format!(
+                "unknown worker {name:?}; the workers are {}",
+                worker_names(|_| true)
+            ))
         })
     }
 }
 
-fn names(is: fn(Worker) -> bool) -> String {
-    Worker::ALL.into_iter().filter(|it| is(*it)).map(Worker::name).collect::<Vec<_>>().join(", ")
+fn worker_names(filter: fn(Worker) -> bool) -> String {
+    Worker::ALL
+        .into_iter()
+        .filter(|kind| filter(*kind))
+        .map(Worker::name)
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
-/// An operator's settings for one worker. Absent ones have their defaults.
+/// An operator's settings for one worker. `None` means the default.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WorkerSetting {
-    /// Until when it is paused, in microseconds since 1970.
+    /// The end of its pause, in microseconds since 1970.
     pub paused_until: Option<u64>,
-    /// Units a second; 0 is no limit.
+    /// The rate limit in units per second; 0 means no limit.
     pub rate: Option<u64>,
     /// Its period in seconds.
     pub period_seconds: Option<u64>,
-    /// The epoch of the map in which a pass was last asked for; 0 if none was.
+    /// The map epoch in which a pass was last requested; 0 if never.
     pub requested: u64,
 }
 
@@ -180,7 +193,7 @@ pub struct WorkerSetting {
 pub struct WorkerSettings(pub BTreeMap<Worker, WorkerSetting>);
 
 impl WorkerSettings {
-    /// Those of one worker.
+    /// The settings of one worker.
     pub fn of(&self, worker: Worker) -> WorkerSetting {
         self.0.get(&worker).copied().unwrap_or_default()
     }
@@ -190,7 +203,7 @@ impl WorkerSettings {
         self.of(worker).paused_until.filter(|until| now < *until)
     }
 
-    /// A worker's rate in units a second; 0 is no limit.
+    /// A worker's rate limit in units per second; 0 means no limit.
     pub fn rate(&self, worker: Worker) -> u64 {
         self.of(worker).rate.unwrap_or(worker.rate())
     }
@@ -205,28 +218,38 @@ impl WorkerSettings {
 /// A change of a worker's settings. `None` leaves a setting as it is.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WorkerChange {
-    /// Pauses it for so many seconds; 0 ends a pause.
+    /// Pauses the worker for this many seconds; 0 resumes it.
     pub pause_seconds: Option<u64>,
     /// Its rate; `Some(None)` is the default.
     pub rate: Option<Option<u64>>,
     /// Its period; `Some(None)` is the default.
     pub period_seconds: Option<Option<u64>>,
-    /// Asks for a pass now.
+    /// Requests an immediate pass.
     pub run: bool,
 }
 
 impl WorkerChange {
-    /// Refuses a setting that the worker would not obey.
+    /// The part of the change that is stored in the worker's settings: all but a backup request. That has its own
+    /// record, because replicas of older releases would reject it in the settings.
+    pub fn of_settings(self, worker: Worker) -> Self {
+        Self { run: self.run && worker != Worker::Backup, ..self }
+    }
+
+    /// Rejects a setting that is out of range or that the worker does not support.
     pub fn check(&self, worker: Worker) -> Result<(), Error> {
-        let needs = |asked: bool, can: fn(Worker) -> bool, lacks: &str| match asked && !can(worker)
+        let require = |is_set: bool, supports: fn(Worker) -> bool, problem: &str| match is_set
+            && !supports(worker)
         {
-            true => Err(Error::invalid(format!("worker {worker} {lacks}; only {}", names(can)))),
+            true => Err(Error::invalid(format!(
+                "worker {worker} {problem}; only {}",
+                worker_names(supports)
+            ))),
             false => Ok(()),
         };
-        needs(self.pause_seconds.is_some(), Worker::can_pause, "cannot be paused")?;
-        needs(self.rate.is_some(), |it| it.unit().is_some(), "has no rate")?;
-        needs(self.period_seconds.is_some(), |it| it.period().is_some(), "has no period")?;
-        needs(self.run, Worker::has_passes, "makes no passes")?;
+        require(self.pause_seconds.is_some(), Worker::can_pause, "cannot be paused")?;
+        require(self.rate.is_some(), |kind| kind.unit().is_some(), "has no rate")?;
+        require(self.period_seconds.is_some(), |kind| kind.period().is_some(), "has no period")?;
+        require(self.run, Worker::has_passes, "makes no passes")?;
         if self.pause_seconds > Some(Worker::MAX_PAUSE.as_secs()) {
             return Err(Error::invalid("a worker pauses for 7 days at most: renew the pause then"));
         }

@@ -1,0 +1,8 @@
+//! The layout of a cluster: the cluster map, its metadata nodes, and its volumes with their locations, classes and
+//! status.
+
+pub(crate) mod class;
+pub(crate) mod location;
+pub(crate) mod map;
+pub(crate) mod members;
+pub(crate) mod volume_status;

@@ -1,0 +1,15 @@
+//! User data: accounts, containers, objects and their versions, with their metadata, locks and ACLs, and the chunk
+//! maps that locate their bytes.
+
+pub(crate) mod bucket;
+pub(crate) mod chunk;
+pub(crate) mod description;
+pub(crate) mod event;
+pub(crate) mod job;
+pub(crate) mod lock;
+pub(crate) mod object;
+pub(crate) mod protection;
+pub(crate) mod quota;
+pub(crate) mod revision;
+pub(crate) mod small;
+pub(crate) mod upload;

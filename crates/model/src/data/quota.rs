@@ -1,0 +1,90 @@
+//! Quotas that are properties of containers and accounts, and the usage that counts against them.
+
+use crate::{Error, ErrorKind, Properties, Subject};
+use serde::{Deserialize, Serialize};
+use std::{fmt::Display, ops};
+
+/// The bytes and objects that count against quotas. Sums and differences saturate.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Usage {
+    /// Bytes of all versions, and of the parts of open uploads.
+    pub bytes: u64,
+    /// Objects that have a current version.
+    pub objects: u64,
+}
+
+impl ops::Add for Usage {
+    type Output = Self;
+    fn add(self, other: Self) -> Self {
+        let bytes = self.bytes.saturating_add(other.bytes);
+        Self { bytes, objects: self.objects.saturating_add(other.objects) }
+    }
+}
+
+impl ops::Sub for Usage {
+    type Output = Self;
+    fn sub(self, other: Self) -> Self {
+        let bytes = self.bytes.saturating_sub(other.bytes);
+        Self { bytes, objects: self.objects.saturating_sub(other.objects) }
+    }
+}
+
+/// The maximum usage of a container or an account. `u64::MAX` means no limit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Quota(pub Usage);
+
+/// The prefix of the error message of [`Quota::check`].
+const EXCEEDED_PREFIX: &str = "the write exceeds a quota";
+
+impl Quota {
+    /// The property keys of a container's byte limit and object limit.
+    pub const CONTAINER_PROPERTIES: [&str; 2] = ["quota-bytes", "quota-count"];
+
+    /// The property keys of an account's byte limit and object limit.
+    pub const ACCOUNT_PROPERTIES: [&str; 2] = ["quota-bytes", "swift:x-account-quota-count"];
+
+    /// Reads the quota from the properties with these keys, if any. A non-numeric value means no limit, because
+    /// older releases stored any text.
+    pub fn of(properties: &Properties, keys: [&str; 2]) -> Option<Self> {
+        let [bytes, objects] = keys.map(|key| properties.get(key)?.parse::<u64>().ok());
+        bytes.or(objects)?;
+        let [bytes, objects] = [bytes, objects].map(|limit| limit.unwrap_or(u64::MAX));
+        Some(Self(Usage { bytes, objects }))
+    }
+
+    /// Whether a usage is within the quota.
+    pub fn allows(&self, usage: Usage) -> bool {
+        usage.bytes <= self.0.bytes && usage.objects <= self.0.objects
+    }
+
+    /// Checks a write to a container or an account. A write that reduces the usage is allowed even above the quota.
+    ///
+    /// # Errors
+    /// *Exhausted* if the bytes or the objects increase, and then exceed the quota.
+    pub fn check(
+        &self,
+        (subject, name): (Subject, &dyn Display),
+        before: Usage,
+        after: Usage,
+    ) -> Result<(), Error> {
+        let (unit, used, total, limit) = if after.bytes > self.0.bytes.max(before.bytes) {
+            ("byte", before.bytes, after.bytes, self.0.bytes)
+        } else if after.objects > self.0.objects.max(before.objects) {
+            ("object", before.objects, after.objects, self.0.objects)
+        } else {
+            return Ok(());
+        };
+        let kind = if subject == Subject::Account { "account" } else { "container" };
+        let (added, plural) = (total - used, if limit == 1 { "" } else { "s" });
+        let message = format!(
+            "{EXCEEDED_PREFIX}: {kind} {name} has a limit of {limit} {unit}{plural} and uses {used}, and \
+             the write adds {added}; delete objects, abort open uploads, or have the quota raised"
+        );
+        Err(Error::new(ErrorKind::Exhausted, subject, message))
+    }
+
+    /// Whether an error came from [`Self::check`].
+    pub fn is_exceeded_error(error: &Error) -> bool {
+        error.kind == ErrorKind::Exhausted && error.message.starts_with(EXCEEDED_PREFIX)
+    }
+}

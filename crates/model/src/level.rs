@@ -1,0 +1,48 @@
+//! The feature level that each feature needs. A partition uses a format only once an operator has upgraded it to that
+//! feature level, so older releases can read everything until then.
+//!
+//! Release 0.1 has feature level 1, release 0.2 has 11, and each later release adds at most one. The levels 2 to 10
+//! remain because an operator can upgrade to any of them, with `Cluster::raise`.
+
+/// The highest feature level that this build knows.
+pub const HIGHEST: u32 = 12;
+
+/// The feature level from which the metadata nodes apply the versioning rules, and write records of format 2.
+pub const VERSIONS: u32 = 2;
+
+/// The feature level from which containers can keep only their newest versions.
+pub const KEEP_NEWEST: u32 = 3;
+
+/// The feature level of object lock.
+pub const LOCKS: u32 = 4;
+
+/// The feature level of access keys, bucket name reservations, and creation times in container listings.
+pub const ACCESS_KEYS: u32 = 5;
+
+/// The feature level of multipart uploads, and of owners, grants and encryption.
+pub const UPLOADS: u32 = 6;
+
+/// The feature level of bucket configurations.
+pub const BUCKET_CONFIGS: u32 = 7;
+
+/// The feature level of events and jobs.
+pub const EVENTS: u32 = 8;
+
+/// The feature level of inline data and packs.
+pub const SMALL_OBJECTS: u32 = 9;
+
+/// The feature level of workers' progress and settings, and of volume status.
+pub const MAINTENANCE: u32 = 10;
+
+/// The feature level of membership changes, single-use tokens and restores.
+pub const MEMBERS: u32 = 11;
+
+/// The feature level from which the metadata nodes enforce the quotas in properties, and record who restricted an
+/// access key.
+pub const QUOTAS: u32 = 12;
+
+/// The feature level from which `touch_object` and `touch_container` queue events.
+pub const TOUCHES: u32 = 12;
+
+/// The feature level from which a rejected request is recorded as a reason code, without its message.
+pub const REASON_CODES: u32 = 12;

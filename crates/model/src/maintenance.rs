@@ -1,0 +1,6 @@
+//! Settings and reports of background work: workers, the census, reconciliation, and recovery after a restore.
+
+pub(crate) mod census;
+pub(crate) mod passes;
+pub(crate) mod recovery;
+pub(crate) mod worker;
