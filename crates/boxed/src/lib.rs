@@ -57,8 +57,8 @@ fn expand(function: ItemFn) -> Result<TokenStream, Error> {
     private.output = parse_quote! {
         -> ::core::pin::Pin<Box<dyn ::core::future::Future<Output = #output> + Send + 'call>>
     };
-    let path = if scan.names_self { quote!(Self::#name) } else { quote!(#name) };
-    // Lints concern the body, and `cfg` both functions.
+    let path = if scan.mentions_self { quote!(Self::#name) } else { quote!(#name) };
+    // Copy the other attributes: lints apply to the body, and `cfg` must apply to both functions.
     let shared = attrs.iter().filter(|attribute| !attribute.path().is_ident("doc"));
     let statements = &block.stmts;
     Ok(quote! {
@@ -71,7 +71,7 @@ fn expand(function: ItemFn) -> Result<TokenStream, Error> {
         #[inline(never)]
         #private {
             Box::pin(async move {
-                // The future owns each argument whole, also one that the body uses only in part or not at all.
+                // Makes the future capture each argument entirely, even if the body uses only part of it or none.
                 #(let _ = &#arguments;)*
                 #(#statements)*
             })
@@ -94,18 +94,19 @@ fn argument_names(signature: &mut Signature) -> Result<Vec<Ident>, Error> {
                 binding.mutability = None;
                 Ok(binding.ident.clone())
             }
-            other => {
-                Err(Error::new_spanned(other.to_token_stream(), "#[boxed] needs a plain name"))
-            }
+            other => Err(Error::new_spanned(
+                other.to_token_stream(),
+                "#[boxed] needs a plain name for each argument, not a pattern",
+            )),
         },
     };
     signature.inputs.iter_mut().map(name).collect()
 }
 
-/// Names every elided lifetime of a signature `'call`, and notes what else the signature contains.
+/// Replaces every elided lifetime of a signature with `'call`, and records whether it uses `Self` or `impl Trait`.
 #[derive(Default)]
 struct SignatureScan {
-    names_self: bool,
+    mentions_self: bool,
     has_impl_trait: bool,
 }
 
@@ -129,7 +130,7 @@ impl VisitMut for SignatureScan {
     }
 
     fn visit_ident_mut(&mut self, ident: &mut Ident) {
-        self.names_self |= ident == "Self";
+        self.mentions_self |= ident == "Self";
     }
 
     fn visit_type_impl_trait_mut(&mut self, _: &mut TypeImplTrait) {

@@ -5,12 +5,12 @@ use futures::{FutureExt, executor::block_on};
 use std::{pin::pin, sync::Arc};
 
 #[derive(Default)]
-struct Words {
+struct WordList {
     words: Vec<String>,
     guard: Arc<()>,
 }
 
-impl Words {
+impl WordList {
     #[boxed]
     async fn of(text: &str) -> Self {
         Self { words: text.split(' ').map(str::to_owned).collect(), ..Self::default() }
@@ -37,7 +37,7 @@ async fn parse(text: &str) -> Result<u8, Box<dyn std::error::Error + Send + Sync
 
 #[test]
 fn functions_and_methods_return_their_results_on_any_thread() {
-    let mut words = block_on(Words::of("a heap"));
+    let mut words = block_on(WordList::of("a heap"));
     let push = words.push("stone".to_owned(), Some("s"));
     std::thread::scope(|scope| scope.spawn(|| block_on(push)).join().unwrap());
     assert_eq!(words.words, ["a", "heap", "stones"]);
@@ -47,14 +47,14 @@ fn functions_and_methods_return_their_results_on_any_thread() {
 
 #[test]
 fn nothing_runs_before_the_future_is_polled() {
-    let mut words = Words::default();
+    let mut words = WordList::default();
     drop(words.push("lost".to_owned(), None));
     assert!(words.words.is_empty());
 }
 
 #[test]
 fn a_running_future_keeps_the_unused_fields_of_its_arguments() {
-    let words = Words::default();
+    let words = WordList::default();
     let guard = Arc::downgrade(&words.guard);
     {
         let mut future = pin!(words.into_last());

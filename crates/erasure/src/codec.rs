@@ -1,16 +1,16 @@
-//! The code itself: checks what it is given, then runs a kernel over it.
+//! The codec, which validates its arguments and runs a kernel on them.
 
 use std::sync::Arc;
 
 use crate::error::Error;
-use crate::kernel::{Engine, Kernel};
+use crate::kernel::{Kernel, SupportedKernel};
 use crate::rows::coefficients;
 
-/// Fragments a stripe has at most, data and parity together.
-pub const FRAGMENTS_MAX: usize = 32;
+/// The maximum number of fragments in a stripe, data and parity together.
+pub const MAX_FRAGMENTS: usize = 32;
 
-/// Coefficients a matrix has at most: `k * m` is largest where both are half of [`FRAGMENTS_MAX`].
-pub(crate) const COEFFICIENTS_MAX: usize = (FRAGMENTS_MAX / 2) * (FRAGMENTS_MAX / 2);
+/// The maximum number of coefficients in a matrix: `k * m` is largest when both are half of [`MAX_FRAGMENTS`].
+pub(crate) const MAX_COEFFICIENTS: usize = (MAX_FRAGMENTS / 2) * (MAX_FRAGMENTS / 2);
 
 /// A systematic Reed-Solomon code of `k` data and `m` parity fragments.
 ///
@@ -20,61 +20,62 @@ pub(crate) const COEFFICIENTS_MAX: usize = (FRAGMENTS_MAX / 2) * (FRAGMENTS_MAX 
 pub struct Codec {
     data: usize,
     parity: usize,
-    engine: Engine,
-    /// One row of `data` coefficients for each parity fragment.
+    kernel: SupportedKernel,
+    /// The coding matrix: one row of `data` coefficients for each parity fragment.
     rows: Arc<[u8]>,
 }
 
 impl Codec {
-    /// A code of `data` and `parity` fragments that runs on the fastest kernel of this processor.
+    /// Creates a code of `data` and `parity` fragments that uses the fastest kernel for this processor.
     ///
     /// # Errors
-    /// [`Error::Shape`] unless there is a data fragment and at most [`FRAGMENTS_MAX`] in all.
+    /// [`Error::Shape`] unless there is at least one data fragment, and at most [`MAX_FRAGMENTS`] fragments in all.
     pub fn new(data: usize, parity: usize) -> Result<Self, Error> {
-        Self::build(data, parity, Engine::best())
+        Self::build(data, parity, SupportedKernel::best())
     }
 
-    /// A code that runs on the kernel named, for tests and measurements.
+    /// Creates a code that uses a specific kernel, for tests and benchmarks.
     ///
     /// # Errors
     /// As [`new`](Self::new), and [`Error::KernelUnavailable`].
     pub fn with_kernel(data: usize, parity: usize, kernel: Kernel) -> Result<Self, Error> {
-        let engine = Engine::of(kernel).ok_or(Error::KernelUnavailable { kernel })?;
-        Self::build(data, parity, engine)
+        let supported = SupportedKernel::of(kernel).ok_or(Error::KernelUnavailable { kernel })?;
+        Self::build(data, parity, supported)
     }
 
-    fn build(data: usize, parity: usize, engine: Engine) -> Result<Self, Error> {
-        if data == 0 || data > FRAGMENTS_MAX || parity > FRAGMENTS_MAX - data {
+    fn build(data: usize, parity: usize, supported: SupportedKernel) -> Result<Self, Error> {
+        if data == 0 || data > MAX_FRAGMENTS || parity > MAX_FRAGMENTS - data {
             return Err(Error::Shape { data, parity });
         }
-        let numbers: [u8; FRAGMENTS_MAX] = std::array::from_fn(|i| i as u8);
-        let mut rows = [0; COEFFICIENTS_MAX];
+        let numbers: [u8; MAX_FRAGMENTS] = std::array::from_fn(|i| i as u8);
+        let mut rows = [0; MAX_COEFFICIENTS];
         let rows = &mut rows[..data * parity];
         coefficients(&numbers[..data], &numbers[data..data + parity], rows);
-        Ok(Self { data, parity, engine, rows: Arc::from(&*rows) })
+        Ok(Self { data, parity, kernel: supported, rows: Arc::from(&*rows) })
     }
 
-    /// Data fragments of a stripe.
+    /// The number of data fragments in a stripe.
     pub fn data(&self) -> usize {
         self.data
     }
 
-    /// Parity fragments of a stripe: as many losses can be survived.
+    /// The number of parity fragments in a stripe, which is the number of losses that it survives.
     pub fn parity(&self) -> usize {
         self.parity
     }
 
-    /// Fragments of a stripe.
+    /// The total number of fragments in a stripe.
     pub fn total(&self) -> usize {
         self.data + self.parity
     }
 
     /// The kernel this code runs on.
     pub fn kernel(&self) -> Kernel {
-        self.engine.kernel()
+        self.kernel.kernel()
     }
 
-    /// Overwrites `parity` with the parity fragments of `data`. All are of one length, any length.
+    /// Overwrites `parity` with the parity fragments of `data`. All fragments must have the same length, which is
+    /// arbitrary.
     ///
     /// # Errors
     /// [`Error::FragmentCount`] or [`Error::FragmentLength`]; nothing is written then.
@@ -83,67 +84,68 @@ impl Codec {
         check_count(self.parity, parity.len())?;
         let lengths = data.iter().map(|f| f.len()).chain(parity.iter().map(|f| f.len()));
         check_lengths(lengths.enumerate())?;
-        self.engine.apply(&self.rows, data, parity);
+        self.kernel.apply(&self.rows, data, parity);
         Ok(())
     }
 
-    /// Rebuilds the `wanted` fragments, given by number and buffer, data or parity alike, from any
-    /// `k` that are `present`; fragments that are neither present nor wanted cost nothing.
+    /// Rebuilds the `missing` data or parity fragments, each given as its number and an output buffer, from any `k`
+    /// that are `present`. Fragments in neither list cost nothing.
     ///
-    /// `present` has one entry for each fragment of the stripe. Where more than `k` are there, the
-    /// first `k` are used. All fragments and buffers are of one length, any length.
+    /// `present` has one entry for each fragment of the stripe. If more than `k` are present, the first `k` are used.
+    /// All fragments and buffers must have the same length, which is arbitrary.
     ///
     /// # Errors
-    /// [`Error::TooFewPresent`] when more than `m` fragments are lost; the other variants when the
-    /// arguments do not fit the code or each other. Nothing is written then.
+    /// [`Error::TooFewPresent`] if more than `m` fragments are lost; the other variants if the arguments do not match
+    /// the code or each other. Nothing is written then.
     pub fn reconstruct(
         &self,
         present: &[Option<&[u8]>],
-        wanted: &mut [(usize, &mut [u8])],
+        missing: &mut [(usize, &mut [u8])],
     ) -> Result<(), Error> {
         check_count(self.total(), present.len())?;
-        self.check_wanted(present, wanted)?;
+        self.check_requested(present, missing)?;
         let found = present.iter().flatten().count();
         if found < self.data {
             return Err(Error::TooFewPresent { present: found, needed: self.data });
         }
-        let given = present.iter().enumerate().filter_map(|(i, f)| f.map(|f| (i, f.len())));
-        check_lengths(given.chain(wanted.iter().map(|(i, f)| (*i, f.len()))))?;
+        let present_lengths =
+            present.iter().enumerate().filter_map(|(i, f)| f.map(|f| (i, f.len())));
+        check_lengths(present_lengths.chain(missing.iter().map(|(i, f)| (*i, f.len()))))?;
 
-        let mut numbers = [0; FRAGMENTS_MAX];
-        let mut sources: [&[u8]; FRAGMENTS_MAX] = [&[]; FRAGMENTS_MAX];
+        let mut numbers = [0; MAX_FRAGMENTS];
+        let mut sources: [&[u8]; MAX_FRAGMENTS] = [&[]; MAX_FRAGMENTS];
         let survivors = present.iter().enumerate().filter_map(|(i, f)| f.map(|f| (i, f)));
         for (slot, (i, fragment)) in survivors.take(self.data).enumerate() {
             numbers[slot] = i as u8;
             sources[slot] = fragment;
         }
-        let count = wanted.len();
-        let mut targets = [0; FRAGMENTS_MAX];
-        let mut outputs: [&mut [u8]; FRAGMENTS_MAX] = std::array::from_fn(|_| &mut [][..]);
-        for (slot, (i, buffer)) in wanted.iter_mut().enumerate() {
+        let count = missing.len();
+        let mut targets = [0; MAX_FRAGMENTS];
+        let mut outputs: [&mut [u8]; MAX_FRAGMENTS] = std::array::from_fn(|_| &mut [][..]);
+        for (slot, (i, buffer)) in missing.iter_mut().enumerate() {
             targets[slot] = *i as u8;
             outputs[slot] = buffer;
         }
-        let mut rows = [0; COEFFICIENTS_MAX];
+        let mut rows = [0; MAX_COEFFICIENTS];
         let rows = &mut rows[..self.data * count];
         coefficients(&numbers[..self.data], &targets[..count], rows);
-        self.engine.apply(rows, &sources[..self.data], &mut outputs[..count]);
+        self.kernel.apply(rows, &sources[..self.data], &mut outputs[..count]);
         Ok(())
     }
 
-    /// Every wanted fragment is in the stripe, lost, and named once. That there are then at most
-    /// `m` of them whenever `k` are present is what bounds the arrays of `reconstruct`.
-    fn check_wanted(
+    /// Checks that every requested fragment is in the stripe, is not present, and is listed once. With `k` fragments
+    /// present there are then at most `m` requests, which bounds the arrays in `reconstruct`.
+    fn check_requested(
         &self,
         present: &[Option<&[u8]>],
-        wanted: &[(usize, &mut [u8])],
+        missing: &[(usize, &mut [u8])],
     ) -> Result<(), Error> {
-        let mut seen = [false; FRAGMENTS_MAX];
-        for &(fragment, _) in wanted {
+        let mut seen = [false; MAX_FRAGMENTS];
+        for &(fragment, _) in missing {
             match present.get(fragment) {
                 None => return Err(Error::NoSuchFragment { fragment, total: self.total() }),
                 Some(Some(_)) => return Err(Error::AlreadyPresent { fragment }),
-                Some(None) if seen[fragment] => return Err(Error::WantedTwice { fragment }),
+                Some(None) if seen[fragment] => return Err(Error::RequestedTwice { fragment }),
                 Some(None) => seen[fragment] = true,
             }
         }
@@ -155,7 +157,7 @@ fn check_count(expected: usize, found: usize) -> Result<(), Error> {
     if found == expected { Ok(()) } else { Err(Error::FragmentCount { expected, found }) }
 }
 
-/// Takes fragments as their numbers and lengths.
+/// Checks that all fragments, given as number and length, have the same length.
 fn check_lengths(mut fragments: impl Iterator<Item = (usize, usize)>) -> Result<(), Error> {
     let Some((_, expected)) = fragments.next() else { return Ok(()) };
     match fragments.find(|(_, found)| *found != expected) {

@@ -1,29 +1,30 @@
-//! What can be wrong with a call. Nothing here is transient: the same call fails again.
+//! Errors of the codec. None is transient: the same call fails again.
 
 use crate::kernel::Kernel;
 
-/// A call that this crate refuses. No buffer has been written when one is returned.
+/// An invalid call. No buffer has been written when an error is returned.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// The code has no data fragments, or more fragments than [`FRAGMENTS_MAX`](crate::FRAGMENTS_MAX).
+    /// The code has no data fragments, or more fragments than [`MAX_FRAGMENTS`](crate::MAX_FRAGMENTS).
     #[error(
-        "{data}+{parity} is no code: it takes one data fragment at least, 32 fragments at most"
+        "{data}+{parity} is not a valid code: it needs at least one data fragment, and at \
+         most 32 fragments in all"
     )]
     Shape {
-        /// Data fragments asked for.
+        /// The requested number of data fragments.
         data: usize,
-        /// Parity fragments asked for.
+        /// The requested number of parity fragments.
         parity: usize,
     },
-    /// The processor, or the architecture this was built for, lacks the kernel.
+    /// The processor or the target architecture does not support the kernel.
     #[error("this processor cannot run the {kernel} kernel")]
     KernelUnavailable {
-        /// The kernel asked for.
+        /// The requested kernel.
         kernel: Kernel,
     },
     /// A list of fragments has the wrong number of entries.
-    #[error("{found} fragments were given where the code has {expected}")]
+    #[error("expected {expected} fragments, but got {found}")]
     FragmentCount {
         /// Entries the code needs in that list.
         expected: usize,
@@ -31,7 +32,7 @@ pub enum Error {
         found: usize,
     },
     /// A fragment's length differs from that of the first one given.
-    #[error("fragment {fragment} is {found} bytes long where the first is {expected}")]
+    #[error("fragment {fragment} has {found} bytes, but the first one has {expected}")]
     FragmentLength {
         /// Number of the fragment in the stripe, parity after data.
         fragment: usize,
@@ -41,31 +42,31 @@ pub enum Error {
         found: usize,
     },
     /// More fragments are lost than the code has parity.
-    #[error("{present} fragments are present and {needed} are needed")]
+    #[error("too few fragments to rebuild the stripe: {present} present, {needed} needed")]
     TooFewPresent {
         /// Fragments that were given.
         present: usize,
-        /// Fragments that any reconstruction takes.
+        /// Fragments that a reconstruction needs.
         needed: usize,
     },
-    /// A wanted fragment is beyond the end of the stripe.
-    #[error("fragment {fragment} is wanted from a code of {total} fragments")]
+    /// A requested fragment is beyond the end of the stripe.
+    #[error("cannot rebuild fragment {fragment}: the code has only {total} fragments")]
     NoSuchFragment {
-        /// The fragment wanted.
+        /// The requested fragment.
         fragment: usize,
         /// Fragments in the code, data and parity.
         total: usize,
     },
-    /// A wanted fragment is among those present, so there is nothing to rebuild.
-    #[error("fragment {fragment} is both present and wanted")]
+    /// A requested fragment is present, so there is nothing to rebuild.
+    #[error("cannot rebuild fragment {fragment}: it is already present")]
     AlreadyPresent {
-        /// The fragment wanted.
+        /// The requested fragment.
         fragment: usize,
     },
-    /// A fragment is wanted more than once.
-    #[error("fragment {fragment} is wanted twice")]
-    WantedTwice {
-        /// The fragment wanted.
+    /// A fragment is requested more than once.
+    #[error("fragment {fragment} is requested twice")]
+    RequestedTwice {
+        /// The requested fragment.
         fragment: usize,
     },
 }

@@ -1,6 +1,6 @@
-//! Arithmetic in GF(2^8) with the polynomial 0x11D, and the tables kernels multiply with. All of
-//! it is computed by the compiler: 11 KiB of read-only data, nothing to initialise. The portable
-//! kernel brings tables of its own, so two of these serve the vector kernels alone.
+//! Arithmetic in GF(2^8) with the polynomial 0x11D, and the kernels' multiplication tables. The tables are computed at
+//! compile time: 11 KiB of read-only data, with nothing to initialise. The portable kernel has its own tables, so
+//! `AFFINE` and `NIBBLES` serve only the vector kernels.
 
 /// x^8 + x^4 + x^3 + x^2 + 1, without its leading term: what x^8 reduces to.
 const REDUCTION: u8 = 0x1D;
@@ -11,7 +11,7 @@ pub(crate) const ORDER: u32 = 255;
 /// `EXP[n]` is the generator 2 to the power `n`.
 pub(crate) static EXP: [u8; ORDER as usize] = exp_table();
 
-/// `LOG[EXP[n]]` is `n`. Zero has no logarithm; its entry is 0, which `rows` makes use of.
+/// `LOG[EXP[n]]` is `n`. Zero has no logarithm; its entry is 0, which the module `rows` relies on.
 pub(crate) static LOG: [u8; 256] = log_table();
 
 /// For each coefficient, multiplication by it as the 8x8 bit matrix that `gf2p8affineqb` takes:
@@ -21,15 +21,15 @@ pub(crate) static AFFINE: [u64; 256] = affine_table();
 
 /// For each coefficient, its products with the 16 low nibbles and then with the 16 high ones.
 #[cfg_attr(not(target_arch = "x86_64"), allow(dead_code))]
-pub(crate) static NIBBLES: [Nibbles; 256] = nibble_table();
+pub(crate) static NIBBLES: [NibbleTable; 256] = nibble_table();
 
 /// The 32 products that make a multiplication of any byte two lookups. Aligned, so that the pair
 /// never straddles a cache line.
 #[cfg_attr(not(target_arch = "x86_64"), allow(dead_code))]
 #[repr(C, align(32))]
-pub(crate) struct Nibbles(pub(crate) [u8; 32]);
+pub(crate) struct NibbleTable(pub(crate) [u8; 32]);
 
-impl Nibbles {
+impl NibbleTable {
     #[cfg_attr(not(target_arch = "x86_64"), allow(dead_code))]
     /// The product of the coefficient this table belongs to and one byte.
     pub(crate) fn multiply(&self, byte: u8) -> u8 {
@@ -37,7 +37,7 @@ impl Nibbles {
     }
 }
 
-/// Multiplication by long hand. Slow, and used only to compute the tables.
+/// Bitwise long multiplication. Slow, and used only to compute the tables.
 const fn multiply(mut a: u8, mut b: u8) -> u8 {
     let mut product = 0;
     while b != 0 {
@@ -97,8 +97,8 @@ const fn affine_table() -> [u64; 256] {
     table
 }
 
-const fn nibble_table() -> [Nibbles; 256] {
-    let mut table = [const { Nibbles([0; 32]) }; 256];
+const fn nibble_table() -> [NibbleTable; 256] {
+    let mut table = [const { NibbleTable([0; 32]) }; 256];
     let mut c = 0;
     while c < 256 {
         let mut x = 0;
@@ -118,7 +118,7 @@ mod tests {
     use reed_solomon_erasure::galois_8;
 
     #[test]
-    fn every_product_is_the_oracles() {
+    fn every_product_matches_the_reference_crate() {
         for a in 0..=255 {
             for b in 0..=255 {
                 let expected = galois_8::mul(a, b);

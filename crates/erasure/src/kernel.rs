@@ -2,7 +2,7 @@
 //! them.
 //!
 //! Every kernel computes `outputs[r] = sum over j of rows[r][j] * sources[j]`, byte by byte. The
-//! vector kernels make one pass over the sources for up to `passes::ROWS_MAX` outputs at a time,
+//! vector kernels make one pass over the sources for up to `passes::MAX_ROWS` outputs at a time,
 //! so that each source byte is loaded once and each output byte stored once.
 
 mod portable;
@@ -21,7 +21,7 @@ mod tests;
 
 use std::fmt;
 
-/// An implementation of the code's arithmetic. All of them give the same bytes.
+/// An implementation of the code's arithmetic. All kernels produce the same bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Kernel {
@@ -39,7 +39,7 @@ impl Kernel {
     /// Every kernel, fastest first.
     pub const ALL: [Self; 4] = [Self::GfniAvx512, Self::GfniAvx2, Self::Avx2, Self::Portable];
 
-    /// Whether this processor can run it.
+    /// Whether this processor supports the kernel.
     pub fn is_available(self) -> bool {
         #[cfg(target_arch = "x86_64")]
         match self {
@@ -68,18 +68,18 @@ impl fmt::Display for Kernel {
     }
 }
 
-/// A kernel this processor is known to run. That one exists is the proof that makes calling the
-/// vector kernels sound, so it is made here only.
+/// A kernel that this processor is known to support. Calling the vector kernels is sound only with such a value, so
+/// only this module can create one.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Engine(Kernel);
+pub(crate) struct SupportedKernel(Kernel);
 
-impl Engine {
+impl SupportedKernel {
     /// The fastest kernel of this processor.
     pub(crate) fn best() -> Self {
         Kernel::ALL.into_iter().find_map(Self::of).unwrap_or(Self(Kernel::Portable))
     }
 
-    /// The kernel named, if this processor can run it.
+    /// Returns `kernel`, if this processor supports it.
     pub(crate) fn of(kernel: Kernel) -> Option<Self> {
         kernel.is_available().then_some(Self(kernel))
     }
@@ -97,7 +97,7 @@ impl Engine {
             return;
         }
         match self.0 {
-            // SAFETY: an `Engine` of this kernel exists only where its features were detected.
+            // SAFETY: a `SupportedKernel` of this kernel exists only where its features were detected.
             #[cfg(target_arch = "x86_64")]
             Kernel::GfniAvx512 => unsafe { gfni512::apply(rows, sources, outputs) },
             // SAFETY: as above.

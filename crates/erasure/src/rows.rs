@@ -17,38 +17,38 @@
 
 use crate::field::{EXP, LOG, ORDER};
 
-/// Writes the row of each wanted fragment, one coefficient for each source in the order of
-/// `sources`, to `rows`, which is `wanted.len() * sources.len()` long, row after row.
+/// Writes the row of each target fragment to `rows`, row after row, with one coefficient for each source in the order
+/// of `sources`. `rows` has the length `targets.len() * sources.len()`.
 ///
-/// Fragment numbers are below [`FRAGMENTS_MAX`](crate::FRAGMENTS_MAX), sources are distinct, and
-/// no wanted fragment is a source.
-pub(crate) fn coefficients(sources: &[u8], wanted: &[u8], rows: &mut [u8]) {
-    debug_assert_eq!(rows.len(), wanted.len() * sources.len());
-    debug_assert!(wanted.iter().all(|w| !sources.contains(w)));
+/// Fragment numbers are below [`MAX_FRAGMENTS`](crate::MAX_FRAGMENTS), sources are distinct, and no target is a source.
+pub(crate) fn coefficients(sources: &[u8], targets: &[u8], rows: &mut [u8]) {
+    debug_assert_eq!(rows.len(), targets.len() * sources.len());
+    debug_assert!(targets.iter().all(|w| !sources.contains(w)));
     // The denominators depend on the sources alone. They are kept as the exponents of their
     // inverses, so that everything below is addition.
-    let mut inverse = [0; crate::FRAGMENTS_MAX];
+    let mut inverse = [0; crate::MAX_FRAGMENTS];
     for (inverse, s) in inverse.iter_mut().zip(sources) {
-        *inverse = ORDER - product(*s, sources) % ORDER;
+        *inverse = ORDER - log_of_product(*s, sources) % ORDER;
     }
-    for (w, row) in wanted.iter().zip(rows.chunks_exact_mut(sources.len())) {
-        // The numerator of each source lacks its own factor, which is taken back out.
-        let numerator = product(*w, sources) + ORDER;
+    for (w, row) in targets.iter().zip(rows.chunks_exact_mut(sources.len())) {
+        // The numerator of each source omits that source's own factor. So compute the product of all factors once, and
+        // divide by the source's factor below, by subtracting its exponent.
+        let numerator = log_of_product(*w, sources) + ORDER;
         for ((coefficient, s), inverse) in row.iter_mut().zip(sources).zip(inverse) {
-            let exponent = numerator - difference(*w, *s) + inverse;
+            let exponent = numerator - log_of_difference(*w, *s) + inverse;
             *coefficient = EXP[(exponent % ORDER) as usize];
         }
     }
 }
 
-/// The exponent of the product of `a - s` over all sources but `a` itself, whose logarithm of zero
-/// is stored as 0 and so adds nothing.
-fn product(a: u8, sources: &[u8]) -> u32 {
-    sources.iter().map(|s| difference(a, *s)).sum()
+/// The exponent of the product of `a - s` over all sources `s` other than `a`. If `a` is a source, its factor is zero,
+/// whose entry in `LOG` is 0 and so adds nothing.
+fn log_of_product(a: u8, sources: &[u8]) -> u32 {
+    sources.iter().map(|s| log_of_difference(a, *s)).sum()
 }
 
 /// The exponent of `a - b`, or 0 where they are equal.
-fn difference(a: u8, b: u8) -> u32 {
+fn log_of_difference(a: u8, b: u8) -> u32 {
     u32::from(LOG[usize::from(a ^ b)])
 }
 
@@ -68,9 +68,9 @@ mod tests {
         // A stripe whose data fragments are all equal is a constant polynomial, so that every
         // other fragment equals them too.
         let sources: Vec<u8> = (3..19).collect();
-        let wanted: Vec<u8> = (0..3).chain(19..32).collect();
+        let targets: Vec<u8> = (0..3).chain(19..32).collect();
         let mut rows = vec![0; 16 * 16];
-        coefficients(&sources, &wanted, &mut rows);
+        coefficients(&sources, &targets, &mut rows);
         for row in rows.chunks(16) {
             assert_eq!(row.iter().fold(0, |sum, c| sum ^ c), 1);
             assert!(row.iter().all(|c| *c != 0));

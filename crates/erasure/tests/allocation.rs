@@ -1,4 +1,4 @@
-//! Encoding and reconstructing allocate nothing: both run for every stripe that passes.
+//! Encoding and reconstruction must not allocate, because they run for every stripe.
 #![allow(clippy::unwrap_used, unsafe_code)]
 
 use std::alloc::{GlobalAlloc, Layout, System};
@@ -6,17 +6,17 @@ use std::cell::Cell;
 
 use erasure::{Codec, Kernel};
 
-struct Counting;
+struct CountingAllocator;
 
 thread_local! {
     static ALLOCATIONS: Cell<usize> = const { Cell::new(0) };
 }
 
-// SAFETY: every call is passed on to the system's allocator; the default methods end there too.
-unsafe impl GlobalAlloc for Counting {
+// SAFETY: every call is forwarded to the system allocator, including those of the default methods.
+unsafe impl GlobalAlloc for CountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         ALLOCATIONS.set(ALLOCATIONS.get() + 1);
-        // SAFETY: the caller keeps the contract, which is the same.
+        // SAFETY: the caller upholds the same contract.
         unsafe { System.alloc(layout) }
     }
 
@@ -27,7 +27,7 @@ unsafe impl GlobalAlloc for Counting {
 }
 
 #[global_allocator]
-static ALLOCATOR: Counting = Counting;
+static ALLOCATOR: CountingAllocator = CountingAllocator;
 
 #[test]
 fn a_stripe_allocates_nothing() {

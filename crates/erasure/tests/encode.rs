@@ -1,7 +1,7 @@
 //! Parity is byte-identical to that of `reed-solomon-erasure`, on every kernel of this processor.
 #![allow(clippy::unwrap_used)]
 
-use erasure::{Codec, Error, FRAGMENTS_MAX, Kernel};
+use erasure::{Codec, Error, Kernel, MAX_FRAGMENTS};
 use proptest::prelude::*;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
@@ -23,8 +23,7 @@ fn kernels() -> impl Iterator<Item = Kernel> {
     Kernel::ALL.into_iter().filter(|kernel| kernel.is_available())
 }
 
-/// What `reed-solomon-erasure` makes of the data. It refuses empty fragments, whose parity is
-/// empty too.
+/// The parity that `reed-solomon-erasure` computes. That crate rejects empty fragments, whose parity is empty too.
 fn oracle(data: &[&[u8]], parity: usize) -> Vec<Vec<u8>> {
     let mut expected = vec![vec![0; data[0].len()]; parity];
     if !data[0].is_empty() {
@@ -38,19 +37,19 @@ fn check(data: &[&[u8]], parity: usize) {
     let expected = oracle(data, parity);
     for kernel in kernels() {
         let codec = Codec::with_kernel(data.len(), parity, kernel).unwrap();
-        // Buffers are reused, so what they hold must not matter.
-        let mut made = vec![vec![0xEE; data[0].len()]; parity];
-        let mut slices: Vec<&mut [u8]> = made.iter_mut().map(Vec::as_mut_slice).collect();
+        // Buffers are reused, so their previous contents must not matter.
+        let mut actual = vec![vec![0xEE; data[0].len()]; parity];
+        let mut slices: Vec<&mut [u8]> = actual.iter_mut().map(Vec::as_mut_slice).collect();
         codec.encode(data, &mut slices).unwrap();
-        assert!(made == expected, "{kernel}, {}+{parity}, {}", data.len(), data[0].len());
+        assert!(actual == expected, "{kernel}, {}+{parity}, {}", data.len(), data[0].len());
     }
 }
 
 #[test]
 fn every_code_at_every_length() {
-    let noise = noise(FRAGMENTS_MAX, 65537, 1);
-    for k in 1..FRAGMENTS_MAX {
-        for m in 1..=FRAGMENTS_MAX - k {
+    let noise = noise(MAX_FRAGMENTS, 65537, 1);
+    for k in 1..MAX_FRAGMENTS {
+        for m in 1..=MAX_FRAGMENTS - k {
             for len in LENGTHS {
                 let data: Vec<&[u8]> = noise[..k].iter().map(|f| &f[..len]).collect();
                 check(&data, m);
@@ -70,19 +69,19 @@ fn one_data_fragment_is_copied() {
 
 #[test]
 fn no_parity_is_legal() {
-    let codec = Codec::new(FRAGMENTS_MAX, 0).unwrap();
-    assert_eq!(codec.encode(&[&[1, 2, 3][..]; FRAGMENTS_MAX], &mut []), Ok(()));
+    let codec = Codec::new(MAX_FRAGMENTS, 0).unwrap();
+    assert_eq!(codec.encode(&[&[1, 2, 3][..]; MAX_FRAGMENTS], &mut []), Ok(()));
 }
 
 #[test]
-fn codes_out_of_bounds_are_refused() {
+fn codes_out_of_bounds_are_rejected() {
     for (data, parity) in [(0, 0), (0, 4), (33, 0), (1, 32), (usize::MAX, 1), (1, usize::MAX)] {
         assert_eq!(Codec::new(data, parity).unwrap_err(), Error::Shape { data, parity });
     }
 }
 
 #[test]
-fn a_kernel_the_processor_lacks_is_refused() {
+fn an_unsupported_kernel_is_rejected() {
     for kernel in Kernel::ALL {
         match Codec::with_kernel(4, 2, kernel) {
             Ok(codec) => assert_eq!((codec.kernel(), kernel.is_available()), (kernel, true)),
@@ -95,7 +94,7 @@ fn a_kernel_the_processor_lacks_is_refused() {
 }
 
 #[test]
-fn fragments_that_do_not_fit_are_refused() {
+fn wrong_fragment_counts_and_lengths_are_rejected() {
     let codec = Codec::new(2, 2).unwrap();
     let (mut p, mut q, mut short) = ([7; 8], [7; 8], [7; 7]);
     let data: [&[u8]; 2] = [&[1; 8], &[2; 8]];
@@ -121,16 +120,16 @@ fn fragments_that_do_not_fit_are_refused() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(150))]
 
-    /// Fragments are slices of something larger in practice, so they start anywhere.
+    /// In practice fragments are slices of larger buffers, so they have any alignment.
     #[test]
     fn any_code_length_and_alignment(
-        k in 1..FRAGMENTS_MAX,
-        m in 1..FRAGMENTS_MAX,
+        k in 1..MAX_FRAGMENTS,
+        m in 1..MAX_FRAGMENTS,
         len in prop_oneof![0..300usize, 0..40_000usize],
         offset in 0..64usize,
         seed: u64,
     ) {
-        let m = m.min(FRAGMENTS_MAX - k);
+        let m = m.min(MAX_FRAGMENTS - k);
         let noise = noise(k, offset + len, seed);
         let data: Vec<&[u8]> = noise.iter().map(|f| &f[offset..]).collect();
         check(&data, m);

@@ -1,7 +1,7 @@
-//! Any `k` fragments give back any others, and only those asked for.
+//! Any `k` fragments rebuild any others, and only the requested ones are rebuilt.
 #![allow(clippy::unwrap_used)]
 
-use erasure::{Codec, Error, FRAGMENTS_MAX, Kernel};
+use erasure::{Codec, Error, Kernel, MAX_FRAGMENTS};
 use proptest::prelude::*;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
@@ -21,18 +21,18 @@ fn stripe(k: usize, m: usize, len: usize, seed: u64) -> Vec<Vec<u8>> {
     fragments
 }
 
-/// Rebuilds the fragments of `wanted` from those that are not in `lost`, both bit masks.
+/// Rebuilds the fragments in `requested` from those that are not in `lost`. Both are bit masks.
 fn rebuild(
     codec: &Codec,
     stripe: &[Vec<u8>],
     lost: u32,
-    wanted: u32,
+    requested: u32,
 ) -> Result<Vec<(usize, Vec<u8>)>, Error> {
     let bit = |mask: u32, i: usize| mask >> i & 1 == 1;
     let present: Vec<Option<&[u8]>> =
         stripe.iter().enumerate().map(|(i, f)| (!bit(lost, i)).then_some(&f[..])).collect();
     let mut rebuilt: Vec<(usize, Vec<u8>)> = (0..stripe.len())
-        .filter(|i| bit(wanted, *i))
+        .filter(|i| bit(requested, *i))
         .map(|i| (i, vec![0xEE; stripe[0].len()]))
         .collect();
     let mut buffers: Vec<(usize, &mut [u8])> =
@@ -41,8 +41,8 @@ fn rebuild(
     Ok(rebuilt)
 }
 
-fn check(codec: &Codec, stripe: &[Vec<u8>], lost: u32, wanted: u32) {
-    for (i, fragment) in rebuild(codec, stripe, lost, wanted).unwrap() {
+fn check(codec: &Codec, stripe: &[Vec<u8>], lost: u32, requested: u32) {
+    for (i, fragment) in rebuild(codec, stripe, lost, requested).unwrap() {
         assert!(fragment == stripe[i], "{}: fragment {i}, {lost:b} lost", codec.kernel());
     }
 }
@@ -71,8 +71,8 @@ fn every_subset_of_a_loss() {
     let stripe = stripe(6, 3, 70, 2);
     let codec = Codec::new(6, 3).unwrap();
     for lost in (0..1u32 << 9).filter(|lost| lost.count_ones() <= 3) {
-        for wanted in (0..1u32 << 9).filter(|wanted| wanted & !lost == 0) {
-            check(&codec, &stripe, lost, wanted);
+        for requested in (0..1u32 << 9).filter(|requested| requested & !lost == 0) {
+            check(&codec, &stripe, lost, requested);
         }
     }
 }
@@ -97,10 +97,10 @@ fn every_loss_that_cannot_be_survived() {
         let stripe = stripe(k, m, 3, 4);
         let codec = Codec::new(k, m).unwrap();
         for lost in (0..1u32 << (k + m)).filter(|lost| lost.count_ones() as usize > m) {
-            let wanted = lost & lost.wrapping_neg();
+            let requested = lost & lost.wrapping_neg();
             let present = k + m - lost.count_ones() as usize;
             assert_eq!(
-                rebuild(&codec, &stripe, lost, wanted),
+                rebuild(&codec, &stripe, lost, requested),
                 Err(Error::TooFewPresent { present, needed: k })
             );
         }
@@ -108,14 +108,14 @@ fn every_loss_that_cannot_be_survived() {
 }
 
 #[test]
-fn nothing_wanted_is_nothing_done() {
+fn an_empty_request_succeeds() {
     let stripe = stripe(4, 2, 10, 5);
     let codec = Codec::new(4, 2).unwrap();
     assert_eq!(rebuild(&codec, &stripe, 0b11, 0), Ok(vec![]));
 }
 
 #[test]
-fn wanted_fragments_come_in_any_order() {
+fn fragments_can_be_requested_in_any_order() {
     let stripe = stripe(4, 2, 100, 6);
     let codec = Codec::new(4, 2).unwrap();
     let mut present: Vec<Option<&[u8]>> = stripe.iter().map(|f| Some(&f[..])).collect();
@@ -126,7 +126,7 @@ fn wanted_fragments_come_in_any_order() {
 }
 
 #[test]
-fn arguments_that_do_not_fit_are_refused() {
+fn inconsistent_arguments_are_rejected() {
     let stripe = stripe(2, 2, 8, 7);
     let codec = Codec::new(2, 2).unwrap();
     let present = [None, Some(&stripe[1][..]), Some(&stripe[2][..]), None];
@@ -145,7 +145,7 @@ fn arguments_that_do_not_fit_are_refused() {
     );
     assert_eq!(
         codec.reconstruct(&present, &mut [(3, &mut a), (3, &mut b)]),
-        Err(Error::WantedTwice { fragment: 3 })
+        Err(Error::RequestedTwice { fragment: 3 })
     );
     assert_eq!(
         codec.reconstruct(&present, &mut [(3, &mut a), (0, &mut short)]),
@@ -164,14 +164,14 @@ proptest! {
 
     #[test]
     fn any_code_and_loss(
-        k in 1..=FRAGMENTS_MAX,
-        m in 0..FRAGMENTS_MAX,
+        k in 1..=MAX_FRAGMENTS,
+        m in 0..MAX_FRAGMENTS,
         len in 0..5_000usize,
         pattern: u32,
-        wanted: u32,
+        requested: u32,
         seed: u64,
     ) {
-        let m = m.min(FRAGMENTS_MAX - k);
+        let m = m.min(MAX_FRAGMENTS - k);
         // The first `m` set bits of the pattern that fall in the stripe are lost.
         let mut lost = 0u32;
         for i in (0..k + m).filter(|i| pattern >> i & 1 == 1).take(m) {
@@ -180,7 +180,7 @@ proptest! {
         let stripe = stripe(k, m, len, seed);
         for codec in codecs(k, m) {
             check(&codec, &stripe, lost, lost);
-            check(&codec, &stripe, lost, lost & wanted);
+            check(&codec, &stripe, lost, lost & requested);
         }
     }
 }

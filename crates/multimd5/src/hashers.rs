@@ -1,10 +1,11 @@
-//! Threads that hash the streams of a process together.
+//! A thread pool that hashes the streams of a process in batches.
 //!
-//! A stream with bytes that wait is listed once, and a thread takes as many listed streams as its
-//! kernel has lanes, each for a turn of [`TURN_BYTES`] at most, and lists those again that have
-//! more. While it works others are listed: the more there is to do, the more is done together.
-//! When there is little to do, a thread that is called waits for company: as long as other streams
-//! are under way, none has much waiting or is at its end, and no longer than [`COMPANY`].
+//! A stream with pending bytes is queued once. A thread dequeues as many streams as its kernel has lanes, hashes up to
+//! [`TURN_BYTES`] of each, and requeues those that have more. Other streams queue up meanwhile, so batches grow with
+//! the load.
+//!
+//! Under light load, a thread that is woken waits up to [`MAX_BATCH_DELAY`] for a fuller batch. It waits only while
+//! other streams are registered, and no stream has a large backlog or is finishing.
 
 mod stream;
 
@@ -19,62 +20,61 @@ use std::{
     thread::{self, JoinHandle},
     time::{Duration, Instant},
 };
-use stream::{Line, Taken};
+use stream::{SharedStream, StreamTurn};
 
-/// Bytes of a stream that are hashed before others get their turn.
+/// The bytes of a stream that are hashed in one turn, before the other streams.
 pub(crate) const TURN_BYTES: usize = 32 * 1024;
 
-/// How long a stream may wait for others.
-const COMPANY: Duration = Duration::from_millis(5);
+/// The longest time that a stream waits for others to fill a batch.
+const MAX_BATCH_DELAY: Duration = Duration::from_millis(5);
 
-/// Where streams are hashed: on threads that all share, or where they are called. Cheap to clone;
-/// the threads end when the last clone and the last stream are gone.
+/// Hashes streams, either on a shared thread pool or inline in the caller. Cheap to clone. The threads exit when the
+/// last clone and the last stream are dropped.
 #[derive(Clone)]
-pub struct Hashers(Option<Arc<Crew>>);
+pub struct Hashers(Option<Arc<HasherThreads>>);
 
-static PROCESS: LazyLock<Hashers> = LazyLock::new(|| {
+static PROCESS_HASHERS: LazyLock<Hashers> = LazyLock::new(|| {
     let processors = thread::available_parallelism().map_or(1, usize::from);
     let lanes = Md5::new().kernel().lanes();
-    // One thread hashes what several processors encode and send, if it has lanes.
+    // With a vector kernel, one thread can hash what several processors encode and send.
     let threads = if lanes > 1 { processors / 8 } else { processors / 2 };
-    // A process that may not have a thread more hashes all the same, only more slowly.
+    // If the process cannot spawn threads, hashing still works, only more slowly.
     Hashers::start(threads.clamp(1, 8)).unwrap_or_else(|_| Hashers::inline())
 });
 
 impl Hashers {
-    /// Those that this process shares. They start when they are first asked for.
+    /// The process-wide pool. Its threads start on first use.
     pub fn of_the_process() -> Self {
-        PROCESS.clone()
+        PROCESS_HASHERS.clone()
     }
 
-    /// None: streams are hashed by whoever calls, at once. For who needs each run to be like the
-    /// other, or has only a thread.
+    /// Hashes each stream immediately in its caller, without threads. For deterministic or single-threaded programs.
     pub fn inline() -> Self {
         Self(None)
     }
 
-    /// Threads of one's own, one at least.
+    /// Starts a separate pool with at least one thread.
     ///
     /// # Errors
-    /// That of the system if it does not give a thread.
+    /// The system's error if a thread cannot be spawned.
     pub fn start(threads: usize) -> io::Result<Self> {
         let lanes = Md5::new().kernel().lanes();
-        let pool = Arc::new(Pool {
+        let queue = Arc::new(StreamQueue {
             lanes,
-            ready: Mutex::default(),
+            state: Mutex::default(),
             work: Condvar::new(),
-            company: Condvar::new(),
+            batch_ready: Condvar::new(),
         });
-        let mut crew = Crew { pool, threads: Vec::new() };
+        let mut hashers = HasherThreads { queue, threads: Vec::new() };
         for number in 0..threads.max(1) {
-            let pool = crew.pool.clone();
+            let queue = hashers.queue.clone();
             let builder = thread::Builder::new().name(format!("hasher-{number}"));
-            crew.threads.push(builder.spawn(move || pool.work())?);
+            hashers.threads.push(builder.spawn(move || queue.run())?);
         }
-        Ok(Self(Some(Arc::new(crew))))
+        Ok(Self(Some(Arc::new(hashers))))
     }
 
-    /// The MD5 of a new stream.
+    /// Starts the MD5 of a new stream.
     pub fn md5(&self) -> Md5Stream {
         Md5Stream::new(self.0.clone())
     }
@@ -82,148 +82,148 @@ impl Hashers {
 
 impl fmt::Debug for Hashers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let threads = self.0.as_ref().map_or(0, |crew| crew.threads.len());
+        let threads = self.0.as_ref().map_or(0, |hashers| hashers.threads.len());
         f.debug_struct("Hashers").field("threads", &threads).finish()
     }
 }
 
-/// The threads and what they share.
-struct Crew {
-    pool: Arc<Pool>,
+/// The threads and their queue. Dropping it joins the threads.
+struct HasherThreads {
+    queue: Arc<StreamQueue>,
     threads: Vec<JoinHandle<()>>,
 }
 
-impl Drop for Crew {
+impl Drop for HasherThreads {
     fn drop(&mut self) {
-        let mut ready = self.pool.ready.lock();
-        ready.closed = true;
-        ready.hurry = true;
-        ready.working += std::mem::take(&mut ready.asleep);
-        self.pool.tell(ready);
-        self.pool.work.notify_all();
+        let mut state = self.queue.state.lock();
+        state.closed = true;
+        state.is_urgent = true;
+        state.working += std::mem::take(&mut state.asleep);
+        self.queue.notify_if_batch_ready(state);
+        self.queue.work.notify_all();
         for thread in self.threads.drain(..) {
-            // No stream is left, so what it may still be at is a turn.
-            let ended = thread.join();
-            debug_assert!(ended.is_ok() || thread::panicking(), "a hasher panicked");
+            // No stream is left, so the thread has at most one turn to finish.
+            let joined = thread.join();
+            debug_assert!(joined.is_ok() || thread::panicking(), "a hasher panicked");
         }
     }
 }
 
-/// What waits for a thread.
-struct Pool {
-    /// Streams that a thread takes at once.
+/// The queue of streams that wait for a thread.
+struct StreamQueue {
+    /// The number of streams in a full batch.
     lanes: usize,
-    ready: Mutex<Ready>,
+    state: Mutex<QueueState>,
     work: Condvar,
-    company: Condvar,
+    batch_ready: Condvar,
 }
 
 #[derive(Default)]
-struct Ready {
-    /// Streams with bytes that wait, each at most once.
-    lines: VecDeque<Arc<Line>>,
-    /// Threads at work or called to it.
+struct QueueState {
+    /// Streams with pending bytes, each at most once.
+    streams: VecDeque<Arc<SharedStream>>,
+    /// Threads that are working or have been woken.
     working: usize,
     asleep: usize,
-    /// Streams that were listed and are not at their end.
-    open: usize,
-    /// A thread waits for company.
-    gathering: bool,
-    /// A stream should not wait for company.
-    hurry: bool,
-    /// Nobody is left who could list a stream.
+    /// The number of streams that were queued at least once and are not yet dropped.
+    registered: usize,
+    /// Whether a thread is waiting for a fuller batch.
+    is_filling_batch: bool,
+    /// Whether a stream is too urgent to wait for a fuller batch.
+    is_urgent: bool,
+    /// Whether the pool is shutting down, so that no more streams can be queued.
     closed: bool,
 }
 
-impl Pool {
-    /// Lists streams.
-    fn list(&self, lines: impl IntoIterator<Item = Arc<Line>>) {
-        let mut ready = self.ready.lock();
-        ready.lines.extend(lines);
-        // One that works takes what is listed next, up to its lanes: another thread would only
-        // take apart what is faster together.
-        let call = ready.asleep > 0 && ready.lines.len() > self.lanes * ready.working;
-        if call {
-            ready.asleep -= 1;
-            ready.working += 1;
+impl StreamQueue {
+    /// Queues streams.
+    fn enqueue(&self, streams: impl IntoIterator<Item = Arc<SharedStream>>) {
+        let mut state = self.state.lock();
+        state.streams.extend(streams);
+        // A working thread dequeues the next streams itself, up to its lanes. Waking another thread would only split a
+        // batch that is faster together.
+        let should_wake = state.asleep > 0 && state.streams.len() > self.lanes * state.working;
+        if should_wake {
+            state.asleep -= 1;
+            state.working += 1;
         }
-        self.tell(ready);
-        if call {
+        self.notify_if_batch_ready(state);
+        if should_wake {
             self.work.notify_one();
         }
     }
 
-    /// A stream is listed for the first time.
-    fn open(&self, line: Arc<Line>) {
-        self.ready.lock().open += 1;
-        self.list([line]);
+    /// Registers a stream, and queues it for the first time.
+    fn register(&self, stream: Arc<SharedStream>) {
+        self.state.lock().registered += 1;
+        self.enqueue([stream]);
     }
 
-    /// A stream that was open is at its end.
-    fn close(&self) {
-        let mut ready = self.ready.lock();
-        ready.open -= 1;
-        self.tell(ready);
+    /// Records that a registered stream was dropped.
+    fn unregister(&self) {
+        let mut state = self.state.lock();
+        state.registered -= 1;
+        self.notify_if_batch_ready(state);
     }
 
-    /// A stream should not wait for company.
-    fn hurry(&self) {
-        let mut ready = self.ready.lock();
-        ready.hurry = true;
-        self.tell(ready);
+    /// Stops waiting for a fuller batch.
+    fn expedite(&self) {
+        let mut state = self.state.lock();
+        state.is_urgent = true;
+        self.notify_if_batch_ready(state);
     }
 
-    /// Tells a thread that waits for company if it has waited enough.
-    fn tell(&self, mut ready: MutexGuard<'_, Ready>) {
-        if ready.gathering && self.is_enough(&ready) {
-            ready.gathering = false;
-            drop(ready);
-            self.company.notify_one();
+    /// Wakes the thread that waits for a fuller batch, if the batch is ready.
+    fn notify_if_batch_ready(&self, mut state: MutexGuard<'_, QueueState>) {
+        if state.is_filling_batch && self.is_batch_ready(&state) {
+            state.is_filling_batch = false;
+            drop(state);
+            self.batch_ready.notify_one();
         }
     }
 
-    fn is_enough(&self, ready: &Ready) -> bool {
-        ready.hurry || ready.lines.len() >= self.lanes.min(ready.open)
+    fn is_batch_ready(&self, state: &QueueState) -> bool {
+        state.is_urgent || state.streams.len() >= self.lanes.min(state.registered)
     }
 
-    /// Waits for streams to take turns, as many as there are lanes; false at the end.
-    fn next(&self, taken: &mut Vec<Arc<Line>>) -> bool {
-        let mut ready = self.ready.lock();
-        while ready.lines.is_empty() {
-            ready.working -= 1;
-            if ready.closed {
+    /// Waits for the next batch of up to `lanes` streams. Returns false when the pool shuts down.
+    fn next_batch(&self, batch: &mut Vec<Arc<SharedStream>>) -> bool {
+        let mut state = self.state.lock();
+        while state.streams.is_empty() {
+            state.working -= 1;
+            if state.closed {
                 return false;
             }
-            ready.asleep += 1;
-            // Whoever wakes it counts it among those at work.
-            self.work.wait(&mut ready);
-            if !ready.gathering && !self.is_enough(&ready) {
-                ready.gathering = true;
-                let end = Instant::now() + COMPANY;
-                while ready.gathering {
-                    if self.company.wait_until(&mut ready, end).timed_out() {
-                        ready.gathering = false;
+            state.asleep += 1;
+            // The waking thread increments `working`.
+            self.work.wait(&mut state);
+            if !state.is_filling_batch && !self.is_batch_ready(&state) {
+                state.is_filling_batch = true;
+                let end = Instant::now() + MAX_BATCH_DELAY;
+                while state.is_filling_batch {
+                    if self.batch_ready.wait_until(&mut state, end).timed_out() {
+                        state.is_filling_batch = false;
                     }
                 }
             }
         }
-        ready.hurry = false;
-        let turns = ready.lines.len().min(self.lanes);
-        taken.extend(ready.lines.drain(..turns));
+        state.is_urgent = false;
+        let turns = state.streams.len().min(self.lanes);
+        batch.extend(state.streams.drain(..turns));
         true
     }
 
-    /// What a thread does until the end.
-    fn work(&self) {
-        self.ready.lock().working += 1;
-        let mut lines = Vec::with_capacity(self.lanes);
-        let mut turns: Vec<Taken> = Vec::with_capacity(self.lanes);
-        while self.next(&mut lines) {
-            turns.extend(lines.drain(..).filter_map(Line::take));
-            let mut batch: Vec<_> = turns.iter_mut().map(Taken::turn).collect();
+    /// The main loop of a thread.
+    fn run(&self) {
+        self.state.lock().working += 1;
+        let mut streams = Vec::with_capacity(self.lanes);
+        let mut turns: Vec<StreamTurn> = Vec::with_capacity(self.lanes);
+        while self.next_batch(&mut streams) {
+            turns.extend(streams.drain(..).filter_map(SharedStream::begin_turn));
+            let mut batch: Vec<_> = turns.iter_mut().map(StreamTurn::input).collect();
             Md5::update_together(&mut batch);
             drop(batch);
-            self.list(turns.drain(..).filter_map(Taken::give_back));
+            self.enqueue(turns.drain(..).filter_map(StreamTurn::finish));
         }
     }
 }

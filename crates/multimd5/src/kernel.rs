@@ -1,9 +1,7 @@
-//! The loops that compress blocks, one module for each instruction set, and the choice between
-//! them.
+//! The MD5 compression kernels, one module for each instruction set, and the choice between them.
 //!
-//! MD5 is one chain of dependent steps: a processor spends most of a block waiting for the last
-//! one. A single stream can only have shorter steps; several streams, one in each lane of a
-//! vector, take little longer than one.
+//! MD5 is one chain of dependent steps, so a processor mostly waits for the previous step. A single stream can only be
+//! sped up by shorter steps, but several streams, one in each lane of a vector, take little longer than one.
 
 mod portable;
 
@@ -23,19 +21,19 @@ mod tests;
 
 use std::fmt;
 
-/// What MD5 consumes at a time.
-pub(crate) type Block = [u8; 64];
+/// One block of MD5 input.
+pub(crate) type Md5Block = [u8; 64];
 
-/// What is carried from block to block.
-pub(crate) type State = [u32; 4];
+/// The MD5 state between blocks.
+pub(crate) type Md5State = [u32; 4];
 
 /// Blocks of one stream that are to be compressed.
-pub(crate) struct Job<'a> {
-    pub(crate) state: &'a mut State,
-    pub(crate) blocks: &'a [Block],
+pub(crate) struct CompressJob<'a> {
+    pub(crate) state: &'a mut Md5State,
+    pub(crate) blocks: &'a [Md5Block],
 }
 
-/// An implementation of MD5. All of them give the same bytes.
+/// An implementation of MD5. All kernels produce the same digests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Kernel {
@@ -43,7 +41,7 @@ pub enum Kernel {
     Avx512,
     /// Up to 16 streams in 256-bit registers, one in general registers: `avx2`, `bmi1`, `bmi2`.
     Avx2,
-    /// The `md-5` crate, stream after stream, on any processor.
+    /// The `md-5` crate, one stream at a time, on any processor.
     Portable,
 }
 
@@ -51,7 +49,7 @@ impl Kernel {
     /// Every kernel, fastest first.
     pub const ALL: [Self; 3] = [Self::Avx512, Self::Avx2, Self::Portable];
 
-    /// Whether this processor can run it.
+    /// Whether this processor supports the kernel.
     pub fn is_available(self) -> bool {
         #[cfg(target_arch = "x86_64")]
         {
@@ -66,7 +64,7 @@ impl Kernel {
         matches!(self, Self::Portable)
     }
 
-    /// Streams that it compresses together.
+    /// The number of streams that the kernel compresses in parallel.
     pub(crate) fn lanes(self) -> usize {
         match self {
             Self::Avx512 => 32,
@@ -86,18 +84,18 @@ impl fmt::Display for Kernel {
     }
 }
 
-/// A kernel this processor is known to run. That one exists is the proof that makes calling the
-/// vector kernels sound, so it is made here only.
+/// A kernel that this processor is known to support. Calling the vector kernels is sound only with such a value, so
+/// only this module can create one.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Engine(Kernel);
+pub(crate) struct SupportedMd5Kernel(Kernel);
 
-impl Engine {
+impl SupportedMd5Kernel {
     /// The fastest kernel of this processor.
     pub(crate) fn best() -> Self {
         Kernel::ALL.into_iter().find_map(Self::of).unwrap_or(Self(Kernel::Portable))
     }
 
-    /// The kernel named, if this processor can run it.
+    /// Returns `kernel`, if this processor supports it.
     pub(crate) fn of(kernel: Kernel) -> Option<Self> {
         kernel.is_available().then_some(Self(kernel))
     }
@@ -108,21 +106,20 @@ impl Engine {
 
     /// Compresses blocks of one stream.
     #[allow(unsafe_code)]
-    pub(crate) fn compress(self, state: &mut State, blocks: &[Block]) {
+    pub(crate) fn compress(self, state: &mut Md5State, blocks: &[Md5Block]) {
         match self.0 {
-            // SAFETY: an `Engine` of this kernel exists only where its features were detected.
+            // SAFETY: a `SupportedMd5Kernel` of this kernel exists only where its features were detected.
             #[cfg(target_arch = "x86_64")]
             Kernel::Avx512 | Kernel::Avx2 => unsafe { bmi::compress(state, blocks) },
             _ => portable::compress(state, blocks),
         }
     }
 
-    /// Compresses all blocks of all jobs, as many of them at a time as there are lanes. The lane
-    /// of a job that is done goes to one that waits.
-    pub(crate) fn compress_together(self, jobs: &mut [Job<'_>]) {
+    /// Compresses all blocks of all jobs, with one job per lane. When a job finishes, a waiting one gets its lane.
+    pub(crate) fn compress_together(self, jobs: &mut [CompressJob<'_>]) {
         let mut left = jobs.len();
         loop {
-            // Those that have blocks left come first.
+            // Move the jobs that have blocks left to the front.
             let mut at = 0;
             while at < left {
                 if jobs[at].blocks.is_empty() {
@@ -142,13 +139,12 @@ impl Engine {
         }
     }
 
-    /// Compresses the first `blocks` blocks of each of the jobs, of which there are no more than
-    /// lanes.
+    /// Compresses the first `blocks` blocks of each job. There must be no more jobs than lanes.
     #[allow(unsafe_code)]
-    fn step(self, jobs: &mut [Job<'_>], blocks: usize) {
+    fn step(self, jobs: &mut [CompressJob<'_>], blocks: usize) {
         match (self.0, jobs) {
             (_, [job]) => self.compress(job.state, &job.blocks[..blocks]),
-            // SAFETY: an `Engine` of this kernel exists only where its features were detected.
+            // SAFETY: a `SupportedMd5Kernel` of this kernel exists only where its features were detected.
             #[cfg(target_arch = "x86_64")]
             (Kernel::Avx512, jobs) if jobs.len() <= 16 => unsafe {
                 avx512::compress_lanes::<1>(jobs, blocks)

@@ -1,14 +1,12 @@
-//! MD5 of streams, alone and many at once, with kernels chosen at run time.
+//! Multi-buffer MD5: hashes many streams in parallel, with SIMD kernels chosen at run time.
 //!
-//! MD5 is slow because each of its steps waits for the one before, not because it is much work:
-//! sixteen streams in the lanes of vectors take little longer than one. [`Md5`] is computed where
-//! it is called, of one stream or of several together. [`Hashers`] gathers the streams of a whole
-//! process and computes them together on threads of its own, while those who have the bytes go on.
-//! The digests are those of the `md-5` crate, which is the portable kernel and the oracle of the
-//! tests.
+//! MD5 is slow because each step depends on the previous one, not because it is much work: sixteen streams in vector
+//! lanes take little longer than one. [`Md5`] hashes one or several streams in the calling thread. [`Hashers`] batches
+//! the streams of a whole process on its own threads, while the callers continue. The digests are identical to those
+//! of the `md-5` crate, which is also the portable kernel and the reference in the tests.
 //!
 //! ```
-//! use checksum::Hashers;
+//! use multimd5::Hashers;
 //!
 //! # futures::executor::block_on(async {
 //! let mut md5 = Hashers::of_the_process().md5();
@@ -18,17 +16,16 @@
 //! # });
 //! ```
 //!
-//! # What it does not do
+//! # Scope
 //!
-//! No I/O, no randomness, no async runtime: whatever polls a stream's futures will do. Time decides
-//! what is hashed together, and nothing else.
-//! It is no protection against anybody: MD5 is here because protocols want it.
+//! The crate uses no I/O or randomness, and its futures work on any executor. Timing affects only which streams share a
+//! batch. MD5 is not secure; Cairn computes it because S3 and Swift use it for ETags.
 //!
 //! # Modules
 //!
-//! - `md5`: [`Md5`], one stream or several where they are called.
-//! - `hashers`: [`Hashers`], the threads, and [`Md5Stream`], what is hashed there.
-//! - `kernel`: [`Kernel`], and under it one module for each instruction set. The only unsafe code.
+//! - `md5`: [`Md5`], which hashes in the calling thread.
+//! - `hashers`: the thread pool [`Hashers`], and its [`Md5Stream`].
+//! - `kernel`: [`Kernel`], with one submodule for each instruction set. The only unsafe code.
 
 mod hashers;
 mod kernel;

@@ -1,8 +1,8 @@
-//! Digests against those of the `md-5` crate, whatever the streams and their pieces.
+//! Compares digests with those of the `md-5` crate, for any streams and any split into pieces.
 #![allow(clippy::unwrap_used)]
 
-use checksum::{Kernel, Md5};
 use md5::Digest;
+use multimd5::{Kernel, Md5};
 use proptest::{collection::vec, prelude::*};
 
 fn kernels() -> impl Iterator<Item = Md5> {
@@ -69,8 +69,7 @@ fn every_length_at_every_alignment_together_with_others() {
 }
 
 proptest! {
-    /// Streams of any lengths, of which some get something at each turn and others nothing: they
-    /// join, pause and leave at any byte.
+    /// Streams of any length, of which only some get data in each turn, so they start, pause and stop at any byte.
     #[test]
     fn streams_come_and_go(
         turns in vec(vec((0usize..40, prop_oneof![0usize..130, 0usize..3000]), 0..40), 1..12),
@@ -83,7 +82,7 @@ proptest! {
                 for (stream, bytes) in pieces {
                     data[*stream] = noise(*bytes, seed + turn);
                 }
-                // Those without a piece at this turn take no part, or take part with nothing.
+                // Streams without data in this turn are either left out or included with an empty input.
                 let parts = streams.iter_mut().zip(&data).enumerate();
                 let parts = parts.filter(|(i, (_, data))| !data.is_empty() || (i + turn) % 2 == 0);
                 let mut batch: Vec<_> = parts

@@ -1,16 +1,16 @@
 //! The runner of all background work, in metadata nodes and chunk servers.
 //!
-//! A worker is a [`Work`] that takes bounded steps. [`run`] takes them while the worker is on duty,
-//! and outlasts its errors and panics: a process that ended for one bad record would meet it again, and
-//! so would the next leader. A [`Meter`] shows the worker's state, and a [`Pace`] limits its rate.
+//! A worker is a [`BackgroundTask`] that proceeds in bounded steps. [`run`] runs the steps while the worker is active,
+//! and survives its errors and panics: a process that exited over one bad record would hit it again, and so would the
+//! next leader. A [`WorkMeter`] reports the worker's state, and a [`RateLimiter`] limits its rate.
 //!
-//! Two leaders may overlap for moments, so every step must bear being done twice.
+//! Two leaders may overlap briefly, so every step must be idempotent.
 #![forbid(unsafe_code)]
 
 mod meter;
-mod pace;
+mod rate_limiter;
 mod runner;
 
-pub use meter::{Meter, Reading};
-pub use pace::Pace;
-pub use runner::{Next, Work, run};
+pub use meter::{MeterReading, WorkMeter};
+pub use rate_limiter::RateLimiter;
+pub use runner::{BackgroundTask, NextStep, run};

@@ -4,27 +4,28 @@ use parking_lot::Mutex;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// A waiting task looks at the rate again after so long: an operator may have raised it.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// How often a waiting task rereads the rate, which an operator may have raised.
+const RATE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Spreads work over time. Each piece is paid for after it has begun, so a piece of any size passes.
+/// A rate limiter. A piece of work waits only until earlier work is paid off, and is then charged in full, so a piece
+/// of any size can pass.
 #[derive(Debug, Default)]
-pub struct Pace {
-    /// The units that are not paid for, as of some time.
+pub struct RateLimiter {
+    /// When the debt was last computed, and its amount: the units that the rate has not yet paid off.
     debt: Mutex<Option<(Instant, f64)>>,
 }
 
-impl Pace {
-    /// Waits until the pieces before are paid for at `rate` units a second, and then owes `units`.
-    /// A rate of 0 is no limit.
-    pub async fn take(&self, units: u64, rate: impl Fn() -> u64) {
-        while let Some(wait) = self.try_take(units, rate()) {
-            sleep(wait.min(LOOK_EVERY)).await;
+impl RateLimiter {
+    /// Waits until earlier work is paid off at `rate` units per second, and then charges `units`. A rate of 0 means no
+    /// limit.
+    pub async fn acquire(&self, units: u64, rate: impl Fn() -> u64) {
+        while let Some(wait) = self.try_acquire(units, rate()) {
+            sleep(wait.min(RATE_POLL_INTERVAL)).await;
         }
     }
 
-    /// How long the caller has to wait, if it does.
-    fn try_take(&self, units: u64, rate: u64) -> Option<Duration> {
+    /// Charges `units`, or returns how long the caller must wait first.
+    fn try_acquire(&self, units: u64, rate: u64) -> Option<Duration> {
         if rate == 0 {
             return None;
         }
@@ -48,11 +49,11 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn tasks_share_the_rate_and_notice_a_new_one() {
-        let (pace, start) = (Pace::default(), Instant::now());
-        join_all((0..11).map(|_| pace.take(50, || 100))).await;
+        let (limiter, start) = (RateLimiter::default(), Instant::now());
+        join_all((0..11).map(|_| limiter.acquire(50, || 100))).await;
         assert_eq!(start.elapsed().as_secs(), 5);
-        pace.take(1 << 40, || 100).await;
-        pace.take(1, || if start.elapsed().as_secs() < 60 { 100 } else { 0 }).await;
+        limiter.acquire(1 << 40, || 100).await;
+        limiter.acquire(1, || if start.elapsed().as_secs() < 60 { 100 } else { 0 }).await;
         assert_eq!(start.elapsed().as_secs(), 60);
     }
 }

@@ -1,8 +1,8 @@
-//! The arithmetic of the `reed-solomon-erasure` crate, for processors no other kernel is for.
+//! The fallback kernel, which uses the arithmetic of the `reed-solomon-erasure` crate.
 
 use reed_solomon_erasure::galois_8::{mul_slice, mul_slice_xor};
 
-/// Bytes of each fragment finished before going on, so that outputs are added to in cache.
+/// Fragments are processed in blocks of this size, so that the outputs stay in the cache.
 const BLOCK: usize = 4 * 1024;
 
 /// Overwrites `outputs`, which are not empty.

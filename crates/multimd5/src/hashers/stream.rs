@@ -1,6 +1,6 @@
-//! One stream and the bytes of it that wait.
+//! One stream and its pending bytes.
 
-use super::{Crew, TURN_BYTES};
+use super::{HasherThreads, TURN_BYTES};
 use crate::Md5;
 use bytes::{Buf, Bytes};
 use parking_lot::Mutex;
@@ -12,167 +12,170 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
-/// A stream that has as many bytes waiting takes no more, until half of them are hashed.
-const WAITING_BYTES: usize = 1 << 20;
+/// With this many bytes pending, `update` waits until half of them are hashed.
+const MAX_PENDING_BYTES: usize = 1 << 20;
 
-/// A stream that has as many bytes waiting does not wait for others to be hashed with.
-const HURRY_BYTES: usize = WAITING_BYTES / 2;
+/// With this many bytes pending, a stream does not wait for a fuller batch.
+const URGENT_BYTES: usize = MAX_PENDING_BYTES / 2;
 
-/// The first so many bytes of a stream are hashed where they are added: to wake a thread costs as
-/// much, and a stream that ends there has nothing to wait for.
+/// The first bytes of a stream, up to this number, are hashed inline. Waking a thread would cost as much, and short
+/// streams then never wait.
 const INLINE_BYTES: usize = 64 * 1024;
 
-/// An MD5 under way, computed by [`Hashers`](crate::Hashers). Dropped before its end it is
-/// forgotten, with all that waits.
+/// An MD5 in progress, computed by [`Hashers`](crate::Hashers). Dropping it discards its pending bytes.
 pub struct Md5Stream {
-    line: Arc<Line>,
-    crew: Option<Arc<Crew>>,
-    /// It was listed.
-    open: bool,
+    shared: Arc<SharedStream>,
+    threads: Option<Arc<HasherThreads>>,
+    /// Whether the stream is registered with the queue, which happens when it is first queued.
+    is_registered: bool,
 }
 
 impl Md5Stream {
-    pub(super) fn new(crew: Option<Arc<Crew>>) -> Self {
-        Self { line: Arc::default(), crew, open: false }
+    pub(super) fn new(threads: Option<Arc<HasherThreads>>) -> Self {
+        Self { shared: Arc::default(), threads, is_registered: false }
     }
 
-    /// Adds what comes next. It is held, not copied, until it is hashed. Waits while too much of
-    /// this stream does; a call that was dropped while it waited has added nothing.
+    /// Appends data, which is kept without copying until it is hashed. Waits while too much of this stream is pending.
+    /// A call that is cancelled while waiting appends nothing.
     pub async fn update(&mut self, data: Bytes) {
         if data.is_empty() {
             return;
         }
-        let Some(crew) = &self.crew else {
-            self.line.0.lock().md5.update(&data);
+        let Some(threads) = &self.threads else {
+            self.shared.0.lock().md5.update(&data);
             return;
         };
-        poll_fn(|context| self.line.poll_room(WAITING_BYTES, WAITING_BYTES / 2, context)).await;
-        let mut state = self.line.0.lock();
-        if state.inline + data.len() <= INLINE_BYTES {
-            state.inline += data.len();
+        poll_fn(|context| {
+            self.shared.poll_pending_below(MAX_PENDING_BYTES, MAX_PENDING_BYTES / 2, context)
+        })
+        .await;
+        let mut state = self.shared.0.lock();
+        if state.inline_bytes + data.len() <= INLINE_BYTES {
+            state.inline_bytes += data.len();
             state.md5.update(&data);
             return;
         }
-        state.inline = INLINE_BYTES;
-        let hurry = state.bytes < HURRY_BYTES && state.bytes + data.len() >= HURRY_BYTES;
-        state.bytes += data.len();
+        state.inline_bytes = INLINE_BYTES;
+        let became_urgent =
+            state.pending_bytes < URGENT_BYTES && state.pending_bytes + data.len() >= URGENT_BYTES;
+        state.pending_bytes += data.len();
         state.pieces.push_back(data);
-        let listed = std::mem::replace(&mut state.listed, true);
+        let was_queued = std::mem::replace(&mut state.is_queued, true);
         drop(state);
-        if !std::mem::replace(&mut self.open, true) {
-            crew.pool.open(self.line.clone());
-        } else if !listed {
-            crew.pool.list([self.line.clone()]);
+        if !std::mem::replace(&mut self.is_registered, true) {
+            threads.queue.register(self.shared.clone());
+        } else if !was_queued {
+            threads.queue.enqueue([self.shared.clone()]);
         }
-        if hurry {
-            crew.pool.hurry();
+        if became_urgent {
+            threads.queue.expedite();
         }
     }
 
-    /// The digest of all that was added, once it is hashed.
+    /// Waits until all data is hashed, and returns the digest.
     pub async fn finish(self) -> [u8; 16] {
-        if self.line.0.lock().bytes > 0
-            && let Some(crew) = &self.crew
+        if self.shared.0.lock().pending_bytes > 0
+            && let Some(threads) = &self.threads
         {
-            crew.pool.hurry();
+            threads.queue.expedite();
         }
-        poll_fn(|context| self.line.poll_room(1, 0, context)).await;
-        self.line.0.lock().md5.clone().finish()
+        poll_fn(|context| self.shared.poll_pending_below(1, 0, context)).await;
+        self.shared.0.lock().md5.clone().finish()
     }
 }
 
 impl Drop for Md5Stream {
     fn drop(&mut self) {
-        let mut state = self.line.0.lock();
-        state.forgotten = true;
+        let mut state = self.shared.0.lock();
+        state.is_dropped = true;
         let pieces = std::mem::take(&mut state.pieces);
         drop(state);
         drop(pieces);
-        if let Some(crew) = self.crew.as_ref().filter(|_| self.open) {
-            crew.pool.close();
+        if let Some(threads) = self.threads.as_ref().filter(|_| self.is_registered) {
+            threads.queue.unregister();
         }
     }
 }
 
 impl fmt::Debug for Md5Stream {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Md5Stream").field("waiting", &self.line.0.lock().bytes).finish()
+        f.debug_struct("Md5Stream").field("waiting", &self.shared.0.lock().pending_bytes).finish()
     }
 }
 
-/// What a stream and the thread that hashes it share.
+/// The state that a stream shares with the thread that hashes it.
 #[derive(Default)]
-pub(super) struct Line(Mutex<State>);
+pub(super) struct SharedStream(Mutex<StreamState>);
 
 #[derive(Default)]
-struct State {
-    /// Not that of the stream while a thread has it.
+struct StreamState {
+    /// The hash state. A thread takes it during its turn, and leaves a default value here.
     md5: Md5,
-    /// Bytes that were hashed where they were added, or the most there may be, if one was listed.
-    inline: usize,
+    /// Bytes that were hashed inline; `INLINE_BYTES` once the stream has been queued.
+    inline_bytes: usize,
     pieces: VecDeque<Bytes>,
-    /// Bytes that wait, and those that a thread has.
-    bytes: usize,
-    /// A thread has it, or will take it.
-    listed: bool,
-    /// Nobody wants it any more.
-    forgotten: bool,
-    /// Who waits until no more bytes than this do.
+    /// Pending bytes, including those that a thread is hashing.
+    pending_bytes: usize,
+    /// Whether the stream is in the queue or being hashed.
+    is_queued: bool,
+    /// Whether the `Md5Stream` was dropped.
+    is_dropped: bool,
+    /// The task to wake when at most this many bytes are pending.
     waiter: Option<(usize, Waker)>,
 }
 
-impl Line {
-    /// Ready if fewer than `limit` bytes wait; else it wakes when no more than `low` do.
-    fn poll_room(&self, limit: usize, low: usize, context: &mut Context<'_>) -> Poll<()> {
+impl SharedStream {
+    /// Ready if fewer than `limit` bytes are pending. Otherwise wakes the task when at most `low` are.
+    fn poll_pending_below(&self, limit: usize, low: usize, context: &mut Context<'_>) -> Poll<()> {
         let mut state = self.0.lock();
-        if state.bytes < limit {
+        if state.pending_bytes < limit {
             return Poll::Ready(());
         }
         state.waiter = Some((low, context.waker().clone()));
         Poll::Pending
     }
 
-    /// What a thread is to hash, if it is still wanted.
-    pub(super) fn take(self: Arc<Self>) -> Option<Taken> {
+    /// Starts a turn with the next pending piece; `None` if the stream was dropped.
+    pub(super) fn begin_turn(self: Arc<Self>) -> Option<StreamTurn> {
         let mut state = self.0.lock();
         let piece = state.pieces.pop_front()?;
         let md5 = std::mem::take(&mut state.md5);
         drop(state);
-        Some(Taken { line: self, md5, piece })
+        Some(StreamTurn { shared: self, md5, piece })
     }
 }
 
-/// A stream at a thread.
-pub(super) struct Taken {
-    line: Arc<Line>,
+/// A stream while a thread hashes it.
+pub(super) struct StreamTurn {
+    shared: Arc<SharedStream>,
     md5: Md5,
     piece: Bytes,
 }
 
-impl Taken {
-    /// What is hashed in a turn.
-    pub(super) fn turn(&mut self) -> (&mut Md5, &[u8]) {
+impl StreamTurn {
+    /// The hash state and the bytes for this turn.
+    pub(super) fn input(&mut self) -> (&mut Md5, &[u8]) {
         (&mut self.md5, &self.piece[..self.piece.len().min(TURN_BYTES)])
     }
 
-    /// After its turn: the stream, if it is to be listed again.
-    pub(super) fn give_back(mut self) -> Option<Arc<Line>> {
+    /// Finishes the turn. Returns the stream if it must be queued again.
+    pub(super) fn finish(mut self) -> Option<Arc<SharedStream>> {
         let hashed = self.piece.len().min(TURN_BYTES);
         self.piece.advance(hashed);
-        let mut state = self.line.0.lock();
+        let mut state = self.shared.0.lock();
         state.md5 = self.md5;
-        state.bytes -= hashed;
-        if !self.piece.is_empty() && !state.forgotten {
+        state.pending_bytes -= hashed;
+        if !self.piece.is_empty() && !state.is_dropped {
             state.pieces.push_front(self.piece);
         }
-        state.listed = !state.pieces.is_empty();
-        let listed = state.listed;
-        let bytes = state.bytes;
+        state.is_queued = !state.pieces.is_empty();
+        let is_queued = state.is_queued;
+        let bytes = state.pending_bytes;
         let waker = state.waiter.take_if(|(low, _)| bytes <= *low);
         drop(state);
         if let Some((_, waker)) = waker {
             waker.wake();
         }
-        listed.then_some(self.line)
+        is_queued.then_some(self.shared)
     }
 }

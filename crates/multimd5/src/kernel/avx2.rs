@@ -3,7 +3,7 @@
 
 use std::arch::x86_64::*;
 
-use super::Job;
+use super::CompressJob;
 use super::steps::K;
 
 /// Streams in a register.
@@ -11,10 +11,10 @@ const LANES: usize = 8;
 
 /// Compresses the first `blocks` blocks of each job, in `G` registers of eight streams.
 #[target_feature(enable = "avx2")]
-pub(super) fn compress_lanes<const G: usize>(jobs: &mut [Job<'_>], blocks: usize) {
+pub(super) fn compress_lanes<const G: usize>(jobs: &mut [CompressJob<'_>], blocks: usize) {
     assert!(!jobs.is_empty() && jobs.len() <= LANES * G);
     assert!(jobs.iter().all(|job| job.blocks.len() >= blocks));
-    // A lane without a job computes what the first does, and is not looked at.
+    // A lane without a job repeats the first job, and its result is ignored.
     let job =
         |g: usize, lane: usize| if g * LANES + lane < jobs.len() { g * LANES + lane } else { 0 };
     let ones = _mm256_set1_epi32(-1);
@@ -45,25 +45,25 @@ pub(super) fn compress_lanes<const G: usize>(jobs: &mut [Job<'_>], blocks: usize
         macro_rules! with {
             (F, $t:expr, $b:expr, $c:expr, $d:expr) => {
                 _mm256_add_epi32(
-                    settled!(ymm_reg, $t),
+                    opaque!(ymm_reg, $t),
                     _mm256_xor_si256(_mm256_and_si256(_mm256_xor_si256($c, $d), $b), $d),
                 )
             };
             (G, $t:expr, $b:expr, $c:expr, $d:expr) => {
                 _mm256_add_epi32(
-                    settled!(ymm_reg, _mm256_add_epi32($t, _mm256_andnot_si256($d, $c))),
+                    opaque!(ymm_reg, _mm256_add_epi32($t, _mm256_andnot_si256($d, $c))),
                     _mm256_and_si256($d, $b),
                 )
             };
             (H, $t:expr, $b:expr, $c:expr, $d:expr) => {
                 _mm256_add_epi32(
-                    settled!(ymm_reg, $t),
+                    opaque!(ymm_reg, $t),
                     _mm256_xor_si256(_mm256_xor_si256($c, $d), $b),
                 )
             };
             (I, $t:expr, $b:expr, $c:expr, $d:expr) => {
                 _mm256_add_epi32(
-                    settled!(ymm_reg, $t),
+                    opaque!(ymm_reg, $t),
                     _mm256_xor_si256(_mm256_or_si256(_mm256_xor_si256($d, ones), $b), $c),
                 )
             };
@@ -72,14 +72,14 @@ pub(super) fn compress_lanes<const G: usize>(jobs: &mut [Job<'_>], blocks: usize
             ($f:ident, $a:tt, $b:tt, $c:tt, $d:tt, $word:tt, $bits:tt, $i:expr) => {
                 for g in 0..G {
                     let word = words[g][$word / 8][$word % 8];
-                    let known = _mm256_add_epi32(word, _mm256_set1_epi32(K[$i] as i32));
-                    let known = _mm256_add_epi32(s[g][$a], known);
-                    let sum = with!($f, known, s[g][$b], s[g][$c], s[g][$d]);
-                    let turned = _mm256_or_si256(
+                    let partial_sum = _mm256_add_epi32(word, _mm256_set1_epi32(K[$i] as i32));
+                    let partial_sum = _mm256_add_epi32(s[g][$a], partial_sum);
+                    let sum = with!($f, partial_sum, s[g][$b], s[g][$c], s[g][$d]);
+                    let rotated = _mm256_or_si256(
                         _mm256_slli_epi32::<$bits>(sum),
                         _mm256_srli_epi32::<{ 32 - $bits }>(sum),
                     );
-                    s[g][$a] = _mm256_add_epi32(turned, s[g][$b]);
+                    s[g][$a] = _mm256_add_epi32(rotated, s[g][$b]);
                 }
             };
         }
@@ -102,7 +102,7 @@ pub(super) fn compress_lanes<const G: usize>(jobs: &mut [Job<'_>], blocks: usize
     }
 }
 
-/// Turns half a block of eight lanes into eight vectors, each of one word of all lanes.
+/// Transposes half a block of each of eight lanes into eight vectors, each with one word of all lanes.
 #[inline]
 #[target_feature(enable = "avx2")]
 fn transpose(rows: &mut [__m256i; 8]) {

@@ -1,10 +1,10 @@
-//! AVX-512: sixteen streams in a register. `vpternlogd` is any of F, G, H and I in one
-//! instruction, and `vprold` rotates, so a step is a chain of four.
+//! AVX-512: sixteen streams in a register. `vpternlogd` computes any of MD5's functions F, G, H and I in one
+//! instruction, and `vprold` rotates, so a step is a chain of four instructions.
 #![allow(unsafe_code)]
 
 use std::arch::x86_64::*;
 
-use super::Job;
+use super::CompressJob;
 use super::steps::K;
 
 /// Streams in a register.
@@ -28,10 +28,10 @@ macro_rules! table {
 
 /// Compresses the first `blocks` blocks of each job, in `G` registers of sixteen streams.
 #[target_feature(enable = "avx512f")]
-pub(super) fn compress_lanes<const G: usize>(jobs: &mut [Job<'_>], blocks: usize) {
+pub(super) fn compress_lanes<const G: usize>(jobs: &mut [CompressJob<'_>], blocks: usize) {
     assert!(!jobs.is_empty() && jobs.len() <= LANES * G);
     assert!(jobs.iter().all(|job| job.blocks.len() >= blocks));
-    // A lane without a job computes what the first does, and is not looked at.
+    // A lane without a job repeats the first job, and its result is ignored.
     let job =
         |g: usize, lane: usize| if g * LANES + lane < jobs.len() { g * LANES + lane } else { 0 };
     let mut from = [[std::ptr::null::<u8>(); LANES]; G];
@@ -57,12 +57,13 @@ pub(super) fn compress_lanes<const G: usize>(jobs: &mut [Job<'_>], blocks: usize
         macro_rules! step {
             ($f:ident, $a:tt, $b:tt, $c:tt, $d:tt, $word:tt, $bits:tt, $i:expr) => {
                 for g in 0..G {
-                    let known = _mm512_add_epi32(words[g][$word], _mm512_set1_epi32(K[$i] as i32));
-                    let known = settled!(zmm_reg, _mm512_add_epi32(s[g][$a], known));
+                    let partial_sum =
+                        _mm512_add_epi32(words[g][$word], _mm512_set1_epi32(K[$i] as i32));
+                    let partial_sum = opaque!(zmm_reg, _mm512_add_epi32(s[g][$a], partial_sum));
                     let f =
                         _mm512_ternarylogic_epi32::<{ table!($f) }>(s[g][$b], s[g][$c], s[g][$d]);
-                    let turned = _mm512_rol_epi32::<$bits>(_mm512_add_epi32(known, f));
-                    s[g][$a] = _mm512_add_epi32(turned, s[g][$b]);
+                    let rotated = _mm512_rol_epi32::<$bits>(_mm512_add_epi32(partial_sum, f));
+                    s[g][$a] = _mm512_add_epi32(rotated, s[g][$b]);
                 }
             };
         }
@@ -85,7 +86,7 @@ pub(super) fn compress_lanes<const G: usize>(jobs: &mut [Job<'_>], blocks: usize
     }
 }
 
-/// Turns the blocks of sixteen lanes into sixteen vectors, each of one word of all lanes.
+/// Transposes the blocks of sixteen lanes into sixteen vectors, each with one word of all lanes.
 #[inline]
 #[target_feature(enable = "avx512f")]
 fn transpose(rows: &mut [__m512i; 16]) {

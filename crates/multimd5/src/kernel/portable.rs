@@ -1,7 +1,7 @@
-//! The `md-5` crate, for processors no other kernel is for.
+//! The fallback kernel, which uses the `md-5` crate.
 
-use super::{Block, State};
+use super::{Md5Block, Md5State};
 
-pub(super) fn compress(state: &mut State, blocks: &[Block]) {
+pub(super) fn compress(state: &mut Md5State, blocks: &[Md5Block]) {
     md5::block_api::compress(state, blocks);
 }

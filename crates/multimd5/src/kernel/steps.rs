@@ -33,22 +33,22 @@ macro_rules! steps {
     };
 }
 
-/// The value in a register of the class, of which the compiler is told nothing more. It would sum
-/// up in an order of its own and add the constants last, behind what the step before gave: that is
-/// one more instruction in the chain of each step.
-macro_rules! settled {
+/// Hides a value in a register of the given class from the optimizer. The optimizer would otherwise reorder the sums
+/// and add the constants after the previous step's result, which lengthens each step's dependency chain by one
+/// instruction.
+macro_rules! opaque {
     (reg, $value:expr) => {
-        settled!("/* {0:e} */" reg, $value)
+        opaque!("/* {0:e} */" reg, $value)
     };
     (ymm_reg, $value:expr) => {
-        settled!("/* {0:y} */" ymm_reg, $value)
+        opaque!("/* {0:y} */" ymm_reg, $value)
     };
     (zmm_reg, $value:expr) => {
-        settled!("/* {0:z} */" zmm_reg, $value)
+        opaque!("/* {0:z} */" zmm_reg, $value)
     };
     ($nothing:literal $class:ident, $value:expr) => {{
         let mut value = $value;
-        // SAFETY: it is a comment, no instruction.
+        // SAFETY: the assembly is only a comment, and executes nothing.
         unsafe {
             std::arch::asm!(
                 $nothing,
