@@ -1,6 +1,6 @@
-//! The end of a chunk, which says what the chunk is.
+//! The footer at the end of a chunk, which describes the chunk.
 
-use crate::Geometry;
+use crate::StripeGeometry;
 use model::{AccountName, BlobId, ChunkName, ContainerName, Hash, Method, ObjectName, PolicyName};
 
 /// The version of the footer's body that this code writes.
@@ -9,76 +9,79 @@ pub const FORMAT_VERSION: u16 = 1;
 /// The last bytes of every chunk.
 pub const MAGIC: [u8; 8] = *b"CAIRNCK1";
 
-/// Bytes behind the footer's body: its length, its sum and the magic number.
+/// The bytes after the footer's body: its length, its checksum and the magic number.
 pub const FOOTER_TAIL_BYTES: usize = 16;
 
-/// Most bytes of a footer, body and tail. The names in it have 1568 bytes at most, so there is
-/// room for later versions.
+/// Maximum length of a footer, body and tail. Its names take at most 1568 bytes, so later versions can add fields.
 pub const MAX_FOOTER_BYTES: usize = 4096;
 
-/// Why bytes are not a footer, or not the one expected.
+/// Why a footer is invalid, or not the expected one.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FooterError {
-    /// The chunk does not end in the magic number: it is no chunk, or it was cut.
-    #[error("the chunk does not end in a footer; it is cut short or not a chunk")]
+    /// The magic number is missing: the data is truncated or not a chunk.
+    #[error("the chunk does not end in a footer; it is truncated or not a chunk")]
     Missing,
     /// The length of the footer's body is impossible.
-    #[error("the footer says it has {bytes} bytes, which is not possible here")]
+    #[error("the footer has the invalid length {bytes}")]
     Length {
-        /// The length it says.
+        /// The stored length.
         bytes: u32,
     },
-    /// Its sum is not that of its bytes.
-    #[error("the footer says its sum is {stored:08x}, but its bytes have {computed:08x}")]
-    Sum {
-        /// The sum in the footer.
+    /// The checksum does not match the footer's bytes.
+    #[error("the footer has the checksum {stored:08x}, but its bytes have {computed:08x}")]
+    Checksum {
+        /// The checksum in the footer.
         stored: u32,
-        /// The sum of its bytes.
+        /// The checksum of the footer's bytes.
         computed: u32,
     },
-    /// It was written by a later version.
-    #[error("the footer has format version {version}; this server knows up to {FORMAT_VERSION}")]
+    /// A later release wrote the footer.
+    #[error(
+        "the footer has format version {version}, but this server supports only up to \
+     {FORMAT_VERSION}"
+    )]
     Version {
-        /// The version it says.
+        /// The stored version.
         version: u16,
     },
-    /// A field cannot be read.
+    /// A field cannot be parsed.
     #[error("the footer's {field} is not valid")]
     Field {
-        /// Which.
+        /// The field's name.
         field: &'static str,
     },
-    /// A field is not what the chunk's name, or its blocks, say.
-    #[error("the footer says {field} is {stored}, expected {expected}")]
+    /// A field contradicts the chunk's name or its blocks.
+    #[error("the footer's {field} is {stored}, expected {expected}")]
     Mismatch {
-        /// Which.
+        /// The field's name.
         field: &'static str,
-        /// What the footer says.
+        /// The value in the footer.
         stored: String,
-        /// What was expected.
+        /// The expected value.
         expected: String,
     },
 }
 
-/// What a chunk says of itself. It names the origin of its bytes and not its own blob or write
-/// id: links of an object share bytes on a volume under different names.
+/// The footer of a chunk. It records the blob that the data originated in, and not the chunk's own blob or write ID,
+/// because copies of an object share one file under different names.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Footer {
-    /// The blob the bytes were first written under.
+pub struct StoredFooter {
+    /// The blob under which the data was first written.
     pub origin: BlobId,
-    /// The content the bytes were first written for.
+    /// The ID of the object data for which the chunk was first written: its blob, or its multipart upload and part
+    /// number.
     pub content: BlobId,
-    /// Number of the metachunk.
+    /// The metachunk's number.
     pub metachunk: u32,
     /// Position in the metachunk.
     pub position: u8,
-    /// Bytes of content in the metachunk, at least 1.
+    /// The metachunk's length in bytes, at least 1.
     pub length: u64,
     /// BLAKE3 over the CRC-32s of the metachunk's stripes.
-    pub stripes: Hash,
-    /// The policy it was written with.
+    pub stripes_hash: Hash,
+    /// The storage policy that the chunk was written with.
     pub policy: PolicyName,
-    /// How its stripes were encoded.
+    /// How the stripes were encoded.
     pub method: Method,
     /// The account.
     pub account: AccountName,
@@ -88,13 +91,13 @@ pub struct Footer {
     pub object: ObjectName,
 }
 
-impl Footer {
+impl StoredFooter {
     /// The geometry of the chunk's metachunk.
-    pub fn geometry(&self) -> Geometry {
-        Geometry::new(self.method)
+    pub fn geometry(&self) -> StripeGeometry {
+        StripeGeometry::new(self.method)
     }
 
-    /// Bytes of the chunk before the footer.
+    /// The length of the chunk without the footer.
     pub fn body_bytes(&self) -> u64 {
         self.geometry().body_bytes(self.length)
     }
@@ -110,11 +113,11 @@ impl Footer {
         out.extend(self.length.to_le_bytes());
         out.extend(self.geometry().stripes(self.length).unwrap_or(u32::MAX).to_le_bytes());
         out.extend(self.body_bytes().to_le_bytes());
-        out.extend(self.stripes.as_bytes());
+        out.extend(self.stripes_hash.as_bytes());
         let method = self.method.to_string();
         let (account, container) = (self.account.as_str(), self.container.as_str());
         for text in [self.policy.as_str(), &method, account, container, self.object.as_str()] {
-            // The bounds of names are far below 64 KiB.
+            // Names are limited to far less than 64 KiB.
             out.extend((text.len() as u16).to_le_bytes());
             out.extend(text.as_bytes());
         }
@@ -124,30 +127,30 @@ impl Footer {
         out
     }
 
-    /// Reads the footer at the end of `bytes`, which are the last bytes of a chunk, at most
-    /// [`MAX_FOOTER_BYTES`] of them needed; gives it with its length, tail included.
+    /// Parses the footer at the end of `bytes`, which need only be the last [`MAX_FOOTER_BYTES`] of a chunk. Also
+    /// returns the footer's length, including its tail.
     pub fn parse(bytes: &[u8]) -> Result<(Self, usize), FooterError> {
         let (rest, magic) = bytes.split_last_chunk::<8>().ok_or(FooterError::Missing)?;
         if *magic != MAGIC {
             return Err(FooterError::Missing);
         }
-        let (summed, stored) = rest.split_last_chunk::<4>().ok_or(FooterError::Missing)?;
-        let (before, length) = summed.split_last_chunk::<4>().ok_or(FooterError::Missing)?;
+        let (checksummed, stored) = rest.split_last_chunk::<4>().ok_or(FooterError::Missing)?;
+        let (before, length) = checksummed.split_last_chunk::<4>().ok_or(FooterError::Missing)?;
         let (stored, length) = (u32::from_le_bytes(*stored), u32::from_le_bytes(*length));
         let total = (length as usize).saturating_add(FOOTER_TAIL_BYTES);
         let start = before.len().checked_sub(length as usize);
         let (Some(start), true) = (start, total <= MAX_FOOTER_BYTES) else {
             return Err(FooterError::Length { bytes: length });
         };
-        let computed = crc32fast::hash(&summed[start..]);
+        let computed = crc32fast::hash(&checksummed[start..]);
         if computed != stored {
-            return Err(FooterError::Sum { stored, computed });
+            return Err(FooterError::Checksum { stored, computed });
         }
         Ok((Self::parse_body(&before[start..])?, total))
     }
 
     fn parse_body(body: &[u8]) -> Result<Self, FooterError> {
-        let mut fields = Fields(body);
+        let mut fields = FieldReader(body);
         let version = u16::from_le_bytes(fields.take("version")?);
         if version != FORMAT_VERSION {
             return Err(FooterError::Version { version });
@@ -167,7 +170,7 @@ impl Footer {
         let account = fields.text("account")?;
         let container = fields.text("container")?;
         let object = fields.text("object")?;
-        // One chunk, one spelling: no other form of the method, nothing behind the last field.
+        // Accept only the canonical encoding: no other form of the method, and nothing after the last field.
         if method.to_string() != method_text {
             return Err(FooterError::Field { field });
         }
@@ -180,7 +183,7 @@ impl Footer {
             metachunk,
             position,
             length,
-            stripes,
+            stripes_hash: stripes,
             policy,
             method,
             account,
@@ -191,40 +194,40 @@ impl Footer {
         Ok(footer)
     }
 
-    /// Whether what the footer says of sizes fits together.
+    /// Checks that the sizes in the footer are consistent.
     fn check_sizes(&self, blocks: u32, body_bytes: u64) -> Result<(), FooterError> {
         if self.length == 0 {
             return Err(FooterError::Field { field: "metachunk length" });
         }
         let stripes = self.geometry().stripes(self.length);
         let stripes = stripes.ok_or(FooterError::Field { field: "metachunk length" })?;
-        expect("block count", &blocks, &stripes)?;
-        expect("body length", &body_bytes, &self.body_bytes())?;
+        check_field("block count", &blocks, &stripes)?;
+        check_field("body length", &body_bytes, &self.body_bytes())?;
         if usize::from(self.position) >= self.geometry().width() {
             return Err(FooterError::Field { field: "position" });
         }
         Ok(())
     }
 
-    /// Whether it can be the footer of a chunk of this name and origin.
+    /// Checks that the footer matches a chunk's name and origin.
     pub fn check_name(&self, name: &ChunkName, origin: BlobId) -> Result<(), FooterError> {
-        expect("origin", &self.origin, &origin)?;
-        expect("metachunk", &self.metachunk, &name.metachunk)?;
-        expect("position", &self.position, &name.position)
+        check_field("origin", &self.origin, &origin)?;
+        check_field("metachunk", &self.metachunk, &name.metachunk)?;
+        check_field("position", &self.position, &name.position)
     }
 
-    /// Whether it follows as many bytes as it was made for.
+    /// Checks that the blocks before the footer have the expected total length.
     pub fn check_body_bytes(&self, bytes: u64) -> Result<(), FooterError> {
-        expect("body length", &self.body_bytes(), &bytes)
+        check_field("body length", &self.body_bytes(), &bytes)
     }
 
-    /// Whether the blocks before it are of the stripes it was made for.
+    /// Checks the footer's hash of the stripe checksums against the hash from the blocks.
     pub fn check_stripes(&self, stripes: Hash) -> Result<(), FooterError> {
-        expect("stripes hash", &self.stripes, &stripes)
+        check_field("stripes hash", &self.stripes_hash, &stripes)
     }
 }
 
-fn expect<T: PartialEq + std::fmt::Display>(
+fn check_field<T: PartialEq + std::fmt::Display>(
     field: &'static str,
     stored: &T,
     expected: &T,
@@ -236,10 +239,10 @@ fn expect<T: PartialEq + std::fmt::Display>(
     Err(FooterError::Mismatch { field, stored, expected })
 }
 
-/// What is left to read of a footer's body.
-struct Fields<'a>(&'a [u8]);
+/// The unread remainder of a footer's body.
+struct FieldReader<'a>(&'a [u8]);
 
-impl Fields<'_> {
+impl FieldReader<'_> {
     fn take<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], FooterError> {
         let (first, rest) = self.0.split_first_chunk::<N>().ok_or(FooterError::Field { field })?;
         self.0 = rest;
@@ -247,10 +250,10 @@ impl Fields<'_> {
     }
 
     fn text<T: std::str::FromStr>(&mut self, field: &'static str) -> Result<T, FooterError> {
-        let wrong = || FooterError::Field { field };
+        let invalid = || FooterError::Field { field };
         let length = u16::from_le_bytes(self.take(field)?);
-        let (text, rest) = self.0.split_at_checked(length.into()).ok_or_else(wrong)?;
+        let (text, rest) = self.0.split_at_checked(length.into()).ok_or_else(invalid)?;
         self.0 = rest;
-        std::str::from_utf8(text).ok().and_then(|t| t.parse().ok()).ok_or_else(wrong)
+        std::str::from_utf8(text).ok().and_then(|t| t.parse().ok()).ok_or_else(invalid)
     }
 }

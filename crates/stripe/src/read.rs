@@ -1,20 +1,19 @@
-//! Reading a metachunk of which chunks may be lost: for readers of objects, and for rebuilding
-//! a chunk where it shall be.
+//! Reads a metachunk although chunks are missing, slow or corrupt. GETs and rebuilds share this code.
 //!
-//! - [`ReadPlan`]: stripe by stripe, which fragments to fetch, when to decode and from which.
-//! - [`Blocks`]: the blocks of one chunk cut out of the slices they arrive in, each checked.
-//! - [`Decoder`]: a stripe from any of its fragments, and the proof that it is the stripe.
-//! - [`Loss`]: why a chunk is of no use.
-//!
-//! The crate is pure: who asks chunk servers, and when something is late, is its callers' affair.
-#![forbid(unsafe_code)]
+//! - [`StripeReader`]: the read loop. Its caller supplies the [`ChunkSources`] and the hedging timer.
+//! - [`ReadPlan`]: decides for each stripe which fragments to fetch, and when to decode from which.
+//! - [`BlockBuffer`]: cuts the slices of one chunk into blocks, and verifies each.
+//! - [`StripeDecoder`]: decodes a stripe from any k fragments, and verifies the result.
+//! - [`ChunkLoss`]: why a chunk cannot be read.
 
 mod blocks;
 mod decode;
 mod loss;
 mod plan;
+mod reader;
 
-pub use blocks::{Blocks, Fragment};
-pub use decode::Decoder;
-pub use loss::Loss;
-pub use plan::{Command, Event, Gone, Mask, ReadPlan, has};
+pub use blocks::{BlockBuffer, Fragment};
+pub use decode::StripeDecoder;
+pub use loss::ChunkLoss;
+pub use plan::{ExclusionReason, PlanCommand, PlanEvent, PositionMask, ReadPlan, has};
+pub use reader::{ChunkSources, ChunkStream, StripeData, StripeReader};

@@ -1,108 +1,107 @@
-//! A chunk checked while it streams by.
+//! Verifies a chunk while it streams.
 
 use crate::{
-    BLOCK_TAIL_BYTES, BlockError, FULL_BLOCK_BYTES, Footer, FooterError, MAX_CHUNK_BYTES,
-    MAX_FOOTER_BYTES, Seed, StripesHash, block::parse_tail,
+    BLOCK_TAIL_BYTES, BlockError, BlockSeed, FULL_BLOCK_BYTES, FooterError, MAX_CHUNK_BYTES,
+    MAX_FOOTER_BYTES, StoredFooter, StripesHash, block::parse_tail,
 };
 use bytes::{Buf, Bytes};
 use model::{BlobId, ChunkName};
 use std::collections::VecDeque;
 
-/// What is wrong with a chunk.
+/// Why a chunk is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum VerifyError {
-    /// A block does not check.
+    /// A block is invalid.
     #[error(transparent)]
     Block(#[from] BlockError),
-    /// The footer does not check, or it belongs to another chunk.
+    /// The footer is invalid, or belongs to another chunk.
     #[error(transparent)]
     Footer(#[from] FooterError),
-    /// It is longer than any chunk.
+    /// The chunk exceeds the maximum length.
     #[error("the chunk has more than {MAX_CHUNK_BYTES} bytes")]
     TooLong,
 }
 
-/// A chunk that was found whole.
+/// A chunk that has passed verification.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Verified {
-    /// What it says of itself.
-    pub footer: Footer,
-    /// Its bytes, footer included.
+pub struct VerifiedChunk {
+    /// The chunk's footer.
+    pub footer: StoredFooter,
+    /// The chunk's length, including the footer.
     pub bytes: u64,
 }
 
-/// What of the end may be the last block and the footer: so much is held back, as the length is
-/// not known before the end.
+/// This many bytes are held back, because they may be the last block and the footer. The chunk's length is unknown
+/// until the end.
 const HELD_BYTES: usize = FULL_BLOCK_BYTES + MAX_FOOTER_BYTES;
 
-/// Checks a chunk that arrives in arbitrary slices. The slices are hashed where they are and
-/// kept (by reference count) until then; at most a block and a footer are held back.
+/// Verifies a chunk that arrives in arbitrary slices. The slices are held by reference count and hashed in place; at
+/// most a block and a footer are held back.
 #[derive(Debug)]
-pub struct Verifier {
+pub struct ChunkVerifier {
     name: ChunkName,
     origin: BlobId,
-    seed: Seed,
+    seed: BlockSeed,
     stripes: StripesHash,
     held: VecDeque<Bytes>,
     held_bytes: usize,
-    block: u32,
-    total: u64,
+    next_block: u32,
+    total_bytes: u64,
 }
 
-impl Verifier {
-    /// For the chunk of a name, whose bytes were first written under `origin`.
+impl ChunkVerifier {
+    /// A verifier for the chunk with this name, whose data was first written under `origin`.
     pub fn new(name: &ChunkName, origin: BlobId) -> Self {
         Self {
             name: *name,
             origin,
-            seed: Seed::of(name, origin),
+            seed: BlockSeed::of(name, origin),
             stripes: StripesHash::new(),
             held: VecDeque::new(),
             held_bytes: 0,
-            block: 0,
-            total: 0,
+            next_block: 0,
+            total_bytes: 0,
         }
     }
 
-    /// Bytes taken so far.
+    /// The number of bytes pushed so far.
     pub fn bytes(&self) -> u64 {
-        self.total
+        self.total_bytes
     }
 
-    /// Takes the next slice.
+    /// Adds the next slice, and verifies the blocks that it completes.
     pub fn push(&mut self, bytes: Bytes) -> Result<(), VerifyError> {
-        self.total = self.total.saturating_add(bytes.len() as u64);
-        if self.total > MAX_CHUNK_BYTES {
+        self.total_bytes = self.total_bytes.saturating_add(bytes.len() as u64);
+        if self.total_bytes > MAX_CHUNK_BYTES {
             return Err(VerifyError::TooLong);
         }
         self.held_bytes += bytes.len();
         if !bytes.is_empty() {
             self.held.push_back(bytes);
         }
-        // Behind these bytes there are more than a footer has: they are a block, and as there
-        // is at least another byte of blocks or exactly the footer, a full one.
+        // At least the maximum length of a footer follows these bytes, so they are a full block.
         while self.held_bytes >= HELD_BYTES {
             self.check_block(FULL_BLOCK_BYTES)?;
         }
         Ok(())
     }
 
-    /// Ends the chunk: checks the blocks and the footer held back.
-    pub fn finish(mut self) -> Result<Verified, VerifyError> {
-        let (footer, footer_bytes) = Footer::parse(&self.last_bytes())?;
+    /// Verifies the remaining blocks and the footer.
+    pub fn finish(mut self) -> Result<VerifiedChunk, VerifyError> {
+        let (footer, footer_bytes) = StoredFooter::parse(&self.last_bytes())?;
         footer.check_name(&self.name, self.origin)?;
-        footer.check_body_bytes(self.total - footer_bytes as u64)?;
-        let mut left = self.held_bytes - footer_bytes;
-        while left > 0 {
-            let block = left.min(FULL_BLOCK_BYTES);
+        footer.check_body_bytes(self.total_bytes - footer_bytes as u64)?;
+        let mut remaining = self.held_bytes - footer_bytes;
+        while remaining > 0 {
+            let block = remaining.min(FULL_BLOCK_BYTES);
             self.check_block(block)?;
-            left -= block;
+            remaining -= block;
         }
         footer.check_stripes(self.stripes.finish())?;
-        Ok(Verified { footer, bytes: self.total })
+        Ok(VerifiedChunk { footer, bytes: self.total_bytes })
     }
 
-    /// The bytes the footer is among, in one piece.
+    /// Copies the last bytes, which include the footer, into one buffer.
     fn last_bytes(&self) -> Vec<u8> {
         let mut skip = self.held_bytes.saturating_sub(MAX_FOOTER_BYTES);
         let mut last = Vec::with_capacity(self.held_bytes - skip);
@@ -114,14 +113,14 @@ impl Verifier {
         last
     }
 
-    /// Checks the first bytes held as the next block and lets go of them.
+    /// Verifies the next block, which is the first `bytes` of the held data, and releases it.
     fn check_block(&mut self, bytes: usize) -> Result<(), VerifyError> {
         let fragment_bytes = bytes.saturating_sub(BLOCK_TAIL_BYTES);
         if fragment_bytes == 0 {
             return Err(BlockError::Length { bytes }.into());
         }
-        let mut sum = self.seed.start(self.block);
-        self.consume(fragment_bytes, |slice| sum.update(slice));
+        let mut hasher = self.seed.start(self.next_block);
+        self.consume(fragment_bytes, |slice| hasher.update(slice));
         let mut tail = [0; BLOCK_TAIL_BYTES];
         let mut at = 0;
         self.consume(BLOCK_TAIL_BYTES, |slice| {
@@ -129,28 +128,29 @@ impl Verifier {
             at += slice.len();
         });
         let (stored, stripe_crc) = parse_tail(tail);
-        let computed = sum.finalize();
+        let computed = hasher.finalize();
         if stored != computed {
-            return Err(BlockError::Sum { number: self.block, stored, computed }.into());
+            return Err(BlockError::Checksum { number: self.next_block, stored, computed }.into());
         }
         self.stripes.push(stripe_crc);
-        self.block += 1;
+        self.next_block += 1;
         Ok(())
     }
 
-    /// Hands the first `bytes` held to `take`, slice by slice. The caller knows they are held.
+    /// Removes the first `bytes` of the held data, and passes them to `take` slice by slice. At least that many bytes
+    /// must be held.
     fn consume(&mut self, bytes: usize, mut take: impl FnMut(&[u8])) {
-        let mut left = bytes;
-        while left > 0 {
+        let mut remaining = bytes;
+        while remaining > 0 {
             let Some(front) = self.held.front_mut() else { break };
-            let run = left.min(front.len());
+            let run = remaining.min(front.len());
             take(&front[..run]);
             front.advance(run);
             if front.is_empty() {
                 self.held.pop_front();
             }
-            left -= run;
+            remaining -= run;
         }
-        self.held_bytes -= bytes - left;
+        self.held_bytes -= bytes - remaining;
     }
 }

@@ -1,16 +1,16 @@
-//! Lengths and places, against the plainest way to compute them.
-#![allow(clippy::unwrap_used, reason = "a test may")]
+//! Lengths and offsets, compared with a naive computation.
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
-use layout::{Geometry, Stripe};
 use model::{BLOCK_BYTES, MAX_CHUNK_BLOCKS, Method, Policy};
 use proptest::prelude::*;
+use stripe::{Stripe, StripeGeometry};
 
 fn method(k: u8, m: u8) -> Method {
     if m == 0 { Method::Copies { copies: 1 } } else { Method::Erasure { data: k, parity: m } }
 }
 
-/// Lengths around the edges, and any.
-fn lengths(geometry: Geometry) -> impl Strategy<Value = u64> {
+/// Boundary lengths, and random ones.
+fn lengths(geometry: StripeGeometry) -> impl Strategy<Value = u64> {
     let (block, stripe) = (BLOCK_BYTES, geometry.stripe_bytes());
     let full = geometry.metachunk_bytes(MAX_CHUNK_BLOCKS);
     prop_oneof![
@@ -31,13 +31,13 @@ fn lengths(geometry: Geometry) -> impl Strategy<Value = u64> {
     ]
 }
 
-fn cases() -> impl Strategy<Value = (Geometry, u64)> {
+fn cases() -> impl Strategy<Value = (StripeGeometry, u64)> {
     (1u8..=16, 0u8..=16)
-        .prop_map(|(k, m)| Geometry::new(method(k, m)))
+        .prop_map(|(k, m)| StripeGeometry::new(method(k, m)))
         .prop_flat_map(|g| (Just(g), lengths(g)))
 }
 
-fn stripes(geometry: Geometry, length: u64) -> Vec<Stripe> {
+fn stripes(geometry: StripeGeometry, length: u64) -> Vec<Stripe> {
     (0..).map_while(|n| geometry.stripe(length, n)).collect()
 }
 
@@ -51,18 +51,18 @@ proptest! {
         for stripe in &stripes {
             prop_assert_eq!(stripe.offset(), offset);
             prop_assert_eq!(stripe.block().start, body);
-            let mut within = 0;
+            let mut stripe_offset = 0;
             for j in 0..geometry.data() {
                 let fragment = stripe.fragment(j);
-                prop_assert_eq!(fragment.start, within);
+                prop_assert_eq!(fragment.start, stripe_offset);
                 prop_assert!(fragment.len() <= stripe.fragment_bytes());
-                within = fragment.end;
+                stripe_offset = fragment.end;
             }
-            prop_assert_eq!(within, stripe.data_bytes());
-            let zeros = geometry.data() * stripe.fragment_bytes() - within;
+            prop_assert_eq!(stripe_offset, stripe.data_bytes());
+            let zeros = geometry.data() * stripe.fragment_bytes() - stripe_offset;
             prop_assert!(zeros < geometry.data());
             prop_assert!(stripe.fragment_bytes() as u64 <= BLOCK_BYTES);
-            offset += within as u64;
+            offset += stripe_offset as u64;
             body = stripe.block().end;
         }
         prop_assert_eq!(offset, length);
@@ -77,28 +77,28 @@ proptest! {
     ) {
         let start = a.index(length as usize + 2) as u64;
         let end = start + span;
-        let mut at = start;
+        let mut offset = start;
         for part in geometry.range(length, start..end) {
-            prop_assert_eq!(part.stripe.offset() + part.range.start as u64, at);
+            prop_assert_eq!(part.stripe.offset() + part.range.start as u64, offset);
             prop_assert!(!part.range.is_empty());
-            let mut within = part.range.start;
+            let mut stripe_offset = part.range.start;
             for (j, range) in part.fragments() {
-                let whole = part.stripe.fragment(j);
+                let fragment_range = part.stripe.fragment(j);
                 prop_assert!(!range.is_empty());
-                prop_assert_eq!(whole.start + range.start, within);
-                prop_assert!(whole.start + range.end <= whole.end);
-                within = whole.start + range.end;
+                prop_assert_eq!(fragment_range.start + range.start, stripe_offset);
+                prop_assert!(fragment_range.start + range.end <= fragment_range.end);
+                stripe_offset = fragment_range.start + range.end;
             }
-            prop_assert_eq!(within, part.range.end);
-            at += part.range.len() as u64;
+            prop_assert_eq!(stripe_offset, part.range.end);
+            offset += part.range.len() as u64;
         }
-        prop_assert_eq!(at.max(start), end.min(length).max(start));
+        prop_assert_eq!(offset.max(start), end.min(length).max(start));
     }
 }
 
 #[test]
-fn nonsense_is_answered_and_not_computed() {
-    let geometry = Geometry::new(method(6, 3));
+fn extreme_arguments_do_not_overflow() {
+    let geometry = StripeGeometry::new(method(6, 3));
     assert_eq!(geometry.stripes(u64::MAX), None);
     assert_eq!(geometry.stripes(geometry.metachunk_bytes(MAX_CHUNK_BLOCKS) + 1), None);
     assert!(geometry.stripe(u64::MAX, u32::MAX).is_some());
@@ -111,10 +111,10 @@ fn nonsense_is_answered_and_not_computed() {
 }
 
 #[test]
-fn a_content_is_cut_into_full_metachunks_and_a_rest() {
+fn data_is_cut_into_full_metachunks_and_a_remainder() {
     let policy = Policy::new("P", method(6, 3)).unwrap();
     let full = policy.metachunk_bytes();
-    let geometry = Geometry::new(policy.method);
+    let geometry = StripeGeometry::new(policy.method);
     assert_eq!(geometry.metachunks(&policy, 0).count(), 0);
     let cut: Vec<_> = geometry.metachunks(&policy, 2 * full + 5).collect();
     assert_eq!(cut, [0..full, full..2 * full, 2 * full..2 * full + 5]);

@@ -1,22 +1,22 @@
-//! The blocks of one chunk as they come from its server, each checked on arrival.
+//! Cuts a chunk's byte stream into blocks, and verifies each on arrival.
 
-use crate::Loss;
+use crate::read::ChunkLoss;
+use crate::{BLOCK_TAIL_BYTES, BlockSeed, ParsedBlock, Stripe};
 use bytes::{Buf, Bytes};
-use layout::{BLOCK_TAIL_BYTES, Block, Seed, Stripe};
 use std::{collections::VecDeque, ops::Range};
 
-/// A fragment whose sum was checked, in the slices it came in.
+/// A verified fragment, in the slices in which it arrived.
 #[derive(Debug, Clone)]
 pub struct Fragment {
-    /// Its L bytes.
+    /// The fragment's L bytes.
     pub slices: Vec<Bytes>,
-    /// The sum of the stripe that it says it belongs to.
+    /// The stripe checksum from the fragment's block.
     pub stripe_crc: u32,
 }
 
 impl Fragment {
-    /// The slices of a part of it.
-    pub fn part(&self, range: Range<usize>, out: &mut Vec<Bytes>) {
+    /// Appends the slices of a range of the fragment to `out`.
+    pub fn append_range(&self, range: Range<usize>, out: &mut Vec<Bytes>) {
         let mut start = 0;
         for slice in &self.slices {
             let end = start + slice.len();
@@ -28,7 +28,7 @@ impl Fragment {
         }
     }
 
-    /// All of it in one piece: without a copy if it came in one.
+    /// The whole fragment in one buffer. Copies only if it arrived in several slices.
     pub fn contiguous(&self) -> Bytes {
         match self.slices.as_slice() {
             [one] => one.clone(),
@@ -37,97 +37,99 @@ impl Fragment {
     }
 }
 
-/// What came of a chunk and is not taken yet.
+/// The received bytes of a chunk that are not consumed yet.
 #[derive(Debug)]
-pub struct Blocks {
-    seed: Seed,
-    held: VecDeque<Bytes>,
+pub struct BlockBuffer {
+    seed: BlockSeed,
+    slices: VecDeque<Bytes>,
     bytes: usize,
 }
 
-impl Blocks {
-    /// Of the chunk with this seed.
-    pub fn new(seed: Seed) -> Self {
-        Self { seed, held: VecDeque::new(), bytes: 0 }
+impl BlockBuffer {
+    /// An empty buffer for the chunk with this seed.
+    pub fn new(seed: BlockSeed) -> Self {
+        Self { seed, slices: VecDeque::new(), bytes: 0 }
     }
 
-    /// Takes what came next.
+    /// Appends received bytes.
     pub fn push(&mut self, data: Bytes) {
         self.bytes += data.len();
         if !data.is_empty() {
-            self.held.push_back(data);
+            self.slices.push_back(data);
         }
     }
 
-    /// Forgets what came.
+    /// Discards all bytes.
     pub fn clear(&mut self) {
-        self.held.clear();
+        self.slices.clear();
         self.bytes = 0;
     }
 
-    /// Whether the block of a stripe is there whole, if it comes next.
-    pub fn has(&self, stripe: &Stripe) -> bool {
+    /// Whether the next block, which belongs to `stripe`, is complete.
+    pub fn has_block(&self, stripe: &Stripe) -> bool {
         self.bytes >= stripe.block_bytes()
     }
 
-    /// The next block, which is that of `stripe` and is there; checked.
-    pub fn take(&mut self, stripe: &Stripe) -> Result<Fragment, Loss> {
+    /// Removes and verifies the next block. It must be complete, and belong to `stripe`.
+    pub fn take(&mut self, stripe: &Stripe) -> Result<Fragment, ChunkLoss> {
         let block = self.cut(stripe.block_bytes());
         self.check(stripe, block)
     }
 
     fn cut(&mut self, bytes: usize) -> Vec<Bytes> {
         let mut block = Vec::with_capacity(2);
-        let mut missing = bytes;
-        while missing > 0 {
-            let Some(front) = self.held.front_mut() else { break };
-            let slice = front.split_to(missing.min(front.len()));
-            missing -= slice.len();
+        let mut remaining = bytes;
+        while remaining > 0 {
+            let Some(front) = self.slices.front_mut() else { break };
+            let slice = front.split_to(remaining.min(front.len()));
+            remaining -= slice.len();
             block.push(slice);
             if !front.has_remaining() {
-                self.held.pop_front();
+                self.slices.pop_front();
             }
         }
-        self.bytes -= bytes - missing;
+        self.bytes -= bytes - remaining;
         block
     }
 
-    fn check(&self, stripe: &Stripe, mut block: Vec<Bytes>) -> Result<Fragment, Loss> {
+    fn check(&self, stripe: &Stripe, mut block: Vec<Bytes>) -> Result<Fragment, ChunkLoss> {
         let length = stripe.fragment_bytes();
         let number = stripe.number();
-        if let [whole] = block.as_mut_slice() {
-            let checked = self.seed.check(number, whole);
-            let stripe_crc = checked.map_err(|e| Loss::Corrupt(e.to_string()))?.stripe_crc;
-            whole.truncate(length);
+        if let [only_slice] = block.as_mut_slice() {
+            let checked = self.seed.check(number, only_slice);
+            let stripe_crc = checked.map_err(|e| ChunkLoss::Corrupt(e.to_string()))?.stripe_crc;
+            only_slice.truncate(length);
             return Ok(Fragment { slices: block, stripe_crc });
         }
         let tail = split_tail(&mut block);
-        let mut sum = crc32fast::Hasher::new();
-        block.iter().for_each(|slice| sum.update(slice));
-        let computed = self.seed.crc_of(number, sum.finalize(), length);
-        // A block of an empty fragment does not exist: one byte stands in to read the sums.
-        let sums = [&[0][..], &tail].concat();
-        let parsed = Block::parse(&sums).map_err(|e| Loss::Corrupt(e.to_string()))?;
+        let mut hasher = crc32fast::Hasher::new();
+        block.iter().for_each(|slice| hasher.update(slice));
+        let computed = self.seed.crc_from_plain(number, hasher.finalize(), length);
+        // The parser rejects an empty fragment, so prepend a dummy byte to read the checksums.
+        let dummy_block = [&[0][..], &tail].concat();
+        let parsed =
+            ParsedBlock::parse(&dummy_block).map_err(|e| ChunkLoss::Corrupt(e.to_string()))?;
         if parsed.crc != computed {
             let stored = parsed.crc;
-            return Err(Loss::Corrupt(format!(
-                "block {number} says its sum is {stored:08x}, but it is {computed:08x}"
+            return Err(ChunkLoss::Corrupt(format!(
+                "block {number} has the checksum {stored:08x}, but its data has \
+                 {computed:08x}"
             )));
         }
         Ok(Fragment { slices: block, stripe_crc: parsed.stripe_crc })
     }
 }
 
-/// Takes the sums off the end of a block in slices.
+/// Removes the checksums from the end of a block that consists of slices.
 fn split_tail(block: &mut Vec<Bytes>) -> [u8; BLOCK_TAIL_BYTES] {
     let mut tail = [0; BLOCK_TAIL_BYTES];
-    let mut missing = BLOCK_TAIL_BYTES;
-    while missing > 0 {
+    let mut remaining = BLOCK_TAIL_BYTES;
+    while remaining > 0 {
         let Some(last) = block.last_mut() else { break };
-        let run = missing.min(last.len());
+        let run = remaining.min(last.len());
         let end = last.split_off(last.len() - run);
-        tail[missing - run..missing].copy_from_slice(&end);
-        missing -= run;
+        tail[remaining - run..remaining].copy_from_slice(&end);
+        remaining -= run;
         if last.is_empty() {
             block.pop();
         }
@@ -140,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sums_are_found_wherever_the_slices_end() {
+    fn checksums_are_found_across_any_slice_boundaries() {
         let bytes: Vec<u8> = (0..20).collect();
         for cut in 1..20 {
             for other in cut..20 {
@@ -151,7 +153,7 @@ mod tests {
                 assert_eq!(block.concat(), bytes[..12]);
                 let fragment = Fragment { slices: block, stripe_crc: 0 };
                 let mut part = Vec::new();
-                fragment.part(3..9, &mut part);
+                fragment.append_range(3..9, &mut part);
                 assert_eq!(part.concat(), bytes[3..9]);
             }
         }

@@ -1,18 +1,25 @@
-//! Why chunks are of no use.
+//! Failures of chunk reads.
 
 /// Why a chunk could not be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Loss {
-    /// The server says it has no such chunk.
+pub enum ChunkLoss {
+    /// The server has no such chunk.
     #[error("missing")]
     Missing,
-    /// Its bytes are not what they should be.
+    /// The data fails verification.
     #[error("corrupt: {0}")]
     Corrupt(String),
-    /// No bytes came for a while.
+    /// The read timed out.
     #[error("slow")]
     Slow,
-    /// The server did not answer, or refused.
+    /// The server did not respond, or rejected the request.
     #[error("unreachable: {0}")]
     Unreachable(String),
+}
+
+impl ChunkLoss {
+    /// Whether the chunk may be intact, so that a retry can succeed.
+    pub fn is_transient(&self) -> bool {
+        matches!(self, Self::Slow | Self::Unreachable(_))
+    }
 }

@@ -1,139 +1,158 @@
-//! Reading one metachunk, stripe by stripe: which fragments to fetch, when to decode and from
+//! The state machine of a metachunk read: decides for each stripe which fragments to fetch, and when to decode from
 //! which.
 //!
-//! The fragments that are wanted come first, so that the healthy path decodes nothing. A lost
-//! one brings in others until k agree on the stripe they belong to; if what they decode to is
-//! not that stripe, other combinations of them are tried, with one more fragment at a time.
-//! What is lost stays lost for the stripes that follow.
+//! The requested fragments are fetched first, so a healthy read decodes nothing. If a fetch fails, other fragments are
+//! fetched until k of them have the same stripe checksum. If their decoded data does not match that checksum, other
+//! combinations are tried, with one more fragment at a time. A failed position stays excluded for the following
+//! stripes.
 
 use std::collections::BTreeSet;
 
-/// Combinations of survivors tried for one stripe. One rotten fragment is found with k+1 of
-/// them, two with a few hundred; more than that is beyond hope.
-const MOST_COMBINATIONS: usize = 2000;
+/// Maximum combinations of fragments tried for one stripe. Isolating one corrupt fragment takes k+1 attempts, and two
+/// take a few hundred.
+const MAX_COMBINATIONS: usize = 2000;
 
 /// A set of positions.
-pub type Mask = u32;
+pub type PositionMask = u32;
 
 /// Whether a position is in a set.
-pub fn has(mask: Mask, position: usize) -> bool {
+pub fn has(mask: PositionMask, position: usize) -> bool {
     mask >> position & 1 == 1
 }
 
 /// Why a position is not read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Gone {
-    /// There is no chunk, or it is of no use.
+pub enum ExclusionReason {
+    /// The chunk is missing or corrupt.
     Lost,
-    /// It was slow: of use if nothing else is left.
-    Late,
+    /// The chunk was slow or unreachable. It is retried if nothing else is left.
+    Slow,
 }
 
-/// What happened.
+/// An input of the plan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Event {
-    /// The fragment of a position came, and says its stripe has this sum.
-    Got {
-        /// Which.
+pub enum PlanEvent {
+    /// A fragment has arrived.
+    Received {
+        /// The fragment's position.
         position: usize,
-        /// The sum.
+        /// The stripe checksum from its block.
         stripe_crc: u32,
     },
-    /// The fragment of a position will not come.
+    /// A fetch has failed.
     Lost {
-        /// Which.
+        /// The fragment's position.
         position: usize,
-        /// For how long.
-        gone: Gone,
+        /// Whether the chunk is lost, or only slow.
+        reason: ExclusionReason,
     },
-    /// What was fetched is late, and another fetch is allowed.
+    /// The fetches are slow, and one more is allowed.
     Hedge,
-    /// What was decoded last is not the stripe.
+    /// The last decoded data did not match the stripe checksum.
     Mismatch,
-    /// Positions that were lost may be there after all.
-    Found(Mask),
+    /// These excluded positions may be retried.
+    Retry(PositionMask),
 }
 
-/// What to do.
+/// An action that the plan requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Command {
+pub enum PlanCommand {
     /// Fetch the fragment of a position.
     Fetch(usize),
-    /// The wanted fragments are there: of copies, this one.
+    /// The requested fragments have arrived, so nothing needs decoding. The value is the position of the replica to
+    /// use, and is 0 for erasure codes.
     Direct(usize),
-    /// Decode from these.
-    Decode(Mask),
+    /// Decode from these positions.
+    Decode(PositionMask),
     /// Nothing is left to try.
     Exhausted,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum State {
+enum FetchState {
     Idle,
-    Asked,
+    Pending,
     Ready(u32),
-    Gone(Gone),
+    Excluded(ExclusionReason),
 }
 
 /// The plan of one metachunk.
 #[derive(Debug)]
 pub struct ReadPlan {
+    /// k: the number of fragments that decode a stripe.
     needed: usize,
-    copies: bool,
-    /// Positions in the order in which they are turned to.
+    is_replicated: bool,
+    /// All positions, the preferred first.
     order: Vec<usize>,
-    states: Vec<State>,
-    /// Positions that were read last: their streams are open.
-    warm: Mask,
-    wanted: Mask,
-    tried: BTreeSet<Mask>,
+    states: Vec<FetchState>,
+    /// The positions that were read last, whose streams are open.
+    open_streams: PositionMask,
+    requested: PositionMask,
+    tried_combinations: BTreeSet<PositionMask>,
 }
 
 impl ReadPlan {
-    /// A plan for fragments of which `needed` give the others back; for copies, any is all.
-    /// `order` has every position, best first; those in `absent` have no chunk.
-    pub fn new(needed: usize, copies: bool, order: Vec<usize>, absent: Mask) -> Self {
+    /// Creates a plan. Any `needed` fragments suffice to decode a stripe; if `is_replicated`, each fragment is the
+    /// whole stripe. `order` has every position, the preferred first; the positions in `absent` have no chunk.
+    pub fn new(
+        needed: usize,
+        is_replicated: bool,
+        order: Vec<usize>,
+        absent: PositionMask,
+    ) -> Self {
         let width = order.len();
-        let state = |p| if has(absent, p) { State::Gone(Gone::Lost) } else { State::Idle };
+        let state = |p| {
+            if has(absent, p) {
+                FetchState::Excluded(ExclusionReason::Lost)
+            } else {
+                FetchState::Idle
+            }
+        };
         let states = (0..width).map(state).collect();
-        Self { needed, copies, order, states, warm: 0, wanted: 0, tried: BTreeSet::new() }
+        Self {
+            needed,
+            is_replicated,
+            order,
+            states,
+            open_streams: 0,
+            requested: 0,
+            tried_combinations: BTreeSet::new(),
+        }
     }
 
-    fn mask(&self, of: impl Fn(State) -> bool) -> Mask {
+    fn mask(&self, of: impl Fn(FetchState) -> bool) -> PositionMask {
         let set = self.states.iter().enumerate().filter(|(_, s)| of(**s));
         set.fold(0, |mask, (position, _)| mask | 1 << position)
     }
 
-    /// Begins a stripe of which the fragments `wanted` are to be read; `avoid` are turned to
-    /// only if need be.
-    pub fn begin(&mut self, wanted: Mask, avoid: Mask) -> Vec<Command> {
-        self.tried.clear();
-        self.wanted = wanted;
-        // A fetch that nobody waited for any more was cut off: its position can be asked anew.
+    /// Starts reading the `requested` fragments of a stripe. Uses the positions in `avoid` only if necessary.
+    pub fn begin(&mut self, requested: PositionMask, avoid: PositionMask) -> Vec<PlanCommand> {
+        self.tried_combinations.clear();
+        self.requested = requested;
+        // Fetches that were still pending have been cancelled, so their positions can be fetched again.
         for state in &mut self.states {
-            if matches!(state, State::Asked | State::Ready(_)) {
-                *state = State::Idle;
+            if matches!(state, FetchState::Pending | FetchState::Ready(_)) {
+                *state = FetchState::Idle;
             }
         }
-        let idle = self.mask(|s| s == State::Idle);
-        let healthy = !self.copies && wanted & idle & !avoid == wanted;
+        let idle = self.mask(|s| s == FetchState::Idle);
+        let healthy = !self.is_replicated && requested & idle & !avoid == requested;
         if healthy {
-            let fetched = (0..self.states.len()).filter(|p| has(wanted, *p));
+            let fetched = (0..self.states.len()).filter(|p| has(requested, *p));
             return fetched.map(|position| self.fetch(position)).collect();
         }
-        let first = if self.copies { 0 } else { wanted & idle & !avoid };
+        let first = if self.is_replicated { 0 } else { requested & idle & !avoid };
         self.fill(first, avoid)
     }
 
-    /// Fetches `first`, then what is missing to as many as needed: warm ones before others,
-    /// those to avoid last.
-    fn fill(&mut self, first: Mask, avoid: Mask) -> Vec<Command> {
+    /// Fetches `first`, then more positions up to the number needed: open streams first, `avoid` last.
+    fn fill(&mut self, first: PositionMask, avoid: PositionMask) -> Vec<PlanCommand> {
         let mut commands = Vec::new();
-        for group in [first, self.warm & !avoid, !avoid, Mask::MAX] {
+        for group in [first, self.open_streams & !avoid, !avoid, PositionMask::MAX] {
             for position in self.order.clone() {
-                let active = self.mask(|s| matches!(s, State::Asked | State::Ready(_)));
+                let active = self.mask(|s| matches!(s, FetchState::Pending | FetchState::Ready(_)));
                 let enough = active.count_ones() as usize >= self.needed;
-                if has(group, position) && self.states[position] == State::Idle && !enough {
+                if has(group, position) && self.states[position] == FetchState::Idle && !enough {
                     commands.push(self.fetch(position));
                 }
             }
@@ -144,27 +163,27 @@ impl ReadPlan {
         commands
     }
 
-    fn fetch(&mut self, position: usize) -> Command {
-        self.states[position] = State::Asked;
-        Command::Fetch(position)
+    fn fetch(&mut self, position: usize) -> PlanCommand {
+        self.states[position] = FetchState::Pending;
+        PlanCommand::Fetch(position)
     }
 
-    /// Takes an event; says what to do.
-    pub fn handle(&mut self, event: Event) -> Vec<Command> {
+    /// Processes an event, and returns the next commands.
+    pub fn handle(&mut self, event: PlanEvent) -> Vec<PlanCommand> {
         match event {
-            Event::Got { position, stripe_crc } => {
-                self.states[position] = State::Ready(stripe_crc);
+            PlanEvent::Received { position, stripe_crc } => {
+                self.states[position] = FetchState::Ready(stripe_crc);
             }
-            Event::Lost { position, gone } => {
-                self.states[position] = State::Gone(gone);
-                self.warm &= !(1 << position);
+            PlanEvent::Lost { position, reason } => {
+                self.states[position] = FetchState::Excluded(reason);
+                self.open_streams &= !(1 << position);
             }
-            Event::Hedge => return self.one_more().into_iter().collect(),
-            Event::Mismatch => {}
-            Event::Found(found) => {
+            PlanEvent::Hedge => return self.fetch_one_more().into_iter().collect(),
+            PlanEvent::Mismatch => {}
+            PlanEvent::Retry(positions) => {
                 for (position, state) in self.states.iter_mut().enumerate() {
-                    if has(found, position) && matches!(state, State::Gone(_)) {
-                        *state = State::Idle;
+                    if has(positions, position) && matches!(state, FetchState::Excluded(_)) {
+                        *state = FetchState::Idle;
                     }
                 }
             }
@@ -172,104 +191,104 @@ impl ReadPlan {
         self.next()
     }
 
-    /// Positions that were slow.
-    pub fn late(&self) -> Mask {
-        self.mask(|s| s == State::Gone(Gone::Late))
+    /// The positions that are excluded because they were slow or unreachable.
+    pub fn slow(&self) -> PositionMask {
+        self.mask(|s| s == FetchState::Excluded(ExclusionReason::Slow))
     }
 
-    /// The stripe is read. What was wanted and did not come in time is late from now on; these
-    /// positions are given.
-    pub fn end(&mut self) -> Mask {
-        let late = self.asked() & if self.copies { Mask::MAX } else { self.wanted };
+    /// Finishes the stripe. Excludes the requested positions that have not arrived as slow, and returns them.
+    pub fn end(&mut self) -> PositionMask {
+        let late_positions =
+            self.pending() & if self.is_replicated { PositionMask::MAX } else { self.requested };
         for (position, state) in self.states.iter_mut().enumerate() {
-            if has(late, position) {
-                *state = State::Gone(Gone::Late);
+            if has(late_positions, position) {
+                *state = FetchState::Excluded(ExclusionReason::Slow);
             }
         }
-        late
+        late_positions
     }
 
-    /// Positions are of no use from now on.
-    pub fn lose(&mut self, positions: Mask) {
+    /// Excludes positions as missing or corrupt.
+    pub fn exclude_as_lost(&mut self, positions: PositionMask) {
         for (position, state) in self.states.iter_mut().enumerate() {
             if has(positions, position) {
-                *state = State::Gone(Gone::Lost);
+                *state = FetchState::Excluded(ExclusionReason::Lost);
             }
         }
-        self.warm &= !positions;
+        self.open_streams &= !positions;
     }
 
-    /// Positions whose fragment was asked for and has not come.
-    pub fn asked(&self) -> Mask {
-        self.mask(|s| s == State::Asked)
+    /// The positions whose fetches are pending.
+    pub fn pending(&self) -> PositionMask {
+        self.mask(|s| s == FetchState::Pending)
     }
 
-    /// Positions whose fragment is there.
-    pub fn ready(&self) -> Mask {
-        self.mask(|s| matches!(s, State::Ready(_)))
+    /// The positions whose fragments have arrived.
+    pub fn ready(&self) -> PositionMask {
+        self.mask(|s| matches!(s, FetchState::Ready(_)))
     }
 
-    fn next(&mut self) -> Vec<Command> {
+    fn next(&mut self) -> Vec<PlanCommand> {
         let ready = self.ready();
-        if self.copies {
+        if self.is_replicated {
             if ready != 0 {
-                return self.done(ready, Command::Direct(ready.trailing_zeros() as usize));
+                return self.done(ready, PlanCommand::Direct(ready.trailing_zeros() as usize));
             }
-        } else if ready & self.wanted == self.wanted {
-            return self.done(ready, Command::Direct(0));
-        } else if let Some(mask) = self.combination() {
-            self.tried.insert(mask);
-            return self.done(ready, Command::Decode(mask));
+        } else if ready & self.requested == self.requested {
+            return self.done(ready, PlanCommand::Direct(0));
+        } else if let Some(mask) = self.untried_combination() {
+            self.tried_combinations.insert(mask);
+            return self.done(ready, PlanCommand::Decode(mask));
         }
-        let gone = self.mask(|s| matches!(s, State::Gone(_)));
-        let pending = self.asked();
-        // While all that is wanted may still come there is no need of others.
-        let may_come = pending != 0 && self.wanted & gone == 0 && !self.copies;
-        let coming = (ready | pending).count_ones() as usize;
-        // Enough that were tried in vain are not enough.
-        let hopeless = pending == 0 && coming >= self.needed;
-        if may_come || (coming >= self.needed && !hopeless) {
+        let excluded = self.mask(|s| matches!(s, FetchState::Excluded(_)));
+        let pending = self.pending();
+        // No other position is needed while all requested fragments may still arrive.
+        let may_arrive = pending != 0 && self.requested & excluded == 0 && !self.is_replicated;
+        let available = (ready | pending).count_ones() as usize;
+        // Enough fragments have arrived, but no combination of them decodes correctly.
+        let is_stuck = pending == 0 && available >= self.needed;
+        if may_arrive || (available >= self.needed && !is_stuck) {
             return Vec::new();
         }
-        let missing = if hopeless { 1 } else { self.needed - coming };
-        let more: Vec<_> = (0..missing).map_while(|_| self.one_more()).collect();
+        let shortfall = if is_stuck { 1 } else { self.needed - available };
+        let more: Vec<_> = (0..shortfall).map_while(|_| self.fetch_one_more()).collect();
         if more.is_empty() && pending == 0 {
-            return vec![Command::Exhausted];
+            return vec![PlanCommand::Exhausted];
         }
         more
     }
 
-    fn done(&mut self, ready: Mask, command: Command) -> Vec<Command> {
-        self.warm = ready;
+    fn done(&mut self, ready: PositionMask, command: PlanCommand) -> Vec<PlanCommand> {
+        self.open_streams = ready;
         vec![command]
     }
 
-    fn one_more(&mut self) -> Option<Command> {
-        let idle = |p: &&usize| self.states[**p] == State::Idle;
+    fn fetch_one_more(&mut self) -> Option<PlanCommand> {
+        let idle = |p: &&usize| self.states[**p] == FetchState::Idle;
         let position = *self.order.iter().find(idle)?;
         Some(self.fetch(position))
     }
 
-    /// A set of as many fragments as needed that agree on their stripe and were not tried.
-    fn combination(&self) -> Option<Mask> {
-        if self.tried.len() >= MOST_COMBINATIONS {
+    /// An untried set of `needed` fragments that have the same stripe checksum.
+    fn untried_combination(&self) -> Option<PositionMask> {
+        if self.tried_combinations.len() >= MAX_COMBINATIONS {
             return None;
         }
-        let sums: BTreeSet<u32> = self
+        let checksums: BTreeSet<u32> = self
             .states
             .iter()
-            .filter_map(|s| if let State::Ready(crc) = s { Some(*crc) } else { None })
+            .filter_map(|s| if let FetchState::Ready(crc) = s { Some(*crc) } else { None })
             .collect();
-        sums.into_iter().find_map(|crc| {
-            let group = self.mask(|s| s == State::Ready(crc));
-            subsets(group, self.needed).find(|mask| !self.tried.contains(mask))
+        checksums.into_iter().find_map(|crc| {
+            let group = self.mask(|s| s == FetchState::Ready(crc));
+            subsets(group, self.needed).find(|mask| !self.tried_combinations.contains(mask))
         })
     }
 }
 
-/// The subsets of `count` elements of a set, the one of its first elements first.
-fn subsets(of: Mask, count: usize) -> impl Iterator<Item = Mask> {
-    let elements: Vec<u32> = (0..Mask::BITS).filter(|p| of >> p & 1 == 1).collect();
+/// The subsets of a set that have `count` elements, in lexicographic order.
+fn subsets(of: PositionMask, count: usize) -> impl Iterator<Item = PositionMask> {
+    let elements: Vec<u32> = (0..PositionMask::BITS).filter(|p| of >> p & 1 == 1).collect();
     let mut chosen: Option<Vec<usize>> =
         (count <= elements.len() && count > 0).then(|| (0..count).collect());
     std::iter::from_fn(move || {
@@ -279,7 +298,7 @@ fn subsets(of: Mask, count: usize) -> impl Iterator<Item = Mask> {
     })
 }
 
-/// The next choice of places in lexicographic order.
+/// The next combination of indices in lexicographic order.
 fn successor(mut choice: Vec<usize>, places: usize) -> Option<Vec<usize>> {
     let count = choice.len();
     let at = (0..count).rev().find(|at| choice[*at] < places - count + at)?;
