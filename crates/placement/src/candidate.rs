@@ -1,54 +1,54 @@
-//! The volumes that may take chunks, in the order of the line they are drawn from.
+//! The volumes that can accept chunks, in their order on the sampling line; see the crate's documentation.
 
 use crate::seed::{hash, mix};
 use model::{Location, Volume, VolumeId};
 
-/// Levels of failure domains above a volume. The last is the host, whatever the depth of the
-/// location: the levels that a shallow one lacks are one domain each around its host.
+/// The number of levels of failure domains above a volume: site, rack and host. A location with fewer levels repeats
+/// its host for the remaining ones, so the last level is always the host.
 pub(crate) const LEVELS: usize = Location::MAX_LEVELS - 1;
 
 /// Weights are scaled to stay below this, so that quota x weight fits 64 bits.
 const MAX_WEIGHT_BITS: u32 = 26;
 
-pub(crate) struct Candidate {
+pub(crate) struct CandidateVolume {
     pub(crate) id: VolumeId,
     /// Capacity x score, scaled; at least 1.
     pub(crate) weight: u64,
-    /// The number of its domain at each level, the widest first.
+    /// The index of the volume's domain at each level, the widest first.
     pub(crate) domains: [usize; LEVELS],
 }
 
-impl Candidate {
+impl CandidateVolume {
     pub(crate) fn host(&self) -> usize {
         self.domains[LEVELS - 1]
     }
 }
 
-/// Volumes with every domain contiguous, domains and volumes in an order drawn from the seed.
-pub(crate) struct Candidates {
-    pub(crate) list: Vec<Candidate>,
+/// The candidate volumes, shuffled by the seed so that each failure domain stays contiguous.
+pub(crate) struct CandidateList {
+    pub(crate) list: Vec<CandidateVolume>,
     /// How many domains each level has.
     pub(crate) counts: [usize; LEVELS],
 }
 
-impl Candidates {
+impl CandidateList {
     pub(crate) fn new<'a>(volumes: impl Iterator<Item = &'a Volume>, seed: u64) -> Self {
-        let mut keyed: Vec<_> = volumes.map(|v| (order(v, seed), v)).collect();
+        let mut keyed: Vec<_> = volumes.map(|v| (sort_key(v, seed), v)).collect();
         keyed.sort_unstable_by_key(|(key, v)| (*key, v.id));
         let weight = |v: &Volume| u128::from(v.capacity.max(1)) * u128::from(v.score.max(1));
-        let most = keyed.iter().map(|(_, v)| weight(v)).max().unwrap_or(1);
-        let shift = (u128::BITS - most.leading_zeros()).saturating_sub(MAX_WEIGHT_BITS);
+        let max_weight = keyed.iter().map(|(_, v)| weight(v)).max().unwrap_or(1);
+        let shift = (u128::BITS - max_weight.leading_zeros()).saturating_sub(MAX_WEIGHT_BITS);
 
         let mut counts = [0; LEVELS];
-        let mut before: Option<[u64; LEVELS + 1]> = None;
+        let mut previous_key: Option<[u64; LEVELS + 1]> = None;
         let list = keyed.into_iter().map(|(key, volume)| {
             for level in 0..LEVELS {
-                if before.is_none_or(|b| b[..=level] != key[..=level]) {
+                if previous_key.is_none_or(|b| b[..=level] != key[..=level]) {
                     counts[level] += 1;
                 }
             }
-            before = Some(key);
-            Candidate {
+            previous_key = Some(key);
+            CandidateVolume {
                 id: volume.id,
                 weight: ((weight(volume) >> shift) as u64).max(1),
                 domains: counts.map(|count| count - 1),
@@ -58,7 +58,7 @@ impl Candidates {
     }
 
     /// How many volumes each host has.
-    pub(crate) fn per_host(&self) -> Vec<usize> {
+    pub(crate) fn volumes_per_host(&self) -> Vec<usize> {
         let mut sizes = vec![0; self.counts[LEVELS - 1]];
         for candidate in &self.list {
             sizes[candidate.host()] += 1;
@@ -67,18 +67,18 @@ impl Candidates {
     }
 }
 
-/// The place of a volume on the line: a number for each of its domains, then its own.
-fn order(volume: &Volume, seed: u64) -> [u64; LEVELS + 1] {
+/// A volume's sort key on the line: a pseudo-random number for each of its domains, then one for itself.
+fn sort_key(volume: &Volume, seed: u64) -> [u64; LEVELS + 1] {
     let seed = mix(seed ^ 0xBB67_AE85_84CA_A73B);
     let host = volume.location.host().as_bytes();
     let mut key = [0; LEVELS + 1];
-    let (mut path, mut done, mut level) = (0xCBF2_9CE4_8422_2325, 0, 0);
+    let (mut path_hash, mut hashed_len, mut level) = (0xCBF2_9CE4_8422_2325, 0, 0);
     for domain in volume.location.domains().map(str::as_bytes) {
-        path = hash(path, &domain[done..]);
-        (done, key[level], level) = (domain.len(), mix(path ^ seed), level + 1);
+        path_hash = hash(path_hash, &domain[hashed_len..]);
+        (hashed_len, key[level], level) = (domain.len(), mix(path_hash ^ seed), level + 1);
     }
-    path = hash(path, &host[done..]);
-    key[level..LEVELS].fill(mix(path ^ seed));
+    path_hash = hash(path_hash, &host[hashed_len..]);
+    key[level..LEVELS].fill(mix(path_hash ^ seed));
     key[LEVELS] = mix(mix(u64::from(volume.id.0)) ^ seed);
     key
 }

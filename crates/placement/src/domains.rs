@@ -1,4 +1,4 @@
-//! The failure domains of a map's volumes, numbered for work on many metachunks.
+//! The failure domains of a map's volumes, numbered so that many metachunks can be checked quickly.
 
 use crate::candidate::LEVELS;
 use model::{Class, Method, Volume, VolumeId};
@@ -6,20 +6,20 @@ use std::collections::BTreeMap;
 
 /// The sites, racks and hosts of some volumes.
 #[derive(Debug, Clone)]
-pub struct Domains {
+pub struct FailureDomains {
     names: Vec<String>,
-    /// The domains of each volume, the widest first. Levels that a location lacks are its host.
-    of: BTreeMap<VolumeId, [usize; LEVELS]>,
-    /// By class and level: how many volumes of each domain take chunks.
+    /// The domains of each volume, the widest first. The host stands in for levels that a location lacks.
+    by_volume: BTreeMap<VolumeId, [usize; LEVELS]>,
+    /// By class and level: how many volumes of each domain accept chunks.
     sizes: BTreeMap<Option<Class>, [Vec<usize>; LEVELS]>,
     classes: BTreeMap<VolumeId, Class>,
 }
 
-impl Domains {
+impl FailureDomains {
     /// Numbers the domains.
     pub fn new(volumes: &[Volume]) -> Self {
         let (mut names, mut numbers) = (Vec::new(), BTreeMap::new());
-        let (mut of, mut sizes) =
+        let (mut by_volume, mut sizes) =
             (BTreeMap::new(), BTreeMap::<_, [BTreeMap<usize, usize>; LEVELS]>::new());
         for volume in volumes {
             let (mut path, sizes) =
@@ -33,18 +33,21 @@ impl Domains {
                 *sizes[level].entry(number).or_default() += usize::from(volume.takes_chunks());
                 number
             });
-            of.insert(volume.id, domains);
+            by_volume.insert(volume.id, domains);
         }
         let sizes = sizes
             .into_iter()
-            .map(|(class, levels)| (class, levels.map(|it| it.into_values().collect())));
-        let classes = volumes.iter().filter_map(|it| Some((it.id, it.class()?.clone()))).collect();
-        Self { names, of, sizes: sizes.collect(), classes }
+            .map(|(class, levels)| (class, levels.map(|item| item.into_values().collect())));
+        let classes = volumes
+            .iter()
+            .filter_map(|volume| Some((volume.id, volume.class()?.clone())))
+            .collect();
+        Self { names, by_volume, sizes: sizes.collect(), classes }
     }
 
-    /// The class that the chunks of a row go to.
-    pub(crate) fn class_of(&self, row: &[Option<VolumeId>]) -> Option<&Class> {
-        model::most_common(row.iter().flatten().map(|id| self.classes.get(id)))
+    /// The volume class of a metachunk: the most common one among its chunk locations.
+    pub(crate) fn class_of(&self, locations: &[Option<VolumeId>]) -> Option<&Class> {
+        model::most_common(locations.iter().flatten().map(|id| self.classes.get(id)))
     }
 
     /// The names of all domains, by number.
@@ -53,57 +56,70 @@ impl Domains {
     }
 
     /// The numbers of a volume's domains, each once.
-    pub fn of(&self, volume: VolumeId) -> impl Iterator<Item = usize> + '_ {
-        let all = self.of.get(&volume).map_or(&[][..], |domains| domains);
-        all.chunk_by(PartialEq::eq).map(|same| same[0])
+    pub fn domains_of(&self, volume: VolumeId) -> impl Iterator<Item = usize> + '_ {
+        let levels = self.by_volume.get(&volume).map_or(&[][..], |domains| domains);
+        levels.chunk_by(PartialEq::eq).map(|same| same[0])
     }
 
-    /// Whether the loss of one domain would break a metachunk although better places exist.
-    pub fn is_crowded(&self, method: Method, row: &[Option<VolumeId>]) -> bool {
-        let class = self.class_of(row);
+    /// Whether the loss of one domain would make a metachunk unreadable, although a better placement exists.
+    pub fn is_crowded(&self, method: Method, locations: &[Option<VolumeId>]) -> bool {
+        let class = self.class_of(locations);
         (0..LEVELS).any(|level| {
-            self.bound(class, level, method).is_some_and(|bound| self.most(level, row) > bound)
+            self.chunk_limit(class, level, method)
+                .is_some_and(|bound| self.max_chunks_per_domain(level, locations) > bound)
         })
     }
 
     /// Whether a metachunk survives the loss of any one host.
-    pub fn survives_a_host(&self, method: Method, row: &[Option<VolumeId>]) -> bool {
-        row.iter().flatten().count() >= method.data() + self.most(LEVELS - 1, row)
+    pub fn survives_host_loss(&self, method: Method, locations: &[Option<VolumeId>]) -> bool {
+        locations.iter().flatten().count()
+            >= method.data() + self.max_chunks_per_domain(LEVELS - 1, locations)
     }
 
-    /// Whether the volumes that take chunks can take a metachunk that survives that.
+    /// Whether the writable volumes can hold a metachunk so that it survives the loss of any host.
     pub fn spreads_over_hosts(&self, class: Option<&Class>, method: Method) -> bool {
-        self.bound(class, LEVELS - 1, method).is_some()
+        self.chunk_limit(class, LEVELS - 1, method).is_some()
     }
 
-    /// The chunks that one domain of a level may have, if the domains can take a metachunk that way.
-    pub(crate) fn bound(
+    /// The maximum number of a metachunk's chunks that one domain of a level may hold, which is the method's parity.
+    /// `None` if the level's domains cannot hold a metachunk within that limit.
+    pub(crate) fn chunk_limit(
         &self,
         class: Option<&Class>,
         level: usize,
         method: Method,
     ) -> Option<usize> {
         let bound = method.parity();
-        let (_, sizes) = self.sizes.iter().find(|it| it.0.as_ref() == class)?;
-        let mut room = sizes[level].iter().scan(0, |sum, size| {
+        let (_, sizes) = self.sizes.iter().find(|item| item.0.as_ref() == class)?;
+        let mut capacity = sizes[level].iter().scan(0, |sum, size| {
             *sum += bound.min(*size);
             Some(*sum)
         });
-        (bound > 0 && room.any(|room| room >= method.width())).then_some(bound)
+        (bound > 0 && capacity.any(|capacity| capacity >= method.width())).then_some(bound)
     }
 
-    /// The chunks of a row that are in the same domain of a level as a volume.
-    pub(crate) fn beside(&self, level: usize, volume: VolumeId, row: &[Option<VolumeId>]) -> usize {
-        let domain = |volume: &VolumeId| self.of.get(volume).map(|domains| domains[level]);
-        let own = domain(&volume);
-        row.iter().flatten().filter(|other| domain(other) == own).count()
+    /// How many of a metachunk's chunks share a volume's domain at this level.
+    pub(crate) fn chunks_in_same_domain(
+        &self,
+        level: usize,
+        volume: VolumeId,
+        locations: &[Option<VolumeId>],
+    ) -> usize {
+        let domain = |volume: &VolumeId| self.by_volume.get(volume).map(|domains| domains[level]);
+        let own_domain = domain(&volume);
+        locations.iter().flatten().filter(|other| domain(other) == own_domain).count()
     }
 
-    /// The most chunks that a row has in one domain of a level.
-    pub(crate) fn most(&self, level: usize, row: &[Option<VolumeId>]) -> usize {
+    /// The largest number of a metachunk's chunks in one domain of a level.
+    pub(crate) fn max_chunks_per_domain(
+        &self,
+        level: usize,
+        locations: &[Option<VolumeId>],
+    ) -> usize {
         let mut domains = [usize::MAX; model::MAX_WIDTH];
-        let known = row.iter().flatten().filter_map(|volume| self.of.get(volume));
-        let count = domains.iter_mut().zip(known).map(|(to, of)| *to = of[level]).count();
+        let known = locations.iter().flatten().filter_map(|volume| self.by_volume.get(volume));
+        let count =
+            domains.iter_mut().zip(known).map(|(domain, levels)| *domain = levels[level]).count();
         domains[..count].sort_unstable();
         domains[..count].chunk_by(PartialEq::eq).map(<[usize]>::len).max().unwrap_or(0)
     }

@@ -1,31 +1,32 @@
-//! Why there is no placement.
+//! Placement errors.
 
 use model::{ErrorKind, Method, Subject};
 
-/// Why there is no placement.
+/// Why a metachunk cannot be placed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// The method is wider than the cluster: no waiting helps.
+    /// The method needs more volumes than the cluster has, so retrying does not help.
     #[error("{method} needs {} volumes; {exist} exist", method.width())]
     TooWide {
-        /// How contents would be kept.
+        /// The erasure code or number of copies.
         method: Method,
         /// Volumes that are not out.
         exist: usize,
     },
     /// Enough volumes exist, but too many are down, locked, full or avoided.
     #[error(
-        "{method} needs {} volumes; {exist} exist, {take} take chunks, {avoided} of them are avoided",
+        "{method} needs {} volumes; {exist} exist, {take} accept chunks, and {avoided} of \
+         those are excluded",
         method.width()
     )]
     TooFew {
-        /// How contents would be kept.
+        /// The erasure code or number of copies.
         method: Method,
         /// Volumes that are not out.
         exist: usize,
         /// Volumes that are up, in and not full.
         take: usize,
-        /// Of those that take chunks, the ones the caller avoids.
+        /// The writable volumes that the caller asked to avoid.
         avoided: usize,
     },
 }

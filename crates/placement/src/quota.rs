@@ -1,37 +1,37 @@
-//! How many chunks of a metachunk each volume may expect.
+//! Quotas: the expected number of a metachunk's chunks on each volume.
 
-use crate::candidate::{Candidate, Candidates};
+use crate::candidate::{CandidateList, CandidateVolume};
 
 /// One chunk, in the fixed-point unit of quotas.
-pub(crate) const ONE: u64 = 1 << 32;
+pub(crate) const ONE_CHUNK: u64 = 1 << 32;
 
-/// The lowest bound on the chunks of one host, from `wanted` up, with which all hosts together
-/// take `width` chunks. There must be `width` volumes.
-pub(crate) fn host_bound(per_host: &[usize], width: usize, wanted: usize) -> usize {
-    let room = |bound: usize| per_host.iter().map(|volumes| bound.min(*volumes)).sum::<usize>();
-    (wanted..width).find(|bound| room(*bound) >= width).unwrap_or(width.max(wanted))
+/// The lowest limit on chunks per host, at least `preferred`, with which the hosts can hold `width` chunks. There must
+/// be at least `width` volumes.
+pub(crate) fn host_bound(per_host: &[usize], width: usize, preferred: usize) -> usize {
+    let capacity = |bound: usize| per_host.iter().map(|volumes| bound.min(*volumes)).sum::<usize>();
+    (preferred..width).find(|bound| capacity(*bound) >= width).unwrap_or(width.max(preferred))
 }
 
-/// Divides `width` chunks among the volumes in proportion to their weights, with at most one
-/// for a volume and `bound` for a host; what these cannot take goes to the others, in proportion
-/// again. The sum is exact.
-pub(crate) fn quotas(candidates: &Candidates, width: usize, bound: usize) -> Vec<u64> {
+/// Divides `width` chunks among the volumes in proportion to their weights, with at most one per volume and `bound` per
+/// host. The excess is divided among the others, again in proportion. The sum is exact.
+pub(crate) fn quotas(candidates: &CandidateList, width: usize, bound: usize) -> Vec<u64> {
     let list = &candidates.list;
-    let most = bound as u64 * ONE;
+    let host_limit = bound as u64 * ONE_CHUNK;
     let mut quota = vec![0; list.len()];
-    let mut full = vec![false; candidates.per_host().len()];
-    let mut rest = width as u64 * ONE;
-    // A host that is full stays full, as the others' quotas only grow: each round but the last
-    // fills one more.
+    let mut full = vec![false; candidates.volumes_per_host().len()];
+    let mut remaining = width as u64 * ONE_CHUNK;
+    // A host that has reached its limit stays there, because the other volumes' quotas only grow. So each round but
+    // the last fills at least one more host.
     loop {
-        let free: Vec<_> = (0..list.len()).filter(|at| !full[list[*at].host()]).collect();
-        divide(list, &free, rest, &mut quota);
+        let on_open_hosts: Vec<_> =
+            (0..list.len()).filter(|index| !full[list[*index].host()]).collect();
+        divide(list, &on_open_hosts, remaining, &mut quota);
         let mut changed = false;
-        for volumes in free.chunk_by(|a, b| list[*a].host() == list[*b].host()) {
-            if volumes.iter().map(|at| quota[*at]).sum::<u64>() > most {
-                divide(list, volumes, most, &mut quota);
+        for volumes in on_open_hosts.chunk_by(|a, b| list[*a].host() == list[*b].host()) {
+            if volumes.iter().map(|index| quota[*index]).sum::<u64>() > host_limit {
+                divide(list, volumes, host_limit, &mut quota);
                 full[list[volumes[0]].host()] = true;
-                rest -= most;
+                remaining -= host_limit;
                 changed = true;
             }
         }
@@ -41,26 +41,27 @@ pub(crate) fn quotas(candidates: &Candidates, width: usize, bound: usize) -> Vec
     }
 }
 
-/// Divides `total` among some volumes in proportion to their weights, with at most one each.
-fn divide(list: &[Candidate], among: &[usize], total: u64, quota: &mut [u64]) {
-    let mut open = among.to_vec();
-    let mut rest = total;
+/// Divides `total` among the volumes at the indexes `among`, in proportion to their weights, with at most one chunk
+/// each.
+fn divide(list: &[CandidateVolume], among: &[usize], total: u64, quota: &mut [u64]) {
+    let mut uncapped = among.to_vec();
+    let mut remaining = total;
     loop {
-        let weights = open.iter().map(|at| list[*at].weight).sum::<u64>().max(1);
-        let (before, share) = (open.len(), rest);
-        open.retain(|at| {
-            quota[*at] = (share * list[*at].weight / weights).min(ONE);
-            let keep = quota[*at] < ONE;
+        let weights = uncapped.iter().map(|index| list[*index].weight).sum::<u64>().max(1);
+        let (previous_len, share) = (uncapped.len(), remaining);
+        uncapped.retain(|index| {
+            quota[*index] = (share * list[*index].weight / weights).min(ONE_CHUNK);
+            let keep = quota[*index] < ONE_CHUNK;
             if !keep {
-                rest -= ONE;
+                remaining -= ONE_CHUNK;
             }
             keep
         });
-        if open.len() == before {
+        if uncapped.len() == previous_len {
             break;
         }
     }
-    // Rounding down left less than one unit for each.
-    let given: u64 = open.iter().map(|at| quota[*at]).sum();
-    open.iter().take((rest - given) as usize).for_each(|at| quota[*at] += 1);
+    // Rounding down lost less than one fixed-point unit per volume; distribute the remainder.
+    let assigned: u64 = uncapped.iter().map(|index| quota[*index]).sum();
+    uncapped.iter().take((remaining - assigned) as usize).for_each(|index| quota[*index] += 1);
 }

@@ -1,4 +1,4 @@
-//! Numbers that follow from a seed.
+//! Deterministic pseudo-random numbers.
 
 /// SplitMix64's finalizer: every bit of the input changes half the bits of the output.
 pub(crate) fn mix(mut x: u64) -> u64 {
@@ -12,10 +12,10 @@ pub(crate) fn hash(start: u64, bytes: &[u8]) -> u64 {
     bytes.iter().fold(start, |h, b| (h ^ u64::from(*b)).wrapping_mul(0x0000_0100_0000_01B3))
 }
 
-/// The numbers that follow from a seed (SplitMix64).
-pub(crate) struct Sequence(u64);
+/// A seeded pseudo-random generator (SplitMix64).
+pub(crate) struct SeededRng(u64);
 
-impl Sequence {
+impl SeededRng {
     pub(crate) fn new(seed: u64) -> Self {
         Self(mix(seed ^ 0x6A09_E667_F3BC_C909))
     }
@@ -25,7 +25,7 @@ impl Sequence {
         mix(self.0)
     }
 
-    /// Below `bound`, which must not be 0. Its bias is bound / 2^64.
+    /// Returns a number below `bound`, which must not be 0. The bias is bound / 2^64.
     pub(crate) fn below(&mut self, bound: u64) -> u64 {
         ((u128::from(self.next()) * u128::from(bound)) >> 64) as u64
     }

@@ -1,16 +1,16 @@
 //! Volumes for single chunks: spares of a write, targets of a rebuild.
 
 use crate::{
-    candidate::{Candidates, LEVELS},
+    candidate::{CandidateList, LEVELS},
     quota,
-    seed::Sequence,
+    seed::SeededRng,
 };
 use model::{Method, Volume, VolumeId};
 
-/// Up to `count` volumes for lost chunks of a metachunk whose other chunks are on `keep`, best
-/// choice first: drawn by weight from those that keep every domain within its fair share; where
-/// there are none, from those that keep every host within m chunks; where there are none, from
-/// all that take chunks. Volumes in `keep` or `avoid` are passed over.
+/// Chooses up to `count` volumes for the lost chunks of a metachunk whose other chunks are on `keep`, best first. They
+/// are drawn by weight from the first of these sets that is not empty: volumes that keep every domain within its fair
+/// share, volumes that keep every host within m chunks, and all that accept chunks. Volumes in `keep` or `avoid` are
+/// skipped.
 pub fn replacements<'a>(
     volumes: impl IntoIterator<Item = &'a Volume>,
     method: Method,
@@ -19,31 +19,31 @@ pub fn replacements<'a>(
     count: usize,
     seed: u64,
 ) -> Vec<VolumeId> {
-    // Kept volumes load their domains, also those that take no chunks any more.
+    // Kept volumes count against their domains, even if they accept no more chunks.
     let usable = |v: &&Volume| keep.contains(&v.id) || (v.takes_chunks() && !avoid.contains(&v.id));
-    let candidates = Candidates::new(volumes.into_iter().filter(usable), seed);
+    let candidates = CandidateList::new(volumes.into_iter().filter(usable), seed);
     let width = method.width();
-    let bound = quota::host_bound(&candidates.per_host(), width, method.parity().max(1));
-    let mut loads = Loads::new(&candidates, width, bound);
-    for (at, candidate) in candidates.list.iter().enumerate() {
+    let bound = quota::host_bound(&candidates.volumes_per_host(), width, method.parity().max(1));
+    let mut loads = DomainLoads::new(&candidates, width, bound);
+    for (index, candidate) in candidates.list.iter().enumerate() {
         if keep.contains(&candidate.id) {
-            loads.add(at);
+            loads.add(index);
         }
     }
-    loads.draw(count, &mut Sequence::new(seed))
+    loads.draw(count, &mut SeededRng::new(seed))
 }
 
-/// How many chunks of a metachunk each domain has.
-pub(crate) struct Loads<'a> {
-    candidates: &'a Candidates,
+/// How many chunks of a metachunk each failure domain holds.
+pub(crate) struct DomainLoads<'a> {
+    candidates: &'a CandidateList,
     taken: Vec<bool>,
     /// By level and domain: the chunks it has, and its fair share of them.
     domains: [Vec<(usize, usize)>; LEVELS],
     bound: usize,
 }
 
-impl<'a> Loads<'a> {
-    pub(crate) fn new(candidates: &'a Candidates, width: usize, bound: usize) -> Self {
+impl<'a> DomainLoads<'a> {
+    pub(crate) fn new(candidates: &'a CandidateList, width: usize, bound: usize) -> Self {
         let total = candidates.list.iter().map(|c| c.weight).sum::<u64>().max(1);
         let domains = std::array::from_fn(|level| {
             let mut weights = vec![0; candidates.counts[level]];
@@ -54,45 +54,44 @@ impl<'a> Loads<'a> {
         Self { candidates, taken: vec![false; candidates.list.len()], domains, bound }
     }
 
-    /// Counts a chunk on a volume.
-    pub(crate) fn add(&mut self, at: usize) {
-        self.taken[at] = true;
-        for (level, domain) in self.candidates.list[at].domains.iter().enumerate() {
+    /// Counts a chunk on the candidate volume at `index`.
+    pub(crate) fn add(&mut self, index: usize) {
+        self.taken[index] = true;
+        for (level, domain) in self.candidates.list[index].domains.iter().enumerate() {
             self.domains[level][*domain].0 += 1;
         }
     }
 
-    /// Draws volumes one by one, each as if those before it had got a chunk.
-    pub(crate) fn draw(mut self, count: usize, random: &mut Sequence) -> Vec<VolumeId> {
+    /// Draws volumes one by one. Each draw assumes that the volumes drawn before it received a chunk.
+    pub(crate) fn draw(mut self, count: usize, random: &mut SeededRng) -> Vec<VolumeId> {
         let mut drawn = Vec::new();
         while drawn.len() < count {
-            let Some(at) = self.draw_one(random) else { break };
-            self.add(at);
-            drawn.push(self.candidates.list[at].id);
+            let Some(index) = self.draw_one(random) else { break };
+            self.add(index);
+            drawn.push(self.candidates.list[index].id);
         }
         drawn
     }
 
-    fn draw_one(&self, random: &mut Sequence) -> Option<usize> {
+    fn draw_one(&self, random: &mut SeededRng) -> Option<usize> {
         let list = &self.candidates.list;
-        let open = || (0..list.len()).filter(|at| !self.taken[*at]);
-        let strain = open().map(|at| self.strain(at)).min()?;
-        let best = || open().filter(|at| self.strain(*at) == strain);
-        let mut left = random.below(best().map(|at| list[at].weight).sum());
-        best().find(|at| {
-            let hit = left < list[*at].weight;
-            left = left.saturating_sub(list[*at].weight);
+        let unused = || (0..list.len()).filter(|index| !self.taken[*index]);
+        let lowest = unused().map(|index| self.violation(index)).min()?;
+        let best = || unused().filter(|index| self.violation(*index) == lowest);
+        let mut remaining_weight = random.below(best().map(|index| list[index].weight).sum());
+        best().find(|index| {
+            let hit = remaining_weight < list[*index].weight;
+            remaining_weight = remaining_weight.saturating_sub(list[*index].weight);
             hit
         })
     }
 
-    /// What one more chunk on a volume would break: 0 nothing, 1 a fair share, 2 the bound of
-    /// its host.
-    fn strain(&self, at: usize) -> u8 {
-        let domains = &self.candidates.list[at].domains;
-        let of = |level: usize| self.domains[level][domains[level]];
-        match (0..LEVELS).any(|level| of(level).0 >= of(level).1) {
-            _ if of(LEVELS - 1).0 >= self.bound => 2,
+    /// The rule that one more chunk on a volume would violate: 0 none, 1 a fair share, 2 the limit of its host.
+    fn violation(&self, index: usize) -> u8 {
+        let domains = &self.candidates.list[index].domains;
+        let load_and_share = |level: usize| self.domains[level][domains[level]];
+        match (0..LEVELS).any(|level| load_and_share(level).0 >= load_and_share(level).1) {
+            _ if load_and_share(LEVELS - 1).0 >= self.bound => 2,
             true => 1,
             false => 0,
         }

@@ -1,8 +1,8 @@
 use crate::{
     Error,
-    candidate::{Candidates, LEVELS},
+    candidate::{CandidateList, LEVELS},
     place,
-    quota::{ONE, quotas},
+    quota::{ONE_CHUNK, quotas},
     replacements,
 };
 use model::{Administrative, ErrorKind, Liveness, Method, Volume, VolumeId};
@@ -37,9 +37,9 @@ fn grid(hosts: u32, disks: u32) -> Vec<Volume> {
 }
 
 const EC63: Method = Method::Erasure { data: 6, parity: 3 };
-const THREE: Method = Method::Copies { copies: 3 };
+const THREE_COPIES: Method = Method::Copies { copies: 3 };
 
-/// Chunks by domain, at every level.
+/// The number of chosen volumes in each failure domain, at every level.
 fn counts(volumes: &[Volume], chosen: &[VolumeId]) -> BTreeMap<String, usize> {
     let mut counts = BTreeMap::new();
     for volume in volumes.iter().filter(|v| chosen.contains(&v.id)) {
@@ -64,7 +64,7 @@ fn shares(volumes: &[Volume], method: Method, draws: u64) -> BTreeMap<VolumeId, 
 }
 
 #[test]
-fn too_few_volumes_are_refused_with_the_numbers() {
+fn too_few_volumes_give_an_error_with_the_counts() {
     let mut volumes = grid(3, 2);
     let error = place(&volumes, EC63, &[], 0, 1).unwrap_err();
     assert_eq!(error, Error::TooWide { method: EC63, exist: 6 });
@@ -80,7 +80,7 @@ fn too_few_volumes_are_refused_with_the_numbers() {
 }
 
 #[test]
-fn an_even_cluster_gives_every_host_the_same() {
+fn an_even_cluster_gives_every_host_one_chunk() {
     for seed in 0..200 {
         let volumes = grid(9, 4);
         let placement = place(&volumes, EC63, &[], 3, seed).unwrap();
@@ -94,14 +94,14 @@ fn an_even_cluster_gives_every_host_the_same() {
 
 #[test]
 fn too_few_hosts_misplace_as_evenly_as_they_can() {
-    for (hosts, most) in [(1, 9), (2, 5)] {
+    for (hosts, limit) in [(1, 9), (2, 5)] {
         let volumes = grid(hosts, 12);
         let placement = place(&volumes, EC63, &[], 0, 7).unwrap();
         assert!(placement.misplaced);
         let hosts = counts(&volumes, &placement.volumes);
         assert_eq!(
             hosts.iter().filter(|(d, _)| d.contains('.')).map(|(_, n)| *n).max(),
-            Some(most)
+            Some(limit)
         );
     }
     assert!(!place(&grid(3, 12), EC63, &[], 0, 7).unwrap().misplaced);
@@ -120,12 +120,12 @@ fn space_is_used_in_proportion_to_capacity_and_score() {
         .collect();
     let weight = |v: &Volume| v.capacity as f64 * f64::from(v.score);
     let total: f64 = volumes.iter().map(weight).sum();
-    // Narrow enough that neither a volume's nor a host's bound bends the proportion.
-    for method in [THREE, Method::Erasure { data: 4, parity: 2 }] {
+    // These methods are narrow enough that no limit per volume or host distorts the proportions.
+    for method in [THREE_COPIES, Method::Erasure { data: 4, parity: 2 }] {
         let shares = shares(&volumes, method, 60_000);
         for v in &volumes {
             let (got, want) = (shares[&v.id], weight(v) / total);
-            // Three sigma of the draws, and two per cent.
+            // Allow three standard deviations of sampling noise, plus two per cent.
             let noise = 3.0 * (want / (60_000.0 * method.width() as f64)).sqrt();
             assert!((got - want).abs() < want * 0.02 + noise, "{}: {got} {want}", v.id);
         }
@@ -136,20 +136,20 @@ fn space_is_used_in_proportion_to_capacity_and_score() {
 fn all_sets_of_volumes_occur() {
     // A rebuild is fast when a volume shares metachunks with many others.
     let volumes = grid(12, 1);
-    let mut together = BTreeMap::<VolumeId, u32>::new();
+    let mut shared_metachunks = BTreeMap::<VolumeId, u32>::new();
     for seed in 0..2000 {
-        let chosen = place(&volumes, THREE, &[], 0, seed).unwrap().volumes;
+        let chosen = place(&volumes, THREE_COPIES, &[], 0, seed).unwrap().volumes;
         if chosen.contains(&VolumeId(1)) {
-            chosen.into_iter().for_each(|id| *together.entry(id).or_default() += 1);
+            chosen.into_iter().for_each(|id| *shared_metachunks.entry(id).or_default() += 1);
         }
     }
-    // Of the twelve, two share its rack, of which a fair share is one chunk.
-    assert_eq!(together.len(), 10);
-    assert!(together.values().all(|n| *n > 60), "{together:?}");
+    // Volume 1 meets all volumes except the two in its own rack, whose fair share is one chunk.
+    assert_eq!(shared_metachunks.len(), 10);
+    assert!(shared_metachunks.values().all(|n| *n > 60), "{shared_metachunks:?}");
 }
 
 #[test]
-fn positions_are_drawn_too() {
+fn positions_are_shuffled() {
     let volumes = grid(9, 1);
     let first: std::collections::BTreeSet<_> =
         (0..200).map(|seed| place(&volumes, EC63, &[], 0, seed).unwrap().volumes[0]).collect();
@@ -163,11 +163,11 @@ fn replacements_keep_hosts_within_their_bound() {
     for seed in 0..100 {
         let keep = &placement.volumes[1..];
         let lost = placement.volumes[0];
-        let mut now = keep.to_vec();
-        now.extend(replacements(&volumes, EC63, keep, &[lost], 1, seed));
-        assert_eq!(now.len(), 9);
-        assert!(!now.contains(&lost));
-        assert!(counts(&volumes, &now).iter().all(|(d, n)| !d.contains('.') || *n <= 3));
+        let mut after_repair = keep.to_vec();
+        after_repair.extend(replacements(&volumes, EC63, keep, &[lost], 1, seed));
+        assert_eq!(after_repair.len(), 9);
+        assert!(!after_repair.contains(&lost));
+        assert!(counts(&volumes, &after_repair).iter().all(|(d, n)| !d.contains('.') || *n <= 3));
     }
 }
 
@@ -227,28 +227,28 @@ proptest! {
             host.0 += 1;
             host.1 += usize::from(placement.volumes.contains(&v.id));
         }
-        let most = method.parity().max(1);
-        let wide = hosts.values().map(|(disks, _)| most.min(*disks)).sum::<usize>() >= width;
-        prop_assert_eq!(placement.misplaced, !wide);
-        prop_assert!(!wide || hosts.values().all(|(_, chunks)| *chunks <= most));
+        let limit = method.parity().max(1);
+        let has_enough_hosts = hosts.values().map(|(disks, _)| limit.min(*disks)).sum::<usize>() >= width;
+        prop_assert_eq!(placement.misplaced, !has_enough_hosts);
+        prop_assert!(!has_enough_hosts || hosts.values().all(|(_, chunks)| *chunks <= limit));
     }
 
     #[test]
     fn quotas_are_exact_and_bounded(volumes in clusters(), width in 1..16usize, bound in 1..5usize) {
-        let candidates = Candidates::new(volumes.iter(), 1);
-        let room: usize = candidates.per_host().iter().map(|n| bound.min(*n)).sum();
-        prop_assume!(room >= width);
+        let candidates = CandidateList::new(volumes.iter(), 1);
+        let capacity: usize = candidates.volumes_per_host().iter().map(|n| bound.min(*n)).sum();
+        prop_assume!(capacity >= width);
         let quotas = quotas(&candidates, width, bound);
-        prop_assert_eq!(quotas.iter().sum::<u64>(), width as u64 * ONE);
-        prop_assert!(quotas.iter().all(|q| *q <= ONE));
+        prop_assert_eq!(quotas.iter().sum::<u64>(), width as u64 * ONE_CHUNK);
+        prop_assert!(quotas.iter().all(|q| *q <= ONE_CHUNK));
         let mut hosts = vec![0; candidates.counts[LEVELS - 1]];
         quotas.iter().zip(&candidates.list).for_each(|(q, c)| hosts[c.host()] += q);
-        prop_assert!(hosts.iter().all(|q| *q <= bound as u64 * ONE));
+        prop_assert!(hosts.iter().all(|q| *q <= bound as u64 * ONE_CHUNK));
     }
 
     #[test]
     fn no_domain_exceeds_its_fair_share(hosts in 9..20u32, disks in 1..5u32, seed: u64) {
-        // Equal volumes, and more hosts than chunks: no bound bends the shares.
+        // Equal volumes, and more hosts than chunks, so that no limit distorts the shares.
         let volumes = grid(hosts, disks);
         let chosen = place(&volumes, EC63, &[], 0, seed).unwrap().volumes;
         let all: Vec<_> = volumes.iter().map(|v| v.id).collect();
