@@ -1,25 +1,26 @@
-//! The seam between Cairn and the file system.
+//! Cairn's interface to the file system.
 //!
-//! All code that touches a disk takes a [`Disk`]: production uses [`OsDisk`], a simulator puts its
-//! own underneath and can then tear writes, lose data that was not synced, fill up or slow down.
-//! The calls are blocking and small; [`offload`] runs them where blocking is allowed.
+//! All code that accesses a disk takes a [`Disk`]. Production uses [`OsDisk`]; the simulator supplies its own, which
+//! can tear writes, lose unsynced data, fill up or slow down. The calls are small and blocking; [`offload`] runs them
+//! where blocking is allowed.
 //!
-//! The crate decides nothing: no formats, no retries, no caching. A failed sync is reported
-//! once and never retried here, because a retried fsync can claim success for lost pages.
+//! The crate has no formats, retries or caches. A failed sync is reported and never retried, because a retried fsync
+//! can report success for lost pages.
 #![forbid(unsafe_code)]
 
 mod hardware;
 mod mounts;
 mod os;
 
-pub use hardware::Hardware;
+pub use hardware::DiskHardware;
 pub use os::OsDisk;
 
 use std::{io, path::Path, path::PathBuf, sync::Arc, time::Duration};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// How a file is opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Mode {
+pub enum OpenMode {
     /// An existing file, for reading.
     Read,
     /// An existing file, for reading and writing.
@@ -28,20 +29,31 @@ pub enum Mode {
     CreateNew,
 }
 
-/// Bytes of a file system: all, and free to an unprivileged writer.
+/// The size and the free space of a file system.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Space {
+pub struct DiskSpace {
     /// Size of the file system in bytes.
     pub total: u64,
-    /// Bytes that can still be written.
+    /// Bytes that an unprivileged process can still write.
     pub free: u64,
-    /// Whether it takes no writes at all: it was mounted so, or met an error.
+    /// Whether the file system is read-only, by its mount options or after an error.
     pub read_only: bool,
+    /// The inode counts; `None` if their number has no limit.
+    pub inodes: Option<InodeCounts>,
 }
 
-/// The type of a directory's entry.
+/// The inodes of a file system. Each file and each directory takes one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct InodeCounts {
+    /// The total number.
+    pub total: u64,
+    /// The number that is free for an unprivileged process.
+    pub free: u64,
+}
+
+/// A directory entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Entry {
+pub struct DirEntry {
     /// The name, without its directory.
     pub name: String,
     /// Whether it is a directory.
@@ -52,22 +64,21 @@ pub struct Entry {
 pub trait File: Send + Sync {
     /// Reads until `buf` is full or the file ends; returns the bytes read.
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize>;
-    /// Fills `buf` if the system has these bytes in memory, and says whether it did. It does not wait
+    /// Fills `buf` if these bytes are in the page cache, and returns whether it did. It never waits
     /// for the disk, so it needs no [`offload`]. Only [`File::read_at`] reports errors.
     fn read_cached(&self, _buf: &mut [u8], _offset: u64) -> bool {
         false
     }
-    /// Writes all of the slices, one after the other, from `offset` on.
+    /// Writes all slices consecutively, starting at `offset`.
     fn write_all_at(&self, bufs: &[io::IoSlice<'_>], offset: u64) -> io::Result<()>;
-    /// Makes the content, and the size if it changed, survive a loss of power (fdatasync).
+    /// Makes the data, and the size if it changed, survive a power loss (fdatasync).
     fn sync_data(&self) -> io::Result<()>;
-    /// Asks for the range to be written out soon, without waiting and without any promise. Pages
-    /// that are written out already leave memory: after [`File::sync_data`], reads come from the
-    /// device.
+    /// Starts the writeback of a range, without waiting and without any guarantee. Clean pages are dropped from the
+    /// page cache, so if this follows [`File::sync_data`], the next reads come from the device.
     fn start_writeback(&self, offset: u64, len: u64) -> io::Result<()>;
     /// Reserves `len` bytes from the start and makes the file that long (zeros where unwritten).
     fn allocate(&self, len: u64) -> io::Result<()>;
-    /// Cuts or extends the file.
+    /// Truncates or extends the file.
     fn set_len(&self, len: u64) -> io::Result<()>;
     /// The file's length in bytes.
     fn len(&self) -> io::Result<u64>;
@@ -77,49 +88,52 @@ pub trait File: Send + Sync {
     }
 }
 
-/// A file system. Changes of names are durable only after [`Disk::sync_dir`] of the directory.
+/// A file system. A created, renamed or removed name is durable only after [`Disk::sync_dir`] of its directory.
 pub trait Disk: Send + Sync + 'static {
     /// Opens or creates a file.
-    fn open(&self, path: &Path, mode: Mode) -> io::Result<Arc<dyn File>>;
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>>;
     /// Renames, replacing an existing target.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Renames; fails with `AlreadyExists` if the target exists.
     fn rename_new(&self, from: &Path, to: &Path) -> io::Result<()>;
-    /// Gives a file a second name; fails with `AlreadyExists` if it is taken.
+    /// Creates a hard link; fails with `AlreadyExists` if the target exists.
     fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Removes a file.
     fn remove_file(&self, path: &Path) -> io::Result<()>;
     /// Creates a directory and its missing parents, each made durable in its parent.
     fn create_dir_all(&self, path: &Path) -> io::Result<()>;
-    /// Makes the names in a directory survive a loss of power.
+    /// Makes the names in a directory survive a power loss.
     fn sync_dir(&self, path: &Path) -> io::Result<()>;
     /// The names in a directory, in byte order.
-    fn read_dir(&self, path: &Path) -> io::Result<Vec<Entry>>;
-    /// Whether something has this name.
+    fn read_dir(&self, path: &Path) -> io::Result<Vec<DirEntry>>;
+    /// Whether the path exists.
     fn exists(&self, path: &Path) -> io::Result<bool>;
-    /// Space of the file system that holds `path`.
-    fn space(&self, path: &Path) -> io::Result<Space>;
-    /// Which file system holds `path`: paths with the same answer share their space. `None`: it
-    /// shares with no other.
+    /// The space of the file system that holds `path`.
+    fn space(&self, path: &Path) -> io::Result<DiskSpace>;
+    /// An ID of the file system that holds `path`; paths with the same ID share their space. `None` if the
+    /// space is not shared.
     fn file_system(&self, _path: &Path) -> io::Result<Option<u64>> {
         Ok(None)
     }
-    /// The device that holds `path`, as far as the machine tells.
-    fn hardware(&self, _path: &Path) -> Hardware {
-        Hardware::default()
+    /// The device that holds `path`, as far as known.
+    fn hardware(&self, _path: &Path) -> DiskHardware {
+        DiskHardware::default()
     }
 
-    /// Takes the exclusive lock of an existing or new file; held until the guard is dropped.
-    /// `WouldBlock` if another process has it.
+    /// Locks a file exclusively until the guard is dropped, and creates the file if necessary. Fails with `WouldBlock`
+    /// if another process holds the lock.
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>>;
     /// How many files and connections the process may have open.
     fn descriptors(&self) -> u64 {
         1024
     }
-    /// Whether calls block a thread (a real disk) or answer at once (a simulated one).
+    /// Limits the threads that [`offload`] lets wait for this disk; `None` for no limit.
+    fn threads(&self) -> Option<Arc<Semaphore>> {
+        None
+    }
+    /// Whether calls block a thread (a real disk) or return immediately (a simulated one).
     fn blocks(&self) -> bool;
-    /// How long the next piece of work takes on a simulated disk, which answers at once; a real
-    /// one takes its time while it blocks.
+    /// The latency of the next operation on a simulated disk. A real disk blocks instead.
     fn delay(&self) -> Duration {
         Duration::ZERO
     }
@@ -140,22 +154,61 @@ pub async fn offload<T: Send + 'static>(
         }
         return work();
     }
-    match spawn_blocking(Box::new(|| Box::new(work()))).await {
-        Ok(value) => *value.downcast().expect("the value is that of `work`"),
+    let value = run_blocking(disk.threads(), Box::new(|| Box::new(work()))).await;
+    *value.downcast().expect("the value is that of `work`")
+}
+
+type AnyValue = Box<dyn std::any::Any + Send>;
+
+async fn run_blocking(
+    threads: Option<Arc<Semaphore>>,
+    work: Box<dyn FnOnce() -> AnyValue + Send>,
+) -> AnyValue {
+    let permit = match threads {
+        Some(threads) => threads.acquire_owned().await.ok(),
+        None => None,
+    };
+    match spawn_blocking(work, permit).await {
+        Ok(value) => value,
         Err(join) => std::panic::resume_unwind(join.into_panic()),
     }
 }
 
-type Value = Box<dyn std::any::Any + Send>;
-
 /// Not generic, because the code of a tokio task is compiled again for each type of closure.
 #[inline(never)]
-fn spawn_blocking(work: Box<dyn FnOnce() -> Value + Send>) -> tokio::task::JoinHandle<Value> {
-    tokio::task::spawn_blocking(work)
+fn spawn_blocking(
+    work: Box<dyn FnOnce() -> AnyValue + Send>,
+    permit: Option<OwnedSemaphorePermit>,
+) -> tokio::task::JoinHandle<AnyValue> {
+    tokio::task::spawn_blocking(move || {
+        let _permit = permit;
+        work()
+    })
 }
 
-/// Writes a small file so that after a crash it is either whole or as it was before:
-/// temporary, sync, rename, sync of the directory.
+/// Whether an error means that the file system is full, or that a quota is used up.
+pub fn is_full(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+}
+
+/// Whether a file of `bytes` can be created at `path`. The file is removed again. Only an attempt reveals user and
+/// group quotas, which [`Disk::space`] ignores.
+pub fn can_allocate(disk: &dyn Disk, path: &Path, bytes: u64) -> io::Result<bool> {
+    if disk.exists(path)? {
+        disk.remove_file(path)?;
+    }
+    let attempt = disk.open(path, OpenMode::CreateNew).and_then(|file| {
+        let allocated = file.allocate(bytes.max(1));
+        disk.remove_file(path).and(allocated)
+    });
+    match attempt {
+        Err(error) if is_full(&error) => Ok(false),
+        attempt => attempt.map(|()| true),
+    }
+}
+
+/// Replaces a small file atomically and durably: writes a temporary file, syncs it, renames it, and syncs the
+/// directory.
 pub fn replace_file(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
     let dir = path.parent().unwrap_or(Path::new("."));
     let mut temporary = PathBuf::from(path).into_os_string();
@@ -164,7 +217,7 @@ pub fn replace_file(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()
     if disk.exists(&temporary)? {
         disk.remove_file(&temporary)?;
     }
-    let file = disk.open(&temporary, Mode::CreateNew)?;
+    let file = disk.open(&temporary, OpenMode::CreateNew)?;
     file.write_all_at(&[io::IoSlice::new(bytes)], 0)?;
     file.sync_data()?;
     disk.rename(&temporary, path)?;
@@ -173,12 +226,12 @@ pub fn replace_file(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()
 
 /// Reads a whole file of at most `limit` bytes.
 pub fn read_file(disk: &dyn Disk, path: &Path, limit: u64) -> io::Result<Vec<u8>> {
-    let file = disk.open(path, Mode::Read)?;
+    let file = disk.open(path, OpenMode::Read)?;
     let len = file.len()?;
     if len > limit {
         return Err(io::Error::new(
             io::ErrorKind::InvalidData,
-            format!("{} has {len} bytes, more than the {limit} expected", path.display()),
+            format!("{} has {len} bytes, more than the limit of {limit}", path.display()),
         ));
     }
     let mut buf = vec![0; len as usize];

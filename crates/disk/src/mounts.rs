@@ -1,28 +1,49 @@
-//! Which paths share the space of one file system.
+//! Determines which paths share the space of one file system.
 //!
-//! Each subvolume of a btrfs has a device number of its own, and all of them share the space. The
-//! table of mounts has the number of the file system itself, which is the same for all.
+//! Each subvolume of a btrfs and each dataset of a ZFS pool has its own device number, although they share disks and
+//! space. The mount table shows which belong together.
 
 use rustix::fs::makedev;
 
-/// The number of the btrfs that a mount belongs to, from `/proc/self/mountinfo`; `None` for other
-/// file systems, whose files have that number themselves.
-pub(crate) fn btrfs(table: &str, mount: u64) -> Option<u64> {
-    let line = table.lines().find(|line| {
-        let id = line.split(' ').next().and_then(|id| id.parse::<u64>().ok());
-        id == Some(mount)
-    })?;
-    let (mount, file_system) = line.split_once(" - ")?;
-    if file_system.split(' ').next() != Some("btrfs") {
-        return None;
+/// A line of `/proc/self/mountinfo`.
+struct MountLine<'a> {
+    id: u64,
+    device: u64,
+    kind: &'a str,
+    source: &'a str,
+}
+
+impl<'a> MountLine<'a> {
+    fn parse(line: &'a str) -> Option<Self> {
+        let (mount, file_system) = line.split_once(" - ")?;
+        let (mut mount, mut file_system) = (mount.split(' '), file_system.split(' '));
+        let id = mount.next()?.parse().ok()?;
+        let (major, minor) = mount.nth(1)?.split_once(':')?;
+        let device = makedev(major.parse().ok()?, minor.parse().ok()?);
+        Some(Self { id, device, kind: file_system.next()?, source: file_system.next()? })
     }
-    let (major, minor) = mount.split(' ').nth(2)?.split_once(':')?;
-    Some(makedev(major.parse().ok()?, minor.parse().ok()?))
+
+    fn zfs_pool(&self) -> Option<&'a str> {
+        self.source.split(['/', '@']).next().filter(|_| self.kind == "zfs")
+    }
+}
+
+/// One device number for all subvolumes of a btrfs, or all datasets of a ZFS pool, from `/proc/self/mountinfo`. `None`
+/// for other file systems, which the device number of any of their files identifies.
+pub(crate) fn pool_device(mountinfo: &str, mount: u64) -> Option<u64> {
+    let mut mounts = mountinfo.lines().filter_map(MountLine::parse);
+    let this = mounts.clone().find(|line| line.id == mount)?;
+    if this.kind == "btrfs" {
+        return Some(this.device);
+    }
+    // A pool has no device number, so use that of its first mounted dataset.
+    let pool = this.zfs_pool()?;
+    mounts.find(|line| line.zfs_pool() == Some(pool)).map(|first| first.device)
 }
 
 /// The mount of an open file, from `/proc/self/fdinfo`.
-pub(crate) fn mount_of(information: &str) -> Option<u64> {
-    information.lines().find_map(|line| line.strip_prefix("mnt_id:"))?.trim().parse().ok()
+pub(crate) fn mount_of(fdinfo: &str) -> Option<u64> {
+    fdinfo.lines().find_map(|line| line.strip_prefix("mnt_id:"))?.trim().parse().ok()
 }
 
 #[cfg(test)]
@@ -31,17 +52,32 @@ mod tests {
 
     #[test]
     fn subvolumes_of_one_btrfs_are_one_file_system() {
-        let table = "\
+        let mountinfo = "\
             26 1 0:24 /@ / rw,relatime shared:1 - btrfs /dev/nvme0n1p2 rw,ssd,subvolid=256\n\
             31 26 0:24 /@disks /disks rw,relatime shared:3 - btrfs /dev/nvme0n1p2 rw,subvolid=257\n\
             32 26 0:51 / /mnt/other rw,relatime shared:4 - btrfs /dev/sdb rw,subvolid=5\n\
             33 26 8:33 / /mnt/ext rw,relatime shared:5 - ext4 /dev/sdc1 rw\n";
-        assert!(btrfs(table, 26).is_some());
-        assert_eq!(btrfs(table, 26), btrfs(table, 31));
-        assert_ne!(btrfs(table, 26), btrfs(table, 32));
-        assert_eq!(btrfs(table, 33), None, "its files say it themselves");
-        assert_eq!(btrfs(table, 2), None);
+        assert!(pool_device(mountinfo, 26).is_some());
+        assert_eq!(pool_device(mountinfo, 26), pool_device(mountinfo, 31));
+        assert_ne!(pool_device(mountinfo, 26), pool_device(mountinfo, 32));
+        assert_eq!(
+            pool_device(mountinfo, 33),
+            None,
+            "ext4 is identified by the device number of its files"
+        );
+        assert_eq!(pool_device(mountinfo, 2), None);
         assert_eq!(mount_of("pos:\t0\nflags:\t0100000\nmnt_id:\t31\nino:\t256\n"), Some(31));
         assert_eq!(mount_of("pos:\t0\n"), None);
+    }
+
+    #[test]
+    fn datasets_of_one_zfs_pool_are_one_file_system() {
+        let mountinfo = "\
+            40 26 0:40 / /tank rw,noatime shared:7 - zfs tank rw,xattr,noacl\n\
+            41 40 0:41 / /tank/a rw,noatime shared:8 - zfs tank/a rw,xattr,noacl\n\
+            42 26 0:42 / /disks/b rw,noatime - zfs tank/cairn/b rw,xattr,noacl\n\
+            43 26 0:43 / /disks/c rw,noatime shared:9 - zfs tank2/c rw,xattr,noacl\n";
+        let pools = [40, 41, 42, 43].map(|mount| pool_device(mountinfo, mount));
+        assert_eq!(pools, [40, 40, 40, 43].map(|minor| Some(makedev(0, minor))));
     }
 }

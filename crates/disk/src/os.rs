@@ -1,6 +1,6 @@
 //! The operating system's file systems.
 
-use crate::{Disk, Entry, File, Mode, Space, mounts};
+use crate::{DirEntry, Disk, DiskSpace, File, InodeCounts, OpenMode, mounts};
 use std::{
     fs, io,
     os::{
@@ -11,13 +11,13 @@ use std::{
     sync::Arc,
 };
 
-/// The real thing: files and directories of this machine.
+/// The real file systems of this machine.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct OsDisk;
 
 struct OsFile(fs::File);
 
-/// One writev takes at most this many slices (IOV_MAX on Linux).
+/// Maximum slices per writev (IOV_MAX on Linux).
 const MAX_SLICES: usize = 1024;
 
 impl File for OsFile {
@@ -39,7 +39,8 @@ impl File for OsFile {
         let read =
             preadv2(&self.0, &mut [io::IoSliceMut::new(buf)], offset, ReadWriteFlags::NOWAIT);
         let read = match read {
-            // tmpfs refuses the flag although it has no disk. Only files in memory have seals.
+            // tmpfs rejects `NOWAIT` although it never waits for a disk. Support for seals identifies such in-memory
+            // files.
             Err(Errno::OPNOTSUPP) if rustix::fs::fcntl_get_seals(&self.0).is_ok() => {
                 pread(&self.0, &mut *buf, offset)
             }
@@ -106,15 +107,15 @@ impl File for OsFile {
 }
 
 impl Disk for OsDisk {
-    fn open(&self, path: &Path, mode: Mode) -> io::Result<Arc<dyn File>> {
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
         let mut options = fs::OpenOptions::new();
         options.read(true);
         match mode {
-            Mode::Read => {}
-            Mode::ReadWrite => {
+            OpenMode::Read => {}
+            OpenMode::ReadWrite => {
                 options.write(true);
             }
-            Mode::CreateNew => {
+            OpenMode::CreateNew => {
                 options.write(true).create_new(true);
             }
         }
@@ -128,7 +129,7 @@ impl Disk for OsDisk {
     fn rename_new(&self, from: &Path, to: &Path) -> io::Result<()> {
         use rustix::fs::{CWD, RenameFlags};
         match rustix::fs::renameat_with(CWD, from, CWD, to, RenameFlags::NOREPLACE) {
-            // File systems without RENAME_NOREPLACE: a link is exclusive everywhere.
+            // The file system lacks RENAME_NOREPLACE. A hard link also fails if the target exists.
             Err(rustix::io::Errno::INVAL) => {
                 fs::hard_link(from, to)?;
                 fs::remove_file(from)
@@ -177,13 +178,13 @@ impl Disk for OsDisk {
         fs::File::open(path)?.sync_all()
     }
 
-    fn read_dir(&self, path: &Path) -> io::Result<Vec<Entry>> {
+    fn read_dir(&self, path: &Path) -> io::Result<Vec<DirEntry>> {
         let mut entries = Vec::new();
         for entry in fs::read_dir(path)? {
             let entry = entry?;
-            // Names that are not UTF-8 are not ours.
+            // Cairn creates only UTF-8 names, so skip others.
             if let Ok(name) = entry.file_name().into_string() {
-                entries.push(Entry { name, is_dir: entry.file_type()?.is_dir() });
+                entries.push(DirEntry { name, is_dir: entry.file_type()?.is_dir() });
             }
         }
         entries.sort_by(|a, b| a.name.cmp(&b.name));
@@ -194,12 +195,14 @@ impl Disk for OsDisk {
         path.try_exists()
     }
 
-    fn space(&self, path: &Path) -> io::Result<Space> {
+    fn space(&self, path: &Path) -> io::Result<DiskSpace> {
         let stat = rustix::fs::statvfs(path)?;
-        Ok(Space {
+        Ok(DiskSpace {
             total: stat.f_blocks * stat.f_frsize,
             free: stat.f_bavail * stat.f_frsize,
             read_only: stat.f_flag.contains(rustix::fs::StatVfsMountFlags::RDONLY),
+            inodes: (stat.f_files > 0)
+                .then_some(InodeCounts { total: stat.f_files, free: stat.f_favail }),
         })
     }
 
@@ -207,14 +210,14 @@ impl Disk for OsDisk {
         let directory = fs::File::open(path)?;
         let read = |file: &str| fs::read_to_string(format!("/proc/self/{file}")).ok();
         let mount = read(&format!("fdinfo/{}", directory.as_raw_fd()));
-        let mount = mount.and_then(|information| mounts::mount_of(&information));
-        let btrfs = mount.and_then(|mount| mounts::btrfs(&read("mountinfo")?, mount));
-        Ok(Some(btrfs.unwrap_or(directory.metadata()?.dev())))
+        let mount = mount.and_then(|fdinfo| mounts::mount_of(&fdinfo));
+        let pool = mount.and_then(|mount| mounts::pool_device(&read("mountinfo")?, mount));
+        Ok(Some(pool.unwrap_or(directory.metadata()?.dev())))
     }
 
-    fn hardware(&self, path: &Path) -> crate::Hardware {
-        let of = |it: fs::Metadata| crate::hardware::of(Path::new("/sys"), it.dev());
-        fs::metadata(path).map(of).unwrap_or_default()
+    fn hardware(&self, path: &Path) -> crate::DiskHardware {
+        let identify_device = |device| crate::hardware::identify(Path::new("/sys"), device);
+        self.file_system(path).ok().flatten().map(identify_device).unwrap_or_default()
     }
 
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>> {
@@ -246,13 +249,13 @@ mod tests {
     use crate::{read_file, replace_file};
 
     #[test]
-    fn a_cached_read_gives_all_bytes_or_none() {
+    fn a_cached_read_returns_all_bytes_or_none() {
         for (parent, in_memory) in [(std::env::temp_dir(), false), ("/dev/shm".into(), true)] {
             let dir = tempfile::tempdir_in(parent).unwrap();
-            let file = OsDisk.open(&dir.path().join("f"), Mode::CreateNew).unwrap();
+            let file = OsDisk.open(&dir.path().join("f"), OpenMode::CreateNew).unwrap();
             file.write_all_at(&[io::IoSlice::new(b"granite")], 0).unwrap();
             let mut buf = [0; 4];
-            // Some file systems never read without waiting.
+            // Some file systems do not support non-blocking reads.
             if file.read_cached(&mut buf, 3) || in_memory {
                 assert_eq!(&buf, b"nite");
             }
@@ -261,10 +264,10 @@ mod tests {
     }
 
     #[test]
-    fn written_slices_read_back_whole() {
+    fn many_slices_are_written_completely() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("f");
-        let file = OsDisk.open(&path, Mode::CreateNew).unwrap();
+        let file = OsDisk.open(&path, OpenMode::CreateNew).unwrap();
         let parts: Vec<Vec<u8>> = (0..3000u32).map(|i| vec![i as u8; (i % 7) as usize]).collect();
         let slices: Vec<_> = parts.iter().map(|p| io::IoSlice::new(p)).collect();
         file.write_all_at(&slices, 5).unwrap();
@@ -276,14 +279,14 @@ mod tests {
     }
 
     #[test]
-    fn names_are_exclusive() {
+    fn create_rename_and_link_reject_an_existing_name() {
         let dir = tempfile::tempdir().unwrap();
         let (a, b) = (dir.path().join("a"), dir.path().join("b"));
-        OsDisk.open(&a, Mode::CreateNew).unwrap();
-        OsDisk.open(&b, Mode::CreateNew).unwrap();
+        OsDisk.open(&a, OpenMode::CreateNew).unwrap();
+        OsDisk.open(&b, OpenMode::CreateNew).unwrap();
         let kind = |r: io::Result<()>| r.unwrap_err().kind();
         assert_eq!(
-            OsDisk.open(&a, Mode::CreateNew).err().map(|e| e.kind()),
+            OsDisk.open(&a, OpenMode::CreateNew).err().map(|e| e.kind()),
             Some(io::ErrorKind::AlreadyExists)
         );
         assert_eq!(kind(OsDisk.rename_new(&a, &b)), io::ErrorKind::AlreadyExists);
@@ -294,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn a_second_lock_is_refused_until_the_first_is_dropped() {
+    fn a_second_lock_fails_until_the_first_is_dropped() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("lock");
         let held = OsDisk.lock(&path).unwrap();
@@ -304,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn directories_of_one_file_system_have_its_number() {
+    fn directories_of_one_file_system_share_its_id() {
         let dir = tempfile::tempdir().unwrap();
         OsDisk.create_dir_all(&dir.path().join("a")).unwrap();
         let number = |path: &Path| OsDisk.file_system(path).unwrap().unwrap();
@@ -313,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replaced_file_is_the_new_one_and_reads_are_bounded() {
+    fn replace_file_overwrites_and_read_file_enforces_its_limit() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("deep/er/file");
         OsDisk.create_dir_all(path.parent().unwrap()).unwrap();
