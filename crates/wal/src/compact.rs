@@ -1,80 +1,85 @@
-//! Emptying old segments that a few live entries keep: without it one idle group would pin
-//! every segment behind its last entries.
+//! Compaction of old segments that hold only a few live entries. Without it, one idle group would pin every
+//! segment after its last entries.
 
 use crate::error::Error;
-use crate::image::Location;
-use crate::record::{Kind, Record};
-use crate::storage::{Held, Storage};
+use crate::image::FrameLocation;
+use crate::record::{FrameKind, LogRecord};
+use crate::storage::{OpenSegment, SegmentStore};
 
-/// A sealed segment is emptied when its live entries take less than 1/4 of its size:
-/// rewriting one byte then frees at least four.
-const LIVE_SHARE: u64 = 4;
+/// A sealed segment is compacted when its live entries are less than 1/4 of its size, so rewriting one byte
+/// frees at least four.
+const COMPACTION_RATIO: u64 = 4;
 /// One batch moves about this much (or one larger entry), so that callers do not wait long.
 const MOVE_BYTES: u64 = 1 << 20;
 
-/// An entry to be moved: group, index and where it is.
-type Origin = (u32, u64, Location);
+/// An entry to be moved: its group, index and location.
+type MoveSource = (u32, u64, FrameLocation);
 
-impl Storage {
-    /// Whether a segment is being emptied or should be, or waits to be freed or sealed.
-    pub(crate) fn busy(&self) -> bool {
-        self.moving.is_some()
-            || !self.dead().is_empty()
-            || self.victim().is_some()
+impl SegmentStore {
+    /// Whether there is background work: a segment needs to be compacted, freed or sealed.
+    pub(crate) fn needs_maintenance(&self) -> bool {
+        self.compacting.is_some()
+            || !self.dead_segments().is_empty()
+            || self.compaction_candidate().is_some()
             || self.is_oversized(self.active())
     }
 
-    /// The next entries to write again, with their payloads.
-    pub(crate) fn next_moves(&mut self) -> Result<(Vec<Record>, Vec<Origin>), Error> {
-        let begun = self.moving.take();
-        let Some((id, mut left)) = begun.or_else(|| self.victim().map(|id| self.begin(id))) else {
+    /// The next entries to rewrite, with their payloads.
+    pub(crate) fn next_moves(&mut self) -> Result<(Vec<LogRecord>, Vec<MoveSource>), Error> {
+        let in_progress = self.compacting.take();
+        let Some((id, mut remaining)) =
+            in_progress.or_else(|| self.compaction_candidate().map(|id| self.begin_compaction(id)))
+        else {
             return Ok((Vec::new(), Vec::new()));
         };
-        let mut origins: Vec<Origin> = Vec::new();
+        let mut sources: Vec<MoveSource> = Vec::new();
         let mut bytes = 0;
         while bytes < MOVE_BYTES
-            && let Some((group, index)) = left.pop()
+            && let Some((group, index)) = remaining.pop()
         {
-            // What was purged, truncated or replaced meanwhile needs no move.
+            // Entries that were purged, truncated or replaced meanwhile need no move.
             let at = self.image.location(group, index).filter(|at| at.segment == id);
-            origins.extend(at.map(|at| (group, index, at)));
+            sources.extend(at.map(|at| (group, index, at)));
             bytes += at.map_or(0, |at| at.frame_bytes());
         }
-        let Some(held) = self.segments.get_mut(&id) else { return Ok((Vec::new(), Vec::new())) };
-        let payloads = match held.segment.read(&origins) {
+        let Some(open) = self.segments.get_mut(&id) else { return Ok((Vec::new(), Vec::new())) };
+        let payloads = match open.segment.read(&sources) {
             Ok(payloads) => payloads,
-            // The entry may be purged before anybody needs it; a reader gets the same error.
+            // Not fatal: the entry may be purged before it is needed, and a reader would get the same error.
             Err(error @ Error::Corrupt { .. }) => {
-                tracing::error!(%error, "a log segment cannot be emptied");
-                held.damaged = true;
+                tracing::error!(%error, "cannot compact a segment of the write-ahead log: an entry is damaged");
+                open.damaged = true;
                 return Ok((Vec::new(), Vec::new()));
             }
             Err(error) => return Err(error),
         };
-        self.moving = (!left.is_empty()).then_some((id, left));
-        let moved = |(&(group, index, _), payload): (&Origin, _)| {
-            Record::new(Kind::Moved, group, index, payload)
+        self.compacting = (!remaining.is_empty()).then_some((id, remaining));
+        let moved = |(&(group, index, _), payload): (&MoveSource, _)| {
+            LogRecord::new(FrameKind::Moved, group, index, payload)
         };
-        let records = origins.iter().zip(payloads).map(moved).collect();
-        Ok((records, origins))
+        let records = sources.iter().zip(payloads).map(moved).collect();
+        Ok((records, sources))
     }
 
-    /// A segment and its entries, last first.
-    fn begin(&self, id: u64) -> (u64, Vec<(u32, u64)>) {
+    /// Starts compacting a segment. Returns its id and its live entries, last first.
+    fn begin_compaction(&self, id: u64) -> (u64, Vec<(u32, u64)>) {
         let mut entries = self.image.live_entries(id);
         entries.reverse();
         (id, entries)
     }
 
-    /// The oldest segment worth emptying. The newest sealed segment is left alone unless it is
-    /// oversized: its entries are likely to be purged by themselves soon.
-    fn victim(&self) -> Option<u64> {
+    /// The oldest segment worth compacting. The newest sealed segment is skipped unless it is oversized,
+    /// because its entries are likely to be purged soon.
+    fn compaction_candidate(&self) -> Option<u64> {
         let mut sealed = self.segments.range(..self.active());
         let newest = sealed.next_back().filter(|(id, _)| self.is_oversized(**id));
-        let worth = |held: &Held, live| {
-            !held.damaged && (1..self.bounded(held.bytes) / LIVE_SHARE).contains(&live)
+        let is_worthwhile = |open: &OpenSegment, live| {
+            !open.damaged
+                && (1..self.clamp_segment_bytes(open.bytes) / COMPACTION_RATIO).contains(&live)
         };
         let mut candidates = sealed.chain(newest);
-        candidates.find(|(id, held)| worth(held, self.image.live_bytes(**id))).map(|(id, _)| *id)
+        candidates
+            .find(|(id, open)| is_worthwhile(open, self.image.live_bytes(**id)))
+            .map(|(id, _)| *id)
     }
 }

@@ -1,8 +1,8 @@
-//! What can go wrong with a log.
+//! Errors of the log.
 
 use std::{io, path::Path, path::PathBuf, sync::Arc};
 
-/// What went wrong. Cheap to clone: one failure answers every call that waits.
+/// An error of the log. Cheap to clone, because one failure is returned to every waiting call.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum Error {
     /// A setting is out of range.
@@ -14,22 +14,22 @@ pub enum Error {
         /// Directory of the log.
         dir: PathBuf,
     },
-    /// A segment is of a format this version does not know.
-    #[error("the log segment {file} has format {version}, which is not known here")]
+    /// A segment has a format that this release does not support.
+    #[error("the log segment {file} has format {version}, which this release does not support")]
     Version {
         /// The segment.
         file: PathBuf,
         /// Its format.
         version: u64,
     },
-    /// What was once durable is damaged or missing. Opening has changed nothing.
+    /// Data that was durable is damaged or missing. Opening has changed nothing.
     #[error("the log is damaged: {file} at byte {offset}: {why}")]
-    Quarantine {
-        /// The damaged segment, or the directory where a whole piece is missing.
+    Damaged {
+        /// The damaged segment, or the directory if a segment or an entry is missing.
         file: PathBuf,
-        /// Where in the file.
+        /// The offset in the file.
         offset: u64,
-        /// What is wrong there.
+        /// The kind of damage.
         why: String,
     },
     /// A stored entry no longer matches its checksum.
@@ -37,21 +37,21 @@ pub enum Error {
     Corrupt {
         /// The segment.
         file: PathBuf,
-        /// Where its frame begins.
+        /// The offset of the entry's frame.
         offset: u64,
     },
-    /// The file system refused.
+    /// A file system call failed.
     #[error("the log cannot {action} {path}")]
     Io {
-        /// What was tried: `open`, `write`, `sync`, ...
+        /// The operation: `open`, `write`, `sync`, ...
         action: &'static str,
-        /// On which file or directory.
+        /// The file or directory.
         path: PathBuf,
         /// The file system's reason.
         #[source]
         source: Arc<io::Error>,
     },
-    /// An earlier write or sync failed; nothing is accepted any more.
+    /// An earlier write or sync failed, so all calls are rejected.
     #[error("the log has failed")]
     Failed(#[source] Arc<Error>),
     /// The writer was stopped from outside, as when its runtime shuts down.
@@ -71,13 +71,13 @@ pub enum Error {
         found: u64,
     },
     /// More bytes than the format or a bound allows.
-    #[error("{what} of {bytes} bytes is larger than {limit}")]
+    #[error("{what} of {bytes} bytes exceeds the limit of {limit} bytes")]
     TooLarge {
-        /// What is too large.
+        /// The kind of item, such as "an entry".
         what: &'static str,
         /// Its size.
         bytes: usize,
-        /// The bound.
+        /// The limit.
         limit: usize,
     },
 }
@@ -88,7 +88,7 @@ impl Error {
         move |source| Error::Io { action, path, source: Arc::new(source) }
     }
 
-    pub(crate) fn quarantine(file: &Path, offset: u64, why: impl Into<String>) -> Error {
-        Error::Quarantine { file: file.to_path_buf(), offset, why: why.into() }
+    pub(crate) fn damaged(file: &Path, offset: u64, why: impl Into<String>) -> Error {
+        Error::Damaged { file: file.to_path_buf(), offset, why: why.into() }
     }
 }

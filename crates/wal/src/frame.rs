@@ -1,4 +1,4 @@
-//! The bytes of a frame: what FORMAT.md calls header, payload and padding. Pure.
+//! The encoding of a frame: header, payload and padding, as FORMAT.md describes. Pure.
 
 /// Bytes before the payload.
 pub(crate) const HEADER_BYTES: usize = 48;
@@ -9,30 +9,30 @@ pub(crate) const ALIGN: usize = 8;
 
 /// The fields of a frame apart from its payload and checksum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Header {
+pub(crate) struct FrameHeader {
     /// The segment's id and salt, see [`crate::segment::tag`].
     pub tag: u64,
     /// Position in the whole log, never repeated within a segment.
     pub sequence: u64,
     /// Every frame up to this sequence had been synced before this frame was written.
     pub durable: u64,
-    /// Meaning depends on the kind.
+    /// An entry's index in its group, or another number: see [`crate::record::FrameKind`].
     pub index: u64,
     pub group: u32,
     pub kind: u8,
     pub slot: u8,
 }
 
-/// Why bytes are no frame.
+/// Why bytes are not a valid frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Fault {
+pub(crate) enum FrameError {
     #[error("the file ends within a frame")]
     Short,
     #[error("there is no frame")]
     Empty,
-    #[error("the frame is of another segment")]
+    #[error("the frame belongs to another segment")]
     Tag,
-    #[error("the frame's length is impossible")]
+    #[error("the frame's length is invalid")]
     Length,
     #[error("the frame does not match its checksum")]
     Checksum,
@@ -44,8 +44,11 @@ pub(crate) fn frame_bytes(payload: usize) -> u64 {
 }
 
 /// Appends a frame to `out`.
-pub(crate) fn encode(out: &mut Vec<u8>, header: &Header, payload: &[u8]) {
-    assert!(payload.len() <= MAX_PAYLOAD_BYTES, "bounded where it came in");
+pub(crate) fn encode(out: &mut Vec<u8>, header: &FrameHeader, payload: &[u8]) {
+    assert!(
+        payload.len() <= MAX_PAYLOAD_BYTES,
+        "the length was checked when the call was accepted"
+    );
     let start = out.len();
     out.extend_from_slice(&[0; 4]);
     out.extend_from_slice(&(payload.len() as u32).to_le_bytes());
@@ -61,31 +64,31 @@ pub(crate) fn encode(out: &mut Vec<u8>, header: &Header, payload: &[u8]) {
     out.resize(start + frame_bytes(payload.len()) as usize, 0);
 }
 
-/// The frame at the start of `bytes`.
-pub(crate) fn decode(bytes: &[u8], tag: u64) -> Result<(Header, &[u8]), Fault> {
-    let head: &[u8; HEADER_BYTES] = bytes.first_chunk().ok_or(Fault::Short)?;
-    if head == &[0; HEADER_BYTES] {
-        return Err(Fault::Empty);
+/// Decodes the frame at the start of `bytes`.
+pub(crate) fn decode(bytes: &[u8], tag: u64) -> Result<(FrameHeader, &[u8]), FrameError> {
+    let header_bytes: &[u8; HEADER_BYTES] = bytes.first_chunk().ok_or(FrameError::Short)?;
+    if header_bytes == &[0; HEADER_BYTES] {
+        return Err(FrameError::Empty);
     }
-    if u64_at(head, 8) != tag {
-        return Err(Fault::Tag);
+    if u64_at(header_bytes, 8) != tag {
+        return Err(FrameError::Tag);
     }
-    let length = u32_at(head, 4) as usize;
+    let length = u32_at(header_bytes, 4) as usize;
     if length > MAX_PAYLOAD_BYTES {
-        return Err(Fault::Length);
+        return Err(FrameError::Length);
     }
-    let covered = bytes.get(4..HEADER_BYTES + length).ok_or(Fault::Short)?;
-    if crc32fast::hash(covered) != u32_at(head, 0) {
-        return Err(Fault::Checksum);
+    let covered = bytes.get(4..HEADER_BYTES + length).ok_or(FrameError::Short)?;
+    if crc32fast::hash(covered) != u32_at(header_bytes, 0) {
+        return Err(FrameError::Checksum);
     }
-    let header = Header {
+    let header = FrameHeader {
         tag,
-        sequence: u64_at(head, 16),
-        durable: u64_at(head, 24),
-        index: u64_at(head, 32),
-        group: u32_at(head, 40),
-        kind: head[44],
-        slot: head[45],
+        sequence: u64_at(header_bytes, 16),
+        durable: u64_at(header_bytes, 24),
+        index: u64_at(header_bytes, 32),
+        group: u32_at(header_bytes, 40),
+        kind: header_bytes[44],
+        slot: header_bytes[45],
     };
     Ok((header, &bytes[HEADER_BYTES..HEADER_BYTES + length]))
 }
@@ -95,7 +98,7 @@ pub(crate) fn scan(
     bytes: &[u8],
     from: usize,
     tag: u64,
-) -> impl Iterator<Item = (usize, Header)> + '_ {
+) -> impl Iterator<Item = (usize, FrameHeader)> + '_ {
     let mut at = from.next_multiple_of(ALIGN);
     std::iter::from_fn(move || {
         while at + HEADER_BYTES <= bytes.len() {
@@ -112,24 +115,29 @@ pub(crate) fn scan(
     })
 }
 
-fn u32_at(head: &[u8; HEADER_BYTES], at: usize) -> u32 {
-    u32::from_le_bytes([head[at], head[at + 1], head[at + 2], head[at + 3]])
+fn u32_at(header_bytes: &[u8; HEADER_BYTES], at: usize) -> u32 {
+    u32::from_le_bytes([
+        header_bytes[at],
+        header_bytes[at + 1],
+        header_bytes[at + 2],
+        header_bytes[at + 3],
+    ])
 }
 
-fn u64_at(head: &[u8; HEADER_BYTES], at: usize) -> u64 {
-    u64::from(u32_at(head, at)) | u64::from(u32_at(head, at + 4)) << 32
+fn u64_at(header_bytes: &[u8; HEADER_BYTES], at: usize) -> u64 {
+    u64::from(u32_at(header_bytes, at)) | u64::from(u32_at(header_bytes, at + 4)) << 32
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn header() -> Header {
-        Header { tag: 7, sequence: 9, durable: 8, index: 1 << 40, group: 3, kind: 4, slot: 5 }
+    fn header() -> FrameHeader {
+        FrameHeader { tag: 7, sequence: 9, durable: 8, index: 1 << 40, group: 3, kind: 4, slot: 5 }
     }
 
     #[test]
-    fn a_frame_reads_back_and_its_bytes_are_those_of_the_document() {
+    fn a_frame_round_trips_and_matches_the_documented_format() {
         let mut out = Vec::new();
         encode(&mut out, &header(), b"hello");
         assert_eq!(out.len(), 56);
@@ -142,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn every_flipped_bit_and_every_cut_is_noticed() {
+    fn every_flipped_bit_and_every_truncation_is_detected() {
         let mut out = Vec::new();
         encode(&mut out, &header(), b"some payload");
         let end = HEADER_BYTES + 12;
@@ -154,16 +162,16 @@ mod tests {
         for len in 0..end {
             assert!(decode(&out[..len], 7).is_err(), "length {len}");
         }
-        assert_eq!(decode(&out, 6), Err(Fault::Tag));
-        assert_eq!(decode(&[0; 64], 7), Err(Fault::Empty));
+        assert_eq!(decode(&out, 6), Err(FrameError::Tag));
+        assert_eq!(decode(&[0; 64], 7), Err(FrameError::Empty));
     }
 
     #[test]
-    fn a_scan_finds_frames_behind_garbage() {
+    fn a_scan_finds_frames_after_garbage() {
         let mut out = vec![0xff; 24];
         encode(&mut out, &header(), b"one");
         out.extend_from_slice(&[0; 80]);
-        encode(&mut out, &Header { sequence: 10, ..header() }, b"");
+        encode(&mut out, &FrameHeader { sequence: 10, ..header() }, b"");
         let found: Vec<_> = scan(&out, 3, 7).map(|(at, h)| (at, h.sequence)).collect();
         assert_eq!(found, [(24, 9), (160, 10)]);
     }

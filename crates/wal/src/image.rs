@@ -1,107 +1,110 @@
-//! What the frames of the log, read in order, amount to. Pure: recovery and the writer feed the
-//! same function, so that what a restart will find is what the writer believes.
+//! The state that results from applying the log's frames in order. Pure: recovery and the writer use the
+//! same function, so a restart finds exactly the writer's state.
 
 use crate::frame::frame_bytes;
-use crate::record::{Kind, Record, Summary};
+use crate::record::{FrameKind, GroupSummary, LogRecord};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 
-/// Where an entry's frame is.
+/// The location of an entry's frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Location {
+pub(crate) struct FrameLocation {
     /// Id of the segment.
     pub segment: u64,
     /// Where the frame begins; segments are smaller than 4 GiB.
     pub offset: u32,
     /// Bytes of the payload.
-    pub payload: u32,
+    pub payload_bytes: u32,
 }
 
-impl Location {
+impl FrameLocation {
     pub(crate) fn frame_bytes(&self) -> u64 {
-        frame_bytes(self.payload as usize)
+        frame_bytes(self.payload_bytes as usize)
     }
 }
 
-/// A group: its summary, which every checkpoint repeats, and where its entries are.
+/// A group's summary, which every checkpoint repeats, and the locations of its entries.
 #[derive(Debug, Default)]
-pub(crate) struct Group {
-    pub summary: Summary,
-    /// While the log is replayed an index within the bounds may be missing: its entry was moved
-    /// and comes later. In the end all are there, see [`Image::complete`].
-    pub entries: BTreeMap<u64, Location>,
+pub(crate) struct GroupImage {
+    pub summary: GroupSummary,
+    /// During replay, an index within the bounds may be missing because its entry was moved to a later frame.
+    /// [`LogImage::check_complete`] checks that none is missing at the end.
+    pub entries: BTreeMap<u64, FrameLocation>,
 }
 
 /// The state of the log after its last frame.
 #[derive(Debug, Default)]
-pub(crate) struct Image {
-    pub groups: BTreeMap<u32, Group>,
+pub(crate) struct LogImage {
+    pub groups: BTreeMap<u32, GroupImage>,
     /// Bytes of live entries by segment; a segment without any is dead.
     live: BTreeMap<u64, u64>,
-    preamble: Option<Preamble>,
+    preamble: Option<PendingPreamble>,
 }
 
-/// A preamble counts only as a whole, so it waits here for its last frame.
+/// A segment's preamble (its checkpoint and moved entries) takes effect atomically, so it is collected here until its
+/// last frame.
 #[derive(Debug, Default)]
-struct Preamble {
-    groups: BTreeMap<u32, Summary>,
-    moved: Vec<(u32, u64, Location)>,
+struct PendingPreamble {
+    groups: BTreeMap<u32, GroupSummary>,
+    moved: Vec<(u32, u64, FrameLocation)>,
 }
 
-/// A frame that cannot follow what came before it.
+/// The error for a frame that is inconsistent with the frames before it.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub(crate) struct Contradiction(String);
+pub(crate) struct InconsistentFrame(String);
 
-fn contradiction<T>(why: impl Into<String>) -> Result<T, Contradiction> {
-    Err(Contradiction(why.into()))
+fn inconsistent<T>(reason: impl Into<String>) -> Result<T, InconsistentFrame> {
+    Err(InconsistentFrame(reason.into()))
 }
 
-impl Image {
+impl LogImage {
     /// Applies the frame of `record` that was found or written at `at`.
     pub(crate) fn apply(
         &mut self,
-        record: &Record<impl AsRef<[u8]>>,
-        at: Location,
-    ) -> Result<(), Contradiction> {
-        let Record { kind, group, slot, index, ref payload } = *record;
+        record: &LogRecord<impl AsRef<[u8]>>,
+        at: FrameLocation,
+    ) -> Result<(), InconsistentFrame> {
+        let LogRecord { kind, group, slot, index, ref payload } = *record;
         let payload = payload.as_ref();
-        if self.preamble.is_some() != matches!(kind, Kind::Group | Kind::Ready)
-            && !matches!(kind, Kind::Begin | Kind::Moved | Kind::Free)
+        if self.preamble.is_some() != matches!(kind, FrameKind::Group | FrameKind::Ready)
+            && !matches!(kind, FrameKind::Begin | FrameKind::Moved | FrameKind::Free)
         {
-            return contradiction(format!("a {kind:?} frame at the wrong side of the preamble"));
+            return inconsistent(format!(
+                "a {kind:?} frame is on the wrong side of the end of the preamble"
+            ));
         }
         match kind {
-            Kind::Begin => self.preamble = Some(Preamble::default()),
-            Kind::Group => return self.summarize(group, payload),
-            Kind::Ready => return self.ready(index),
-            Kind::Entry => return self.entry(group, index, at),
-            Kind::Moved => match &mut self.preamble {
+            FrameKind::Begin => self.preamble = Some(PendingPreamble::default()),
+            FrameKind::Group => return self.apply_summary(group, payload),
+            FrameKind::Ready => return self.finish_preamble(index),
+            FrameKind::Entry => return self.apply_entry(group, index, at),
+            FrameKind::Moved => match &mut self.preamble {
                 Some(preamble) => preamble.moved.push((group, index, at)),
-                None => return self.moved(group, index, at),
+                None => return self.apply_moved(group, index, at),
             },
-            Kind::Truncate => self.truncate(group, index),
-            Kind::Purge => self.purge(group, index, Bytes::copy_from_slice(payload)),
-            Kind::Put => {
+            FrameKind::Truncate => self.truncate(group, index),
+            FrameKind::Purge => self.purge(group, index, Bytes::copy_from_slice(payload)),
+            FrameKind::Put => {
                 let registers = &mut self.groups.entry(group).or_default().summary.registers;
                 registers.insert(slot, Bytes::copy_from_slice(payload));
             }
-            Kind::Drop => self.drop_group(group),
-            Kind::Mark | Kind::Free => {}
+            FrameKind::Drop => self.drop_group(group),
+            FrameKind::Mark | FrameKind::Free => {}
         }
         Ok(())
     }
 
-    /// Forgets a preamble that was not finished; whether there was one.
+    /// Discards an unfinished preamble, and returns whether there was one.
     pub(crate) fn abandon_preamble(&mut self) -> bool {
         self.preamble.take().is_some()
     }
 
-    /// The frames that state every group's summary.
-    pub(crate) fn checkpoint(&self) -> Vec<Record> {
+    /// The records of a checkpoint: one summary per group.
+    pub(crate) fn checkpoint(&self) -> Vec<LogRecord> {
         self.groups
             .iter()
-            .map(|(&id, group)| Record::new(Kind::Group, id, 0, group.summary.encode()))
+            .map(|(&id, group)| LogRecord::new(FrameKind::Group, id, 0, group.summary.encode()))
             .collect()
     }
 
@@ -125,13 +128,13 @@ impl Image {
             .collect()
     }
 
-    /// Where an entry is.
-    pub(crate) fn location(&self, group: u32, index: u64) -> Option<Location> {
+    /// The location of an entry.
+    pub(crate) fn location(&self, group: u32, index: u64) -> Option<FrameLocation> {
         self.groups.get(&group)?.entries.get(&index).copied()
     }
 
-    /// Whether every entry that the bounds promise was found.
-    pub(crate) fn complete(&self) -> Result<(), Contradiction> {
+    /// Checks that every entry within the bounds was found.
+    pub(crate) fn check_complete(&self) -> Result<(), InconsistentFrame> {
         for (id, group) in &self.groups {
             let Some((first, last)) = group.summary.bounds else { continue };
             let mut expected = first;
@@ -142,15 +145,15 @@ impl Image {
                 expected += 1;
             }
             if expected <= last {
-                return contradiction(format!("entry {expected} of group {id} is missing"));
+                return inconsistent(format!("entry {expected} of group {id} is missing"));
             }
         }
         Ok(())
     }
 
-    fn summarize(&mut self, group: u32, payload: &[u8]) -> Result<(), Contradiction> {
-        let Some(summary) = Summary::decode(payload) else {
-            return contradiction(format!("the checkpoint of group {group} cannot be read"));
+    fn apply_summary(&mut self, group: u32, payload: &[u8]) -> Result<(), InconsistentFrame> {
+        let Some(summary) = GroupSummary::decode(payload) else {
+            return inconsistent(format!("the checkpoint of group {group} cannot be read"));
         };
         if let Some(preamble) = &mut self.preamble {
             preamble.groups.insert(group, summary);
@@ -158,14 +161,17 @@ impl Image {
         Ok(())
     }
 
-    fn ready(&mut self, groups: u64) -> Result<(), Contradiction> {
-        let Preamble { groups: summaries, moved } = self.preamble.take().unwrap_or_default();
+    fn finish_preamble(&mut self, groups: u64) -> Result<(), InconsistentFrame> {
+        let PendingPreamble { groups: summaries, moved } = self.preamble.take().unwrap_or_default();
         if summaries.len() as u64 != groups {
-            return contradiction(format!("the checkpoint has {} groups", summaries.len()));
+            return inconsistent(format!(
+                "the checkpoint has an unexpected number of groups: {}",
+                summaries.len()
+            ));
         }
-        let gone: Vec<u32> =
+        let dropped: Vec<u32> =
             self.groups.keys().filter(|id| !summaries.contains_key(id)).copied().collect();
-        for id in gone {
+        for id in dropped {
             self.drop_group(id);
         }
         for (id, summary) in summaries {
@@ -178,10 +184,15 @@ impl Image {
             }
             self.groups.entry(id).or_default().summary = summary;
         }
-        moved.into_iter().try_for_each(|(group, index, at)| self.moved(group, index, at))
+        moved.into_iter().try_for_each(|(group, index, at)| self.apply_moved(group, index, at))
     }
 
-    fn entry(&mut self, id: u32, index: u64, at: Location) -> Result<(), Contradiction> {
+    fn apply_entry(
+        &mut self,
+        id: u32,
+        index: u64,
+        at: FrameLocation,
+    ) -> Result<(), InconsistentFrame> {
         let group = self.groups.entry(id).or_default();
         let summary = &mut group.summary;
         let expected = match (&summary.bounds, &summary.purged) {
@@ -190,23 +201,30 @@ impl Image {
             (None, None) => index,
         };
         if index != expected {
-            return contradiction(format!("entry {index} of group {id} follows {expected} - 1"));
+            return inconsistent(format!(
+                "group {id} has entry {index} where entry {expected} was expected"
+            ));
         }
         summary.bounds = Some((summary.bounds.map_or(index, |(first, _)| first), index));
         self.insert(id, index, at);
         Ok(())
     }
 
-    fn moved(&mut self, id: u32, index: u64, at: Location) -> Result<(), Contradiction> {
+    fn apply_moved(
+        &mut self,
+        id: u32,
+        index: u64,
+        at: FrameLocation,
+    ) -> Result<(), InconsistentFrame> {
         let bounds = self.groups.get(&id).and_then(|group| group.summary.bounds);
         if !bounds.is_some_and(|(first, last)| first <= index && index <= last) {
-            return contradiction(format!("moved entry {index} of group {id} was not live"));
+            return inconsistent(format!("moved entry {index} of group {id} was not live"));
         }
         self.insert(id, index, at);
         Ok(())
     }
 
-    fn insert(&mut self, id: u32, index: u64, at: Location) {
+    fn insert(&mut self, id: u32, index: u64, at: FrameLocation) {
         *self.live.entry(at.segment).or_default() += at.frame_bytes();
         let group = self.groups.entry(id).or_default();
         if let Some(old) = group.entries.insert(index, at) {
@@ -248,7 +266,7 @@ impl Image {
         removed.into_values().for_each(|at| self.release(at));
     }
 
-    fn release(&mut self, at: Location) {
+    fn release(&mut self, at: FrameLocation) {
         if let Some(live) = self.live.get_mut(&at.segment) {
             *live -= at.frame_bytes();
             if *live == 0 {

@@ -1,80 +1,80 @@
-//! What a frame says: its kind and its fields by meaning. Pure.
+//! Records: the kinds of frames and the meaning of their fields. Pure.
 
 use crate::frame::frame_bytes;
 use bytes::{Buf, BufMut, Bytes};
 use std::collections::BTreeMap;
 
-/// Format of the segments written.
+/// The format version of new segments.
 pub(crate) const VERSION: u64 = 1;
-/// Start of the payload of a [`Kind::Begin`] frame, so that a hex dump tells what the file is.
+/// The start of a [`FrameKind::Begin`] frame's payload, which identifies the file in a hex dump.
 const MAGIC: &[u8] = b"CAIRNWAL";
 
 /// The kinds of frames; the numbers are permanent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
-pub(crate) enum Kind {
-    /// First frame of a segment. Index: format version. Payload: [`Opening`].
+pub(crate) enum FrameKind {
+    /// First frame of a segment. Index: format version. Payload: [`SegmentManifest`].
     Begin = 1,
-    /// Checkpoint of one group. Payload: [`Summary`].
+    /// Checkpoint of one group. Payload: [`GroupSummary`].
     Group = 2,
     /// End of the preamble. Index: how many groups the checkpoint has.
     Ready = 3,
     /// A new last entry of a group.
     Entry = 4,
-    /// A live entry, written again so that an older segment can go.
+    /// A live entry, rewritten so that an older segment can be deleted.
     Moved = 5,
-    /// Entries from the index on are gone.
+    /// Removes the entries from the index on.
     Truncate = 6,
-    /// Entries up to the index are gone. Payload: the marker.
+    /// Removes the entries up to the index. Payload: the marker.
     Purge = 7,
     /// A register's value.
     Put = 8,
-    /// All of a group is gone.
+    /// Removes a whole group.
     Drop = 9,
-    /// Nothing but its own durable sequence.
+    /// Carries only its durable sequence, as proof of the previous sync.
     Mark = 10,
-    /// An older segment is going to be deleted. Index: its id.
+    /// Announces the deletion of an older segment. Index: its id.
     Free = 11,
 }
 
-impl Kind {
-    pub(crate) fn from_byte(byte: u8) -> Option<Kind> {
-        use Kind::*;
+impl FrameKind {
+    pub(crate) fn from_byte(byte: u8) -> Option<FrameKind> {
+        use FrameKind::*;
         [Begin, Group, Ready, Entry, Moved, Truncate, Purge, Put, Drop, Mark, Free]
             .into_iter()
             .find(|&kind| kind as u8 == byte)
     }
 }
 
-/// A frame before it has a place in the log.
+/// The contents of a frame, without its position in the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Record<P = Bytes> {
-    pub kind: Kind,
+pub(crate) struct LogRecord<P = Bytes> {
+    pub kind: FrameKind,
     pub group: u32,
     pub slot: u8,
     pub index: u64,
     pub payload: P,
 }
 
-impl Record {
-    pub(crate) fn new(kind: Kind, group: u32, index: u64, payload: Bytes) -> Record {
-        Record { kind, group, slot: 0, index, payload }
+impl LogRecord {
+    pub(crate) fn new(kind: FrameKind, group: u32, index: u64, payload: Bytes) -> LogRecord {
+        LogRecord { kind, group, slot: 0, index, payload }
     }
 
-    pub(crate) fn begin(opening: &Opening) -> Record {
-        Record::new(Kind::Begin, 0, VERSION, opening.encode())
+    pub(crate) fn begin(manifest: &SegmentManifest) -> LogRecord {
+        LogRecord::new(FrameKind::Begin, 0, VERSION, manifest.encode())
     }
 
-    pub(crate) fn free(segment: u64) -> Record {
-        Record::new(Kind::Free, 0, segment, Bytes::new())
+    pub(crate) fn free(segment: u64) -> LogRecord {
+        LogRecord::new(FrameKind::Free, 0, segment, Bytes::new())
     }
 
-    pub(crate) fn mark() -> Record {
-        Record::new(Kind::Mark, 0, 0, Bytes::new())
+    pub(crate) fn mark() -> LogRecord {
+        LogRecord::new(FrameKind::Mark, 0, 0, Bytes::new())
     }
 
-    pub(crate) fn put(group: u32, slot: u8, value: Bytes) -> Record {
-        Record { kind: Kind::Put, group, slot, index: 0, payload: value }
+    pub(crate) fn put(group: u32, slot: u8, value: Bytes) -> LogRecord {
+        LogRecord { kind: FrameKind::Put, group, slot, index: 0, payload: value }
     }
 
     /// Bytes of its frame.
@@ -83,12 +83,12 @@ impl Record {
     }
 }
 
-/// What a segment says of those before it: their ids, and up to which sequence the frames of each
-/// had been synced. A reader that finds less knows that something was lost.
+/// A segment's list of its predecessors: their IDs, and the sequence up to which each was synced. If
+/// recovery finds less, data was lost.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Opening(pub BTreeMap<u64, u64>);
+pub(crate) struct SegmentManifest(pub BTreeMap<u64, u64>);
 
-impl Opening {
+impl SegmentManifest {
     fn encode(&self) -> Bytes {
         let mut out = MAGIC.to_vec();
         for (id, synced) in &self.0 {
@@ -98,21 +98,21 @@ impl Opening {
         out.into()
     }
 
-    /// `None` if the bytes are not those of an opening.
-    pub(crate) fn decode(bytes: &[u8]) -> Option<Opening> {
+    /// Returns `None` if the bytes are malformed.
+    pub(crate) fn decode(bytes: &[u8]) -> Option<SegmentManifest> {
         let mut input = bytes.strip_prefix(MAGIC)?;
-        let mut opening = Opening::default();
+        let mut manifest = SegmentManifest::default();
         while !input.is_empty() {
             let id = input.try_get_u64_le().ok()?;
-            opening.0.insert(id, input.try_get_u64_le().ok()?);
+            manifest.0.insert(id, input.try_get_u64_le().ok()?);
         }
-        Some(opening)
+        Some(manifest)
     }
 }
 
-/// All a checkpoint says of a group: everything but the entries themselves.
+/// A group's checkpoint: everything except the entries themselves.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Summary {
+pub(crate) struct GroupSummary {
     /// Last index purged and its marker.
     pub purged: Option<(u64, Bytes)>,
     /// First and last index.
@@ -121,7 +121,7 @@ pub(crate) struct Summary {
     pub registers: BTreeMap<u8, Bytes>,
 }
 
-impl Summary {
+impl GroupSummary {
     pub(crate) fn encode(&self) -> Bytes {
         let mut out = Vec::new();
         out.put_u8(u8::from(self.purged.is_some()) | u8::from(self.bounds.is_some()) << 1);
@@ -142,10 +142,10 @@ impl Summary {
         out.into()
     }
 
-    /// `None` if the bytes are not those of a summary.
-    pub(crate) fn decode(bytes: &[u8]) -> Option<Summary> {
+    /// Returns `None` if the bytes are malformed.
+    pub(crate) fn decode(bytes: &[u8]) -> Option<GroupSummary> {
         let mut input = bytes;
-        let mut summary = Summary::default();
+        let mut summary = GroupSummary::default();
         let flags = input.try_get_u8().ok().filter(|flags| flags & !3 == 0)?;
         if flags & 2 != 0 {
             let (first, last) = (input.try_get_u64_le().ok()?, input.try_get_u64_le().ok()?);
@@ -175,35 +175,35 @@ mod tests {
     use super::*;
 
     #[test]
-    fn kinds_read_back() {
+    fn kinds_round_trip() {
         for byte in 0..=255 {
-            if let Some(kind) = Kind::from_byte(byte) {
+            if let Some(kind) = FrameKind::from_byte(byte) {
                 assert_eq!(kind as u8, byte);
             }
         }
-        assert_eq!((1..=11).filter_map(Kind::from_byte).count(), 11);
-        assert_eq!(Kind::from_byte(0), None);
-        assert_eq!(Kind::from_byte(12), None);
+        assert_eq!((1..=11).filter_map(FrameKind::from_byte).count(), 11);
+        assert_eq!(FrameKind::from_byte(0), None);
+        assert_eq!(FrameKind::from_byte(12), None);
     }
 
     #[test]
-    fn summaries_read_back_and_no_prefix_panics() {
-        let summary = Summary {
+    fn summaries_round_trip_and_no_prefix_panics() {
+        let summary = GroupSummary {
             purged: Some((41, Bytes::from_static(b"term 3"))),
             bounds: Some((42, 50)),
             registers: [(0, Bytes::from_static(b"vote")), (9, Bytes::new())].into(),
         };
-        for summary in [summary, Summary::default()] {
+        for summary in [summary, GroupSummary::default()] {
             let bytes = summary.encode();
-            assert_eq!(Summary::decode(&bytes), Some(summary));
+            assert_eq!(GroupSummary::decode(&bytes), Some(summary));
             for length in 0..bytes.len() {
-                let _ = Summary::decode(&bytes[..length]);
+                let _ = GroupSummary::decode(&bytes[..length]);
             }
         }
-        let opening = Opening([(1, 7), (8, 9)].into());
-        assert_eq!(Opening::decode(&opening.encode()), Some(opening.clone()));
-        assert_eq!(Opening::decode(&opening.encode()[..20]), None);
-        assert_eq!(Summary::decode(&[]), None);
-        assert_eq!(Summary::decode(&[4]), None);
+        let manifest = SegmentManifest([(1, 7), (8, 9)].into());
+        assert_eq!(SegmentManifest::decode(&manifest.encode()), Some(manifest.clone()));
+        assert_eq!(SegmentManifest::decode(&manifest.encode()[..20]), None);
+        assert_eq!(GroupSummary::decode(&[]), None);
+        assert_eq!(GroupSummary::decode(&[4]), None);
     }
 }

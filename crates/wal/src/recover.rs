@@ -1,102 +1,104 @@
-//! Reading the log back: every segment in order, and the verdict on what cannot be read.
+//! Recovery: replays every segment in order, and distinguishes torn writes from corruption.
 //!
-//! A frame that cannot be read was either being written when the power went, and then nobody
-//! was told that it is durable, or it has rotted. Frames tell which: each says up to which
-//! sequence everything had been synced before it was written, and each segment says so of every
-//! segment before it. What has been synced and cannot be read keeps the log from being opened;
-//! otherwise the segment ends there.
+//! An unreadable frame was either torn by a power loss, and so never acknowledged, or corrupted later. To
+//! decide which, each frame records the sequence up to which everything was synced before it was written,
+//! and each segment records the same for every earlier segment. If a synced frame is unreadable, opening
+//! fails; otherwise the segment ends at that frame.
 
 use crate::error::Error;
-use crate::frame::{self, Header, frame_bytes};
-use crate::image::{Image, Location};
-use crate::record::{Kind, Opening, Record, VERSION};
-use crate::segment::{Segment, parse_name};
-use disk::{Disk, Mode};
+use crate::frame::{self, FrameHeader, frame_bytes};
+use crate::image::{FrameLocation, LogImage};
+use crate::record::{FrameKind, LogRecord, SegmentManifest, VERSION};
+use crate::segment::{SegmentFile, parse_name};
+use disk::{Disk, OpenMode};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
-/// A segment with content.
-pub(crate) struct Found {
-    pub segment: Segment,
-    /// Where its content ends.
+/// A segment with valid frames.
+pub(crate) struct RecoveredSegment {
+    pub segment: SegmentFile,
+    /// The offset after its last valid frame.
     pub end: u64,
     /// Sequence of its last frame.
-    pub last: u64,
+    pub last_sequence: u64,
 }
 
-/// What reading the log has found. Nothing has been changed yet.
+/// The result of replaying the log. Nothing has been changed yet.
 #[derive(Default)]
-pub(crate) struct Recovery {
-    pub image: Image,
-    /// In order.
-    pub segments: Vec<Found>,
+pub(crate) struct RecoveredLog {
+    pub image: LogImage,
+    /// In log order.
+    pub segments: Vec<RecoveredSegment>,
     /// Segments whose first batch never became durable.
-    pub void: Vec<PathBuf>,
+    pub incomplete: Vec<PathBuf>,
     /// Largest sequence or segment id seen.
     pub sequence: u64,
-    /// Largest sequence that a later frame says was synced.
+    /// The largest sequence that a later frame proves to have been synced.
     pub proven: u64,
-    /// Frames of the last of `segments` that nothing proves: sequence and offset.
+    /// Frames of the last segment that are not proven to be synced: sequence and offset.
     unproven: VecDeque<(u64, u64)>,
-    /// Segments that the last of `segments` needs.
-    needed: BTreeSet<u64>,
+    /// The older segments that the last of `segments` depends on.
+    required_segments: BTreeSet<u64>,
 }
 
 /// Reads the log in `dir`.
-pub(crate) fn recover(disk: &dyn Disk, dir: &Path) -> Result<Recovery, Error> {
-    let mut recovery = Recovery::default();
+pub(crate) fn recover(disk: &dyn Disk, dir: &Path) -> Result<RecoveredLog, Error> {
+    let mut recovery = RecoveredLog::default();
     let segments = list(disk, dir)?;
-    let synced = synced(&segments)?;
+    let synced = proven_sequences(&segments)?;
     for segment in segments {
         let bytes = load(&segment)?;
-        let stop = recovery.walk(&segment, &bytes)?;
-        let mut later = frame::scan(&bytes, stop.offset, segment.tag);
-        let proof = match later.find(|(_, header)| header.durable >= stop.sequence) {
+        let replay_end = recovery.replay_segment(&segment, &bytes)?;
+        let mut later = frame::scan(&bytes, replay_end.offset, segment.tag);
+        let proof = match later.find(|(_, header)| header.durable >= replay_end.sequence) {
             Some((at, _)) => Some(format!("the frame at byte {at}")),
-            None => (synced.get(&segment.id) >= Some(&stop.sequence))
+            None => (synced.get(&segment.id) >= Some(&replay_end.sequence))
                 .then(|| "a later segment".to_string()),
         };
         if let Some(proof) = proof {
-            let why = format!("{}, but {proof} says that it had been synced", stop.why);
-            return Err(Error::quarantine(&segment.path, stop.offset as u64, why));
+            let reason =
+                format!("{}, but {proof} shows that it had been synced", replay_end.reason);
+            return Err(Error::damaged(&segment.path, replay_end.offset as u64, reason));
         }
-        if recovery.image.abandon_preamble() || stop.offset == 0 {
-            recovery.void.push(segment.path);
+        if recovery.image.abandon_preamble() || replay_end.offset == 0 {
+            recovery.incomplete.push(segment.path);
         } else {
-            recovery.unproven = stop.unproven;
-            recovery.needed = stop.needed;
-            let (end, last) = (stop.offset as u64, stop.sequence - 1);
-            recovery.segments.push(Found { segment, end, last });
+            recovery.unproven = replay_end.unproven;
+            recovery.required_segments = replay_end.required_segments;
+            let (end, last) = (replay_end.offset as u64, replay_end.sequence - 1);
+            recovery.segments.push(RecoveredSegment { segment, end, last_sequence: last });
         }
     }
-    recovery.complete(dir)?;
+    recovery.check_complete(dir)?;
     Ok(recovery)
 }
 
-/// Where the readable part of a segment stops.
-struct Stop {
+/// The end of the readable part of a segment.
+struct ReplayEnd {
     offset: usize,
     /// The sequence that was expected there.
     sequence: u64,
-    why: String,
+    reason: String,
     unproven: VecDeque<(u64, u64)>,
-    needed: BTreeSet<u64>,
+    required_segments: BTreeSet<u64>,
 }
 
-impl Recovery {
-    /// Whether nothing is missing as a whole.
-    fn complete(&self, dir: &Path) -> Result<(), Error> {
+impl RecoveredLog {
+    /// Checks that no segment or entry is missing.
+    fn check_complete(&self, dir: &Path) -> Result<(), Error> {
         let present: BTreeSet<u64> = self.segments.iter().map(|f| f.segment.id).collect();
-        if let Some(id) = self.needed.difference(&present).next() {
-            return Err(Error::quarantine(dir, 0, format!("segment {id:016x} is missing")));
+        if let Some(id) = self.required_segments.difference(&present).next() {
+            return Err(Error::damaged(dir, 0, format!("segment {id:016x} is missing")));
         }
-        self.image.complete().map_err(|e| Error::quarantine(dir, 0, e.to_string()))
+        self.image.check_complete().map_err(|e| Error::damaged(dir, 0, e.to_string()))
     }
 
-    /// The entries in frames that nothing proves to have been synced. They may have been read
-    /// from a cache whose pages never reached the disk, so a new start writes them again.
-    pub(crate) fn unproven_entries(&self) -> Vec<(u32, u64, Location)> {
-        let Some(Found { segment, .. }) = self.segments.last() else { return Vec::new() };
+    /// The entries in frames that are not proven to be synced. They may have come from cached pages that never
+    /// reached the disk, so startup rewrites them.
+    pub(crate) fn unproven_entries(&self) -> Vec<(u32, u64, FrameLocation)> {
+        let Some(RecoveredSegment { segment, .. }) = self.segments.last() else {
+            return Vec::new();
+        };
         let unproven = self.unproven.iter().find(|(sequence, _)| *sequence > self.proven);
         let Some(&(_, from)) = unproven else { return Vec::new() };
         let live = self.image.live_entries(segment.id).into_iter();
@@ -106,11 +108,11 @@ impl Recovery {
     }
 
     /// Applies the frames of a segment until one cannot be read.
-    fn walk(&mut self, segment: &Segment, bytes: &[u8]) -> Result<Stop, Error> {
-        let (mut unproven, mut needed) = (VecDeque::new(), BTreeSet::new());
+    fn replay_segment(&mut self, segment: &SegmentFile, bytes: &[u8]) -> Result<ReplayEnd, Error> {
+        let (mut unproven, mut required_segments) = (VecDeque::new(), BTreeSet::new());
         let (mut offset, mut sequence) = (0, segment.id);
         self.sequence = self.sequence.max(segment.id);
-        let why = loop {
+        let reason = loop {
             let (header, payload) = match frame::decode(&bytes[offset..], segment.tag) {
                 Ok((header, _)) if header.sequence != sequence => {
                     break format!("the frame has sequence {}", header.sequence);
@@ -118,7 +120,7 @@ impl Recovery {
                 Ok(frame) => frame,
                 Err(fault) => break fault.to_string(),
             };
-            self.take(segment, offset, &header, payload, &mut needed)?;
+            self.apply_frame(segment, offset, &header, payload, &mut required_segments)?;
             self.sequence = self.sequence.max(sequence);
             self.proven = self.proven.max(header.durable);
             unproven.push_back((sequence, offset as u64));
@@ -129,47 +131,53 @@ impl Recovery {
             offset = (offset + frame_bytes(payload.len()) as usize).min(bytes.len());
             sequence += 1;
         };
-        Ok(Stop { offset, sequence, why, unproven, needed })
+        Ok(ReplayEnd { offset, sequence, reason, unproven, required_segments })
     }
 
     /// Applies one frame.
-    fn take(
+    fn apply_frame(
         &mut self,
-        segment: &Segment,
+        segment: &SegmentFile,
         offset: usize,
-        header: &Header,
+        header: &FrameHeader,
         payload: &[u8],
-        needed: &mut BTreeSet<u64>,
+        required_segments: &mut BTreeSet<u64>,
     ) -> Result<(), Error> {
-        let broken = |why: String| Error::quarantine(&segment.path, offset as u64, why);
-        let Some(kind) = Kind::from_byte(header.kind) else {
-            return Err(broken(format!("the frame is of the unknown kind {}", header.kind)));
+        let damaged = |reason: String| Error::damaged(&segment.path, offset as u64, reason);
+        let Some(kind) = FrameKind::from_byte(header.kind) else {
+            return Err(damaged(format!("the frame has the unknown kind {}", header.kind)));
         };
-        if (kind == Kind::Begin) != (offset == 0) {
-            return Err(broken("the segment does not begin as one".into()));
+        if (kind == FrameKind::Begin) != (offset == 0) {
+            return Err(damaged(
+                "a segment must have exactly one begin frame, at its start".into(),
+            ));
         }
         match kind {
-            Kind::Begin if header.index != VERSION => {
+            FrameKind::Begin if header.index != VERSION => {
                 return Err(Error::Version { file: segment.path.clone(), version: header.index });
             }
-            Kind::Begin => {
-                let opening = Opening::decode(payload);
-                let opening = opening.ok_or_else(|| broken("the opening is unreadable".into()))?;
-                needed.extend(opening.0.into_keys());
+            FrameKind::Begin => {
+                let manifest = SegmentManifest::decode(payload);
+                let manifest = manifest
+                    .ok_or_else(|| damaged("the segment's manifest is unreadable".into()))?;
+                required_segments.extend(manifest.0.into_keys());
             }
-            Kind::Free => drop(needed.remove(&header.index)),
+            FrameKind::Free => drop(required_segments.remove(&header.index)),
             _ => {}
         }
-        let Header { group, slot, index, .. } = *header;
-        let at =
-            Location { segment: segment.id, offset: offset as u32, payload: payload.len() as u32 };
-        let record = Record { kind, group, slot, index, payload };
-        self.image.apply(&record, at).map_err(|e| broken(e.to_string()))
+        let FrameHeader { group, slot, index, .. } = *header;
+        let at = FrameLocation {
+            segment: segment.id,
+            offset: offset as u32,
+            payload_bytes: payload.len() as u32,
+        };
+        let record = LogRecord { kind, group, slot, index, payload };
+        self.image.apply(&record, at).map_err(|e| damaged(e.to_string()))
     }
 }
 
-/// Up to which sequence later segments say that the frames of each segment were synced.
-fn synced(segments: &[Segment]) -> Result<BTreeMap<u64, u64>, Error> {
+/// For each segment, the sequence up to which later segments prove it synced.
+fn proven_sequences(segments: &[SegmentFile]) -> Result<BTreeMap<u64, u64>, Error> {
     let mut synced = BTreeMap::new();
     let mut claim = |id, sequence: u64| {
         let known: &mut u64 = synced.entry(id).or_default();
@@ -177,14 +185,14 @@ fn synced(segments: &[Segment]) -> Result<BTreeMap<u64, u64>, Error> {
     };
     let mut previous = None;
     for segment in segments {
-        let bytes = head(segment)?;
+        let bytes = read_first_frame(segment)?;
         match frame::decode(&bytes, segment.tag) {
             Ok((_, payload)) => {
-                let opening = Opening::decode(payload).unwrap_or_default();
-                opening.0.into_iter().for_each(|(id, sequence)| claim(id, sequence));
+                let manifest = SegmentManifest::decode(payload).unwrap_or_default();
+                manifest.0.into_iter().for_each(|(id, sequence)| claim(id, sequence));
             }
-            // Without its first frame it is void or damaged. Any other frame of its first batch
-            // still speaks for the segment that was written before.
+            // Without its first frame the segment is incomplete or damaged. Any other frame of its first batch still
+            // proves how far the previous segment was synced.
             Err(_) => {
                 let first = frame::scan(&load(segment)?, 0, segment.tag).next();
                 if let (Some((_, header)), Some(id)) = (first, previous) {
@@ -197,36 +205,40 @@ fn synced(segments: &[Segment]) -> Result<BTreeMap<u64, u64>, Error> {
     Ok(synced)
 }
 
-/// The first frame of a segment, if it is there, and maybe more.
-fn head(segment: &Segment) -> Result<Vec<u8>, Error> {
+/// Reads at least the first frame of a segment, if there is one.
+fn read_first_frame(segment: &SegmentFile) -> Result<Vec<u8>, Error> {
     const USUAL_BYTES: usize = 4096;
     let mut bytes = vec![0; USUAL_BYTES];
     let read = segment.file.read_at(&mut bytes, 0).map_err(Error::io("read", &segment.path))?;
     bytes.truncate(read);
     match frame::decode(&bytes, segment.tag) {
-        Err(frame::Fault::Short) => load(segment),
+        Err(frame::FrameError::Short) => load(segment),
         _ => Ok(bytes),
     }
 }
 
 /// The segments in a directory, in the order of the log.
-fn list(disk: &dyn Disk, dir: &Path) -> Result<Vec<Segment>, Error> {
+fn list(disk: &dyn Disk, dir: &Path) -> Result<Vec<SegmentFile>, Error> {
     let mut segments = BTreeMap::new();
     for entry in disk.read_dir(dir).map_err(Error::io("list", dir))? {
         let Some((id, salt)) = parse_name(&entry.name) else { continue };
         let path = dir.join(&entry.name);
-        let file = disk.open(&path, Mode::ReadWrite).map_err(Error::io("open", &path))?;
-        if segments.insert(id, Segment::new(dir, id, salt, file)).is_some() {
-            return Err(Error::quarantine(&path, 0, "another segment begins at this sequence"));
+        let file = disk.open(&path, OpenMode::ReadWrite).map_err(Error::io("open", &path))?;
+        if segments.insert(id, SegmentFile::new(dir, id, salt, file)).is_some() {
+            return Err(Error::damaged(
+                &path,
+                0,
+                "another segment starts at the same sequence number",
+            ));
         }
     }
     Ok(segments.into_values().collect())
 }
 
-fn load(segment: &Segment) -> Result<Vec<u8>, Error> {
+fn load(segment: &SegmentFile) -> Result<Vec<u8>, Error> {
     let length = segment.file.len().map_err(Error::io("measure", &segment.path))?;
     if length > u64::from(u32::MAX) {
-        return Err(Error::quarantine(&segment.path, length, "no segment is that long"));
+        return Err(Error::damaged(&segment.path, length, "the file is too long to be a segment"));
     }
     let mut bytes = vec![0; length as usize];
     let read = segment.file.read_at(&mut bytes, 0).map_err(Error::io("read", &segment.path))?;

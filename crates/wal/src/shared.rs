@@ -1,54 +1,58 @@
-//! The state that handles and writer share: the view, the bound of the queue, and the end of the
-//! log.
+//! The state shared by handles and writer: the view, the queue limit, and whether the log has stopped.
 
 use crate::error::Error;
-use crate::record::Record;
-use crate::view::View;
+use crate::record::LogRecord;
+use crate::view::LogView;
 use parking_lot::{Mutex, MutexGuard};
 use std::sync::{Arc, atomic::AtomicU64};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
-pub(crate) struct Shared {
-    inner: Mutex<Inner>,
+pub(crate) struct SharedLog {
+    inner: Mutex<LogState>,
     /// Permits are bytes of the queue.
-    pub room: Arc<Semaphore>,
+    pub queue_space: Arc<Semaphore>,
     pub failure: watch::Sender<Option<Arc<Error>>>,
-    /// Counts each piece of work when it is given to the disk and when it ends: odd in between.
-    pub work: AtomicU64,
+    /// Incremented when a disk operation starts and when it finishes, so it is odd during one.
+    pub disk_operations: AtomicU64,
 }
 
-pub(crate) struct Inner {
-    pub view: View,
+pub(crate) struct LogState {
+    pub view: LogView,
     /// Number of the last call accepted.
-    pub number: u64,
-    /// Segment files and their bytes.
+    pub last_call: u64,
+    /// The number of segment files, and their total bytes.
     pub files: (usize, u64),
-    /// Sequence of the last frame synced, of batches that somebody waited for.
+    /// The sequence of the last synced frame of a batch that a caller waited for.
     pub synced: u64,
-    /// Why nothing more is accepted.
-    pub ended: Option<Error>,
+    /// The error for new calls, once the log is closed or has failed.
+    pub stop_error: Option<Error>,
 }
 
-impl Shared {
-    pub(crate) fn new(view: View, files: (usize, u64), synced: u64, queue_bytes: usize) -> Shared {
-        Shared {
-            inner: Mutex::new(Inner { view, number: 0, files, synced, ended: None }),
-            room: Arc::new(Semaphore::new(queue_bytes)),
+impl SharedLog {
+    pub(crate) fn new(
+        view: LogView,
+        files: (usize, u64),
+        synced: u64,
+        queue_bytes: usize,
+    ) -> SharedLog {
+        SharedLog {
+            inner: Mutex::new(LogState { view, last_call: 0, files, synced, stop_error: None }),
+            queue_space: Arc::new(Semaphore::new(queue_bytes)),
             failure: watch::Sender::new(None),
-            work: AtomicU64::new(0),
+            disk_operations: AtomicU64::new(0),
         }
     }
 
-    pub(crate) fn lock(&self) -> MutexGuard<'_, Inner> {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, LogState> {
         self.inner.lock()
     }
 
-    /// Ends everything with a cause. Only the first cause counts.
+    /// Fails the log. Only the first cause counts.
     pub(crate) fn fail(&self, cause: Error) -> Error {
         let cause = Arc::new(cause);
         let error = Error::Failed(cause.clone());
-        self.inner.lock().ended = Some(error.clone());
-        self.room.close();
+        self.inner.lock().stop_error = Some(error.clone());
+        self.queue_space.close();
         self.failure.send_if_modified(|failure| {
             let first = failure.is_none();
             failure.get_or_insert(cause);
@@ -57,25 +61,25 @@ impl Shared {
         error
     }
 
-    /// Why nothing more is accepted.
-    pub(crate) fn ended(&self) -> Error {
-        self.inner.lock().ended.clone().unwrap_or(Error::Closed)
+    /// The error for new calls, once the log is closed or has failed.
+    pub(crate) fn stop_error(&self) -> Error {
+        self.inner.lock().stop_error.clone().unwrap_or(Error::Closed)
     }
 }
 
-/// A call on its way to the disk.
-pub(crate) struct Request {
-    pub records: Vec<Record>,
+/// A call that is queued for the writer.
+pub(crate) struct WriteRequest {
+    pub records: Vec<LogRecord>,
     pub number: u64,
-    pub urgency: Urgency,
-    pub done: Done,
-    /// Bytes of the queue, given back when the call is done.
+    pub urgency: SyncUrgency,
+    pub done: CompletionGuard,
+    /// The call's share of the queue, released when the call completes.
     pub _permit: Option<OwnedSemaphorePermit>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Urgency {
-    /// Somebody waits for the sync.
+pub(crate) enum SyncUrgency {
+    /// A caller waits for the sync.
     Now,
     /// May wait for the next sync.
     Later,
@@ -84,18 +88,18 @@ pub(crate) enum Urgency {
 }
 
 /// The function that is called when a call is durable or has failed.
-pub type Callback = Box<dyn FnOnce(Result<(), Error>) + Send>;
+pub type CompletionCallback = Box<dyn FnOnce(Result<(), Error>) + Send>;
 
-/// A callback that is called exactly once, come what may.
-pub(crate) struct Done(Option<Callback>);
+/// A callback that is called exactly once, even if it is dropped.
+pub(crate) struct CompletionGuard(Option<CompletionCallback>);
 
-impl Done {
-    pub(crate) fn new(callback: Callback) -> Done {
-        Done(Some(callback))
+impl CompletionGuard {
+    pub(crate) fn new(callback: CompletionCallback) -> CompletionGuard {
+        CompletionGuard(Some(callback))
     }
 
-    pub(crate) fn nobody() -> Done {
-        Done(None)
+    pub(crate) fn without_callback() -> CompletionGuard {
+        CompletionGuard(None)
     }
 
     pub(crate) fn call(mut self, result: Result<(), Error>) {
@@ -105,7 +109,7 @@ impl Done {
     }
 }
 
-impl Drop for Done {
+impl Drop for CompletionGuard {
     fn drop(&mut self) {
         if let Some(callback) = self.0.take() {
             callback(Err(Error::Failed(Arc::new(Error::Stopped))));

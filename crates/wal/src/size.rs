@@ -1,24 +1,25 @@
-//! The size of segments follows the live entries, so that a log that is cut gives its space back.
+//! Segment sizes follow the live entries, so that a purged log frees its space.
 
-use crate::storage::Storage;
+use crate::storage::SegmentStore;
 
-/// The size of a segment while few entries are live, unless the settings ask for less.
-const LEAST_SEGMENT_BYTES: u64 = 2 << 20;
+/// The minimum size of a segment, unless the configured maximum is lower.
+const MIN_SEGMENT_BYTES: u64 = 2 << 20;
 
-impl Storage {
-    /// A size within the bounds of segments.
-    pub(crate) fn bounded(&self, bytes: u64) -> u64 {
-        bytes.max(LEAST_SEGMENT_BYTES).min(self.config.segment_bytes)
+impl SegmentStore {
+    /// Clamps a size to the limits for segments.
+    pub(crate) fn clamp_segment_bytes(&self, bytes: u64) -> u64 {
+        bytes.max(MIN_SEGMENT_BYTES).min(self.config.segment_bytes)
     }
 
-    /// The room for batches in a segment that is begun now.
+    /// The bytes for batches in a segment that is created now.
     pub(crate) fn next_segment_bytes(&self) -> u64 {
-        self.bounded(self.image.all_live_bytes())
+        self.clamp_segment_bytes(self.image.all_live_bytes())
     }
 
-    /// Whether a segment is far larger than the live entries of the whole log call for.
+    /// Whether a segment is more than twice as large as a new segment would be now.
     pub(crate) fn is_oversized(&self, id: u64) -> bool {
-        let bytes = self.segments.get(&id).map_or(0, |held| held.bytes - held.head);
-        self.bounded(bytes) > 2 * self.next_segment_bytes()
+        let bytes =
+            self.segments.get(&id).map_or(0, |segment| segment.bytes - segment.checkpoint_bytes);
+        self.clamp_segment_bytes(bytes) > 2 * self.next_segment_bytes()
     }
 }

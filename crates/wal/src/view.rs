@@ -1,79 +1,78 @@
-//! What callers see: every accepted call, whether or not it is on disk yet.
+//! The state visible to callers: every accepted call, whether or not it is on disk yet.
 
 use crate::error::Error;
-use crate::image::{Image, Location};
-use crate::record::{Kind, Record};
-use crate::segment::Segment;
-use crate::wal::Entry;
+use crate::image::{FrameLocation, LogImage};
+use crate::record::{FrameKind, LogRecord};
+use crate::segment::SegmentFile;
+use crate::wal::LogEntry;
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Counted for each cached payload on top of its bytes, so that the queue of small ones is
-/// bounded as well.
+/// The overhead that is counted for each cached payload, so that the number of small ones is also bounded.
 const CACHE_OVERHEAD: usize = 128;
 
 /// The visible state of all groups.
-pub(crate) struct View {
-    logs: BTreeMap<u32, Log>,
-    segments: BTreeMap<u64, Arc<Segment>>,
-    /// Cached entries in the order they became durable; what is gone meanwhile still counts.
-    cached: VecDeque<(u32, u64, Location)>,
+pub(crate) struct LogView {
+    logs: BTreeMap<u32, GroupLog>,
+    segments: BTreeMap<u64, Arc<SegmentFile>>,
+    /// Cached entries in the order they became durable. Entries removed since then still count.
+    cached: VecDeque<(u32, u64, FrameLocation)>,
     cached_bytes: usize,
     cache_bytes: usize,
 }
 
 /// One group.
 #[derive(Default)]
-struct Log {
+struct GroupLog {
     purged: Option<(u64, Bytes)>,
     registers: BTreeMap<u8, Bytes>,
     /// Index of the first slot.
     first: u64,
-    slots: VecDeque<Slot>,
-    /// Payload bytes of the group before the first slot, see [`Slot::end`].
+    slots: VecDeque<EntrySlot>,
+    /// Payload bytes of the group before the first slot, see [`EntrySlot::end`].
     base: u64,
 }
 
-struct Slot {
-    /// Payload bytes of the group up to and with this entry, counted from some origin.
+struct EntrySlot {
+    /// The running total of the group's payload bytes, including this entry. Only differences are meaningful.
     end: u64,
-    state: State,
+    state: EntryState,
 }
 
-enum State {
+enum EntryState {
     /// In the queue, as part of the call with this number.
     Pending(u64, Bytes),
-    Stored(Location, Option<Bytes>),
+    Stored(FrameLocation, Option<Bytes>),
 }
 
-/// An entry of a read: in memory, or where to find it.
-pub(crate) enum Piece {
-    Memory(Entry),
-    Disk(u64, Location, Arc<Segment>),
+/// One entry of a planned read: either in memory, or at a location on disk.
+pub(crate) enum ReadItem {
+    Memory(LogEntry),
+    Disk(u64, FrameLocation, Arc<SegmentFile>),
 }
 
-impl View {
+impl LogView {
     pub(crate) fn new(
-        image: &Image,
-        segments: impl Iterator<Item = Arc<Segment>>,
+        image: &LogImage,
+        segments: impl Iterator<Item = Arc<SegmentFile>>,
         cache_bytes: usize,
-    ) -> View {
+    ) -> LogView {
         let logs = image.groups.iter().map(|(&id, group)| {
             let summary = &group.summary;
-            let mut log = Log {
+            let mut log = GroupLog {
                 purged: summary.purged.clone(),
                 registers: summary.registers.clone(),
                 first: summary.bounds.map_or(0, |(first, _)| first),
-                ..Log::default()
+                ..GroupLog::default()
             };
             for at in group.entries.values() {
-                log.push(at.payload as usize, State::Stored(*at, None));
+                log.push(at.payload_bytes as usize, EntryState::Stored(*at, None));
             }
             (id, log)
         });
-        View {
+        LogView {
             logs: logs.collect(),
             segments: segments.map(|segment| (segment.id, segment)).collect(),
             cached: VecDeque::new(),
@@ -86,12 +85,12 @@ impl View {
     pub(crate) fn append(
         &mut self,
         group: u32,
-        entries: Vec<Entry>,
+        entries: Vec<LogEntry>,
         number: u64,
-    ) -> Result<Vec<Record>, Error> {
+    ) -> Result<Vec<LogRecord>, Error> {
         let Some(start) = entries.first().map(|entry| entry.index) else { return Ok(Vec::new()) };
         let log = self.logs.get(&group);
-        let start = log.and_then(Log::next).unwrap_or(start);
+        let start = log.and_then(GroupLog::next_index).unwrap_or(start);
         for (entry, expected) in entries.iter().zip(start..) {
             if entry.index != expected || entry.index == u64::MAX {
                 return Err(Error::Gap { group, expected, found: entry.index });
@@ -101,26 +100,26 @@ impl View {
         if log.slots.is_empty() {
             log.first = start;
         }
-        let record = |Entry { index, payload }: Entry| {
-            log.push(payload.len(), State::Pending(number, payload.clone()));
-            Record::new(Kind::Entry, group, index, payload)
+        let record = |LogEntry { index, payload }: LogEntry| {
+            log.push(payload.len(), EntryState::Pending(number, payload.clone()));
+            LogRecord::new(FrameKind::Entry, group, index, payload)
         };
         Ok(entries.into_iter().map(record).collect())
     }
 
     /// Removes entries from an index on.
-    pub(crate) fn truncate(&mut self, group: u32, from: u64) -> Vec<Record> {
+    pub(crate) fn truncate(&mut self, group: u32, from: u64) -> Vec<LogRecord> {
         let Some(log) = self.logs.get_mut(&group) else { return Vec::new() };
         let keep = from.saturating_sub(log.first) as usize;
         if keep >= log.slots.len() {
             return Vec::new();
         }
         log.slots.truncate(keep);
-        vec![Record::new(Kind::Truncate, group, from, Bytes::new())]
+        vec![LogRecord::new(FrameKind::Truncate, group, from, Bytes::new())]
     }
 
     /// Removes entries up to an index.
-    pub(crate) fn purge(&mut self, group: u32, upto: u64, marker: Bytes) -> Vec<Record> {
+    pub(crate) fn purge(&mut self, group: u32, upto: u64, marker: Bytes) -> Vec<LogRecord> {
         let log = self.logs.entry(group).or_default();
         if log.purged.as_ref().is_some_and(|(purged, _)| *purged >= upto) {
             return Vec::new();
@@ -132,17 +131,20 @@ impl View {
             log.base = slot.end;
         }
         log.purged = Some((upto, marker.clone()));
-        vec![Record::new(Kind::Purge, group, upto, marker)]
+        vec![LogRecord::new(FrameKind::Purge, group, upto, marker)]
     }
 
-    pub(crate) fn put(&mut self, group: u32, slot: u8, value: Bytes) -> Vec<Record> {
+    pub(crate) fn put(&mut self, group: u32, slot: u8, value: Bytes) -> Vec<LogRecord> {
         self.logs.entry(group).or_default().registers.insert(slot, value.clone());
-        vec![Record::put(group, slot, value)]
+        vec![LogRecord::put(group, slot, value)]
     }
 
-    pub(crate) fn drop_group(&mut self, group: u32) -> Vec<Record> {
+    pub(crate) fn drop_group(&mut self, group: u32) -> Vec<LogRecord> {
         let known = self.logs.remove(&group).map(|_| ());
-        known.map(|()| Record::new(Kind::Drop, group, 0, Bytes::new())).into_iter().collect()
+        known
+            .map(|()| LogRecord::new(FrameKind::Drop, group, 0, Bytes::new()))
+            .into_iter()
+            .collect()
     }
 
     pub(crate) fn get(&self, group: u32, slot: u8) -> Option<Bytes> {
@@ -175,55 +177,66 @@ impl View {
     }
 
     /// The entries of a range that exist, until their payloads exceed `max_bytes`.
-    pub(crate) fn plan(&self, group: u32, range: Range<u64>, max_bytes: usize) -> Vec<Piece> {
+    pub(crate) fn plan_read(
+        &self,
+        group: u32,
+        range: Range<u64>,
+        max_bytes: usize,
+    ) -> Vec<ReadItem> {
         let Some(log) = self.logs.get(&group) else { return Vec::new() };
-        let (mut pieces, mut bytes) = (Vec::new(), 0);
+        let (mut items, mut bytes) = (Vec::new(), 0);
         let start = range.start.max(log.first);
         let skip = (start - log.first).min(log.slots.len() as u64) as usize;
         for (index, slot) in (start..range.end).zip(log.slots.range(skip..)) {
-            let (length, piece) = match &slot.state {
-                State::Pending(_, payload) | State::Stored(_, Some(payload)) => {
+            let (length, item) = match &slot.state {
+                EntryState::Pending(_, payload) | EntryState::Stored(_, Some(payload)) => {
                     let payload = payload.clone();
-                    (payload.len(), Piece::Memory(Entry { index, payload }))
+                    (payload.len(), ReadItem::Memory(LogEntry { index, payload }))
                 }
-                State::Stored(at, None) => {
+                EntryState::Stored(at, None) => {
                     let Some(segment) = self.segments.get(&at.segment) else { break };
-                    (at.payload as usize, Piece::Disk(index, *at, segment.clone()))
+                    (at.payload_bytes as usize, ReadItem::Disk(index, *at, segment.clone()))
                 }
             };
             bytes += length;
-            if bytes > max_bytes && !pieces.is_empty() {
+            if bytes > max_bytes && !items.is_empty() {
                 break;
             }
-            pieces.push(piece);
+            items.push(item);
         }
-        pieces
+        items
     }
 
-    pub(crate) fn opened(&mut self, segment: Arc<Segment>) {
+    pub(crate) fn add_segment(&mut self, segment: Arc<SegmentFile>) {
         self.segments.insert(segment.id, segment);
     }
 
-    pub(crate) fn reaped(&mut self, id: u64) {
+    pub(crate) fn remove_segment(&mut self, id: u64) {
         self.segments.remove(&id);
     }
 
-    /// An entry of call `number` is on disk.
-    pub(crate) fn stored(&mut self, group: u32, index: u64, number: u64, at: Location) {
+    /// Records that an entry of call `number` is on disk.
+    pub(crate) fn mark_stored(&mut self, group: u32, index: u64, number: u64, at: FrameLocation) {
         let Some(slot) = self.slot(group, index) else { return };
         // The index may have been truncated and appended again since.
-        let State::Pending(pending, payload) = &slot.state else { return };
+        let EntryState::Pending(pending, payload) = &slot.state else { return };
         if *pending == number {
-            slot.state = State::Stored(at, Some(payload.clone()));
+            slot.state = EntryState::Stored(at, Some(payload.clone()));
             self.cached.push_back((group, index, at));
-            self.cached_bytes += at.payload as usize + CACHE_OVERHEAD;
+            self.cached_bytes += at.payload_bytes as usize + CACHE_OVERHEAD;
             self.evict();
         }
     }
 
-    /// An entry has been written again.
-    pub(crate) fn moved(&mut self, group: u32, index: u64, from: Location, to: Location) {
-        if let Some(Slot { state: State::Stored(at, _), .. }) = self.slot(group, index)
+    /// Records that compaction has moved an entry.
+    pub(crate) fn mark_moved(
+        &mut self,
+        group: u32,
+        index: u64,
+        from: FrameLocation,
+        to: FrameLocation,
+    ) {
+        if let Some(EntrySlot { state: EntryState::Stored(at, _), .. }) = self.slot(group, index)
             && *at == from
         {
             *at = to;
@@ -234,25 +247,27 @@ impl View {
         while self.cached_bytes > self.cache_bytes
             && let Some((group, index, at)) = self.cached.pop_front()
         {
-            self.cached_bytes -= at.payload as usize + CACHE_OVERHEAD;
-            // If the index was appended again its payload leaves early, which does no harm.
-            if let Some(Slot { state: State::Stored(_, cached), .. }) = self.slot(group, index) {
+            self.cached_bytes -= at.payload_bytes as usize + CACHE_OVERHEAD;
+            // If the index was appended again, the new payload is evicted early, which is harmless.
+            if let Some(EntrySlot { state: EntryState::Stored(_, cached), .. }) =
+                self.slot(group, index)
+            {
                 *cached = None;
             }
         }
     }
 
-    fn slot(&mut self, group: u32, index: u64) -> Option<&mut Slot> {
+    fn slot(&mut self, group: u32, index: u64) -> Option<&mut EntrySlot> {
         let log = self.logs.get_mut(&group)?;
         let at = index.checked_sub(log.first)?;
         log.slots.get_mut(usize::try_from(at).ok()?)
     }
 }
 
-impl Log {
-    fn push(&mut self, bytes: usize, state: State) {
+impl GroupLog {
+    fn push(&mut self, bytes: usize, state: EntryState) {
         let before = self.slots.back().map_or(self.base, |slot| slot.end);
-        self.slots.push_back(Slot { end: before + bytes as u64, state });
+        self.slots.push_back(EntrySlot { end: before + bytes as u64, state });
     }
 
     fn bounds(&self) -> Option<(u64, u64)> {
@@ -260,8 +275,8 @@ impl Log {
         Some((self.first, last))
     }
 
-    /// The index that continues the log; `None` if any does.
-    fn next(&self) -> Option<u64> {
+    /// The next index to append; `None` if any index is allowed.
+    fn next_index(&self) -> Option<u64> {
         let purged = self.purged.as_ref().map(|(purged, _)| *purged);
         self.bounds().map(|(_, last)| last).or(purged).map(|last| last + 1)
     }

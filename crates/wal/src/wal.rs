@@ -1,13 +1,13 @@
-//! The handle.
+//! [`Wal`], the handle through which callers read and write the log.
 
 use crate::config::Config;
 use crate::error::Error;
 use crate::frame::MAX_PAYLOAD_BYTES;
-use crate::record::Record;
-use crate::shared::{Callback, Done, Request, Shared, Urgency};
-use crate::storage::{Short, Storage};
-use crate::view::{Piece, View};
-use crate::writer::Writer;
+use crate::record::LogRecord;
+use crate::shared::{CompletionCallback, CompletionGuard, SharedLog, SyncUrgency, WriteRequest};
+use crate::storage::{LastShortage, SegmentStore};
+use crate::view::{LogView, ReadItem};
+use crate::writer::LogWriter;
 use bytes::Bytes;
 use disk::{Disk, offload};
 use std::future::Future;
@@ -26,7 +26,7 @@ pub const MAX_VALUE_BYTES: usize = 16 << 10;
 
 /// An entry of a group's log.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Entry {
+pub struct LogEntry {
     /// Position in the group's log.
     pub index: u64,
     /// The caller's bytes, at most [`MAX_ENTRY_BYTES`].
@@ -35,73 +35,77 @@ pub struct Entry {
 
 /// Free space of the file system that holds the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Room {
+pub struct LogSpace {
     /// Free bytes.
     pub free: u64,
-    /// Whether they are fewer than [`Config::reserve_bytes`], or there was no room for a whole segment
-    /// within the last minute: quotas of users and groups are not in what is said to be free.
+    /// Free inodes; `None` if their number has no limit.
+    pub inodes: Option<u64>,
+    /// Whether fewer bytes than [`Config::reserve_bytes`] are free, or a full segment could not be allocated
+    /// within the last minute. The reported free space ignores user and group quotas.
     pub low: bool,
 }
 
-/// How long there counts as little room after a segment had to be short.
-const SHORT_FOR: Duration = Duration::from_secs(60);
+/// How long space counts as low after a full-size segment could not be allocated.
+const SHORTAGE_DURATION: Duration = Duration::from_secs(60);
 
 /// Sizes of the log.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Stats {
+pub struct LogStats {
     /// Segment files.
     pub segments: usize,
     /// Bytes of the segment files, preallocated ones included.
     pub bytes: u64,
-    /// Groups of which something is known.
+    /// Groups that have entries, a marker or registers.
     pub groups: usize,
     /// Entries that are not purged.
     pub entries: u64,
 }
 
-/// A handle to a log; cheap to clone. The writer ends when [`Wal::close`] is called or when the
-/// last handle is dropped, after writing what was accepted.
+/// A handle to a log; cheap to clone. The writer exits when [`Wal::close`] is called or the last handle is dropped,
+/// after writing all accepted calls.
 #[derive(Clone)]
 pub struct Wal {
-    shared: Arc<Shared>,
-    queue: mpsc::UnboundedSender<Request>,
+    shared: Arc<SharedLog>,
+    queue: mpsc::UnboundedSender<WriteRequest>,
     disk: Arc<dyn Disk>,
     dir: Arc<PathBuf>,
     config: Arc<Config>,
-    found: u64,
-    short: Short,
+    recovered_sequence: u64,
+    last_shortage: LastShortage,
 }
 
 impl Wal {
-    /// Opens or creates the log in a directory: takes its lock, replays every segment, begins a
-    /// new one, and spawns the writer on the current runtime.
+    /// Opens or creates the log in a directory: acquires its lock, replays every segment, starts a new one, and spawns
+    /// the writer on the current runtime.
     ///
     /// # Errors
-    /// [`Error::Quarantine`] if something that had been acknowledged is damaged or missing;
-    /// nothing has been changed then. [`Error::Locked`], [`Error::Version`], [`Error::Config`]
-    /// and [`Error::Io`] as they say.
+    /// [`Error::Damaged`] if acknowledged data is damaged or missing; nothing has been changed then. Also
+    /// [`Error::Locked`], [`Error::Version`], [`Error::Config`] and [`Error::Io`].
     pub async fn open(disk: Arc<dyn Disk>, dir: PathBuf, config: Config) -> Result<Wal, Error> {
-        let (on, at, with) = (disk.clone(), dir.clone(), config.clone());
-        let storage = offload(&*disk, move || Storage::open(on, at, with).map(Box::new)).await?;
-        let segments = storage.segments.values().map(|held| held.segment.clone());
-        let view = View::new(&storage.image, segments, config.cache_bytes);
-        let (found, short) = (storage.found, storage.short.clone());
+        let (task_disk, task_dir, task_config) = (disk.clone(), dir.clone(), config.clone());
+        let storage = offload(&*disk, move || {
+            SegmentStore::open(task_disk, task_dir, task_config).map(Box::new)
+        })
+        .await?;
+        let segments = storage.segments.values().map(|open| open.segment.clone());
+        let view = LogView::new(&storage.image, segments, config.cache_bytes);
+        let (recovered_sequence, last_shortage) =
+            (storage.recovered_sequence, storage.last_shortage.clone());
         let (files, synced) = (storage.files(), storage.synced());
-        let shared = Arc::new(Shared::new(view, files, synced, config.queue_bytes));
+        let shared = Arc::new(SharedLog::new(view, files, synced, config.queue_bytes));
         let (queue, requests) = mpsc::unbounded_channel();
-        let writer = Writer::new(disk.clone(), shared.clone(), requests, config.queue_bytes);
+        let writer = LogWriter::new(disk.clone(), shared.clone(), requests, config.queue_bytes);
         tokio::spawn(writer.run(storage));
         let (dir, config) = (Arc::new(dir), Arc::new(config));
-        Ok(Wal { shared, queue, disk, dir, config, found, short })
+        Ok(Wal { shared, queue, disk, dir, config, recovered_sequence, last_shortage })
     }
 
     /// Appends entries that continue the group's log. A group that has neither entries nor a
     /// purge marker begins at any index.
     ///
-    /// Waits for room in the queue only. When it returns, the entries are visible to readers;
-    /// `done` is called when they are durable, in the order of calls. `done` is called exactly
-    /// once in every case, also when this returns an error; it runs on the writer and must not
-    /// block. A call that is cancelled while it waits for room has no effect.
+    /// Waits only for space in the queue. When it returns, the entries are visible to readers. `done` is called when
+    /// they are durable, in the order of calls. `done` is always called exactly once, even if this returns an error; it
+    /// runs on the writer and must not block. A call that is cancelled while it waits for space has no effect.
     ///
     /// # Errors
     /// [`Error::Gap`] and [`Error::TooLarge`], which change nothing; [`Error::Failed`] and
@@ -109,20 +113,20 @@ impl Wal {
     pub async fn append(
         &self,
         group: u32,
-        entries: Vec<Entry>,
-        done: Callback,
+        entries: Vec<LogEntry>,
+        done: CompletionCallback,
     ) -> Result<(), Error> {
-        let done = Done::new(done);
+        let done = CompletionGuard::new(done);
         let bytes = match check_entries(&entries) {
             Ok(bytes) => bytes,
-            Err(error) => return refuse(done, error),
+            Err(error) => return reject(done, error),
         };
         let permit = match self.reserve(bytes).await {
             Ok(permit) => permit,
-            Err(error) => return refuse(done, error),
+            Err(error) => return reject(done, error),
         };
-        let append = |view: &mut View, number| view.append(group, entries, number);
-        self.submit(permit, Urgency::Now, done, append)
+        let append = |view: &mut LogView, number| view.append(group, entries, number);
+        self.submit(permit, SyncUrgency::Now, done, append)
     }
 
     /// [`Wal::append`] that returns when the entries are durable. Once the call is queued it is
@@ -130,8 +134,8 @@ impl Wal {
     ///
     /// # Errors
     /// As [`Wal::append`].
-    pub async fn append_synced(&self, group: u32, entries: Vec<Entry>) -> Result<(), Error> {
-        let (done, durable) = waiting();
+    pub async fn append_synced(&self, group: u32, entries: Vec<LogEntry>) -> Result<(), Error> {
+        let (done, durable) = completion_channel();
         self.append(group, entries, done).await?;
         wait(durable).await
     }
@@ -145,15 +149,14 @@ impl Wal {
         self.change(0, |view| view.truncate(group, from_index)).await
     }
 
-    /// Removes the entries up to an index, which may be beyond the last, and remembers a marker
-    /// of the caller's; returns when that is durable. The group then continues behind `upto`.
-    /// Purging what is purged already changes nothing.
+    /// Removes the entries up to an index, which may be beyond the last, and stores the caller's marker; returns when
+    /// that is durable. The group then continues after `upto`. Purging entries again changes nothing.
     ///
     /// # Errors
     /// [`Error::TooLarge`], [`Error::Failed`] and [`Error::Closed`].
     pub async fn purge(&self, group: u32, upto: u64, marker: Bytes) -> Result<(), Error> {
-        check("a purge marker", marker.len(), MAX_VALUE_BYTES)?;
-        // The index behind it must exist and be smaller than the largest one.
+        check_size("a purge marker", marker.len(), MAX_VALUE_BYTES)?;
+        // The next index must exist and be below `u64::MAX`.
         let upto = upto.min(u64::MAX - 2);
         self.change(marker.len(), |view| view.purge(group, upto, marker)).await
     }
@@ -163,20 +166,20 @@ impl Wal {
     /// # Errors
     /// [`Error::TooLarge`], [`Error::Failed`] and [`Error::Closed`].
     pub async fn put(&self, group: u32, slot: u8, value: Bytes) -> Result<(), Error> {
-        check("a register", value.len(), MAX_VALUE_BYTES)?;
+        check_size("a register", value.len(), MAX_VALUE_BYTES)?;
         self.change(value.len(), |view| view.put(group, slot, value)).await
     }
 
-    /// Sets a register that may be lost in a crash: it is written with the next call that
-    /// somebody waits for, or after a second without calls. Never reordered with other calls.
+    /// Sets a register that may be lost in a crash: it is written with the next call that a caller waits for, or after
+    /// a second without calls. Never reordered with other calls.
     ///
     /// # Errors
     /// As [`Wal::put`].
     pub async fn put_later(&self, group: u32, slot: u8, value: Bytes) -> Result<(), Error> {
-        check("a register", value.len(), MAX_VALUE_BYTES)?;
+        check_size("a register", value.len(), MAX_VALUE_BYTES)?;
         let permit = self.reserve(value.len()).await?;
-        let put = |view: &mut View, _| Ok(view.put(group, slot, value));
-        self.submit(permit, Urgency::Later, Done::nobody(), put)
+        let put = |view: &mut LogView, _| Ok(view.put(group, slot, value));
+        self.submit(permit, SyncUrgency::Later, CompletionGuard::without_callback(), put)
     }
 
     /// Removes all of a group: entries, marker and registers; returns when that is durable.
@@ -215,43 +218,42 @@ impl Wal {
         self.shared.lock().view.groups()
     }
 
-    /// Payload bytes of a group's entries behind an index.
+    /// Payload bytes of a group's entries after an index.
     pub fn bytes_after(&self, group: u32, index: u64) -> u64 {
         self.shared.lock().view.bytes_after(group, index)
     }
 
-    /// Sequence of the last frame that was there when the log was opened; 0 of a new one. It is
-    /// never less than what [`Wal::synced`] was before, unless the directory is an older copy.
-    pub fn found(&self) -> u64 {
-        self.found
+    /// The sequence of the last frame at opening; 0 for a new log. It is never less than an earlier value of
+    /// [`Wal::synced`], unless the directory is an older copy.
+    pub fn recovered_sequence(&self) -> u64 {
+        self.recovered_sequence
     }
 
-    /// Sequence of the last frame synced that came with something somebody waits for: grows over
-    /// all the life of a directory, and stays where it is while only registers that may be lost
-    /// are set.
+    /// The sequence of the last synced frame of a batch that a caller waited for. It grows over the directory's
+    /// whole life, and does not advance for `put_later` alone.
     pub fn synced(&self) -> u64 {
         self.shared.lock().synced
     }
 
-    /// The number of the work that the writer has given to the disk and that has not ended; `None`
-    /// while it waits for calls. As long as the disk hangs, the number stays the same.
-    pub fn under_way(&self) -> Option<u64> {
-        Some(self.shared.work.load(Relaxed)).filter(|work| work % 2 == 1)
+    /// The number of the writer's current disk operation; `None` while it is idle. The number stays the same
+    /// while the disk hangs.
+    pub fn current_operation(&self) -> Option<u64> {
+        Some(self.shared.disk_operations.load(Relaxed)).filter(|work| work % 2 == 1)
     }
 
     /// The sizes of the log.
-    pub fn stats(&self) -> Stats {
+    pub fn stats(&self) -> LogStats {
         let inner = self.shared.lock();
         let (segments, bytes) = inner.files;
         let groups = inner.view.groups();
         let entries = groups.iter().filter_map(|group| inner.view.bounds(*group));
         let entries = entries.map(|(first, last)| last - first + 1).sum();
-        Stats { segments, bytes, groups: groups.len(), entries }
+        LogStats { segments, bytes, groups: groups.len(), entries }
     }
 
-    /// The entries of a range that exist, in order and without gaps, the first of them and as
-    /// many more as fit in `max_bytes` of payload. Compare the first index: what is purged is
-    /// left out. Accepted entries are returned whether or not they are durable.
+    /// Reads the existing entries of a range, in order and without gaps: the first one, and as many more as fit in
+    /// `max_bytes` of payload. Purged entries are omitted, so check the first index. Accepted entries are returned
+    /// whether or not they are durable.
     ///
     /// # Errors
     /// [`Error::Corrupt`] if a stored entry does not match its checksum; [`Error::Io`];
@@ -261,36 +263,38 @@ impl Wal {
         group: u32,
         range: Range<u64>,
         max_bytes: usize,
-    ) -> Result<Vec<Entry>, Error> {
-        let pieces = {
+    ) -> Result<Vec<LogEntry>, Error> {
+        let items = {
             let inner = self.shared.lock();
-            if let Some(error) = &inner.ended {
+            if let Some(error) = &inner.stop_error {
                 return Err(error.clone());
             }
-            inner.view.plan(group, range, max_bytes)
+            inner.view.plan_read(group, range, max_bytes)
         };
-        if pieces.iter().all(|piece| matches!(piece, Piece::Memory(_))) {
-            return read(group, pieces);
+        if items.iter().all(|item| matches!(item, ReadItem::Memory(_))) {
+            return read(group, items);
         }
-        offload(&*self.disk, move || read(group, pieces)).await
+        offload(&*self.disk, move || read(group, items)).await
     }
 
-    /// Free space where the log is.
+    /// The free space of the log's file system.
     ///
     /// # Errors
     /// [`Error::Io`].
-    pub async fn space(&self) -> Result<Room, Error> {
+    pub async fn space(&self) -> Result<LogSpace, Error> {
         let (disk, dir) = (self.disk.clone(), self.dir.clone());
         let space =
             offload(&*self.disk, move || disk.space(&dir).map_err(Error::io("measure", &dir)));
-        let free = space.await?.free;
-        let short = self.short.lock().is_some_and(|at| at.elapsed() < SHORT_FOR);
-        Ok(Room { free, low: short || free < self.config.reserve_bytes })
+        let disk::DiskSpace { free, inodes, .. } = space.await?;
+        let inodes = inodes.map(|inodes| inodes.free);
+        let had_shortage =
+            self.last_shortage.lock().is_some_and(|at| at.elapsed() < SHORTAGE_DURATION);
+        Ok(LogSpace { free, inodes, low: had_shortage || free < self.config.reserve_bytes })
     }
 
-    /// Resolves with the cause when the log has failed: a write or sync that returned an error,
-    /// or a writer that was stopped. The process should end, because what the disk holds is not
-    /// known. Never resolves if the log is closed in order.
+    /// Resolves with the cause when the log fails: a write or sync returned an error, or the writer was
+    /// stopped. The process should exit, because the state on disk is unknown. Never resolves after a clean
+    /// close.
     pub fn failed(&self) -> impl Future<Output = Arc<Error>> + Send + 'static {
         let mut failure = self.shared.failure.subscribe();
         async move {
@@ -302,15 +306,15 @@ impl Wal {
         }
     }
 
-    /// Writes what was accepted, stops the writer and releases the directory. Later calls get
-    /// [`Error::Closed`], on every handle.
+    /// Writes all accepted calls, stops the writer and unlocks the directory. Later calls on any handle get
+    /// [`Error::Closed`].
     ///
     /// # Errors
-    /// [`Error::Failed`]; [`Error::Closed`] if it was closed before.
+    /// [`Error::Failed`]; [`Error::Closed`] if the log was already closed.
     pub async fn close(&self) -> Result<(), Error> {
-        let (done, closed) = waiting();
-        self.submit(None, Urgency::Close, Done::new(done), |_, _| Ok(Vec::new()))?;
-        self.shared.room.close();
+        let (done, closed) = completion_channel();
+        self.submit(None, SyncUrgency::Close, CompletionGuard::new(done), |_, _| Ok(Vec::new()))?;
+        self.shared.queue_space.close();
         wait(closed).await
     }
 
@@ -318,19 +322,21 @@ impl Wal {
     async fn change(
         &self,
         bytes: usize,
-        change: impl FnOnce(&mut View) -> Vec<Record>,
+        change: impl FnOnce(&mut LogView) -> Vec<LogRecord>,
     ) -> Result<(), Error> {
         let permit = self.reserve(bytes).await?;
-        let (done, durable) = waiting();
-        self.submit(permit, Urgency::Now, Done::new(done), |view, _| Ok(change(view)))?;
+        let (done, durable) = completion_channel();
+        self.submit(permit, SyncUrgency::Now, CompletionGuard::new(done), |view, _| {
+            Ok(change(view))
+        })?;
         wait(durable).await
     }
 
-    /// Waits for room in the queue. A call larger than the queue takes all of it.
+    /// Waits for space in the queue. A call larger than the queue reserves all of it.
     async fn reserve(&self, bytes: usize) -> Result<Option<OwnedSemaphorePermit>, Error> {
-        let permits = (bytes + CALL_BYTES).min(self.config.queue_bytes) as u32;
-        let permit = self.shared.room.clone().acquire_many_owned(permits).await;
-        permit.map(Some).map_err(|_| self.shared.ended())
+        let permits = (bytes + CALL_OVERHEAD_BYTES).min(self.config.queue_bytes) as u32;
+        let permit = self.shared.queue_space.clone().acquire_many_owned(permits).await;
+        permit.map(Some).map_err(|_| self.shared.stop_error())
     }
 
     /// Changes the view and queues the same change, in one step, so that the log has the order
@@ -338,13 +344,13 @@ impl Wal {
     fn submit(
         &self,
         permit: Option<OwnedSemaphorePermit>,
-        urgency: Urgency,
-        done: Done,
-        change: impl FnOnce(&mut View, u64) -> Result<Vec<Record>, Error>,
+        urgency: SyncUrgency,
+        done: CompletionGuard,
+        change: impl FnOnce(&mut LogView, u64) -> Result<Vec<LogRecord>, Error>,
     ) -> Result<(), Error> {
         let mut inner = self.shared.lock();
-        let number = inner.number + 1;
-        let records = match inner.ended.clone() {
+        let number = inner.last_call + 1;
+        let records = match inner.stop_error.clone() {
             Some(error) => Err(error),
             None => change(&mut inner.view, number),
         };
@@ -352,43 +358,44 @@ impl Wal {
             Ok(records) => records,
             Err(error) => {
                 drop(inner);
-                return refuse(done, error);
+                return reject(done, error);
             }
         };
-        inner.number = number;
-        if urgency == Urgency::Close {
-            inner.ended = Some(Error::Closed);
+        inner.last_call = number;
+        if urgency == SyncUrgency::Close {
+            inner.stop_error = Some(Error::Closed);
         }
-        let sent = self.queue.send(Request { records, number, urgency, done, _permit: permit });
+        let sent =
+            self.queue.send(WriteRequest { records, number, urgency, done, _permit: permit });
         drop(inner);
-        // Without a writer the call is dropped, and `done` is told so, outside the lock.
-        sent.map_err(|_| self.shared.ended())
+        // Without a writer the call is dropped, which calls `done` with an error, outside the lock.
+        sent.map_err(|_| self.shared.stop_error())
     }
 }
 
 /// The bytes that a call counts in the queue on top of its payloads.
-const CALL_BYTES: usize = 128;
+const CALL_OVERHEAD_BYTES: usize = 128;
 
-fn check(what: &'static str, bytes: usize, limit: usize) -> Result<(), Error> {
+fn check_size(what: &'static str, bytes: usize, limit: usize) -> Result<(), Error> {
     if bytes > limit { Err(Error::TooLarge { what, bytes, limit }) } else { Ok(()) }
 }
 
-fn check_entries(entries: &[Entry]) -> Result<usize, Error> {
+fn check_entries(entries: &[LogEntry]) -> Result<usize, Error> {
     let mut bytes = 0;
-    for Entry { payload, .. } in entries {
-        check("an entry", payload.len(), MAX_ENTRY_BYTES)?;
+    for LogEntry { payload, .. } in entries {
+        check_size("an entry", payload.len(), MAX_ENTRY_BYTES)?;
         bytes += payload.len();
     }
-    check("an append", bytes, MAX_APPEND_BYTES)?;
-    Ok(bytes + entries.len() * CALL_BYTES)
+    check_size("an append", bytes, MAX_APPEND_BYTES)?;
+    Ok(bytes + entries.len() * CALL_OVERHEAD_BYTES)
 }
 
-fn refuse(done: Done, error: Error) -> Result<(), Error> {
+fn reject(done: CompletionGuard, error: Error) -> Result<(), Error> {
     done.call(Err(error.clone()));
     Err(error)
 }
 
-fn waiting() -> (Callback, oneshot::Receiver<Result<(), Error>>) {
+fn completion_channel() -> (CompletionCallback, oneshot::Receiver<Result<(), Error>>) {
     let (send, receive) = oneshot::channel();
     // The caller may have stopped waiting.
     (Box::new(move |result| drop(send.send(result))), receive)
@@ -398,27 +405,27 @@ async fn wait(durable: oneshot::Receiver<Result<(), Error>>) -> Result<(), Error
     durable.await.unwrap_or_else(|_| Err(Error::Failed(Arc::new(Error::Stopped))))
 }
 
-/// Collects the pieces of a read, with one read for neighbours in a segment.
-fn read(group: u32, pieces: Vec<Piece>) -> Result<Vec<Entry>, Error> {
-    let mut entries = Vec::with_capacity(pieces.len());
-    let mut pieces = pieces.into_iter().peekable();
-    while let Some(piece) = pieces.next() {
-        let (index, at, segment) = match piece {
-            Piece::Memory(entry) => {
+/// Carries out a planned read. Adjacent entries of a segment share one disk read.
+fn read(group: u32, items: Vec<ReadItem>) -> Result<Vec<LogEntry>, Error> {
+    let mut entries = Vec::with_capacity(items.len());
+    let mut items = items.into_iter().peekable();
+    while let Some(item) = items.next() {
+        let (index, at, segment) = match item {
+            ReadItem::Memory(entry) => {
                 entries.push(entry);
                 continue;
             }
-            Piece::Disk(index, at, segment) => (index, at, segment),
+            ReadItem::Disk(index, at, segment) => (index, at, segment),
         };
-        let mut wanted = vec![(group, index, at)];
-        while let Some(Piece::Disk(index, at, _)) =
-            pieces.next_if(|next| matches!(next, Piece::Disk(_, _, s) if s.id == segment.id))
+        let mut requested = vec![(group, index, at)];
+        while let Some(ReadItem::Disk(index, at, _)) =
+            items.next_if(|next| matches!(next, ReadItem::Disk(_, _, s) if s.id == segment.id))
         {
-            wanted.push((group, index, at));
+            requested.push((group, index, at));
         }
-        let payloads = segment.read(&wanted)?;
-        let found = wanted.iter().zip(payloads);
-        entries.extend(found.map(|(&(_, index, _), payload)| Entry { index, payload }));
+        let payloads = segment.read(&requested)?;
+        let read_entries = requested.iter().zip(payloads);
+        entries.extend(read_entries.map(|(&(_, index, _), payload)| LogEntry { index, payload }));
     }
     Ok(entries)
 }

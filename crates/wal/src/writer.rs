@@ -1,81 +1,82 @@
-//! The task that owns the files: takes what is queued, writes it with one sync, tells the
-//! callers, and tidies up when nobody waits.
+//! The task that owns the files. It writes the queued calls with one sync, notifies the callers, and
+//! compacts when idle.
 
 use crate::error::Error;
-use crate::record::{Kind, Record};
-use crate::shared::{Request, Shared, Urgency};
-use crate::storage::{Committed, Storage};
+use crate::record::{FrameKind, LogRecord};
+use crate::shared::{SharedLog, SyncUrgency, WriteRequest};
+use crate::storage::{CommittedBatch, SegmentStore};
 use disk::{Disk, offload};
 use std::sync::{Arc, atomic::Ordering::Relaxed};
 use std::time::Duration;
 use tokio::sync::mpsc::{UnboundedReceiver, error::TryRecvError};
 
-/// A batch takes calls until it has this many bytes.
+/// A batch collects calls until it has this many bytes.
 const BATCH_BYTES: u64 = 4 << 20;
-/// Calls that can wait are written when they have this many bytes at the latest.
-const LATER_BYTES: u64 = 64 << 10;
-/// After this long without calls, waiting entries are written, with a mark that proves to a restart
-/// that the last batch was durable.
-const IDLE: Duration = Duration::from_secs(1);
+/// Deferred calls are written at the latest when they total this many bytes.
+const MAX_DEFERRED_BYTES: u64 = 64 << 10;
+/// After this long without calls, deferred calls are written, with a mark that proves to recovery that the last batch
+/// was durable.
+const IDLE_DELAY: Duration = Duration::from_secs(1);
 
-pub(crate) struct Writer {
+pub(crate) struct LogWriter {
     pub disk: Arc<dyn Disk>,
-    pub shared: Arc<Shared>,
-    /// Bounded by the permits that its requests hold.
-    pub queue: UnboundedReceiver<Request>,
-    pub batch: Vec<Request>,
-    pub later_bytes: u64,
+    pub shared: Arc<SharedLog>,
+    /// The queued calls. The channel is unbounded, but each call holds permits for its bytes.
+    pub queue: UnboundedReceiver<WriteRequest>,
+    pub batch: Vec<WriteRequest>,
+    pub max_deferred_bytes: u64,
     pub finished: bool,
 }
 
 /// The next step with the gathered batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Next {
+enum WriterStep {
     Commit,
-    /// Nobody waits: tidy.
+    /// No caller is waiting: compact.
     Idle,
     /// There will be no more calls.
     End,
 }
 
-impl Writer {
+impl LogWriter {
     pub(crate) fn new(
         disk: Arc<dyn Disk>,
-        shared: Arc<Shared>,
-        queue: UnboundedReceiver<Request>,
+        shared: Arc<SharedLog>,
+        queue: UnboundedReceiver<WriteRequest>,
         queue_bytes: usize,
-    ) -> Writer {
-        // Calls that wait here must leave room for the one that would move them.
-        let later_bytes = LATER_BYTES.min(queue_bytes as u64 / 2);
-        Writer { disk, shared, queue, batch: Vec::new(), later_bytes, finished: false }
+    ) -> LogWriter {
+        // Deferred calls must leave queue space for the urgent call that would flush them.
+        let max_deferred_bytes = MAX_DEFERRED_BYTES.min(queue_bytes as u64 / 2);
+        LogWriter { disk, shared, queue, batch: Vec::new(), max_deferred_bytes, finished: false }
     }
 
     /// Runs until the log is closed, its last handle is dropped, or it fails.
-    pub(crate) async fn run(mut self, storage: Box<Storage>) {
+    pub(crate) async fn run(mut self, storage: Box<SegmentStore>) {
         let mut storage = storage;
         loop {
             let next = self.gather(&storage).await;
-            let (back, committed) = self.commit(storage, next).await;
-            storage = back;
+            let (returned_storage, committed) = self.commit(storage, next).await;
+            storage = returned_storage;
             let committed = match committed {
                 Ok(committed) => committed,
                 Err(error) => return self.fail(error),
             };
             let closed = self.publish(committed, &storage);
-            if next != Next::End && storage.has_freed() {
+            if next != WriterStep::End && storage.has_freed() {
                 let (disk, shared) = (self.disk.clone(), self.shared.clone());
-                let (back, reaped) = work_with(disk, shared, storage, Storage::reap).await;
-                storage = back;
-                match reaped {
+                let (returned_storage, deleted) =
+                    run_blocking(disk, shared, storage, SegmentStore::delete_freed).await;
+                storage = returned_storage;
+                match deleted {
                     Ok(dead) => {
                         let mut inner = self.shared.lock();
                         inner.files = storage.files();
-                        dead.into_iter().for_each(|id| inner.view.reaped(id));
+                        dead.into_iter().for_each(|id| inner.view.remove_segment(id));
                     }
                     Err(error) => return self.fail(error),
                 }
             }
-            if next == Next::End {
+            if next == WriterStep::End {
                 // The lock is released first, because a caller that waits for the close may open
                 // the log again.
                 drop(storage);
@@ -87,107 +88,113 @@ impl Writer {
     }
 
     /// Waits for calls and adds them to the batch.
-    async fn gather(&mut self, storage: &Storage) -> Next {
+    async fn gather(&mut self, storage: &SegmentStore) -> WriterStep {
         loop {
-            let waiting = !self.batch.is_empty() || !storage.settled();
-            let first = if storage.busy() {
-                // Others get their turn even when nothing here ever waits.
+            let has_idle_work = !self.batch.is_empty() || !storage.is_sync_proven();
+            let first = if storage.needs_maintenance() {
+                // Let other tasks run even if this loop never blocks.
                 tokio::task::yield_now().await;
                 match self.queue.try_recv() {
                     Ok(request) => Some(request),
-                    Err(TryRecvError::Empty) => return Next::Idle,
+                    Err(TryRecvError::Empty) => return WriterStep::Idle,
                     Err(TryRecvError::Disconnected) => None,
                 }
-            } else if waiting {
-                match tokio::time::timeout(IDLE, self.queue.recv()).await {
+            } else if has_idle_work {
+                match tokio::time::timeout(IDLE_DELAY, self.queue.recv()).await {
                     Ok(request) => request,
-                    Err(_) => return Next::Idle,
+                    Err(_) => return WriterStep::Idle,
                 }
             } else {
                 self.queue.recv().await
             };
-            let Some(first) = first else { return Next::End };
+            let Some(first) = first else { return WriterStep::End };
             if let Some(next) = self.fill(first) {
                 return next;
             }
         }
     }
 
-    /// Adds a call and what is queued behind it. `None` if all of the batch can wait.
-    fn fill(&mut self, first: Request) -> Option<Next> {
-        let size = |request: &Request| request.records.iter().map(Record::bytes).sum::<u64>();
+    /// Adds a call and those queued after it. Returns `None` if the whole batch can be deferred.
+    fn fill(&mut self, first: WriteRequest) -> Option<WriterStep> {
+        let size =
+            |request: &WriteRequest| request.records.iter().map(LogRecord::bytes).sum::<u64>();
         let mut bytes: u64 = self.batch.iter().map(size).sum();
         let mut next = Some(first);
         while let Some(request) = next {
             let urgency = request.urgency;
             bytes += size(&request);
             self.batch.push(request);
-            if urgency == Urgency::Close {
-                return Some(Next::End);
+            if urgency == SyncUrgency::Close {
+                return Some(WriterStep::End);
             }
             next = (bytes < BATCH_BYTES).then(|| self.queue.try_recv().ok()).flatten();
         }
-        let urgent = self.batch.iter().any(|request| request.urgency == Urgency::Now);
-        (urgent || bytes >= self.later_bytes).then_some(Next::Commit)
+        let urgent = self.batch.iter().any(|request| request.urgency == SyncUrgency::Now);
+        (urgent || bytes >= self.max_deferred_bytes).then_some(WriterStep::Commit)
     }
 
-    /// Writes the batch, and a mark if this is a moment for it.
+    /// Writes the batch, followed by a mark if the log is idle or closing.
     fn commit(
         &self,
-        storage: Box<Storage>,
-        next: Next,
-    ) -> impl Future<Output = (Box<Storage>, Result<Committed, Error>)> + use<> {
+        storage: Box<SegmentStore>,
+        next: WriterStep,
+    ) -> impl Future<Output = (Box<SegmentStore>, Result<CommittedBatch, Error>)> + use<> {
         let records = self.batch.iter().flat_map(|request| request.records.iter().cloned());
-        let mut records: Vec<Record> = records.collect();
+        let mut records: Vec<LogRecord> = records.collect();
         if !records.is_empty() {
-            let entries = records.iter().filter(|record| record.kind == Kind::Entry).count();
+            let entries = records.iter().filter(|record| record.kind == FrameKind::Entry).count();
             metrics::histogram!("cairn_wal_batch_entries").record(entries as f64);
         }
-        let work = move |storage: &mut Storage| {
+        let work = move |storage: &mut SegmentStore| {
             let mut committed = storage.commit(&records)?;
-            let settle = next == Next::End || (next == Next::Idle && !storage.busy());
-            if settle && !storage.settled() {
-                records = vec![Record::mark()];
+            let is_quiet = next == WriterStep::End
+                || (next == WriterStep::Idle && !storage.needs_maintenance());
+            if is_quiet && !storage.is_sync_proven() {
+                records = vec![LogRecord::mark()];
                 let marked = storage.commit(&records)?;
                 committed.moved.extend(marked.moved);
                 committed.opened.extend(marked.opened);
             }
             Ok(committed)
         };
-        work_with(self.disk.clone(), self.shared.clone(), storage, work)
+        run_blocking(self.disk.clone(), self.shared.clone(), storage, work)
     }
 
-    /// Makes a batch known to readers, then to its callers. Returns the call that closes.
-    fn publish(&mut self, committed: Committed, storage: &Storage) -> Option<Request> {
+    /// Publishes a committed batch to readers, then notifies its callers. Returns the close request, if there is one.
+    fn publish(
+        &mut self,
+        committed: CommittedBatch,
+        storage: &SegmentStore,
+    ) -> Option<WriteRequest> {
         let mut inner = self.shared.lock();
         inner.files = storage.files();
-        if self.batch.iter().any(|request| request.urgency == Urgency::Now) {
+        if self.batch.iter().any(|request| request.urgency == SyncUrgency::Now) {
             inner.synced = storage.synced();
         }
         let view = &mut inner.view;
-        committed.opened.into_iter().for_each(|segment| view.opened(segment));
+        committed.opened.into_iter().for_each(|segment| view.add_segment(segment));
         for (group, index, from, to) in committed.moved {
-            view.moved(group, index, from, to);
+            view.mark_moved(group, index, from, to);
         }
         let records =
             self.batch.iter().flat_map(|call| call.records.iter().map(|r| (call.number, r)));
-        for ((number, record), at) in records.zip(committed.places) {
-            if record.kind == Kind::Entry {
-                view.stored(record.group, record.index, number, at);
+        for ((number, record), at) in records.zip(committed.locations) {
+            if record.kind == FrameKind::Entry {
+                view.mark_stored(record.group, record.index, number, at);
             }
         }
         drop(inner);
         let mut closing = None;
         for request in std::mem::take(&mut self.batch) {
             match request.urgency {
-                Urgency::Close => closing = Some(request),
+                SyncUrgency::Close => closing = Some(request),
                 _ => request.done.call(Ok(())),
             }
         }
         closing
     }
 
-    /// Ends the log: nobody who waits, now or later, is told of success.
+    /// Fails the log. All waiting and future calls get the error.
     fn fail(mut self, cause: Error) {
         tracing::error!(error = &cause as &dyn std::error::Error, "the log has failed");
         let error = self.shared.fail(cause);
@@ -200,26 +207,26 @@ impl Writer {
     }
 }
 
-/// Runs something with the files where it may block.
-async fn work_with<T: Send + 'static>(
+/// Runs blocking work on the segment files.
+async fn run_blocking<T: Send + 'static>(
     disk: Arc<dyn Disk>,
-    shared: Arc<Shared>,
-    mut storage: Box<Storage>,
-    work: impl FnOnce(&mut Storage) -> T + Send + 'static,
-) -> (Box<Storage>, T) {
-    shared.work.fetch_add(1, Relaxed);
-    let done = offload(&*disk, move || {
+    shared: Arc<SharedLog>,
+    mut storage: Box<SegmentStore>,
+    work: impl FnOnce(&mut SegmentStore) -> T + Send + 'static,
+) -> (Box<SegmentStore>, T) {
+    shared.disk_operations.fetch_add(1, Relaxed);
+    let output = offload(&*disk, move || {
         let result = work(&mut storage);
         (storage, result)
     })
     .await;
-    shared.work.fetch_add(1, Relaxed);
-    done
+    shared.disk_operations.fetch_add(1, Relaxed);
+    output
 }
 
-impl Drop for Writer {
+impl Drop for LogWriter {
     fn drop(&mut self) {
-        // A runtime that shuts down, or a bug.
+        // The runtime is shutting down, or the writer panicked.
         if !self.finished {
             self.shared.fail(Error::Stopped);
         }

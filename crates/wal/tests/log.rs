@@ -1,4 +1,4 @@
-//! The calls one by one, group commit, and the life of segments.
+//! The individual calls, group commit, and the lifecycle of segments.
 #![allow(missing_docs, clippy::unwrap_used)]
 
 mod support;
@@ -8,19 +8,19 @@ use std::sync::Arc;
 use std::time::Duration;
 use support::disk::FaultDisk;
 use support::model::observe;
-use support::{entries, open, small};
-use wal::{Config, Entry, Error, Wal};
+use support::{entries, open, small_config};
+use wal::{Config, Error, LogEntry, Wal};
 
 #[tokio::test]
 async fn entries_are_visible_before_they_are_durable_and_bounded_in_bytes() {
-    let wal = open(&FaultDisk::default(), small()).await.unwrap();
+    let wal = open(&FaultDisk::default(), small_config()).await.unwrap();
     let (send, done) = tokio::sync::oneshot::channel();
     let done_call = Box::new(move |result| drop(send.send(result)));
     wal.append(3, entries(5, 4, 100), done_call).await.unwrap();
     assert_eq!(wal.bounds(3), Some((5, 8)));
     let indexes = async |range, bytes| -> Vec<u64> {
-        let found = wal.entries(3, range, bytes).await.unwrap();
-        found.into_iter().map(|entry| entry.index).collect()
+        let read_back = wal.entries(3, range, bytes).await.unwrap();
+        read_back.into_iter().map(|entry| entry.index).collect()
     };
     assert_eq!(indexes(0..100, 200).await, [5, 6]);
     assert_eq!(indexes(6..8, 1 << 20).await, [6, 7]);
@@ -32,23 +32,25 @@ async fn entries_are_visible_before_they_are_durable_and_bounded_in_bytes() {
 }
 
 #[tokio::test]
-async fn what_does_not_continue_a_log_is_refused_and_changes_nothing() {
-    let wal = open(&FaultDisk::default(), small()).await.unwrap();
+async fn gaps_and_oversized_calls_are_rejected_and_change_nothing() {
+    let wal = open(&FaultDisk::default(), small_config()).await.unwrap();
     wal.append_synced(1, entries(10, 2, 1)).await.unwrap();
-    let gap = |result, e, f| match result {
-        Err(Error::Gap { group: 1, expected, found }) => assert_eq!((expected, found), (e, f)),
+    let assert_gap = |result, expected_index, given_index| match result {
+        Err(Error::Gap { group: 1, expected, found }) => {
+            assert_eq!((expected, found), (expected_index, given_index))
+        }
         other => panic!("{other:?}"),
     };
-    gap(wal.append_synced(1, entries(11, 1, 1)).await, 12, 11);
-    gap(wal.append_synced(1, entries(13, 1, 1)).await, 12, 13);
+    assert_gap(wal.append_synced(1, entries(11, 1, 1)).await, 12, 11);
+    assert_gap(wal.append_synced(1, entries(13, 1, 1)).await, 12, 13);
     let mut holed = entries(12, 3, 1);
     holed.remove(1);
-    gap(wal.append_synced(1, holed).await, 13, 14);
+    assert_gap(wal.append_synced(1, holed).await, 13, 14);
     assert_eq!(wal.bounds(1), Some((10, 11)));
     wal.purge(1, 20, Bytes::from_static(b"m")).await.unwrap();
     assert_eq!((wal.bounds(1), wal.purged(1)), (None, Some((20, Bytes::from_static(b"m")))));
     wal.purge(1, 15, Bytes::from_static(b"older")).await.unwrap();
-    gap(wal.append_synced(1, entries(12, 1, 1)).await, 21, 12);
+    assert_gap(wal.append_synced(1, entries(12, 1, 1)).await, 21, 12);
     wal.append_synced(1, entries(21, 3, 1)).await.unwrap();
     wal.truncate(1, 22).await.unwrap();
     wal.append_synced(1, entries(22, 1, 9)).await.unwrap();
@@ -56,22 +58,22 @@ async fn what_does_not_continue_a_log_is_refused_and_changes_nothing() {
     let large = Bytes::from(vec![0; wal::MAX_VALUE_BYTES + 1]);
     assert!(matches!(wal.put(1, 0, large).await, Err(Error::TooLarge { .. })));
     let payload = Bytes::from(vec![0; wal::MAX_ENTRY_BYTES + 1]);
-    let result = wal.append_synced(1, vec![Entry { index: 23, payload }]).await;
+    let result = wal.append_synced(1, vec![LogEntry { index: 23, payload }]).await;
     assert!(matches!(result, Err(Error::TooLarge { .. })));
 }
 
 #[tokio::test]
 async fn a_close_is_final_and_releases_the_directory() {
     let disk = FaultDisk::default();
-    let wal = open(&disk, small()).await.unwrap();
-    assert!(matches!(open(&disk, small()).await, Err(Error::Locked { .. })));
+    let wal = open(&disk, small_config()).await.unwrap();
+    assert!(matches!(open(&disk, small_config()).await, Err(Error::Locked { .. })));
     wal.append_synced(1, entries(0, 3, 4)).await.unwrap();
     wal.put_later(2, 1, Bytes::from_static(b"later")).await.unwrap();
     let other = wal.clone();
     wal.close().await.unwrap();
     assert!(matches!(other.flush().await, Err(Error::Closed)));
     assert!(matches!(other.close().await, Err(Error::Closed)));
-    let wal = open(&disk, small()).await.unwrap();
+    let wal = open(&disk, small_config()).await.unwrap();
     assert_eq!((wal.groups(), wal.bounds(1)), (vec![1, 2], Some((0, 2))));
     assert_eq!(wal.get(2, 1), Some(Bytes::from_static(b"later")));
     wal.drop_group(1).await.unwrap();
@@ -80,39 +82,39 @@ async fn a_close_is_final_and_releases_the_directory() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_later_put_waits_for_the_next_sync_or_for_idleness() {
+async fn put_later_waits_for_the_next_sync_or_for_idleness() {
     let disk = FaultDisk::default();
-    let wal = open(&disk, small()).await.unwrap();
+    let wal = open(&disk, small_config()).await.unwrap();
     tokio::time::sleep(Duration::from_secs(5)).await;
-    let before = disk.world().syncs;
+    let before = disk.state().syncs;
     for value in 0..10u8 {
         wal.put_later(1, 0, Bytes::from(vec![value])).await.unwrap();
     }
     tokio::time::sleep(Duration::from_millis(10)).await;
-    assert_eq!(disk.world().syncs, before);
+    assert_eq!(disk.state().syncs, before);
     assert_eq!(wal.get(1, 0), Some(Bytes::from(vec![9])));
     wal.append_synced(1, entries(1, 1, 1)).await.unwrap();
-    assert_eq!(disk.world().syncs, before + 1);
+    assert_eq!(disk.state().syncs, before + 1);
     wal.put_later(1, 0, Bytes::from_static(b"last")).await.unwrap();
     tokio::time::sleep(Duration::from_secs(5)).await;
-    let syncs = disk.world().syncs;
-    assert_eq!(syncs, before + 3, "the value, then a mark");
+    let syncs = disk.state().syncs;
+    assert_eq!(syncs, before + 3, "one sync for the value, and one for a mark");
     tokio::time::sleep(Duration::from_secs(500)).await;
-    assert_eq!(disk.world().syncs, syncs, "an idle log does nothing");
+    assert_eq!(disk.state().syncs, syncs, "an idle log does nothing");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn many_appends_share_few_syncs() {
     let disk = FaultDisk::slow(Duration::from_millis(3));
-    let wal = open(&disk, Config { segment_bytes: 1 << 20, ..small() }).await.unwrap();
-    let before = disk.world().syncs;
+    let wal = open(&disk, Config { segment_bytes: 1 << 20, ..small_config() }).await.unwrap();
+    let before = disk.state().syncs;
     let mut tasks = tokio::task::JoinSet::new();
     for group in 0..100 {
         let wal = wal.clone();
         tasks.spawn(async move { wal.append_synced(group, entries(1, 1, 100)).await });
     }
     tasks.join_all().await.into_iter().for_each(|result| result.unwrap());
-    let syncs = disk.world().syncs - before;
+    let syncs = disk.state().syncs - before;
     assert!(syncs < 20, "{syncs} syncs for 100 appends");
     wal.close().await.unwrap();
 }
@@ -120,33 +122,37 @@ async fn many_appends_share_few_syncs() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_queue_is_bounded_in_bytes() {
     let disk = FaultDisk::slow(Duration::from_millis(250));
-    let wal = open(&disk, Config { queue_bytes: 4096, ..small() }).await.unwrap();
+    let wal = open(&disk, Config { queue_bytes: 4096, ..small_config() }).await.unwrap();
     let append = |index| wal.append(1, entries(index, 1, 3000), Box::new(|_| ()));
+    let before = disk.state().syncs;
     append(1).await.unwrap();
-    let second = tokio::time::timeout(Duration::from_millis(20), append(2)).await;
-    assert!(second.is_err(), "there is no room before the first sync");
-    append(2).await.unwrap();
-    // What is larger than the queue goes through alone.
+    // The call is cancelled while it waits, unless this thread stalls for as long as the sync takes.
+    match tokio::time::timeout(Duration::from_millis(20), append(2)).await {
+        Ok(appended) => appended.unwrap(),
+        Err(_) => append(2).await.unwrap(),
+    }
+    assert!(disk.state().syncs > before, "the queue has no space before the first sync");
+    // A call that is larger than the queue is accepted once the queue is empty.
     wal.append_synced(1, entries(3, 1, 100_000)).await.unwrap();
     assert_eq!(wal.bounds(1), Some((1, 3)));
 }
 
 #[tokio::test]
-async fn space_below_the_reserve_is_told() {
+async fn space_below_the_reserve_is_reported_as_low() {
     let disk = FaultDisk::default();
-    let config = Config { reserve_bytes: 1000, ..small() };
+    let config = Config { reserve_bytes: 1000, ..small_config() };
     let wal = open(&disk, config).await.unwrap();
     for (free, low) in [(999, true), (1000, false)] {
-        disk.world().free = free;
-        let room = wal.space().await.unwrap();
-        assert_eq!((room.free, room.low), (free, low));
+        disk.state().free = free;
+        let space = wal.space().await.unwrap();
+        assert_eq!((space.free, space.low), (free, low));
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_idle_group_does_not_pin_old_segments() {
     let disk = FaultDisk::default();
-    let wal = open(&disk, small()).await.unwrap();
+    let wal = open(&disk, small_config()).await.unwrap();
     wal.append_synced(9, entries(1, 3, 30)).await.unwrap();
     wal.put(9, 0, Bytes::from_static(b"vote")).await.unwrap();
     wal.purge(8, 77, Bytes::from_static(b"mark")).await.unwrap();
@@ -165,7 +171,7 @@ async fn an_idle_group_does_not_pin_old_segments() {
     assert_eq!((stats.groups, stats.entries), (3, 3 + 499 - 485));
     let before = observe(&wal).await.unwrap();
     wal.close().await.unwrap();
-    let wal = open(&disk, small()).await.unwrap();
+    let wal = open(&disk, small_config()).await.unwrap();
     assert_eq!(observe(&wal).await.unwrap(), before);
     assert_eq!(wal.entries(9, 1..4, 1 << 20).await.unwrap(), entries(1, 3, 30));
     assert_eq!(wal.get(9, 0), Some(Bytes::from_static(b"vote")));
@@ -176,20 +182,20 @@ async fn an_idle_group_does_not_pin_old_segments() {
 async fn restarts_do_not_pile_up_segments() {
     let disk = FaultDisk::default();
     for index in 1..50 {
-        let wal = open(&disk, small()).await.unwrap();
+        let wal = open(&disk, small_config()).await.unwrap();
         wal.append_synced(1, entries(index, 1, 20)).await.unwrap();
         wal.close().await.unwrap();
     }
-    let wal = open(&disk, small()).await.unwrap();
+    let wal = open(&disk, small_config()).await.unwrap();
     tokio::time::sleep(Duration::from_secs(5)).await;
     assert!(wal.stats().segments <= 10, "{:?}", wal.stats());
     assert_eq!(wal.bounds(1), Some((1, 49)));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn readers_are_right_while_segments_come_and_go() {
+async fn reads_are_correct_during_rotation_and_compaction() {
     let disk = FaultDisk::slow(Duration::from_micros(50));
-    let wal = open(&disk, Config { cache_bytes: 0, ..small() }).await.unwrap();
+    let wal = open(&disk, Config { cache_bytes: 0, ..small_config() }).await.unwrap();
     let mut tasks = tokio::task::JoinSet::new();
     for group in 0..4u64 {
         let (wal, reader) = (wal.clone(), wal.clone());
@@ -197,7 +203,7 @@ async fn readers_are_right_while_segments_come_and_go() {
             let group_id = group as u32;
             for index in 0..300 {
                 wal.append_synced(group_id, entries(index, 1, 60)).await.unwrap();
-                // The first group keeps its entries, so that old segments have to be emptied.
+                // The first group keeps its entries, so that old segments must be compacted.
                 if group > 0 && index % 7 == 0 {
                     wal.purge(group_id, index.saturating_sub(10), Bytes::new()).await.unwrap();
                 }
@@ -205,9 +211,10 @@ async fn readers_are_right_while_segments_come_and_go() {
         });
         tasks.spawn(async move {
             for _ in 0..200 {
-                let found = reader.entries(group as u32, 0..u64::MAX, usize::MAX).await.unwrap();
-                let first = found.first().map_or(0, |entry| entry.index);
-                assert_eq!(found, entries(first, found.len() as u64, 60));
+                let read_back =
+                    reader.entries(group as u32, 0..u64::MAX, usize::MAX).await.unwrap();
+                let first = read_back.first().map_or(0, |entry| entry.index);
+                assert_eq!(read_back, entries(first, read_back.len() as u64, 60));
                 tokio::task::yield_now().await;
             }
         });
@@ -215,12 +222,12 @@ async fn readers_are_right_while_segments_come_and_go() {
     tasks.join_all().await;
     let before = observe(&wal).await.unwrap();
     wal.close().await.unwrap();
-    let wal = open(&disk, small()).await.unwrap();
+    let wal = open(&disk, small_config()).await.unwrap();
     assert_eq!(observe(&wal).await.unwrap(), before);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn it_works_on_a_real_file_system() {
+async fn the_log_works_on_a_real_file_system() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("deep/log");
     let config = Config { segment_bytes: 64 << 10, cache_bytes: 1000, ..Config::default() };
@@ -247,8 +254,8 @@ async fn it_works_on_a_real_file_system() {
 async fn segments_grow_with_the_log_and_shrink_after_a_purge() {
     const MIB: u64 = 1 << 20;
     let disk = FaultDisk::default();
-    disk.world().free = 1 << 40;
-    let config = || Config { segment_bytes: 16 * MIB, ..small() };
+    disk.state().free = 1 << 40;
+    let config = || Config { segment_bytes: 16 * MIB, ..small_config() };
     let wal = open(&disk, config()).await.unwrap();
     assert!(wal.stats().bytes < 3 * MIB);
     for index in 0..9 {

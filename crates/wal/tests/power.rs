@@ -10,34 +10,34 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, Waker};
 use support::disk::FaultDisk;
 use support::model::{Model, SLOTS, Step, observe};
-use support::{Rng, open, small};
-use wal::{Config, Entry, Error, Wal};
+use support::{Rng, open, small_config};
+use wal::{Config, Error, LogEntry, Wal};
 
-/// All calls so far: the log must hold a prefix of the steps that has the acknowledged ones.
+/// All calls so far. The log must hold a prefix of the steps that includes the acknowledged ones.
 #[derive(Default)]
-struct History {
+struct CallHistory {
     base: Model,
     steps: Vec<Step>,
     acknowledged: Arc<AtomicUsize>,
 }
 
-type Waiting = (Pin<Box<dyn Future<Output = Result<(), Error>>>>, usize);
+type PendingCall = (Pin<Box<dyn Future<Output = Result<(), Error>>>>, usize);
 
-impl History {
-    fn now(&self) -> Model {
-        self.after(self.steps.len())
+impl CallHistory {
+    fn latest_model(&self) -> Model {
+        self.model_after(self.steps.len())
     }
 
-    fn after(&self, count: usize) -> Model {
+    fn model_after(&self, count: usize) -> Model {
         let mut model = self.base.clone();
         self.steps[..count].iter().for_each(|step| model.apply(step));
         model
     }
 
-    /// Finds what was observed among the states allowed and goes on from there.
-    fn settle(&mut self, observed: &Model, seed: u64) {
+    /// Checks that the observed state is one of the allowed ones, and continues from it.
+    fn check_recovered(&mut self, observed: &Model, seed: u64) {
         let from = self.acknowledged.load(Ordering::SeqCst);
-        let mut model = self.after(from);
+        let mut model = self.model_after(from);
         let mut rest = self.steps[from..].iter();
         while model != *observed {
             match rest.next() {
@@ -50,20 +50,24 @@ impl History {
                 ),
             }
         }
-        *self = History { base: model, ..History::default() };
+        *self = CallHistory { base: model, ..CallHistory::default() };
     }
 }
 
 /// The power is off.
-struct Ended;
+struct PowerLoss;
 
-/// One call, queued but not waited for. `None` if there is nothing to wait for.
-fn call(wal: &Wal, rng: &mut Rng, history: &mut History) -> Result<Option<Waiting>, Ended> {
-    let model = history.now();
+/// Queues one random call, without waiting for it. Returns `None` if it has already completed.
+fn start_random_call(
+    wal: &Wal,
+    rng: &mut Rng,
+    history: &mut CallHistory,
+) -> Result<Option<PendingCall>, PowerLoss> {
+    let model = history.latest_model();
     let group = rng.below(4) as u32;
     let next = model.next(group);
     let (wal, before) = (wal.clone(), history.steps.len());
-    let mut waiting: Waiting = match rng.below(16) {
+    let mut pending: PendingCall = match rng.below(16) {
         0 => {
             let from = next.saturating_sub(rng.below(6));
             history.steps.push(Step::Truncate(group, from));
@@ -91,37 +95,43 @@ fn call(wal: &Wal, rng: &mut Rng, history: &mut History) -> Result<Option<Waitin
         }
         _ => {
             let count = 1 + rng.below(4);
-            let entry = |index| Entry { index, payload: rng.bytes(700) };
-            let entries: Vec<Entry> = (next..next + count).map(entry).collect();
-            let step = |e: &Entry| Step::Entry(group, e.index, e.payload.clone());
+            let entry = |index| LogEntry { index, payload: rng.bytes(700) };
+            let entries: Vec<LogEntry> = (next..next + count).map(entry).collect();
+            let step = |e: &LogEntry| Step::Entry(group, e.index, e.payload.clone());
             history.steps.extend(entries.iter().map(step));
             let (acknowledged, count) = (history.acknowledged.clone(), history.steps.len());
             let done = Box::new(move |result: Result<(), Error>| {
                 if result.is_ok() {
                     let before = acknowledged.fetch_max(count, Ordering::SeqCst);
-                    assert!(before < count, "out of order");
+                    assert!(before < count, "appends were acknowledged out of order");
                 }
             });
             (Box::pin(async move { wal.append(group, entries, done).await }), 0)
         }
     };
-    match poll(&mut waiting) {
+    match poll(&mut pending) {
         Poll::Ready(Err(error)) => {
             assert!(matches!(error, Error::Failed(_)), "{error}");
             history.steps.truncate(before);
-            Err(Ended)
+            Err(PowerLoss)
         }
         Poll::Ready(Ok(())) => Ok(None),
-        Poll::Pending => Ok(Some(waiting)),
+        Poll::Pending => Ok(Some(pending)),
     }
 }
 
-fn poll(waiting: &mut Waiting) -> Poll<Result<(), Error>> {
-    waiting.0.as_mut().poll(&mut Context::from_waker(Waker::noop()))
+fn poll(pending: &mut PendingCall) -> Poll<Result<(), Error>> {
+    pending.0.as_mut().poll(&mut Context::from_waker(Waker::noop()))
 }
 
 /// Runs calls until the power goes off, or until the round ends in a close or a kill.
-async fn round(disk: &FaultDisk, config: Config, rng: &mut Rng, history: &mut History, seed: u64) {
+async fn run_round(
+    disk: &FaultDisk,
+    config: Config,
+    rng: &mut Rng,
+    history: &mut CallHistory,
+    seed: u64,
+) {
     let wal = match open(disk, config).await {
         Ok(wal) => wal,
         Err(Error::Io { .. }) => return,
@@ -131,12 +141,12 @@ async fn round(disk: &FaultDisk, config: Config, rng: &mut Rng, history: &mut Hi
         Ok(observed) => observed,
         Err(error) => panic!("seed {seed}: {error}"),
     };
-    history.settle(&observed, seed);
-    let mut waiting: Vec<Waiting> = Vec::new();
+    history.check_recovered(&observed, seed);
+    let mut pending: Vec<PendingCall> = Vec::new();
     for _ in 0..rng.below(80) {
-        match call(&wal, rng, history) {
-            Ok(call) => waiting.extend(call),
-            Err(Ended) => return,
+        match start_random_call(&wal, rng, history) {
+            Ok(call) => pending.extend(call),
+            Err(PowerLoss) => return,
         }
         for _ in 0..rng.below(4) {
             tokio::task::yield_now().await;
@@ -144,7 +154,7 @@ async fn round(disk: &FaultDisk, config: Config, rng: &mut Rng, history: &mut Hi
         if rng.chance(40) {
             tokio::time::sleep(std::time::Duration::from_millis(700)).await;
         }
-        waiting.retain_mut(|call| match poll(call) {
+        pending.retain_mut(|call| match poll(call) {
             Poll::Ready(Ok(())) => {
                 history.acknowledged.fetch_max(call.1, Ordering::SeqCst);
                 false
@@ -154,7 +164,7 @@ async fn round(disk: &FaultDisk, config: Config, rng: &mut Rng, history: &mut Hi
         });
         if rng.chance(16) {
             match observe(&wal).await {
-                Ok(observed) => assert_eq!(observed, history.now(), "seed {seed}"),
+                Ok(observed) => assert_eq!(observed, history.latest_model(), "seed {seed}"),
                 Err(error) => assert!(matches!(error, Error::Failed(_)), "seed {seed}: {error}"),
             }
         }
@@ -164,36 +174,36 @@ async fn round(disk: &FaultDisk, config: Config, rng: &mut Rng, history: &mut Hi
     }
 }
 
-fn run(seed: u64, power: bool) {
+fn run(seed: u64, cuts_power: bool) {
     let mut rng = Rng(seed);
     let disk = FaultDisk::default();
-    let mut history = History::default();
+    let mut history = CallHistory::default();
     for _ in 0..8 {
         let config = Config {
             segment_bytes: 1024 << rng.below(4),
             cache_bytes: rng.below(2048) as usize,
             salt: rng.next(),
-            ..small()
+            ..small_config()
         };
-        if power {
-            disk.world().changes_left = Some(1 + rng.below(120));
+        if cuts_power {
+            disk.state().changes_left = Some(1 + rng.below(120));
         }
-        // Dropping the runtime is what a killed process looks like.
+        // Dropping the runtime simulates killing the process.
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_time()
             .start_paused(true)
             .build()
             .unwrap();
-        runtime.block_on(round(&disk, config, &mut rng, &mut history, seed));
+        runtime.block_on(run_round(&disk, config, &mut rng, &mut history, seed));
         drop(runtime);
-        if power {
-            disk.world().cut(&mut rng);
+        if cuts_power {
+            disk.state().power_cut(&mut rng);
         }
     }
 }
 
 #[test]
-fn the_log_is_what_the_model_says_across_closes_and_kills() {
+fn the_log_matches_the_model_across_closes_and_kills() {
     (0..200).for_each(|seed| run(seed, false));
 }
 

@@ -1,8 +1,8 @@
-//! A file system in memory that remembers what was synced: at a power cut it keeps a random
-//! part of what was not, and it fails on demand.
+//! An in-memory file system that tracks what was synced. A power cut keeps a random part of the rest, and operations
+//! can be made to fail.
 
 use super::Rng;
-use disk::{Disk, Entry, File, Mode, Space};
+use disk::{DirEntry, Disk, DiskSpace, File, OpenMode};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Error, ErrorKind, IoSlice, Result};
 use std::path::{Path, PathBuf};
@@ -18,13 +18,13 @@ enum Change {
 
 #[derive(Default, Clone)]
 struct Inode {
-    now: Vec<u8>,
+    current: Vec<u8>,
     durable: Vec<u8>,
     unsynced: Vec<Change>,
 }
 
 #[derive(Default)]
-pub struct World {
+pub struct DiskState {
     inodes: Vec<Inode>,
     names: BTreeMap<PathBuf, usize>,
     durable_names: BTreeMap<PathBuf, usize>,
@@ -32,22 +32,22 @@ pub struct World {
     unsynced_names: Vec<(PathBuf, Option<usize>)>,
     locks: BTreeSet<(u64, PathBuf)>,
     boots: u64,
-    /// The power goes off with the change that uses this up.
+    /// The number of changes until the power fails. The last one triggers the failure.
     pub changes_left: Option<u64>,
     /// Every write, or every sync, fails from now on.
     pub fail_writes: bool,
     pub fail_syncs: bool,
     pub syncs: u64,
     pub free: u64,
-    /// Most bytes that a file may be given, even if more are free.
+    /// The maximum size of a file allocation, even if more space is free.
     pub quota: Option<u64>,
 }
 
-/// The disk. Handles share one world.
+/// The disk. Clones share its state.
 #[derive(Clone, Default)]
 pub struct FaultDisk {
-    world: Arc<Mutex<World>>,
-    /// How long a sync takes. A disk that takes time blocks.
+    state: Arc<Mutex<DiskState>>,
+    /// The duration of a sync. Unless it is zero, the disk counts as blocking.
     sync_time: Duration,
 }
 
@@ -61,7 +61,7 @@ struct Lock(FaultDisk, (u64, PathBuf));
 
 impl Drop for Lock {
     fn drop(&mut self) {
-        self.0.world().locks.remove(&self.1);
+        self.0.state().locks.remove(&self.1);
     }
 }
 
@@ -78,9 +78,10 @@ fn apply(bytes: &mut Vec<u8>, change: &Change) {
     }
 }
 
-impl World {
-    /// Counts a change. An error still leaves the change among the unsynced ones.
-    fn spend(&mut self) -> Result<()> {
+impl DiskState {
+    /// Counts a change towards the power cut. If this returns an error, the change still remains among the unsynced
+    /// ones.
+    fn count_change(&mut self) -> Result<()> {
         match &mut self.changes_left {
             Some(0) => Err(Error::other("the power is off")),
             Some(left) => {
@@ -95,7 +96,7 @@ impl World {
         self.changes_left == Some(0)
     }
 
-    fn name(&mut self, path: &Path, inode: Option<usize>) {
+    fn set_name(&mut self, path: &Path, inode: Option<usize>) {
         match inode {
             Some(inode) => self.names.insert(path.into(), inode),
             None => self.names.remove(path),
@@ -103,19 +104,19 @@ impl World {
         self.unsynced_names.push((path.into(), inode));
     }
 
-    /// Power off and on again.
-    pub fn cut(&mut self, rng: &mut Rng) {
+    /// Cuts the power and restores it. A random part of the unsynced changes survives.
+    pub fn power_cut(&mut self, rng: &mut Rng) {
         for inode in &mut self.inodes {
             for change in std::mem::take(&mut inode.unsynced) {
-                survive(&mut inode.durable, &change, rng);
+                apply_surviving_part(&mut inode.durable, &change, rng);
             }
-            inode.now = inode.durable.clone();
+            inode.current = inode.durable.clone();
         }
-        let mut broken = BTreeSet::new();
+        let mut paths_with_lost_change = BTreeSet::new();
         for (path, inode) in std::mem::take(&mut self.unsynced_names) {
-            // Of one name's changes a prefix survives; of different names' any.
-            if broken.contains(&path) || rng.chance(2) {
-                broken.insert(path);
+            // A prefix of each name's changes survives, independently of other names.
+            if paths_with_lost_change.contains(&path) || rng.chance(2) {
+                paths_with_lost_change.insert(path);
                 continue;
             }
             match inode {
@@ -132,7 +133,7 @@ impl World {
 
 /// Applies the part of a change that survives a power cut: all, nothing, a prefix, or any of its
 /// sectors.
-fn survive(durable: &mut Vec<u8>, change: &Change, rng: &mut Rng) {
+fn apply_surviving_part(durable: &mut Vec<u8>, change: &Change, rng: &mut Rng) {
     let Change::Write(offset, data) = change else {
         if rng.chance(2) {
             apply(durable, change);
@@ -167,52 +168,53 @@ impl FaultDisk {
         FaultDisk { sync_time, ..FaultDisk::default() }
     }
 
-    pub fn world(&self) -> MutexGuard<'_, World> {
-        self.world.lock().unwrap()
+    pub fn state(&self) -> MutexGuard<'_, DiskState> {
+        self.state.lock().unwrap()
     }
 
     /// The segments in order, with their content.
     pub fn segments(&self) -> Vec<(PathBuf, Vec<u8>)> {
-        let world = self.world();
-        let names = world.names.iter().filter(|(path, _)| path.extension().is_some());
-        names.map(|(path, inode)| (path.clone(), world.inodes[*inode].now.clone())).collect()
+        let state = self.state();
+        let names = state.names.iter().filter(|(path, _)| path.extension().is_some());
+        names.map(|(path, inode)| (path.clone(), state.inodes[*inode].current.clone())).collect()
     }
 
     /// Replaces a file's content, durably.
-    pub fn poke(&self, path: &Path, bytes: Vec<u8>) {
-        let mut world = self.world();
-        let inode = world.names[path];
-        world.inodes[inode] = Inode { now: bytes.clone(), durable: bytes, unsynced: Vec::new() };
+    pub fn overwrite(&self, path: &Path, bytes: Vec<u8>) {
+        let mut state = self.state();
+        let inode = state.names[path];
+        state.inodes[inode] =
+            Inode { current: bytes.clone(), durable: bytes, unsynced: Vec::new() };
     }
 
     /// Removes a file, durably.
     pub fn destroy(&self, path: &Path) {
-        let mut world = self.world();
-        world.names.remove(path);
-        world.durable_names.remove(path);
+        let mut state = self.state();
+        state.names.remove(path);
+        state.durable_names.remove(path);
     }
 }
 
 impl Handle {
     fn change(&self, change: Change) -> Result<()> {
-        let mut world = self.disk.world();
-        if world.is_off() {
-            return world.spend();
+        let mut state = self.disk.state();
+        if state.is_off() {
+            return state.count_change();
         }
-        let inode = &mut world.inodes[self.inode];
-        apply(&mut inode.now, &change);
+        let inode = &mut state.inodes[self.inode];
+        apply(&mut inode.current, &change);
         inode.unsynced.push(change);
-        if world.fail_writes {
+        if state.fail_writes {
             return Err(ErrorKind::StorageFull.into());
         }
-        world.spend()
+        state.count_change()
     }
 }
 
 impl File for Handle {
     fn read_at(&self, buf: &mut [u8], offset: u64) -> Result<usize> {
-        let world = self.disk.world();
-        let bytes = &world.inodes[self.inode].now;
+        let state = self.disk.state();
+        let bytes = &state.inodes[self.inode].current;
         let start = (offset as usize).min(bytes.len());
         let count = buf.len().min(bytes.len() - start);
         buf[..count].copy_from_slice(&bytes[start..start + count]);
@@ -227,14 +229,14 @@ impl File for Handle {
         if !self.disk.sync_time.is_zero() {
             std::thread::sleep(self.disk.sync_time);
         }
-        let mut world = self.disk.world();
-        world.spend()?;
-        if world.fail_syncs {
+        let mut state = self.disk.state();
+        state.count_change()?;
+        if state.fail_syncs {
             return Err(Error::other("the disk is broken"));
         }
-        world.syncs += 1;
-        let inode = &mut world.inodes[self.inode];
-        inode.durable = inode.now.clone();
+        state.syncs += 1;
+        let inode = &mut state.inodes[self.inode];
+        inode.durable = inode.current.clone();
         inode.unsynced.clear();
         Ok(())
     }
@@ -244,7 +246,7 @@ impl File for Handle {
     }
 
     fn allocate(&self, len: u64) -> Result<()> {
-        if self.disk.world().quota.is_some_and(|most| len > most) {
+        if self.disk.state().quota.is_some_and(|limit| len > limit) {
             return Err(ErrorKind::QuotaExceeded.into());
         }
         self.change(Change::Length(len))
@@ -256,25 +258,25 @@ impl File for Handle {
 
     fn len(&self) -> Result<u64> {
         let _ = &self.path;
-        Ok(self.disk.world().inodes[self.inode].now.len() as u64)
+        Ok(self.disk.state().inodes[self.inode].current.len() as u64)
     }
 }
 
 impl Disk for FaultDisk {
-    fn open(&self, path: &Path, mode: Mode) -> Result<Arc<dyn File>> {
-        let mut world = self.world();
-        let inode = match (world.names.get(path).copied(), mode) {
-            (Some(_), Mode::CreateNew) => return Err(ErrorKind::AlreadyExists.into()),
-            (None, Mode::Read | Mode::ReadWrite) => return Err(ErrorKind::NotFound.into()),
+    fn open(&self, path: &Path, mode: OpenMode) -> Result<Arc<dyn File>> {
+        let mut state = self.state();
+        let inode = match (state.names.get(path).copied(), mode) {
+            (Some(_), OpenMode::CreateNew) => return Err(ErrorKind::AlreadyExists.into()),
+            (None, OpenMode::Read | OpenMode::ReadWrite) => return Err(ErrorKind::NotFound.into()),
             (Some(inode), _) => inode,
-            (None, Mode::CreateNew) => {
-                if world.is_off() {
-                    world.spend()?;
+            (None, OpenMode::CreateNew) => {
+                if state.is_off() {
+                    state.count_change()?;
                 }
-                let inode = world.inodes.len();
-                world.inodes.push(Inode::default());
-                world.name(path, Some(inode));
-                world.spend()?;
+                let inode = state.inodes.len();
+                state.inodes.push(Inode::default());
+                state.set_name(path, Some(inode));
+                state.count_change()?;
                 inode
             }
         };
@@ -294,15 +296,15 @@ impl Disk for FaultDisk {
     }
 
     fn remove_file(&self, path: &Path) -> Result<()> {
-        let mut world = self.world();
-        if world.is_off() {
-            return world.spend();
+        let mut state = self.state();
+        if state.is_off() {
+            return state.count_change();
         }
-        if !world.names.contains_key(path) {
+        if !state.names.contains_key(path) {
             return Err(ErrorKind::NotFound.into());
         }
-        world.name(path, None);
-        world.spend()
+        state.set_name(path, None);
+        state.count_change()
     }
 
     fn create_dir_all(&self, _: &Path) -> Result<()> {
@@ -310,20 +312,20 @@ impl Disk for FaultDisk {
     }
 
     fn sync_dir(&self, _: &Path) -> Result<()> {
-        let mut world = self.world();
-        world.spend()?;
-        if world.fail_syncs {
+        let mut state = self.state();
+        state.count_change()?;
+        if state.fail_syncs {
             return Err(Error::other("the disk is broken"));
         }
-        world.durable_names = world.names.clone();
-        world.unsynced_names.clear();
+        state.durable_names = state.names.clone();
+        state.unsynced_names.clear();
         Ok(())
     }
 
-    fn read_dir(&self, dir: &Path) -> Result<Vec<Entry>> {
-        let world = self.world();
-        let names = world.names.keys().filter(|path| path.parent() == Some(dir));
-        let entry = |path: &PathBuf| Entry {
+    fn read_dir(&self, dir: &Path) -> Result<Vec<DirEntry>> {
+        let state = self.state();
+        let names = state.names.keys().filter(|path| path.parent() == Some(dir));
+        let entry = |path: &PathBuf| DirEntry {
             name: path.file_name().unwrap().to_str().unwrap().into(),
             is_dir: false,
         };
@@ -331,20 +333,20 @@ impl Disk for FaultDisk {
     }
 
     fn exists(&self, path: &Path) -> Result<bool> {
-        Ok(self.world().names.contains_key(path))
+        Ok(self.state().names.contains_key(path))
     }
 
-    fn space(&self, _: &Path) -> Result<Space> {
-        Ok(Space { total: 1 << 40, free: self.world().free, read_only: false })
+    fn space(&self, _: &Path) -> Result<DiskSpace> {
+        Ok(DiskSpace { total: 1 << 40, free: self.state().free, read_only: false, inodes: None })
     }
 
     fn lock(&self, path: &Path) -> Result<Box<dyn Send + Sync>> {
-        let mut world = self.world();
-        let key = (world.boots, path.to_path_buf());
-        if !world.locks.insert(key.clone()) {
+        let mut state = self.state();
+        let key = (state.boots, path.to_path_buf());
+        if !state.locks.insert(key.clone()) {
             return Err(ErrorKind::WouldBlock.into());
         }
-        drop(world);
+        drop(state);
         Ok(Box::new(Lock(self.clone(), key)))
     }
 

@@ -1,4 +1,4 @@
-//! What the tests of this crate share.
+//! Helpers for the tests of this crate.
 #![allow(dead_code, missing_docs)]
 
 pub mod disk;
@@ -7,9 +7,12 @@ pub mod model;
 use self::disk::FaultDisk;
 use bytes::Bytes;
 use std::sync::Arc;
-use wal::{Config, Entry, Error, Wal};
+use wal::{Config, Error, LogEntry, Wal};
 
-/// SplitMix64: a seed tells the whole test.
+/// The length of a frame's header.
+pub const HEADER_BYTES: usize = 48;
+
+/// SplitMix64, so that a seed determines the whole test.
 pub struct Rng(pub u64);
 
 impl Rng {
@@ -25,9 +28,9 @@ impl Rng {
         self.next() % bound.max(1)
     }
 
-    /// One in `of`.
-    pub fn chance(&mut self, of: u64) -> bool {
-        self.below(of) == 0
+    /// Returns true with a probability of 1 / `one_in`.
+    pub fn chance(&mut self, one_in: u64) -> bool {
+        self.below(one_in) == 0
     }
 
     pub fn bytes(&mut self, limit: u64) -> Bytes {
@@ -36,8 +39,8 @@ impl Rng {
     }
 }
 
-/// Small segments, so that little writing makes many.
-pub fn small() -> Config {
+/// Small segments, so that few writes create many of them.
+pub fn small_config() -> Config {
     Config { segment_bytes: 2048, cache_bytes: 512, salt: 0xfeed, ..Config::default() }
 }
 
@@ -45,13 +48,15 @@ pub async fn open(disk: &FaultDisk, config: Config) -> Result<Wal, Error> {
     Wal::open(Arc::new(disk.clone()), "/log".into(), config).await
 }
 
-pub fn entries(from: u64, count: u64, bytes: usize) -> Vec<Entry> {
-    let entry = |index: u64| Entry { index, payload: vec![index as u8; bytes].into() };
+pub fn entries(from: u64, count: u64, bytes: usize) -> Vec<LogEntry> {
+    let entry = |index: u64| LogEntry { index, payload: vec![index as u8; bytes].into() };
     (from..from + count).map(entry).collect()
 }
 
-/// Runs something on a runtime of its own that then ends, as if the process had been killed.
-pub fn killed<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> T {
+/// Runs a future on its own runtime and then drops the runtime, as if the process had been killed.
+pub fn run_then_drop_runtime<T: Send + 'static>(
+    work: impl Future<Output = T> + Send + 'static,
+) -> T {
     let run = move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(work)

@@ -1,4 +1,4 @@
-//! What a log should hold, kept as plainly as can be.
+//! A minimal model of the log's expected contents.
 
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -62,7 +62,7 @@ impl Model {
     }
 }
 
-/// What a log shows, and that its ways of showing it agree.
+/// Reads a log's contents into a model, and checks that its accessors agree with each other.
 pub async fn observe(wal: &Wal) -> Result<Model, wal::Error> {
     let mut model = Model::default();
     for id in wal.groups() {
