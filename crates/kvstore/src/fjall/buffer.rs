@@ -1,85 +1,95 @@
-//! The newest changes of a partition, in memory and above the engine.
+//! The write buffer: a partition's newest changes, held in memory in front of the engine.
 //!
 //! A key has one entry, however often it changes. A key that is added and removed again has none.
 
-use crate::{Change, Error, bounds::Range};
+use crate::gaps::{GapCache, KeyRange};
+use crate::{Change, Error, bounds::KeyBounds};
 use ::fjall::Slice;
 use parking_lot::RwLock;
 use std::collections::{BTreeMap, btree_map::Entry};
 use std::ops::Bound;
 use std::sync::Arc;
 
-/// Memory that an entry takes beside its key and value.
+/// The memory overhead of an entry, in addition to its key and value.
 const ENTRY_BYTES: u64 = 96;
 
-/// Values from this length on are counted apart. Most are contents that are removed within seconds.
+/// Values of at least this length are counted separately. Most are inline data that is removed within seconds.
 const LARGE_BYTES: usize = 1024;
 
 /// A value, or `None` where a removal hides the value of an older layer.
-pub type Value = Option<Slice>;
+pub type BufferedValue = Option<Slice>;
 
-/// Bytes of memory.
+/// The memory that a buffer uses, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Size {
-    /// Of all entries but those with large values.
+pub struct BufferSize {
+    /// All entries except those with large values.
     pub records: u64,
-    /// Of entries with large values.
+    /// Entries with large values.
     pub large: u64,
 }
 
-impl Size {
-    /// The counter of an entry, and its bytes.
-    fn of(&mut self, key: &[u8], value: &Value) -> (&mut u64, u64) {
+impl BufferSize {
+    /// The counter that an entry belongs to, and the entry's size.
+    fn counter_and_size(&mut self, key: &[u8], value: &BufferedValue) -> (&mut u64, u64) {
         let length = value.as_ref().map_or(0, |value| value.len());
         let counter = if length < LARGE_BYTES { &mut self.records } else { &mut self.large };
         (counter, ENTRY_BYTES + (key.len() + length) as u64)
     }
 }
 
-/// The time between two batches. Each view of that time holds a reference.
-type Moment = Arc<()>;
+/// Identifies the interval between two batches. Each snapshot taken in that interval holds a reference.
+type BatchEpoch = Arc<()>;
 
-/// The entries that keys had at a moment, for the keys that have changed since.
-type Undo = BTreeMap<Slice, Option<Value>>;
+/// The entries as of an epoch, for the keys that have changed since.
+type UndoLog = BTreeMap<Slice, Option<BufferedValue>>;
 
-/// Changes by key.
+/// The buffered changes, by key.
 #[derive(Default)]
-pub struct Buffer {
-    entries: BTreeMap<Slice, Value>,
-    size: Size,
-    now: Moment,
-    /// Earlier moments that views still show.
-    earlier: Vec<(Moment, Undo)>,
+pub struct WriteBuffer {
+    entries: BTreeMap<Slice, BufferedValue>,
+    size: BufferSize,
+    current_epoch: BatchEpoch,
+    /// Earlier epochs that open snapshots still read.
+    earlier_epochs: Vec<(BatchEpoch, UndoLog)>,
+    /// Ranges that are currently empty in all layers.
+    gaps: GapCache,
 }
 
-impl Buffer {
-    pub fn entries(&self) -> &BTreeMap<Slice, Value> {
+impl WriteBuffer {
+    pub fn entries(&self) -> &BTreeMap<Slice, BufferedValue> {
         &self.entries
     }
 
-    pub fn size(&self) -> Size {
+    pub fn size(&self) -> BufferSize {
         self.size
     }
 
-    /// Takes a batch. `is_below` tells whether an older layer has a value for a key.
-    pub fn write(&mut self, batch: Vec<Change>, is_below: impl Fn(&[u8]) -> Result<bool, Error>) {
-        self.earlier.retain(|(moment, _)| Arc::strong_count(moment) > 1);
-        if Arc::strong_count(&self.now) > 1 {
-            self.earlier.push((std::mem::take(&mut self.now), Undo::new()));
+    /// Applies a batch. `exists_below` returns whether an older layer has a value for a key.
+    pub fn write(
+        &mut self,
+        batch: Vec<Change>,
+        exists_below: impl Fn(&[u8]) -> Result<bool, Error>,
+    ) {
+        self.earlier_epochs.retain(|(epoch, _)| Arc::strong_count(epoch) > 1);
+        if Arc::strong_count(&self.current_epoch) > 1 {
+            self.earlier_epochs.push((std::mem::take(&mut self.current_epoch), UndoLog::new()));
         }
         for (key, value) in batch {
-            // A removal that is kept in vain does no harm, so a failed read does not fail the batch.
-            let vanishes = value.is_none()
+            if value.is_some() {
+                self.gaps.record_write(&key);
+            }
+            // A needless tombstone is harmless, so a failed read does not fail the batch.
+            let needs_no_tombstone = value.is_none()
                 && self.entries.contains_key(&key[..])
-                && matches!(is_below(&key), Ok(false));
-            self.set(key.into(), (!vanishes).then(|| value.map(Slice::from)));
+                && matches!(exists_below(&key), Ok(false));
+            self.set(key.into(), (!needs_no_tombstone).then(|| value.map(Slice::from)));
         }
     }
 
-    /// Gives a key an entry, or none.
-    fn set(&mut self, key: Slice, entry: Option<Value>) {
+    /// Sets or removes the entry of a key.
+    fn set(&mut self, key: Slice, entry: Option<BufferedValue>) {
         if let Some(value) = &entry {
-            let (counter, bytes) = self.size.of(&key, value);
+            let (counter, bytes) = self.size.counter_and_size(&key, value);
             *counter += bytes;
         }
         let before = match entry {
@@ -87,61 +97,89 @@ impl Buffer {
             None => self.entries.remove(&key),
         };
         if let Some(value) = &before {
-            let (counter, bytes) = self.size.of(&key, value);
+            let (counter, bytes) = self.size.counter_and_size(&key, value);
             *counter -= bytes;
         }
-        for (_, undo) in &mut self.earlier {
+        for (_, undo) in &mut self.earlier_epochs {
             if let Entry::Vacant(first_change) = undo.entry(key.clone()) {
                 first_change.insert(before.clone());
             }
         }
     }
 
-    fn undo(&self, moment: &Moment) -> Option<&Undo> {
-        self.earlier.iter().find(|(earlier, _)| Arc::ptr_eq(earlier, moment)).map(|(_, undo)| undo)
+    fn undo(&self, epoch: &BatchEpoch) -> Option<&UndoLog> {
+        self.earlier_epochs
+            .iter()
+            .find(|(earlier, _)| Arc::ptr_eq(earlier, epoch))
+            .map(|(_, undo)| undo)
     }
 
-    fn entry_at(&self, moment: &Moment, key: &[u8]) -> Option<Value> {
-        match self.undo(moment).and_then(|undo| undo.get(key)) {
+    /// Whether no key of a range has changed since an epoch.
+    fn is_unchanged(&self, epoch: &BatchEpoch, range: &KeyRange) -> bool {
+        let bounds = (Bound::Included(&range.start[..]), Bound::Excluded(&range.end[..]));
+        self.undo(epoch).is_none_or(|undo| undo.range::<[u8], _>(bounds).next().is_none())
+    }
+
+    fn entry_at(&self, epoch: &BatchEpoch, key: &[u8]) -> Option<BufferedValue> {
+        match self.undo(epoch).and_then(|undo| undo.get(key)) {
             Some(before) => before.clone(),
             None => self.entries.get(key).cloned(),
         }
     }
 }
 
-/// A buffer as it was at one moment.
-pub struct Buffered {
-    buffer: Arc<RwLock<Buffer>>,
-    moment: Moment,
+/// A snapshot of a buffer.
+pub struct BufferSnapshot {
+    buffer: Arc<RwLock<WriteBuffer>>,
+    epoch: BatchEpoch,
 }
 
-impl Buffered {
-    pub fn now(buffer: &Arc<RwLock<Buffer>>) -> Self {
-        Self { moment: buffer.read().now.clone(), buffer: buffer.clone() }
+impl BufferSnapshot {
+    pub fn take(buffer: &Arc<RwLock<WriteBuffer>>) -> Self {
+        Self { epoch: buffer.read().current_epoch.clone(), buffer: buffer.clone() }
     }
 
     /// The entry of a key.
-    pub fn get(&self, key: &[u8]) -> Option<Value> {
-        self.buffer.read().entry_at(&self.moment, key)
+    pub fn get(&self, key: &[u8]) -> Option<BufferedValue> {
+        self.buffer.read().entry_at(&self.epoch, key)
     }
 
-    /// The entries of a range. The buffer is not locked between two of them.
-    pub fn range(&self, range: Range, descending: bool) -> impl Iterator<Item = (Slice, Value)> {
+    /// The first gap in a range, if it was already a gap in this snapshot.
+    pub fn first_gap(&self, range: &KeyRange, descending: bool) -> Option<KeyRange> {
+        let buffer = self.buffer.read();
+        buffer.gaps.first_in(range, descending).filter(|gap| buffer.is_unchanged(&self.epoch, gap))
+    }
+
+    /// Records a gap that this snapshot found, if the range is still empty.
+    pub fn add_gap(&self, gap: KeyRange) {
+        let buffer = self.buffer.read();
+        if buffer.is_unchanged(&self.epoch, &gap) {
+            buffer.gaps.add(gap);
+        }
+    }
+
+    /// The entries of a range. The buffer's lock is released between entries.
+    pub fn range(
+        &self,
+        range: KeyBounds,
+        descending: bool,
+    ) -> impl Iterator<Item = (Slice, BufferedValue)> {
         let (mut from, mut to) = (range.0.map(Slice::from), range.1.map(Slice::from));
         let step = move || {
             let buffer = self.buffer.read();
             let bounds = (from.as_ref(), to.as_ref());
-            let changed = buffer.undo(&self.moment).and_then(|it| first(it, bounds, descending));
-            let keys = first(&buffer.entries, bounds, descending).into_iter().chain(changed);
+            let changed =
+                buffer.undo(&self.epoch).and_then(|undo| first_key(undo, bounds, descending));
+            let keys = first_key(&buffer.entries, bounds, descending).into_iter().chain(changed);
             let key = if descending { keys.max() } else { keys.min() }?.clone();
             *(if descending { &mut to } else { &mut from }) = Bound::Excluded(key.clone());
-            Some(buffer.entry_at(&self.moment, &key).map(|value| (key, value)))
+            Some(buffer.entry_at(&self.epoch, &key).map(|value| (key, value)))
         };
         std::iter::from_fn(step).flatten()
     }
 }
 
-fn first<'a, V>(
+fn first_key<'a, V>(
     map: &'a BTreeMap<Slice, V>,
     bounds: (Bound<&Slice>, Bound<&Slice>),
     descending: bool,

@@ -1,19 +1,25 @@
-//! The ways of changes from the buffer to the disk.
+//! The paths that changes take from the write buffer to the disk.
 
 use super::{Config, FjallDatabase};
-use crate::{Change, RESERVED_KEY, Store, SyncNeed};
-use std::{fs, ops::Bound::Unbounded, os::unix::fs::MetadataExt, path::Path, sync::Arc};
+use crate::{Change, RESERVED_KEY, Read, Store, SyncNeed};
+use std::{
+    fs,
+    ops::Bound::{Excluded, Unbounded},
+    os::unix::fs::MetadataExt,
+    path::Path,
+    sync::Arc,
+};
 use tempfile::TempDir;
 
-/// Buffers become tables from 10 KiB on.
+/// With these limits, buffers of 10 KiB or more are written as tables instead of to the journal.
 const CONFIG: Config = Config { cache_bytes: 1 << 20, memtables_bytes: 960 << 10 };
 
 fn open(directory: &TempDir) -> Arc<dyn Store> {
     FjallDatabase::open(directory.path(), CONFIG).unwrap().partition("partition").unwrap()
 }
 
-/// 16 KiB that cannot be compressed.
-fn content(key: u8) -> Change {
+/// An insertion of 16 KiB that cannot be compressed.
+fn large_insert(key: u8) -> Change {
     let next = |word: &u64| Some(word.wrapping_mul(0x5851_f42d_4c95_7f2d).wrapping_add(1));
     let words = std::iter::successors(Some(u64::from(key)), next);
     (vec![key], Some(words.map(|word| (word >> 56) as u8).take(16 << 10).collect()))
@@ -38,36 +44,36 @@ fn bytes_on_disk(path: &Path) -> u64 {
 fn values_that_are_removed_before_a_sync_reach_no_file() {
     let directory = TempDir::new().unwrap();
     let store = open(&directory);
-    store.write(vec![content(0)]).unwrap();
+    store.write(vec![large_insert(0)]).unwrap();
     let first = store.snapshot();
     for key in 1..=200 {
-        store.write(vec![content(key), removal(key - 1)]).unwrap();
+        store.write(vec![large_insert(key), removal(key - 1)]).unwrap();
         assert_eq!(store.sync_need(), SyncNeed::None);
     }
     store.sync().unwrap();
     assert!(bytes_on_disk(directory.path()) < 256 << 10);
     assert_eq!(keys(&*store), [200]);
     let seen: Vec<_> = first.range(Unbounded, Unbounded, true).map(Result::unwrap).collect();
-    assert_eq!(seen, [(vec![0], content(0).1.unwrap())]);
+    assert_eq!(seen, [(vec![0], large_insert(0).1.unwrap())]);
 }
 
 #[test]
-fn a_full_buffer_asks_for_a_sync_and_later_syncs_itself() {
+fn a_full_buffer_requests_a_sync_and_later_forces_one() {
     let directory = TempDir::new().unwrap();
     let store = open(&directory);
-    store.write((0..90).map(content).collect()).unwrap();
+    store.write((0..90).map(large_insert).collect()).unwrap();
     assert_eq!(store.sync_need(), SyncNeed::Due);
-    store.write((90..110).map(content).collect()).unwrap();
+    store.write((90..110).map(large_insert).collect()).unwrap();
     assert_eq!((store.sync_need(), store.size()), (SyncNeed::Overdue, 0));
-    store.write((110..130).map(content).collect()).unwrap();
+    store.write((110..130).map(large_insert).collect()).unwrap();
     assert!(store.sync_need() == SyncNeed::None && store.size() > 2 << 20);
 }
 
 #[test]
-fn a_compaction_gives_the_space_of_removed_values_back() {
+fn a_compaction_reclaims_the_space_of_removed_values() {
     let directory = TempDir::new().unwrap();
     let store = open(&directory);
-    store.write((0..64).map(content).collect()).unwrap();
+    store.write((0..64).map(large_insert).collect()).unwrap();
     store.sync().unwrap();
     store.write((1..64).map(removal).collect()).unwrap();
     store.compact().unwrap();
@@ -80,7 +86,9 @@ fn a_compaction_gives_the_space_of_removed_values_back() {
 fn the_journal_does_not_bring_back_a_key_that_a_table_has_removed() {
     let directory = TempDir::new().unwrap();
     let store = open(&directory);
-    for batch in [vec![(vec![1], Some(vec![1]))], vec![removal(1), content(2)], vec![removal(2)]] {
+    for batch in
+        [vec![(vec![1], Some(vec![1]))], vec![removal(1), large_insert(2)], vec![removal(2)]]
+    {
         store.write(batch).unwrap();
         store.sync().unwrap();
     }
@@ -89,17 +97,18 @@ fn the_journal_does_not_bring_back_a_key_that_a_table_has_removed() {
     let store = open(&directory);
     assert_eq!(keys(&*store), []);
     assert_eq!(store.snapshot().get(RESERVED_KEY).unwrap(), None);
-    store.write(vec![(RESERVED_KEY.to_vec(), None)]).expect_err("the key is the store's own");
+    store.write(vec![(RESERVED_KEY.to_vec(), None)]).expect_err("the key is reserved");
 }
 
 #[test]
-fn a_sync_beside_a_writer_hides_no_batch_and_no_removal() {
+fn a_concurrent_sync_hides_no_batch_and_no_removal() {
     let directory = TempDir::new().unwrap();
     let store = open(&directory);
     std::thread::scope(|scope| {
         let writer = scope.spawn(|| {
             for key in 1..=200 {
-                let added = if key % 2 == 0 { content(key) } else { (vec![key], Some(vec![])) };
+                let added =
+                    if key % 2 == 0 { large_insert(key) } else { (vec![key], Some(vec![])) };
                 store.write(vec![added, removal(key - 1)]).unwrap();
                 assert_eq!(keys(&*store), [key]);
             }
@@ -113,15 +122,38 @@ fn a_sync_beside_a_writer_hides_no_batch_and_no_removal() {
 }
 
 #[test]
-fn a_store_whose_sync_failed_is_read_and_takes_no_more() {
+fn a_store_is_read_only_after_a_failed_sync() {
     let directory = TempDir::new().unwrap();
     let store = open(&directory);
-    store.write(vec![content(1)]).unwrap();
+    store.write(vec![large_insert(1)]).unwrap();
     let tables = directory.path().join("keyspaces/1/tables");
     fs::remove_dir(&tables).unwrap();
     store.sync().expect_err("no table can be created");
     fs::create_dir(&tables).unwrap();
     store.sync().expect_err("a failed sync is not repeated");
-    store.write(vec![content(2)]).expect_err("it could never be synced");
+    store
+        .write(vec![large_insert(2)])
+        .expect_err("a write is rejected, because it could never be synced");
     assert_eq!(keys(&*store), [1]);
+}
+
+#[test]
+fn skipping_tombstones_hides_no_key_from_an_earlier_or_a_later_view() {
+    let key = |number: u16| number.to_be_bytes().to_vec();
+    let first = |view: &dyn Read| {
+        view.range(Unbounded, Excluded(&[255]), false).next().map(|pair| pair.unwrap().0)
+    };
+    let directory = TempDir::new().unwrap();
+    let store = open(&directory);
+    store.write((0..=3000).map(|number| (key(number), Some(vec![]))).collect()).unwrap();
+    store.sync().unwrap();
+    let full = store.snapshot();
+    store.write((0..3000).map(|number| (key(number), None)).collect()).unwrap();
+    let emptied = store.snapshot();
+    assert_eq!(first(&*emptied), Some(key(3000)));
+    assert_eq!(first(&*full), Some(key(0)));
+
+    store.write(vec![(key(7), Some(vec![]))]).unwrap();
+    assert_eq!(first(&*emptied), Some(key(3000)));
+    assert_eq!(first(&*store.snapshot()), Some(key(7)));
 }

@@ -1,21 +1,43 @@
-//! Reads of one moment, through a partition's buffers and its keyspace.
+//! Snapshot reads through a partition's buffers and keyspace.
 
-use super::buffer::{Buffered, Value};
+use super::buffer::{BufferSnapshot, BufferedValue};
+use crate::gaps::{self, KeyRange};
 use crate::{Error, MAX_KEY_BYTES, Pairs, RESERVED_KEY, Read, bounds};
 use ::fjall::{Keyspace, Readable, Slice, Snapshot};
 use std::cmp::Ordering;
 use std::ops::Bound;
+use std::time::{Duration, Instant};
 
-/// The layers of a partition at one moment.
-pub struct View {
-    /// The newer one first.
-    pub buffers: [Option<Buffered>; 2],
+/// The engine hides its tombstones, so only timing reveals them. An iterator step that takes this long has skipped
+/// hundreds.
+const COSTLY_STEP: Duration = Duration::from_micros(100);
+
+/// A snapshot of all layers of a partition.
+pub struct PartitionSnapshot {
+    pub active: BufferSnapshot,
+    /// The older buffer, while it is written to the keyspace.
+    pub sealed: Option<BufferSnapshot>,
     pub keyspace: Keyspace,
     pub snapshot: Snapshot,
 }
 
-impl View {
-    fn stored(&self, range: bounds::Range, descending: bool) -> Pairs<'_> {
+impl PartitionSnapshot {
+    /// The buffers, newest first.
+    fn buffers(&self) -> impl DoubleEndedIterator<Item = &BufferSnapshot> {
+        std::iter::once(&self.active).chain(&self.sealed)
+    }
+
+    fn merged_pairs(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, descending: bool) -> Pairs<'_> {
+        let Some(range) = bounds::normalise(from, to) else {
+            return Box::new(std::iter::empty());
+        };
+        let stored = self.keyspace_pairs(range.clone(), descending);
+        self.buffers().rev().fold(stored, |older, buffer| {
+            overlay(older, buffer.range(range.clone(), descending), descending)
+        })
+    }
+
+    fn keyspace_pairs(&self, range: bounds::KeyBounds, descending: bool) -> Pairs<'_> {
         let mut pairs = self.snapshot.range(&self.keyspace, range);
         let pairs = std::iter::from_fn(move || {
             let pair = if descending { pairs.next_back() } else { pairs.next() }?;
@@ -26,33 +48,50 @@ impl View {
     }
 }
 
-impl Read for View {
+impl Read for PartitionSnapshot {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
         // The engine panics on keys it could not hold.
         if key.is_empty() || key.len() > MAX_KEY_BYTES || key == RESERVED_KEY {
             return Ok(None);
         }
-        let buffered = self.buffers.iter().flatten().find_map(|buffer| buffer.get(key));
+        let buffered = self.buffers().find_map(|buffer| buffer.get(key));
         let value = buffered.map_or_else(|| self.snapshot.get(&self.keyspace, key), Ok);
         let value = value.map_err(|error| Error::engine("read", error))?;
         Ok(value.map(|value| value.to_vec()))
     }
 
     fn range<'a>(&'a self, from: Bound<&[u8]>, to: Bound<&[u8]>, descending: bool) -> Pairs<'a> {
-        let Some(range) = bounds::normalise(from, to) else {
-            return Box::new(std::iter::empty());
-        };
-        let stored = self.stored(range.clone(), descending);
-        self.buffers.iter().flatten().rev().fold(stored, |older, buffer| {
-            overlay(older, buffer.range(range.clone(), descending), descending)
-        })
+        match gaps::between(from, to) {
+            Some(range) => gaps::scan(self, range, descending),
+            None => self.merged_pairs(from, to, descending),
+        }
     }
 }
 
-/// The pairs of an older layer as the entries of a newer one change them.
+impl gaps::ScanSource for PartitionSnapshot {
+    fn read(&self, range: &KeyRange, descending: bool) -> Pairs<'_> {
+        self.merged_pairs(Bound::Included(&range.start), Bound::Excluded(&range.end), descending)
+    }
+
+    fn first_gap(&self, range: &KeyRange, descending: bool) -> Option<KeyRange> {
+        self.active.first_gap(range, descending)
+    }
+
+    fn add_gap(&self, gap: KeyRange) {
+        self.active.add_gap(gap);
+    }
+
+    fn is_costly(&self, step: &mut dyn FnMut()) -> bool {
+        let began = Instant::now();
+        step();
+        began.elapsed() >= COSTLY_STEP
+    }
+}
+
+/// Merges the pairs of an older layer with the changes of a newer one.
 fn overlay<'a>(
     older: Pairs<'a>,
-    newer: impl Iterator<Item = (Slice, Value)> + Send + 'a,
+    newer: impl Iterator<Item = (Slice, BufferedValue)> + Send + 'a,
     descending: bool,
 ) -> Pairs<'a> {
     let (mut older, mut newer) = (older.fuse().peekable(), newer.peekable());

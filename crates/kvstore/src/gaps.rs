@@ -1,0 +1,197 @@
+//! Key ranges that are known to be empty (gaps), so that scans can skip the tombstones in them.
+//!
+//! A removed key leaves a tombstone until the next compaction, and a scan passes each one. Repeatedly removing the
+//! first key of a range would therefore take quadratic time.
+
+use crate::{Error, Pair, Pairs};
+use parking_lot::Mutex;
+use std::mem::{replace, take};
+use std::ops::Bound::{self, Excluded, Included, Unbounded};
+
+/// The maximum number of gaps. The least recently used one is evicted.
+const MAX_GAPS: usize = 32;
+
+/// A scan looks for new gaps only before each of its first few pairs; this many. In longer scans the tombstones matter
+/// little.
+const WATCHED_PAIRS: u8 = 4;
+
+/// The keys from `start` up to, but excluding, `end`.
+pub type KeyRange = std::ops::Range<Vec<u8>>;
+
+/// Converts two bounds to a range; `None` if there is no upper bound.
+pub fn between(from: Bound<&[u8]>, to: Bound<&[u8]>) -> Option<KeyRange> {
+    let end = match to {
+        Included(key) => successor(key),
+        Excluded(key) => key.to_vec(),
+        Unbounded => return None,
+    };
+    let start = match from {
+        Included(key) => key.to_vec(),
+        Excluded(key) => successor(key),
+        Unbounded => Vec::new(),
+    };
+    Some(start..end)
+}
+
+fn successor(key: &[u8]) -> Vec<u8> {
+    [key, &[0]].concat()
+}
+
+/// Empty ranges that neither overlap nor touch.
+#[derive(Default)]
+pub struct GapCache(Mutex<Vec<KeyGap>>);
+
+struct KeyGap {
+    keys: KeyRange,
+    /// Whether a new key has split the gap since a scan last passed it.
+    was_split: bool,
+}
+
+impl GapCache {
+    /// Records that a range is empty.
+    pub fn add(&self, mut keys: KeyRange) {
+        let mut gaps = self.0.lock();
+        gaps.retain_mut(|KeyGap { keys: known, .. }| {
+            let touches = known.start <= keys.end && keys.start <= known.end;
+            if touches {
+                let KeyRange { start, end } = take(known);
+                keys = start.min(take(&mut keys.start))..end.max(take(&mut keys.end));
+            }
+            !touches
+        });
+        push(&mut gaps, KeyGap { keys, was_split: false });
+    }
+
+    /// Records that a key has a value. The owner must call this for every key that it writes.
+    pub fn record_write(&mut self, key: &[u8]) {
+        let gaps = self.0.get_mut();
+        let contains = |gap: &KeyGap| &gap.keys.start[..] <= key && key < &gap.keys.end[..];
+        let Some(gap) = gaps.iter().position(contains).map(|at| gaps.remove(at)) else { return };
+        // A second split drops the gap. Keys often arrive in order, as at the end of a queue, and the half that
+        // receives a second key then has no tombstones to skip.
+        if !gap.was_split {
+            push(gaps, KeyGap { keys: gap.keys.start..key.to_vec(), was_split: true });
+            push(gaps, KeyGap { keys: successor(key)..gap.keys.end, was_split: true });
+        }
+    }
+
+    /// The first gap that a scan of a range meets.
+    pub fn first_in(&self, range: &KeyRange, descending: bool) -> Option<KeyRange> {
+        let gaps = self.0.lock();
+        let ranges = gaps.iter().map(|gap| &gap.keys);
+        let overlapping = ranges.filter(|gap| gap.start < range.end && range.start < gap.end);
+        let order = |a: &&KeyRange, b: &&KeyRange| a.start.cmp(&b.start);
+        if descending { overlapping.max_by(order) } else { overlapping.min_by(order) }.cloned()
+    }
+}
+
+fn push(gaps: &mut Vec<KeyGap>, gap: KeyGap) {
+    if gap.keys.is_empty() {
+        return;
+    }
+    if gaps.len() == MAX_GAPS {
+        gaps.remove(0);
+    }
+    gaps.push(gap);
+}
+
+/// A snapshot that has tombstones, and caches its gaps.
+pub trait ScanSource: Sync {
+    /// The pairs of a non-empty range, without skipping any gaps.
+    fn read(&self, range: &KeyRange, descending: bool) -> Pairs<'_>;
+
+    /// As [`GapCache::first_in`].
+    fn first_gap(&self, range: &KeyRange, descending: bool) -> Option<KeyRange>;
+
+    /// As [`GapCache::add`].
+    fn add_gap(&self, gap: KeyRange);
+
+    /// Runs one step of a scan. Returns whether the step may have passed many tombstones.
+    fn is_costly(&self, step: &mut dyn FnMut()) -> bool;
+}
+
+/// The pairs of a range. The scan skips known gaps, and reports new ones.
+pub fn scan(source: &dyn ScanSource, range: KeyRange, descending: bool) -> Pairs<'_> {
+    Box::new(GapScan {
+        source,
+        descending,
+        pairs: None,
+        ends_at_gap: false,
+        beyond_gap: range.clone(),
+        beyond_last_pair: range,
+        pairs_to_watch: WATCHED_PAIRS,
+    })
+}
+
+struct GapScan<'a> {
+    source: &'a dyn ScanSource,
+    descending: bool,
+    /// The iterator over the pairs up to the next gap.
+    pairs: Option<Pairs<'a>>,
+    ends_at_gap: bool,
+    /// The keys beyond that gap.
+    beyond_gap: KeyRange,
+    /// The keys beyond the last returned pair, while the scan still looks for new gaps.
+    beyond_last_pair: KeyRange,
+    pairs_to_watch: u8,
+}
+
+impl GapScan<'_> {
+    /// The next pair, and whether a known gap lay before it.
+    fn step(&mut self) -> (Option<Result<Pair, Error>>, bool) {
+        let mut skipped = false;
+        loop {
+            if let Some(pair) = self.pairs.as_mut().and_then(Iterator::next) {
+                return (Some(pair), skipped);
+            }
+            self.pairs = None;
+            skipped |= take(&mut self.ends_at_gap);
+            let mut piece = take(&mut self.beyond_gap);
+            if piece.is_empty() {
+                return (None, skipped);
+            }
+            if let Some(gap) = self.source.first_gap(&piece, self.descending) {
+                self.beyond_gap = split_range(&mut piece, gap, self.descending);
+                self.ends_at_gap = true;
+            }
+            self.pairs = (!piece.is_empty()).then(|| self.source.read(&piece, self.descending));
+        }
+    }
+}
+
+/// Truncates `range` where a scan reaches `middle`, and returns the keys beyond `middle`.
+fn split_range(range: &mut KeyRange, middle: KeyRange, descending: bool) -> KeyRange {
+    match descending {
+        false => middle.end..replace(&mut range.end, middle.start),
+        true => replace(&mut range.start, middle.end)..middle.start,
+    }
+}
+
+impl Iterator for GapScan<'_> {
+    type Item = Result<Pair, Error>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        if self.pairs_to_watch == 0 {
+            return self.step().0;
+        }
+        self.pairs_to_watch -= 1;
+        let (source, mut pair, mut skipped) = (self.source, None, false);
+        let costly = source.is_costly(&mut || (pair, skipped) = self.step());
+        let mut passed = take(&mut self.beyond_last_pair);
+        match &pair {
+            Some(Ok((key, _))) => {
+                self.beyond_last_pair =
+                    split_range(&mut passed, key.clone()..successor(key), self.descending);
+            }
+            Some(Err(_)) => (passed, self.pairs_to_watch) = (KeyRange::default(), 0),
+            None => {}
+        }
+        if (costly || skipped) && !passed.is_empty() {
+            source.add_gap(passed);
+        }
+        pair
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,98 @@
+use super::*;
+use proptest::{collection::vec, prelude::*};
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+/// A map that keeps all tombstones, and counts the entries that scans pass.
+#[derive(Default)]
+struct CountingMap {
+    is_live: BTreeMap<Vec<u8>, bool>,
+    gaps: GapCache,
+    passed: AtomicUsize,
+}
+
+impl CountingMap {
+    fn set(&mut self, key: &[u8], is_live: bool) {
+        if is_live {
+            self.gaps.record_write(key);
+        }
+        self.is_live.insert(key.to_vec(), is_live);
+    }
+
+    fn first(&self, range: KeyRange, descending: bool, count: usize) -> Vec<Vec<u8>> {
+        scan(self, range, descending).take(count).map(|pair| pair.unwrap().0).collect()
+    }
+}
+
+impl ScanSource for CountingMap {
+    fn read(&self, range: &KeyRange, descending: bool) -> Pairs<'_> {
+        let mut entries = self.is_live.range(range.clone());
+        let ordered = move || if descending { entries.next_back() } else { entries.next() };
+        Box::new(std::iter::from_fn(ordered).filter_map(|(key, is_live)| {
+            self.passed.fetch_add(1, Relaxed);
+            is_live.then(|| Ok((key.clone(), Vec::new())))
+        }))
+    }
+
+    fn first_gap(&self, range: &KeyRange, descending: bool) -> Option<KeyRange> {
+        self.gaps.first_in(range, descending)
+    }
+
+    fn add_gap(&self, gap: KeyRange) {
+        self.gaps.add(gap);
+    }
+
+    fn is_costly(&self, step: &mut dyn FnMut()) -> bool {
+        step();
+        true
+    }
+}
+
+#[test]
+fn repeatedly_removing_the_first_or_second_key_takes_linear_time() {
+    const KEYS: u16 = 1000;
+    for (descending, kept) in [(false, 0), (false, 1), (true, 0), (true, 1)] {
+        let mut map = CountingMap::default();
+        (0..KEYS).for_each(|number| map.set(&number.to_be_bytes(), true));
+        while let Some(key) = map.first(vec![]..vec![255], descending, 2).get(kept) {
+            map.set(key, false);
+        }
+        assert_eq!(map.is_live.values().filter(|is_live| **is_live).count(), kept);
+        assert!(map.passed.into_inner() <= 3 * usize::from(KEYS));
+    }
+}
+
+#[test]
+fn new_keys_at_the_end_of_a_queue_leave_the_gap_at_its_front() {
+    let mut gaps = GapCache::default();
+    gaps.add(vec![0]..vec![255]);
+    (100..200).for_each(|key| gaps.record_write(&[key]));
+    assert_eq!(gaps.first_in(&(vec![0]..vec![255]), false), Some(vec![0]..vec![100]));
+    assert_eq!(gaps.first_in(&(vec![100]..vec![255]), false), None);
+}
+
+fn key() -> impl Strategy<Value = Vec<u8>> {
+    vec(0..4_u8, 1..4)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 100, failure_persistence: None, ..Default::default() })]
+
+    #[test]
+    fn a_scan_finds_the_same_keys_with_gaps_as_without(
+        steps in vec((key(), any::<bool>(), key(), key(), any::<bool>(), 1..8_usize), 1..150),
+    ) {
+        let mut map = CountingMap::default();
+        for (key, is_live, start, end, descending, count) in steps {
+            map.set(&key, is_live);
+            let range = start..end;
+            let live = map.is_live.iter().filter(|(key, is_live)| **is_live && range.contains(*key));
+            let mut expected: Vec<_> = live.map(|(key, _)| key.clone()).collect();
+            if descending {
+                expected.reverse();
+            }
+            expected.truncate(count);
+            prop_assert_eq!(map.first(range, descending, count), expected);
+        }
+    }
+}
