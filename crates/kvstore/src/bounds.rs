@@ -1,15 +1,14 @@
-//! Bounds as every engine takes them.
+//! Range bounds that every engine accepts.
 
 use crate::MAX_KEY_BYTES;
 use std::ops::Bound::{self, Excluded, Included, Unbounded};
 
-/// Bounds that hold keys an engine accepts, in order.
-pub type Range = (Bound<Vec<u8>>, Bound<Vec<u8>>);
+/// A lower and an upper bound, in order, whose keys every engine accepts.
+pub type KeyBounds = (Bound<Vec<u8>>, Bound<Vec<u8>>);
 
-/// Brings a caller's bounds into a form that no engine chokes on (ordered maps panic on bounds
-/// that exclude each other, log-structured trees on keys they could not hold), or `None` where
-/// the range is empty.
-pub fn normalise(from: Bound<&[u8]>, to: Bound<&[u8]>) -> Option<Range> {
+/// Normalises a caller's bounds, or returns `None` if the range is empty. Ordered maps panic on
+/// inverted bounds, and log-structured trees on invalid keys.
+pub fn normalise(from: Bound<&[u8]>, to: Bound<&[u8]>) -> Option<KeyBounds> {
     let from = lower(from);
     let to = upper(to)?;
     let empty = match (&from, &to) {
@@ -24,7 +23,7 @@ fn lower(bound: Bound<&[u8]>) -> Bound<Vec<u8>> {
     match bound {
         // No key is empty, so every key is above the empty bound.
         Included(b"") | Excluded(b"") | Unbounded => Unbounded,
-        // A key is above a longer bound exactly if it is above the bound's longest possible key.
+        // No key is longer than the limit, so a key is above this bound exactly if it is above the truncated bound.
         Included(bytes) | Excluded(bytes) if bytes.len() > MAX_KEY_BYTES => {
             Excluded(bytes[..MAX_KEY_BYTES].to_vec())
         }

@@ -1,9 +1,9 @@
 use std::path::PathBuf;
 
-/// What went wrong in a store.
+/// An error of a store.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The store is damaged and cannot be opened: set it aside and rebuild it.
+    /// The store is damaged and cannot be opened. Move it aside and rebuild it.
     #[error("the state store at {path} cannot be opened")]
     Open {
         /// Directory of the store.
@@ -12,37 +12,36 @@ pub enum Error {
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
     },
-    /// Another process has the store open: leave it alone.
+    /// Another process has the store open. Do not modify it.
     #[error("the state store at {path} is open in another process")]
     Locked {
         /// Directory of the store.
         path: PathBuf,
     },
-    /// A read or write failed, or the system refused to open the store (no space, permission,
-    /// file handles): the process should not go on with this store, and the store is not to be
-    /// blamed.
+    /// A read or write failed, or the OS could not open the store (no space, permissions, file
+    /// handles). The process should stop using the store, but the store is not corrupt.
     #[error("the state store failed to {action}")]
     Engine {
-        /// What was tried: `open`, `read`, `write`, `sync`, `compact`, `clear`.
+        /// The operation: `open`, `read`, `write`, `sync`, `compact` or `clear`.
         action: &'static str,
         /// The engine's reason.
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
     },
     /// A key is empty, reserved, or longer than [`MAX_KEY_BYTES`](crate::MAX_KEY_BYTES).
-    #[error("a key of {bytes} bytes cannot be stored")]
+    #[error("cannot store a key of {bytes} bytes: it is empty, reserved or too long")]
     Key {
         /// Length of the key.
         bytes: usize,
     },
     /// A value is longer than [`MAX_VALUE_BYTES`](crate::MAX_VALUE_BYTES).
-    #[error("a value of {bytes} bytes cannot be stored")]
+    #[error("cannot store a value of {bytes} bytes: it is too long")]
     Value {
         /// Length of the value.
         bytes: usize,
     },
     /// A partition's name is empty or too long.
-    #[error("{name:?} cannot name a partition's store")]
+    #[error("{name:?} is not a valid name for a partition's store")]
     Name {
         /// The name.
         name: String,
@@ -50,7 +49,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// An engine's failure of `action`.
+    /// Wraps the engine's error for the operation `action`.
     pub(crate) fn engine(
         action: &'static str,
         source: impl Into<Box<dyn std::error::Error + Send + Sync>>,

@@ -7,26 +7,25 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
-use versions::{Snapshot, Value, Versions};
+use versions::{MapSnapshot, SharedValue, VersionedMap};
 
-/// A [`Store`] in memory that can crash.
+/// An in-memory [`Store`] that can simulate a crash.
 ///
-/// It keeps the state as of the last sync apart from the batches written since, so that
-/// [`MemoryStore::crash`] can lose any suffix of them, as a disk would. Whoever never syncs
-/// keeps every batch in memory.
+/// It keeps the state as of the last sync separate from the batches written since, so that [`MemoryStore::crash`] can
+/// lose any suffix of them, as a disk would. Without syncs, every batch stays in memory.
 #[derive(Default)]
 pub struct MemoryStore {
-    state: Mutex<State>,
+    state: Mutex<MemoryState>,
 }
 
 #[derive(Default)]
-struct State {
-    /// What reads see. Replaced as a whole by `clear`, so that older snapshots keep theirs.
-    live: Arc<Mutex<Versions>>,
-    /// What a crash cannot take.
-    durable: BTreeMap<Vec<u8>, Value>,
+struct MemoryState {
+    /// The state that reads see. `clear` replaces it as a whole, so older snapshots keep the old one.
+    live: Arc<Mutex<VersionedMap>>,
+    /// The state that survives a crash.
+    durable: BTreeMap<Vec<u8>, SharedValue>,
     /// Batches since the last sync, oldest first.
-    unsynced: Vec<Vec<(Vec<u8>, Option<Value>)>>,
+    unsynced: Vec<Vec<(Vec<u8>, Option<SharedValue>)>>,
 }
 
 impl MemoryStore {
@@ -35,23 +34,22 @@ impl MemoryStore {
         Self::default()
     }
 
-    /// How many batches a crash could take now.
+    /// How many batches a crash could lose now.
     pub fn unsynced(&self) -> usize {
         self.state.lock().unsynced.len()
     }
 
-    /// The store as a crash leaves it: all that was synced and the first `keep` batches after
-    /// that (all of them if there are fewer). This store is left as it was, so that whoever
-    /// still holds it cannot disturb the new one.
+    /// Returns the store as a crash would leave it: everything that was synced, and up to `keep` later batches. The
+    /// result is a copy, so holders of the old store cannot affect it.
     pub fn crash(&self, keep: usize) -> MemoryStore {
         let state = self.state.lock();
         let mut durable = state.durable.clone();
         for batch in state.unsynced.iter().take(keep) {
             apply(&mut durable, batch.clone());
         }
-        let live = Versions::from_map(&durable);
+        let live = VersionedMap::from_map(&durable);
         MemoryStore {
-            state: Mutex::new(State {
+            state: Mutex::new(MemoryState {
                 live: Arc::new(Mutex::new(live)),
                 durable,
                 unsynced: Vec::new(),
@@ -60,7 +58,7 @@ impl MemoryStore {
     }
 }
 
-fn apply(map: &mut BTreeMap<Vec<u8>, Value>, batch: Vec<(Vec<u8>, Option<Value>)>) {
+fn apply(map: &mut BTreeMap<Vec<u8>, SharedValue>, batch: Vec<(Vec<u8>, Option<SharedValue>)>) {
     for (key, value) in batch {
         match value {
             Some(value) => map.insert(key, value),
@@ -71,13 +69,13 @@ fn apply(map: &mut BTreeMap<Vec<u8>, Value>, batch: Vec<(Vec<u8>, Option<Value>)
 
 impl Store for MemoryStore {
     fn snapshot(&self) -> Box<dyn Read> {
-        Box::new(Versions::snapshot(&self.state.lock().live))
+        Box::new(VersionedMap::snapshot(&self.state.lock().live))
     }
 
     fn write(&self, batch: Vec<Change>) -> Result<(), Error> {
         check(&batch)?;
         let batch: Vec<_> =
-            batch.into_iter().map(|(key, value)| (key, value.map(Value::from))).collect();
+            batch.into_iter().map(|(key, value)| (key, value.map(SharedValue::from))).collect();
         let mut state = self.state.lock();
         state.live.lock().write(&batch);
         state.unsynced.push(batch);
@@ -93,26 +91,26 @@ impl Store for MemoryStore {
     }
 
     fn clear(&self) -> Result<(), Error> {
-        *self.state.lock() = State::default();
+        *self.state.lock() = MemoryState::default();
         Ok(())
     }
 
     fn size(&self) -> u64 {
         let state = self.state.lock();
-        let bytes = |(key, value): (&Vec<u8>, &Value)| key.len() + value.len();
+        let bytes = |(key, value): (&Vec<u8>, &SharedValue)| key.len() + value.len();
         state.durable.iter().map(bytes).sum::<usize>() as u64
     }
 }
 
-impl Read for Snapshot {
+impl Read for MapSnapshot {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
-        Ok(Snapshot::get(self, key).map(|value| value.to_vec()))
+        Ok(MapSnapshot::get(self, key).map(|value| value.to_vec()))
     }
 
     fn range<'a>(&'a self, from: Bound<&[u8]>, to: Bound<&[u8]>, descending: bool) -> Pairs<'a> {
         let mut rest = bounds::normalise(from, to);
         Box::new(std::iter::from_fn(move || {
-            // The lock is taken anew for each pair, so that a range left open holds up nobody.
+            // The lock is acquired for each pair, so that an open iterator does not block writers.
             let (key, value) = self.first(rest.as_ref()?, descending)?;
             if let Some((from, to)) = &mut rest {
                 let passed = if descending { to } else { from };

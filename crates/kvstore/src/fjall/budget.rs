@@ -3,50 +3,50 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// The part of a budget that a partition may always fill.
-const LEAST_SHARE: u64 = 24;
+/// A partition may always use the budget divided by this number.
+const MIN_SHARE_DIVISOR: u64 = 24;
 
-/// Bytes for one purpose.
-pub struct Budget {
+/// A memory limit for one purpose.
+pub struct MemoryBudget {
     bytes: u64,
-    /// The bytes that one partition may fill while the others have little.
-    largest: u64,
+    /// The maximum for one partition, which applies while the others use little.
+    max_share: u64,
     used: AtomicU64,
 }
 
-impl Budget {
-    pub fn new(bytes: u64, largest: u64) -> Arc<Self> {
-        Arc::new(Self { bytes, largest, used: AtomicU64::new(0) })
+impl MemoryBudget {
+    pub fn new(bytes: u64, max_share: u64) -> Arc<Self> {
+        Arc::new(Self { bytes, max_share, used: AtomicU64::new(0) })
     }
 
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// A share for one more partition.
-    pub fn share(self: &Arc<Self>) -> Share {
-        Share { budget: self.clone(), used: AtomicU64::new(0) }
+    /// Creates a partition's share of the budget.
+    pub fn share(self: &Arc<Self>) -> BudgetShare {
+        BudgetShare { budget: self.clone(), used: AtomicU64::new(0) }
     }
 }
 
 /// One partition's use of a budget.
-pub struct Share {
-    budget: Arc<Budget>,
+pub struct BudgetShare {
+    budget: Arc<MemoryBudget>,
     used: AtomicU64,
 }
 
-impl Share {
-    /// Notes the bytes in use.
+impl BudgetShare {
+    /// Records the bytes in use.
     pub fn set(&self, bytes: u64) {
-        let more = bytes.wrapping_sub(self.used.swap(bytes, Relaxed));
-        self.budget.used.fetch_add(more, Relaxed);
+        let delta = bytes.wrapping_sub(self.used.swap(bytes, Relaxed));
+        self.budget.used.fetch_add(delta, Relaxed);
     }
 
-    /// The bytes in use, in percent of those that the partition may fill now.
+    /// The bytes in use, as a percentage of the partition's current limit.
     pub fn percent(&self) -> u64 {
-        let Budget { bytes, largest, used } = &*self.budget;
+        let MemoryBudget { bytes, max_share, used } = &*self.budget;
         let own = self.used.load(Relaxed);
         let others = used.load(Relaxed).saturating_sub(own);
-        own * 100 / bytes.saturating_sub(others).clamp(bytes / LEAST_SHARE, *largest).max(1)
+        own * 100 / bytes.saturating_sub(others).clamp(bytes / MIN_SHARE_DIVISOR, *max_share).max(1)
     }
 }

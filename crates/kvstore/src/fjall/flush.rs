@@ -1,6 +1,6 @@
-//! Hands a partition's buffers to the engine, each one atomically and durably.
+//! Writes a partition's buffers to the engine, each one atomically and durably.
 
-use super::{Shared, budget::Share, buffer::Buffer};
+use super::{DatabaseState, budget::BudgetShare, buffer::WriteBuffer};
 use crate::RESERVED_KEY;
 use ::fjall::{AbstractTree, Keyspace, PersistMode, Result};
 use std::ops::Bound::{Excluded, Unbounded};
@@ -8,65 +8,68 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-/// Full memtables of a partition that may queue for the disk. The engine's bound is four.
+/// Maximum full memtables of one partition that wait to be flushed. The engine's limit is four.
 const MAX_SEALED: usize = 3;
 
-/// Full memtables of all partitions that may queue for the disk.
+/// Maximum full memtables of all partitions that wait to be flushed.
 const MAX_QUEUED: usize = 16;
 
-/// Tables of a partition that may wait for a compaction. Every read looks into each of them.
+/// Maximum tables of a partition that wait for compaction. Every read searches each of them.
 const MAX_UNMERGED: usize = 12;
 
-/// A compaction of everything is worth its cost if it may free one byte of so many.
-const WORTH_COMPACTING: u64 = 8;
+/// A full compaction is worth its cost if it may free one byte in this many.
+const COMPACTION_GAIN_DIVISOR: u64 = 8;
 
 /// The only writer of a partition's keyspace.
-pub struct Flusher {
-    shared: Arc<Shared>,
-    memtable: Share,
-    /// Bytes of large values in the newest tables, at most. They may have been removed since.
+pub struct BufferFlusher {
+    shared: Arc<DatabaseState>,
+    memtable: BudgetShare,
+    /// An upper bound on the bytes of large values in the newest tables. The values may have been removed since.
     large_bytes: u64,
 }
 
-impl Flusher {
-    pub fn new(shared: Arc<Shared>) -> Self {
-        Self { memtable: shared.memtables.share(), shared, large_bytes: 0 }
+impl BufferFlusher {
+    pub fn new(shared: Arc<DatabaseState>) -> Self {
+        Self { memtable: shared.memtable_budget.share(), shared, large_bytes: 0 }
     }
 
-    /// Makes the changes of a buffer durable, all or none.
-    pub fn flush(&mut self, keyspace: &Keyspace, buffer: &Buffer) -> Result<()> {
+    /// Atomically makes the changes of a buffer durable.
+    pub fn flush(&mut self, keyspace: &Keyspace, buffer: &WriteBuffer) -> Result<()> {
         self.wait_for_worker(keyspace)?;
         let size = buffer.size();
-        // The engine merges every four tables by itself.
-        self.large_bytes = (self.large_bytes + size.large).min(4 * self.shared.large.bytes());
-        // That merge rewrites the next level, so a large partition needs larger tables.
-        let all = self.shared.records.bytes();
-        let least_table = (keyspace.disk_space() / 8).clamp(all / 96, all / 6);
-        if size.records + size.large < least_table {
+        // The engine merges the newest tables as soon as there are four, so only four buffers count.
+        self.large_bytes =
+            (self.large_bytes + size.large).min(4 * self.shared.large_value_budget.bytes());
+        // Each merge of the newest tables rewrites the next LSM level, so a large partition needs larger tables to
+        // amortize it.
+        let buffer_budget = self.shared.record_budget.bytes();
+        let min_table_bytes =
+            (keyspace.disk_space() / 8).clamp(buffer_budget / 96, buffer_budget / 6);
+        if size.records + size.large < min_table_bytes {
             return self.write_journal(keyspace, buffer);
         }
         self.write_table(keyspace, buffer)
     }
 
-    /// Whether removed values may take much of the tables. The caller compacts them then.
+    /// Returns whether removed values may occupy much of the tables. If so, the caller must compact them.
     pub fn begin_compaction(&mut self, keyspace: &Keyspace) -> bool {
-        let worth = self.large_bytes * WORTH_COMPACTING > keyspace.disk_space();
-        if worth {
+        let is_worthwhile = self.large_bytes * COMPACTION_GAIN_DIVISOR > keyspace.disk_space();
+        if is_worthwhile {
             self.large_bytes = 0;
         }
-        worth
+        is_worthwhile
     }
 
-    /// Writes a buffer as a table, past the journal. The engine writes its memtable out before, and
-    /// afterwards looks which versions no snapshot sees any more.
-    pub fn write_table(&self, keyspace: &Keyspace, buffer: &Buffer) -> Result<()> {
-        // Recovery replays the journal from the highest sequence number in the tables on. The mark
-        // keeps that number there, whichever other keys are removed.
-        let mark = (RESERVED_KEY.into(), Some([].into()));
+    /// Writes a buffer as a table, bypassing the journal. The engine flushes its memtable first, and afterwards
+    /// advances its garbage collection watermark.
+    pub fn write_table(&self, keyspace: &Keyspace, buffer: &WriteBuffer) -> Result<()> {
+        // Recovery replays the journal from the highest sequence number in the tables on. This marker keeps that
+        // number in the tables, whichever other keys are removed.
+        let marker = (RESERVED_KEY.into(), Some([].into()));
         let before = buffer.entries().range::<[u8], _>((Unbounded, Excluded(RESERVED_KEY)));
-        let behind = buffer.entries().range::<[u8], _>((Excluded(RESERVED_KEY), Unbounded));
+        let after = buffer.entries().range::<[u8], _>((Excluded(RESERVED_KEY), Unbounded));
         let mut table = keyspace.start_ingestion()?;
-        for (key, value) in before.chain([(&mark.0, &mark.1)]).chain(behind) {
+        for (key, value) in before.chain([(&marker.0, &marker.1)]).chain(after) {
             match value {
                 Some(value) => table.write(key.clone(), value.clone())?,
                 None => table.write_tombstone(key.clone())?,
@@ -80,16 +83,17 @@ impl Flusher {
     /// Deletes the tables that compactions have replaced and no snapshot reads. The engine does so
     /// only with its next compaction or full memtable.
     pub fn delete_replaced(&self, keyspace: &Keyspace) {
-        let unseen = self.shared.unseen();
-        let deleted = keyspace.tree.get_version_history_lock().maintenance(keyspace.path(), unseen);
+        let gc_sequence = self.shared.gc_sequence();
+        let deleted =
+            keyspace.tree.get_version_history_lock().maintenance(keyspace.path(), gc_sequence);
         if let Err(error) = deleted {
-            tracing::warn!(%error, "replaced tables of a state store are not deleted");
+            tracing::warn!(%error, "cannot delete the obsolete tables of a state store");
         }
     }
 
     /// Writes a buffer as one batch of the journal. It is synced before its memtable is sealed, so
     /// that no table is ever ahead of the journal.
-    fn write_journal(&self, keyspace: &Keyspace, buffer: &Buffer) -> Result<()> {
+    fn write_journal(&self, keyspace: &Keyspace, buffer: &WriteBuffer) -> Result<()> {
         let mut batch = self.shared.database.batch().durability(Some(PersistMode::SyncData));
         for (key, value) in buffer.entries() {
             match value {
@@ -99,20 +103,20 @@ impl Flusher {
         }
         batch.commit()?;
         self.memtable.set(keyspace.tree.active_memtable().size());
-        // The engine begins another journal only when its worker writes a memtable out.
-        if self.memtable.percent() >= 100 || self.shared.journal_is_due(buffer.size()) {
+        // The engine starts a new journal only when its worker flushes a memtable.
+        if self.memtable.percent() >= 100 || self.shared.count_journaled(buffer.size()) {
             keyspace.rotate_memtable()?;
             self.memtable.set(0);
         }
         Ok(())
     }
 
-    /// Waits while too much is queued for the engine's worker. The bounds are below those at which
-    /// the engine would wait, since its waiting does not end if its worker has failed.
+    /// Waits while too much is queued for the engine's worker. The limits are below those at which the engine itself
+    /// would block, because it blocks forever if its worker has failed.
     fn wait_for_worker(&self, keyspace: &Keyspace) -> Result<()> {
         let database = &self.shared.database;
         loop {
-            // Writes nothing, and says whether the engine has given up.
+            // Writes nothing, but fails if the engine has failed.
             database.persist(PersistMode::Buffer)?;
             let is_behind = keyspace.sealed_memtable_count() >= MAX_SEALED
                 || database.outstanding_flushes() >= MAX_QUEUED

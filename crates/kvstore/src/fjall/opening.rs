@@ -10,29 +10,28 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
 
-/// Starts that may die while opening before the database counts as damaged. More than one,
-/// because an operator or the system may kill a slow start that nothing is wrong with.
+/// The number of processes that may die while opening before the database counts as damaged. More than one, because an
+/// operator or the system may kill a start that is only slow.
 const MAX_ATTEMPTS: u64 = 5;
 
-/// What the journal may take before partitions that hold it back are written out; the engine's
-/// lowest bound.
+/// The journal size at which the partitions that pin it are flushed; the engine's minimum.
 const JOURNAL_BYTES: u64 = 64 << 20;
 
-/// One worker on purpose: with more, the first spins while another compacts, and a memtable
-/// could be written out whose journal is not yet on disk (`DECISIONS.md`).
+/// Only one worker: with more, the first spins while another compacts, and a memtable could be flushed before its
+/// journal is on disk (`DECISIONS.md`).
 const WORKERS: usize = 1;
 
 pub fn open(directory: &Path, config: Config) -> Result<Database, Error> {
     create(directory).map_err(|error| Error::engine("open", error))?;
-    examine(directory)?;
-    let attempt = Attempt::begin(directory)?;
+    check_for_damage(directory)?;
+    let attempt = OpenAttempt::begin(directory)?;
     let opened = catch_unwind(AssertUnwindSafe(|| {
         Database::builder(directory)
             .cache_size(config.cache_bytes)
             .max_journaling_size(JOURNAL_BYTES)
             .manual_journal_persist(true)
-            // To check a record's checksum, recovery compresses the value anew: a compressor
-            // that packs better than the last one did would make a good journal look damaged.
+            // Recovery compresses a value again to verify its checksum, so a changed compressor would
+            // make a valid journal look corrupt.
             .journal_compression(CompressionType::None)
             .worker_threads(WORKERS)
             .open()
@@ -41,26 +40,26 @@ pub fn open(directory: &Path, config: Config) -> Result<Database, Error> {
     match opened {
         Ok(Ok(database)) => Ok(database),
         Ok(Err(error)) => Err(classify(directory, error)),
-        Err(panic) => Err(damaged(directory, message(panic.as_ref()))),
+        Err(panic) => Err(damage_error(directory, panic_message(panic.as_ref()))),
     }
 }
 
-/// Looks for damage that the engine would overlook.
-fn examine(directory: &Path) -> Result<(), Error> {
-    let failed = |error| classify(directory, ::fjall::Error::Io(error));
-    // The files of a process that has the database open may change while they are looked at.
+/// Checks for damage that the engine would miss.
+fn check_for_damage(directory: &Path) -> Result<(), Error> {
+    let io_error = |error| classify(directory, ::fjall::Error::Io(error));
+    // If another process has the database open, its files could change during the check.
     let lock = match File::open(directory.join("lock")) {
         Ok(lock) => Some(lock),
         Err(error) if error.kind() == ErrorKind::NotFound => None,
-        Err(error) => return Err(failed(error)),
+        Err(error) => return Err(io_error(error)),
     };
     if let Some(lock) = &lock {
-        // One that is being closed lets go in a moment.
+        // A process that is closing the database releases the lock shortly.
         let mut attempts = 3;
         while let Err(error) = lock.try_lock() {
             attempts -= 1;
             match error {
-                TryLockError::Error(error) => return Err(failed(error)),
+                TryLockError::Error(error) => return Err(io_error(error)),
                 TryLockError::WouldBlock if attempts == 0 => {
                     return Err(Error::Locked { path: directory.to_owned() });
                 }
@@ -68,8 +67,8 @@ fn examine(directory: &Path) -> Result<(), Error> {
             }
         }
     }
-    match damage::find(directory).map_err(failed)? {
-        Some(damage) => Err(damaged(directory, damage)),
+    match damage::find(directory).map_err(io_error)? {
+        Some(damage) => Err(damage_error(directory, damage)),
         None => Ok(()),
     }
 }
@@ -85,34 +84,34 @@ fn create(directory: &Path) -> io::Result<()> {
     }
 }
 
-/// A mark in the directory for as long as the database is being opened, one byte per attempt.
-/// The engine panics on some kinds of damage while it holds locks that it takes again when it
-/// unwinds, which ends the process: nothing but the next start can tell.
-struct Attempt {
-    mark: PathBuf,
+/// A marker file that exists while the database is being opened, with one byte per attempt. On some
+/// corruption the engine panics while holding locks that it takes again during unwinding. That aborts
+/// the process, so only the next start can detect it.
+struct OpenAttempt {
+    marker: PathBuf,
 }
 
-impl Attempt {
+impl OpenAttempt {
     fn begin(directory: &Path) -> Result<Self, Error> {
-        let mark = directory.join("opening");
-        let attempts = fs::metadata(&mark).map_or(0, |metadata| metadata.len());
+        let marker = directory.join("opening");
+        let attempts = fs::metadata(&marker).map_or(0, |metadata| metadata.len());
         if attempts >= MAX_ATTEMPTS {
-            let reason = format!("the last {attempts} processes to open it died");
-            return Err(damaged(directory, reason));
+            let reason = format!("the last {attempts} processes that tried to open it died");
+            return Err(damage_error(directory, reason));
         }
-        let marked = OpenOptions::new().create(true).append(true).open(&mark);
+        let marked = OpenOptions::new().create(true).append(true).open(&marker);
         if let Err(error) = marked.and_then(|mut file| file.write_all(b".")) {
-            // A full disk must not keep the database shut.
-            tracing::warn!(%error, path = %mark.display(), "cannot mark the attempt to open");
+            // A full disk must not prevent opening the database.
+            tracing::warn!(%error, path = %marker.display(), "cannot write the marker that detects a crash while opening the state store");
         }
-        Ok(Self { mark })
+        Ok(Self { marker })
     }
 
     fn end(self) {
-        if let Err(error) = fs::remove_file(&self.mark)
+        if let Err(error) = fs::remove_file(&self.marker)
             && error.kind() != ErrorKind::NotFound
         {
-            tracing::warn!(%error, path = %self.mark.display(), "cannot remove the mark");
+            tracing::warn!(%error, path = %self.marker.display(), "cannot remove the marker that detects a crash while opening the state store");
         }
     }
 }
@@ -120,17 +119,19 @@ impl Attempt {
 fn classify(directory: &Path, error: ::fjall::Error) -> Error {
     match &error {
         ::fjall::Error::Locked => Error::Locked { path: directory.to_owned() },
-        ::fjall::Error::Io(io) | ::fjall::Error::Storage(LsmError::Io(io)) if refused(io) => {
+        ::fjall::Error::Io(io) | ::fjall::Error::Storage(LsmError::Io(io))
+            if is_environment_error(io) =>
+        {
             Error::engine("open", error)
         }
-        _ => damaged(directory, error),
+        _ => damage_error(directory, error),
     }
 }
 
-/// Whether the system refused, which says nothing about the files.
-fn refused(error: &io::Error) -> bool {
+/// Whether the error comes from the environment, and so does not indicate corruption.
+fn is_environment_error(error: &io::Error) -> bool {
     /// Too many open files, in the process or in the system.
-    const FILE_HANDLES: [i32; 2] = [23, 24];
+    const OUT_OF_FILE_HANDLES: [i32; 2] = [23, 24];
     matches!(
         error.kind(),
         ErrorKind::PermissionDenied
@@ -139,14 +140,17 @@ fn refused(error: &io::Error) -> bool {
             | ErrorKind::QuotaExceeded
             | ErrorKind::OutOfMemory
             | ErrorKind::Interrupted
-    ) || error.raw_os_error().is_some_and(|code| FILE_HANDLES.contains(&code))
+    ) || error.raw_os_error().is_some_and(|code| OUT_OF_FILE_HANDLES.contains(&code))
 }
 
-fn damaged(directory: &Path, source: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Error {
+fn damage_error(
+    directory: &Path,
+    source: impl Into<Box<dyn std::error::Error + Send + Sync>>,
+) -> Error {
     Error::Open { path: directory.to_owned(), source: source.into() }
 }
 
-fn message(panic: &(dyn std::any::Any + Send)) -> String {
+fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
     let text = panic.downcast_ref::<&str>().copied();
     let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str));
     format!("the engine panicked: {}", text.unwrap_or("no message"))

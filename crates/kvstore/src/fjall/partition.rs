@@ -1,52 +1,51 @@
-//! One partition's store: buffers in memory above a keyspace.
+//! One partition's store: write buffers in front of a keyspace.
 
-use super::Shared;
-use super::budget::Share;
-use super::buffer::{Buffer, Buffered, Size};
-use super::flush::Flusher;
-use super::view::View;
+use super::DatabaseState;
+use super::budget::BudgetShare;
+use super::buffer::{BufferSize, BufferSnapshot, WriteBuffer};
+use super::flush::BufferFlusher;
+use super::view::PartitionSnapshot;
 use crate::{Change, Error, Read, Store, SyncNeed, check};
 use ::fjall::{AbstractTree, Keyspace};
 use parking_lot::{Mutex, RwLock};
 use std::sync::{Arc, OnceLock};
 
-/// A sync is overdue once the buffer has this much of its share, in percent.
-const OVERDUE: u64 = 120;
+/// A sync is overdue once the buffer reaches this percentage of its share.
+const OVERDUE_PERCENT: u64 = 120;
 
-/// A write syncs the store itself once the buffer has this much of its share, in percent.
-const OVERFULL: u64 = 150;
+/// A write syncs the store itself once the buffer reaches this percentage of its share.
+const FORCED_SYNC_PERCENT: u64 = 150;
 
 /// A [`Store`] in one keyspace of a [`FjallDatabase`](super::FjallDatabase).
-pub struct Partition {
-    shared: Arc<Shared>,
+pub struct PartitionStore {
+    shared: Arc<DatabaseState>,
     name: String,
-    /// Held while the keyspace is written to or replaced. Taken before `layers`.
-    flusher: Mutex<Flusher>,
-    layers: RwLock<Layers>,
-    records: Share,
-    large: Share,
-    /// The error of a sync, after which nothing more is written.
+    /// Held while the keyspace is written to or replaced. Lock it before `layers`.
+    flusher: Mutex<BufferFlusher>,
+    layers: RwLock<StoreLayers>,
+    record_share: BudgetShare,
+    large_value_share: BudgetShare,
+    /// The error of a failed sync, after which all writes are rejected.
     failure: OnceLock<Arc<::fjall::Error>>,
 }
 
-/// The places of a partition's pairs, newest first.
-struct Layers {
-    active: Arc<RwLock<Buffer>>,
-    /// The buffer that is being written to the keyspace. It hides a half-written batch there.
-    sealed: Option<Arc<RwLock<Buffer>>>,
+/// The layers that hold a partition's pairs, newest first.
+struct StoreLayers {
+    active: Arc<RwLock<WriteBuffer>>,
+    /// The buffer that is being written to the keyspace. It shadows the half-written batch there.
+    sealed: Option<Arc<RwLock<WriteBuffer>>>,
     keyspace: Keyspace,
-    /// The end of the keyspace's name, so that `clear` can put a new keyspace in place before it
-    /// deletes the old one.
+    /// The suffix of the keyspace's name. It lets `clear` create a new keyspace before it deletes the old one.
     generation: u64,
 }
 
-impl Layers {
+impl StoreLayers {
     fn new(keyspace: Keyspace, generation: u64) -> Self {
         Self { active: Arc::default(), sealed: None, keyspace, generation }
     }
 
     /// Whether a key has a value below the active buffer.
-    fn is_below(&self, key: &[u8]) -> Result<bool, Error> {
+    fn exists_below(&self, key: &[u8]) -> Result<bool, Error> {
         match self.sealed.as_ref().and_then(|sealed| sealed.read().entries().get(key).cloned()) {
             Some(value) => Ok(value.is_some()),
             None => self.keyspace.contains_key(key).map_err(|error| Error::engine("read", error)),
@@ -54,10 +53,10 @@ impl Layers {
     }
 }
 
-impl Partition {
-    /// Opens the partition's latest generation, or creates the first; deletes what a `clear`
-    /// that was cut short left behind.
-    pub fn open(shared: Arc<Shared>, name: &str) -> Result<Self, Error> {
+impl PartitionStore {
+    /// Opens the partition's latest generation, or creates the first. Deletes older generations that an interrupted
+    /// `clear` left behind.
+    pub fn open(shared: Arc<DatabaseState>, name: &str) -> Result<Self, Error> {
         let mut generations: Vec<u64> = shared
             .database
             .list_keyspace_names()
@@ -66,7 +65,7 @@ impl Partition {
             .collect();
         generations.sort_unstable();
         let latest = generations.pop().unwrap_or(0);
-        let open = |generation| shared.create(&keyspace_name(name, generation));
+        let open = |generation| shared.create_keyspace(&keyspace_name(name, generation));
         let opened = open(latest).and_then(|keyspace| {
             for stale in generations {
                 shared.database.delete_keyspace(open(stale)?)?;
@@ -76,24 +75,24 @@ impl Partition {
         let keyspace = opened.map_err(|error| Error::engine("open", error))?;
         Ok(Self {
             name: name.to_owned(),
-            flusher: Mutex::new(Flusher::new(shared.clone())),
-            layers: RwLock::new(Layers::new(keyspace, latest)),
-            records: shared.records.share(),
-            large: shared.large.share(),
+            flusher: Mutex::new(BufferFlusher::new(shared.clone())),
+            layers: RwLock::new(StoreLayers::new(keyspace, latest)),
+            record_share: shared.record_budget.share(),
+            large_value_share: shared.large_value_budget.share(),
             failure: OnceLock::new(),
             shared,
         })
     }
 
-    /// Notes the size of the active buffer.
-    fn gathers(&self, size: Size) {
-        self.records.set(size.records);
-        self.large.set(size.large);
+    /// Records the size of the active buffer in the budgets.
+    fn record_buffer_size(&self, size: BufferSize) {
+        self.record_share.set(size.records);
+        self.large_value_share.set(size.large);
     }
 
-    /// How full the active buffer is.
-    fn percent(&self) -> u64 {
-        self.records.percent().max(self.large.percent())
+    /// How full the active buffer is, as a percentage of its share.
+    fn fill_percent(&self) -> u64 {
+        self.record_share.percent().max(self.large_value_share.percent())
     }
 
     fn check_alive(&self, action: &'static str) -> Result<(), Error> {
@@ -104,13 +103,13 @@ impl Partition {
         Error::engine("sync", self.failure.get_or_init(|| Arc::new(cause)).clone())
     }
 
-    /// Moves the active buffer into the keyspace, and returns that. Reads and writes go on meanwhile.
-    fn flush(&self, flusher: &mut Flusher) -> Result<Keyspace, Error> {
+    /// Moves the active buffer into the keyspace, and returns the keyspace. Reads and writes continue meanwhile.
+    fn flush(&self, flusher: &mut BufferFlusher) -> Result<Keyspace, Error> {
         self.check_alive("sync")?;
         let mut layers = self.layers.write();
         let (keyspace, sealed) = (layers.keyspace.clone(), std::mem::take(&mut layers.active));
         layers.sealed = Some(sealed.clone());
-        self.gathers(Size::default());
+        self.record_buffer_size(BufferSize::default());
         drop(layers);
         let buffer = sealed.read();
         if !buffer.entries().is_empty() {
@@ -121,19 +120,21 @@ impl Partition {
         Ok(keyspace)
     }
 
-    /// Has the engine write out its memtable, and notice the versions that no snapshot sees.
-    fn settle(&self, flusher: &mut Flusher) -> Result<(), Error> {
+    /// Makes the engine flush its memtable, and advance its garbage collection watermark.
+    fn flush_to_tables(&self, flusher: &mut BufferFlusher) -> Result<(), Error> {
         let keyspace = self.flush(flusher)?;
-        flusher.write_table(&keyspace, &Buffer::default()).map_err(|error| self.fail(error))?;
+        flusher
+            .write_table(&keyspace, &WriteBuffer::default())
+            .map_err(|error| self.fail(error))?;
         flusher.delete_replaced(&keyspace);
         Ok(())
     }
 }
 
-impl Drop for Partition {
+impl Drop for PartitionStore {
     fn drop(&mut self) {
         if let Err(error) = self.sync() {
-            tracing::warn!(%error, partition = self.name, "a state store is closed unsynced");
+            tracing::warn!(%error, partition = self.name, "cannot sync a state store while closing it");
         }
     }
 }
@@ -147,11 +148,12 @@ fn generation(keyspace: &str, partition: &str) -> Option<u64> {
     (name == partition).then(|| generation.parse().ok())?
 }
 
-impl Store for Partition {
+impl Store for PartitionStore {
     fn snapshot(&self) -> Box<dyn Read> {
         let layers = self.layers.read();
-        Box::new(View {
-            buffers: [Some(&layers.active), layers.sealed.as_ref()].map(|it| it.map(Buffered::now)),
+        Box::new(PartitionSnapshot {
+            active: BufferSnapshot::take(&layers.active),
+            sealed: layers.sealed.as_ref().map(BufferSnapshot::take),
             keyspace: layers.keyspace.clone(),
             snapshot: self.shared.database.snapshot(),
         })
@@ -163,10 +165,10 @@ impl Store for Partition {
         {
             let layers = self.layers.read();
             let mut active = layers.active.write();
-            active.write(batch, |key| layers.is_below(key));
-            self.gathers(active.size());
+            active.write(batch, |key| layers.exists_below(key));
+            self.record_buffer_size(active.size());
         }
-        if self.percent() >= OVERFULL { self.sync() } else { Ok(()) }
+        if self.fill_percent() >= FORCED_SYNC_PERCENT { self.sync() } else { Ok(()) }
     }
 
     fn sync(&self) -> Result<(), Error> {
@@ -174,10 +176,10 @@ impl Store for Partition {
     }
 
     fn sync_need(&self) -> SyncNeed {
-        match self.percent() {
+        match self.fill_percent() {
             ..100 => SyncNeed::None,
-            100..OVERDUE => SyncNeed::Due,
-            OVERDUE.. => SyncNeed::Overdue,
+            100..OVERDUE_PERCENT => SyncNeed::Due,
+            OVERDUE_PERCENT.. => SyncNeed::Overdue,
         }
     }
 
@@ -187,24 +189,26 @@ impl Store for Partition {
         if !flusher.begin_compaction(&keyspace) {
             return Ok(());
         }
-        self.settle(&mut flusher)?;
+        self.flush_to_tables(&mut flusher)?;
         drop(flusher);
-        let compacted = keyspace.tree.major_compact(super::TABLE_BYTES, self.shared.unseen());
+        let compacted = keyspace.tree.major_compact(super::TABLE_BYTES, self.shared.gc_sequence());
         compacted.map_err(|error| Error::engine("compact", error))?;
-        self.settle(&mut self.flusher.lock())
+        self.flush_to_tables(&mut self.flusher.lock())
     }
 
     fn clear(&self) -> Result<(), Error> {
-        let failed = |error| Error::engine("clear", error);
+        let clear_error = |error| Error::engine("clear", error);
         let _no_flush_meanwhile = self.flusher.lock();
         let mut layers = self.layers.write();
         let generation = layers.generation + 1;
-        // A new keyspace is durable once it exists, and the highest generation counts.
-        let keyspace =
-            self.shared.create(&keyspace_name(&self.name, generation)).map_err(failed)?;
-        let old = std::mem::replace(&mut *layers, Layers::new(keyspace, generation));
-        self.gathers(Size::default());
-        self.shared.database.delete_keyspace(old.keyspace).map_err(failed)
+        // A new keyspace is durable once it exists, and the highest generation is the valid one.
+        let keyspace = self
+            .shared
+            .create_keyspace(&keyspace_name(&self.name, generation))
+            .map_err(clear_error)?;
+        let old = std::mem::replace(&mut *layers, StoreLayers::new(keyspace, generation));
+        self.record_buffer_size(BufferSize::default());
+        self.shared.database.delete_keyspace(old.keyspace).map_err(clear_error)
     }
 
     fn size(&self) -> u64 {

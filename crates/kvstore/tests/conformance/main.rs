@@ -3,8 +3,8 @@
 mod model;
 mod suite;
 
+use kvstore::{Config, FjallDatabase, MemoryStore, Store};
 use std::sync::Arc;
-use store::{Config, FjallDatabase, MemoryStore, Store};
 use tempfile::TempDir;
 
 /// An engine under test: one store, and a way to lose everything that is not durable.
@@ -13,7 +13,7 @@ pub trait Engine {
     fn create() -> Self;
     /// The store.
     fn store(&self) -> Arc<dyn Store>;
-    /// Closes the store and opens it again. Nobody else may hold it.
+    /// Closes the store and opens it again. No other references to it may exist.
     fn reopen(self) -> Self;
 }
 
@@ -85,19 +85,19 @@ macro_rules! conformance {
 }
 
 conformance!(
-    a_batch_is_seen_at_once,
+    a_batch_is_visible_immediately,
     the_last_change_of_a_key_wins,
     a_removed_key_is_gone,
-    a_refused_batch_changes_nothing,
+    a_rejected_batch_changes_nothing,
     a_snapshot_never_changes,
     an_open_range_never_changes,
     ranges_respect_their_bounds,
-    bounds_may_be_no_keys,
+    bounds_need_not_be_valid_keys,
     keys_are_bytes,
     long_keys_and_values,
     a_synced_batch_survives,
-    cleared_is_empty_and_stays_so,
+    a_cleared_store_stays_empty,
     a_snapshot_outlives_a_clear,
     readers_never_see_half_a_batch,
-    much_is_written_and_read_back,
+    many_batches_survive_flushes_and_compactions,
 );

@@ -1,26 +1,26 @@
-//! Random histories, against an ordered map.
+//! Compares random sequences of operations with an ordered map.
 
 use crate::Engine;
+use kvstore::{Change, Pair, Read};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 use std::collections::BTreeMap;
 use std::ops::Bound::{self, Excluded, Included, Unbounded};
-use store::{Change, Pair, Read};
 
 #[derive(Clone, Debug)]
-enum Step {
+enum StoreOperation {
     Write(Vec<Change>),
     Get(Vec<u8>),
     Range(Bound<Vec<u8>>, Bound<Vec<u8>>, bool),
-    Hold,
-    Release(usize),
+    HoldSnapshot,
+    ReleaseSnapshot(usize),
     Sync,
     Reopen,
     Clear,
 }
 
-/// Few bytes and short, so that keys and bounds meet.
+/// Short keys over few byte values, so that keys and bounds often coincide.
 fn key() -> impl Strategy<Value = Vec<u8>> {
     vec(prop_oneof![Just(0), Just(1), Just(b'a'), Just(254), Just(255)], 1..4)
 }
@@ -29,17 +29,17 @@ fn bound() -> impl Strategy<Value = Bound<Vec<u8>>> {
     prop_oneof![key().prop_map(Included), key().prop_map(Excluded), Just(Unbounded)]
 }
 
-fn step() -> impl Strategy<Value = Step> {
+fn step() -> impl Strategy<Value = StoreOperation> {
     let value = proptest::option::weighted(0.7, vec(any::<u8>(), 0..40));
     prop_oneof![
-        12 => vec((key(), value), 0..12).prop_map(Step::Write),
-        6 => key().prop_map(Step::Get),
-        8 => (bound(), bound(), any::<bool>()).prop_map(|(a, b, down)| Step::Range(a, b, down)),
-        3 => Just(Step::Hold),
-        2 => any::<usize>().prop_map(Step::Release),
-        1 => Just(Step::Sync),
-        1 => Just(Step::Reopen),
-        1 => Just(Step::Clear),
+        12 => vec((key(), value), 0..12).prop_map(StoreOperation::Write),
+        6 => key().prop_map(StoreOperation::Get),
+        8 => (bound(), bound(), any::<bool>()).prop_map(|(a, b, descending)| StoreOperation::Range(a, b, descending)),
+        3 => Just(StoreOperation::HoldSnapshot),
+        2 => any::<usize>().prop_map(StoreOperation::ReleaseSnapshot),
+        1 => Just(StoreOperation::Sync),
+        1 => Just(StoreOperation::Reopen),
+        1 => Just(StoreOperation::Clear),
     ]
 }
 
@@ -65,32 +65,35 @@ fn expected(map: &Map, from: &Bound<Vec<u8>>, to: &Bound<Vec<u8>>, descending: b
     pairs
 }
 
-fn found(
-    read: &dyn Read,
+fn read_range(
+    snapshot: &dyn Read,
     from: &Bound<Vec<u8>>,
     to: &Bound<Vec<u8>>,
     descending: bool,
 ) -> Vec<Pair> {
-    let range =
-        read.range(from.as_ref().map(Vec::as_slice), to.as_ref().map(Vec::as_slice), descending);
+    let range = snapshot.range(
+        from.as_ref().map(Vec::as_slice),
+        to.as_ref().map(Vec::as_slice),
+        descending,
+    );
     range.map(|pair| pair.expect("reads")).collect()
 }
 
-fn check_all(read: &dyn Read, map: &Map) {
+fn check_all(snapshot: &dyn Read, map: &Map) {
     assert_eq!(
-        found(read, &Unbounded, &Unbounded, false),
+        read_range(snapshot, &Unbounded, &Unbounded, false),
         expected(map, &Unbounded, &Unbounded, false)
     );
 }
 
-fn run<E: Engine>(steps: Vec<Step>) {
+fn run<E: Engine>(steps: Vec<StoreOperation>) {
     let mut engine = E::create();
     let mut map = Map::new();
     let mut held: Vec<(Box<dyn Read>, Map)> = Vec::new();
     for step in steps {
         let store = engine.store();
         match step {
-            Step::Write(batch) => {
+            StoreOperation::Write(batch) => {
                 store.write(batch.clone()).expect("writes");
                 for (key, value) in batch {
                     match value {
@@ -99,43 +102,49 @@ fn run<E: Engine>(steps: Vec<Step>) {
                     };
                 }
             }
-            Step::Get(key) => {
+            StoreOperation::Get(key) => {
                 assert_eq!(store.snapshot().get(&key).expect("reads").as_ref(), map.get(&key));
             }
-            Step::Range(from, to, down) => {
-                let read = store.snapshot();
-                assert_eq!(found(&*read, &from, &to, down), expected(&map, &from, &to, down));
-                for (read, map) in &held {
-                    assert_eq!(found(&**read, &from, &to, down), expected(map, &from, &to, down));
+            StoreOperation::Range(from, to, descending) => {
+                let snapshot = store.snapshot();
+                assert_eq!(
+                    read_range(&*snapshot, &from, &to, descending),
+                    expected(&map, &from, &to, descending)
+                );
+                for (snapshot, map) in &held {
+                    assert_eq!(
+                        read_range(&**snapshot, &from, &to, descending),
+                        expected(map, &from, &to, descending)
+                    );
                 }
             }
-            Step::Hold => held.push((store.snapshot(), map.clone())),
-            Step::Release(which) => {
+            StoreOperation::HoldSnapshot => held.push((store.snapshot(), map.clone())),
+            StoreOperation::ReleaseSnapshot(index) => {
                 if !held.is_empty() {
-                    let (read, map) = held.swap_remove(which % held.len());
-                    check_all(&*read, &map);
+                    let (snapshot, map) = held.swap_remove(index % held.len());
+                    check_all(&*snapshot, &map);
                 }
             }
-            Step::Sync => store.sync().expect("syncs"),
-            Step::Reopen => {
+            StoreOperation::Sync => store.sync().expect("syncs"),
+            StoreOperation::Reopen => {
                 held.clear();
                 store.sync().expect("syncs");
                 drop(store);
                 engine = engine.reopen();
             }
-            Step::Clear => {
+            StoreOperation::Clear => {
                 store.clear().expect("clears");
                 map.clear();
             }
         }
     }
-    for (read, map) in &held {
-        check_all(&**read, map);
+    for (snapshot, map) in &held {
+        check_all(&**snapshot, map);
     }
     check_all(&*engine.store().snapshot(), &map);
 }
 
-/// A store does what a map does, and its snapshots what copies of the map do.
+/// A store behaves like a map, and its snapshots like copies of the map.
 pub fn behaves_like_a_map<E: Engine>(cases: u32) {
     let config = Config { cases, failure_persistence: None, ..Config::default() };
     TestRunner::new(config)
@@ -143,5 +152,5 @@ pub fn behaves_like_a_map<E: Engine>(cases: u32) {
             run::<E>(steps);
             Ok(())
         })
-        .expect("every history agrees");
+        .expect("the store matches the map in every history");
 }

@@ -1,9 +1,9 @@
-//! What every engine must do, one function per promise.
+//! The guarantees of every engine, one function each.
 
 use crate::Engine;
+use kvstore::{Change, Error, MAX_KEY_BYTES, MAX_VALUE_BYTES, Pair, Read, Store};
 use std::ops::Bound::{self, Excluded, Included, Unbounded};
 use std::sync::atomic::{AtomicBool, Ordering};
-use store::{Change, Error, MAX_KEY_BYTES, MAX_VALUE_BYTES, Pair, Read, Store};
 
 fn put(key: impl AsRef<[u8]>, value: impl AsRef<[u8]>) -> Change {
     (key.as_ref().to_vec(), Some(value.as_ref().to_vec()))
@@ -13,28 +13,29 @@ fn remove(key: impl AsRef<[u8]>) -> Change {
     (key.as_ref().to_vec(), None)
 }
 
-fn get(read: &dyn Read, key: impl AsRef<[u8]>) -> Option<Vec<u8>> {
-    read.get(key.as_ref()).expect("reads")
+fn get(snapshot: &dyn Read, key: impl AsRef<[u8]>) -> Option<Vec<u8>> {
+    snapshot.get(key.as_ref()).expect("reads")
 }
 
-fn pairs(read: &dyn Read, from: Bound<&[u8]>, to: Bound<&[u8]>, descending: bool) -> Vec<Pair> {
-    read.range(from, to, descending).map(|pair| pair.expect("reads")).collect()
+fn pairs(snapshot: &dyn Read, from: Bound<&[u8]>, to: Bound<&[u8]>, descending: bool) -> Vec<Pair> {
+    snapshot.range(from, to, descending).map(|pair| pair.expect("reads")).collect()
 }
 
-fn keys(read: &dyn Read, from: Bound<&[u8]>, to: Bound<&[u8]>) -> Vec<Vec<u8>> {
-    let ascending: Vec<_> = pairs(read, from, to, false).into_iter().map(|pair| pair.0).collect();
-    let mut descending: Vec<_> = pairs(read, from, to, true).into_iter().map(|p| p.0).collect();
+fn keys(snapshot: &dyn Read, from: Bound<&[u8]>, to: Bound<&[u8]>) -> Vec<Vec<u8>> {
+    let ascending: Vec<_> =
+        pairs(snapshot, from, to, false).into_iter().map(|pair| pair.0).collect();
+    let mut descending: Vec<_> = pairs(snapshot, from, to, true).into_iter().map(|p| p.0).collect();
     descending.reverse();
     assert_eq!(ascending, descending);
     ascending
 }
 
-fn all(store: &dyn Store) -> Vec<Pair> {
+fn all_pairs(store: &dyn Store) -> Vec<Pair> {
     pairs(&*store.snapshot(), Unbounded, Unbounded, false)
 }
 
-/// Also across keys far apart, and together with removals.
-pub fn a_batch_is_seen_at_once<E: Engine>() {
+/// A batch is visible to the next snapshot, including its removals and keys that are far apart.
+pub fn a_batch_is_visible_immediately<E: Engine>() {
     let engine = E::create();
     let store = engine.store();
     store.write(vec![put("a", "1"), put("m", "1"), put("z", "1")]).expect("writes");
@@ -43,13 +44,13 @@ pub fn a_batch_is_seen_at_once<E: Engine>() {
     store.write(vec![put("z", "2"), remove("m"), put("b", "2")]).expect("writes");
     let after = store.snapshot();
 
-    let seen = |read: &dyn Read| ["a", "b", "m", "z"].map(|key| get(read, key));
+    let seen = |snapshot: &dyn Read| ["a", "b", "m", "z"].map(|key| get(snapshot, key));
     let [one, two] = ["1", "2"].map(|value| Some(value.as_bytes().to_vec()));
     assert_eq!(seen(&*before), [one.clone(), None, one.clone(), one.clone()]);
     assert_eq!(seen(&*after), [one, two.clone(), None, two]);
 }
 
-/// Within a batch and between batches.
+/// The last change of a key wins, both within a batch and between batches.
 pub fn the_last_change_of_a_key_wins<E: Engine>() {
     let engine = E::create();
     let store = engine.store();
@@ -57,39 +58,39 @@ pub fn the_last_change_of_a_key_wins<E: Engine>() {
     store.write(changes).expect("writes");
     store.write(vec![put("c", "5"), remove("c"), put("d", "6"), remove("d")]).expect("writes");
     let expected = vec![(b"a".to_vec(), b"2".to_vec()), (b"b".to_vec(), b"3".to_vec())];
-    assert_eq!(all(&*store), expected);
+    assert_eq!(all_pairs(&*store), expected);
 }
 
-/// A removal of nothing is fine, and a key can come back.
+/// Removing a missing key succeeds, and a removed key can be written again.
 pub fn a_removed_key_is_gone<E: Engine>() {
     let engine = E::create();
     let store = engine.store();
     store.write(vec![remove("never"), put("key", "1")]).expect("writes");
     store.write(vec![remove("key")]).expect("writes");
     assert_eq!(get(&*store.snapshot(), "key"), None);
-    assert_eq!(all(&*store), vec![]);
+    assert_eq!(all_pairs(&*store), vec![]);
     store.write(vec![put("key", "")]).expect("writes");
     assert_eq!(get(&*store.snapshot(), "key"), Some(vec![]));
 }
 
-/// What no engine can hold is refused by all of them, before anything is written.
-pub fn a_refused_batch_changes_nothing<E: Engine>() {
+/// All engines reject invalid keys and values, before anything is written.
+pub fn a_rejected_batch_changes_nothing<E: Engine>() {
     let engine = E::create();
     let store = engine.store();
     let long = vec![0; MAX_KEY_BYTES + 1];
     let large = vec![0; MAX_VALUE_BYTES + 1];
-    let refused = |change| store.write(vec![put("key", "value"), change]).expect_err("refuses");
-    assert!(matches!(refused(put("", "value")), Error::Key { bytes: 0 }));
-    assert!(matches!(refused(remove("")), Error::Key { bytes: 0 }));
-    assert!(matches!(refused(remove(&long)), Error::Key { .. }));
-    assert!(matches!(refused(put("large", &large)), Error::Value { .. }));
-    assert_eq!(all(&*store), vec![]);
-    let read = store.snapshot();
-    assert_eq!(get(&*read, ""), None);
-    assert_eq!(get(&*read, &long), None);
+    let rejected = |change| store.write(vec![put("key", "value"), change]).expect_err("rejects");
+    assert!(matches!(rejected(put("", "value")), Error::Key { bytes: 0 }));
+    assert!(matches!(rejected(remove("")), Error::Key { bytes: 0 }));
+    assert!(matches!(rejected(remove(&long)), Error::Key { .. }));
+    assert!(matches!(rejected(put("large", &large)), Error::Value { .. }));
+    assert_eq!(all_pairs(&*store), vec![]);
+    let snapshot = store.snapshot();
+    assert_eq!(get(&*snapshot, ""), None);
+    assert_eq!(get(&*snapshot, &long), None);
 }
 
-/// However much is written, and written over, after it.
+/// A snapshot stays the same, however much is written or overwritten afterwards.
 pub fn a_snapshot_never_changes<E: Engine>() {
     let engine = E::create();
     let store = engine.store();
@@ -100,49 +101,49 @@ pub fn a_snapshot_never_changes<E: Engine>() {
         let key = |i: u32| format!("{:03}", (i * 7 + round) % 100);
         store.write((0..50).map(|i| put(key(i), &value)).collect()).expect("writes");
         store.write((0..10).map(|i| remove(key(i))).collect()).expect("writes");
-        held.push((store.snapshot(), all(&*store)));
+        held.push((store.snapshot(), all_pairs(&*store)));
     }
-    for (read, expected) in &held {
-        assert_eq!(pairs(&**read, Unbounded, Unbounded, false), *expected);
+    for (snapshot, expected) in &held {
+        assert_eq!(pairs(&**snapshot, Unbounded, Unbounded, false), *expected);
         for (key, value) in expected {
-            assert_eq!(get(&**read, key).as_ref(), Some(value));
+            assert_eq!(get(&**snapshot, key).as_ref(), Some(value));
         }
     }
     assert_eq!(pairs(&*empty, Unbounded, Unbounded, true), vec![]);
 }
 
-/// Also where the range is half read when the writes come.
+/// A range iterator stays the same, even if it is half read when the writes happen.
 pub fn an_open_range_never_changes<E: Engine>() {
     let engine = E::create();
     let store = engine.store();
     let key = |i: u32| format!("{i:04}");
     store.write((0..400).map(|i| put(key(i), "old")).collect()).expect("writes");
-    let expected = all(&*store);
-    let read = store.snapshot();
-    let mut up = read.range(Unbounded, Unbounded, false);
-    let mut down = read.range(Unbounded, Unbounded, true);
+    let expected = all_pairs(&*store);
+    let snapshot = store.snapshot();
+    let mut ascending = snapshot.range(Unbounded, Unbounded, false);
+    let mut descending = snapshot.range(Unbounded, Unbounded, true);
     let mut seen = (Vec::new(), Vec::new());
     for round in 0..40_u32 {
         let old = (0..400).filter(|i| i % 40 == round);
         let changes = old.map(|i| if i % 3 == 0 { remove(key(i)) } else { put(key(i), "new") });
         let new = (0..20).map(|i| put(format!("{:04}+{round}", i * 20), vec![0; 500]));
         store.write(changes.chain(new).collect()).expect("writes");
-        seen.0.extend(up.by_ref().take(10).map(|pair| pair.expect("reads")));
-        seen.1.extend(down.by_ref().take(10).map(|pair| pair.expect("reads")));
+        seen.0.extend(ascending.by_ref().take(10).map(|pair| pair.expect("reads")));
+        seen.1.extend(descending.by_ref().take(10).map(|pair| pair.expect("reads")));
     }
-    assert!(up.next().is_none() && down.next().is_none());
+    assert!(ascending.next().is_none() && descending.next().is_none());
     seen.1.reverse();
     assert_eq!(seen.0, expected);
     assert_eq!(seen.1, expected);
 }
 
-/// Every kind of bound at, before, between and after the keys.
+/// Tries every kind of bound at, before, between and after the keys.
 pub fn ranges_respect_their_bounds<E: Engine>() {
     let engine = E::create();
     let store = engine.store();
     let written = ["b", "d", "d\0", "dd", "f"];
     store.write(written.iter().map(|key| put(key, "value")).collect()).expect("writes");
-    let read = store.snapshot();
+    let snapshot = store.snapshot();
     let edges = ["a", "b", "c", "d", "d\0", "d\0\0", "dd", "e", "f", "g"];
     let bounds = |edge: &'static str| [Included(edge.as_bytes()), Excluded(edge.as_bytes())];
     let bounds: Vec<_> = edges.into_iter().flat_map(bounds).chain([Unbounded]).collect();
@@ -164,28 +165,28 @@ pub fn ranges_respect_their_bounds<E: Engine>() {
             };
             let expected: Vec<_> =
                 written.iter().filter(inside).map(|key| key.as_bytes()).collect();
-            assert_eq!(keys(&*read, from, to), expected, "{from:?} {to:?}");
+            assert_eq!(keys(&*snapshot, from, to), expected, "{from:?} {to:?}");
         }
     }
 }
 
-/// Empty bounds and bounds longer than any key.
-pub fn bounds_may_be_no_keys<E: Engine>() {
+/// Bounds may be empty, or longer than any key.
+pub fn bounds_need_not_be_valid_keys<E: Engine>() {
     let engine = E::create();
     let store = engine.store();
     let longest = vec![7; MAX_KEY_BYTES];
-    let over = vec![7; MAX_KEY_BYTES + 10];
+    let too_long = vec![7; MAX_KEY_BYTES + 10];
     store.write(vec![put("\0", ""), put(&longest, ""), put("\u{8}", "")]).expect("writes");
-    let read = store.snapshot();
+    let snapshot = store.snapshot();
     let [first, last] = [&b"\0"[..], &b"\x08"[..]];
     for from in [Included(&b""[..]), Excluded(&b""[..])] {
-        assert_eq!(keys(&*read, from, Unbounded), [first, &longest, last]);
-        assert_eq!(keys(&*read, Unbounded, from), Vec::<Vec<u8>>::new());
+        assert_eq!(keys(&*snapshot, from, Unbounded), [first, &longest, last]);
+        assert_eq!(keys(&*snapshot, Unbounded, from), Vec::<Vec<u8>>::new());
     }
-    for over in [Included(&over[..]), Excluded(&over[..])] {
-        assert_eq!(keys(&*read, over, Unbounded), [last]);
-        assert_eq!(keys(&*read, Unbounded, over), [first, &longest]);
-        assert_eq!(keys(&*read, over, over), Vec::<Vec<u8>>::new());
+    for too_long in [Included(&too_long[..]), Excluded(&too_long[..])] {
+        assert_eq!(keys(&*snapshot, too_long, Unbounded), [last]);
+        assert_eq!(keys(&*snapshot, Unbounded, too_long), [first, &longest]);
+        assert_eq!(keys(&*snapshot, too_long, too_long), Vec::<Vec<u8>>::new());
     }
 }
 
@@ -199,16 +200,16 @@ pub fn keys_are_bytes<E: Engine>() {
     written.extend([vec![0; 300], vec![255; 300], vec![127, 0, 255, 0]]);
     store.write(written.iter().rev().map(|key| put(key, key)).collect()).expect("writes");
     written.sort();
-    let read = store.snapshot();
-    assert_eq!(keys(&*read, Unbounded, Unbounded), written);
+    let snapshot = store.snapshot();
+    assert_eq!(keys(&*snapshot, Unbounded, Unbounded), written);
     for key in &written {
-        assert_eq!(get(&*read, key).as_ref(), Some(key));
+        assert_eq!(get(&*snapshot, key).as_ref(), Some(key));
     }
     let from_255 = written.iter().filter(|key| **key > vec![255]).count();
-    assert_eq!(keys(&*read, Excluded(&[255]), Unbounded).len(), from_255);
+    assert_eq!(keys(&*snapshot, Excluded(&[255]), Unbounded).len(), from_255);
 }
 
-/// The longest key, and a value that fills several blocks.
+/// The longest key, and a value that fills several blocks, survive reopening.
 pub fn long_keys_and_values<E: Engine>() {
     let engine = E::create();
     let store = engine.store();
@@ -218,28 +219,28 @@ pub fn long_keys_and_values<E: Engine>() {
     store.sync().expect("syncs");
     drop(store);
     let engine = engine.reopen();
-    assert_eq!(all(&*engine.store()), vec![(key, value)]);
+    assert_eq!(all_pairs(&*engine.store()), vec![(key, value)]);
 }
 
-/// And stays writable.
+/// Synced batches survive reopening, and the reopened store is writable.
 pub fn a_synced_batch_survives<E: Engine>() {
     let mut engine = E::create();
     let mut expected = Vec::new();
     for round in 0..5_u8 {
         let store = engine.store();
-        assert_eq!(all(&*store), expected);
+        assert_eq!(all_pairs(&*store), expected);
         let changes = (0..100).map(|i| put([i, round], vec![round; 1000])).chain([remove([7, 0])]);
         store.write(changes.collect()).expect("writes");
         store.sync().expect("syncs");
         store.sync().expect("syncs again");
-        expected = all(&*store);
+        expected = all_pairs(&*store);
         drop(store);
         engine = engine.reopen();
     }
 }
 
-/// Twice in a row, and in use again afterwards.
-pub fn cleared_is_empty_and_stays_so<E: Engine>() {
+/// A store can be cleared twice in a row, and used again afterwards.
+pub fn a_cleared_store_stays_empty<E: Engine>() {
     let mut engine = E::create();
     for round in 0..3_u8 {
         let store = engine.store();
@@ -250,38 +251,38 @@ pub fn cleared_is_empty_and_stays_so<E: Engine>() {
             store.sync().expect("syncs");
         }
         store.clear().expect("clears");
-        assert_eq!(all(&*store), vec![]);
+        assert_eq!(all_pairs(&*store), vec![]);
         store.clear().expect("clears what is empty");
         drop(store);
         engine = engine.reopen();
         let store = engine.store();
-        assert_eq!(all(&*store), vec![]);
+        assert_eq!(all_pairs(&*store), vec![]);
         store.write(vec![put("kept", [round])]).expect("writes");
         store.sync().expect("syncs");
         drop(store);
         engine = engine.reopen();
-        assert_eq!(all(&*engine.store()), vec![(b"kept".to_vec(), vec![round])]);
+        assert_eq!(all_pairs(&*engine.store()), vec![(b"kept".to_vec(), vec![round])]);
     }
 }
 
-/// Also an open range of it.
+/// A snapshot and its open iterators still read the old data after a clear.
 pub fn a_snapshot_outlives_a_clear<E: Engine>() {
     let engine = E::create();
     let store = engine.store();
     store.write((0..200).map(|i| put([i], vec![i; 1000])).collect()).expect("writes");
-    let expected = all(&*store);
-    let read = store.snapshot();
-    let mut open = read.range(Unbounded, Unbounded, false);
+    let expected = all_pairs(&*store);
+    let snapshot = store.snapshot();
+    let mut open = snapshot.range(Unbounded, Unbounded, false);
     let first = open.next().expect("a pair").expect("reads");
     store.clear().expect("clears");
     store.write(vec![put([5], "new")]).expect("writes");
     assert_eq!(first, expected[0]);
     assert_eq!(open.map(|pair| pair.expect("reads")).collect::<Vec<_>>(), expected[1..]);
-    assert_eq!(get(&*read, [5]), Some(vec![5; 1000]));
-    assert_eq!(all(&*store), vec![(vec![5], b"new".to_vec())]);
+    assert_eq!(get(&*snapshot, [5]), Some(vec![5; 1000]));
+    assert_eq!(all_pairs(&*store), vec![(vec![5], b"new".to_vec())]);
 }
 
-/// Batches that set many keys to one value, against readers that expect them all alike.
+/// Each batch sets many keys to one value, and readers check that all values are equal.
 pub fn readers_never_see_half_a_batch<E: Engine>() {
     let engine = E::create();
     let store = engine.store();
@@ -298,20 +299,20 @@ pub fn readers_never_see_half_a_batch<E: Engine>() {
         });
         let mut last = Vec::new();
         while !done.load(Ordering::Acquire) {
-            let read = store.snapshot();
-            let Some(value) = get(&*read, [39]) else { continue };
-            assert!(value >= last, "went back");
-            let seen = pairs(&*read, Unbounded, Unbounded, true);
+            let snapshot = store.snapshot();
+            let Some(value) = get(&*snapshot, [39]) else { continue };
+            assert!(value >= last, "a read went back in time");
+            let seen = pairs(&*snapshot, Unbounded, Unbounded, true);
             assert_eq!(seen.len(), 40);
-            assert!(seen.iter().all(|pair| pair.1 == value), "half a batch");
-            assert_eq!(get(&*read, [0]).as_ref(), Some(&value));
+            assert!(seen.iter().all(|pair| pair.1 == value), "a reader saw half a batch");
+            assert_eq!(get(&*snapshot, [0]).as_ref(), Some(&value));
             last = value;
         }
     });
 }
 
-/// Enough for the engine to reorganise what it wrote.
-pub fn much_is_written_and_read_back<E: Engine>() {
+/// Writes enough to make the engine flush and compact.
+pub fn many_batches_survive_flushes_and_compactions<E: Engine>() {
     let engine = E::create();
     let store = engine.store();
     let key = |i: u32| (i.wrapping_mul(2_654_435_761)).to_be_bytes();
@@ -321,7 +322,7 @@ pub fn much_is_written_and_read_back<E: Engine>() {
         store.write(added.chain(removed).collect()).expect("writes");
     }
     store.sync().expect("syncs");
-    let expected = all(&*store);
+    let expected = all_pairs(&*store);
     assert_eq!(expected.len(), 200 * 50 - 199 * 10);
     assert!(expected.is_sorted());
     assert!(store.size() > 0);

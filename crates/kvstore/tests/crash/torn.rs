@@ -1,24 +1,24 @@
-//! A journal that ends anywhere: what a loss of power may leave of batches not yet synced.
+//! Journals that are torn at any point, as a power loss may leave unsynced batches.
 
-use crate::history::{Progress, batch, progress};
-use crate::{directory, open};
+use crate::history::{WriteProgress, batch, progress};
+use crate::{child_directory, open};
+use kvstore::{Config, Error, FjallDatabase};
 use std::fs::{self, File};
 use std::ops::Bound::Unbounded;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
-use store::{Config, Error, FjallDatabase};
 use tempfile::TempDir;
 
 const BATCHES: u64 = 60;
 
-/// A database with everything in its journal, and the journal's bytes up to their end.
-fn written() -> (TempDir, Vec<u8>) {
+/// Creates a database with everything in its journal. Also returns the journal's bytes, without trailing zeros.
+fn write_database() -> (TempDir, Vec<u8>) {
     let directory = TempDir::new().expect("temporary directory");
     let database = FjallDatabase::open(directory.path(), Config::default()).expect("opens");
     let store = database.partition("partition").expect("opens");
     for batches in 1..=BATCHES {
-        store.write(batch(Progress { clears: 0, batches })).expect("writes");
+        store.write(batch(WriteProgress { clears: 0, batches })).expect("writes");
         store.sync().expect("syncs");
     }
     drop((store, database));
@@ -41,8 +41,12 @@ fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// What opens with a given journal, in place of the one that was written.
-fn with_journal(original: &Path, journal: &[u8], length: u64) -> Result<Progress, Error> {
+/// Opens a copy of the database with another journal, and returns its progress.
+fn recover_with_journal(
+    original: &Path,
+    journal: &[u8],
+    length: u64,
+) -> Result<WriteProgress, Error> {
     let directory = TempDir::new().expect("temporary directory");
     copy(original, directory.path());
     let file = File::create_new(directory.path().join("0.jnl")).expect("creates");
@@ -50,45 +54,47 @@ fn with_journal(original: &Path, journal: &[u8], length: u64) -> Result<Progress
     file.set_len(length).expect("sets the length");
     let database = FjallDatabase::open(directory.path(), crate::CONFIG)?;
     let store = database.partition("partition")?;
-    let found = progress(&*store);
-    // What was cut away must not come back, nor spoil what is written next.
-    let next = Progress { clears: 0, batches: found.batches + 1 };
+    let recovered = progress(&*store);
+    // The truncated batches must not reappear, nor corrupt later writes.
+    let next = WriteProgress { clears: 0, batches: recovered.batches + 1 };
     store.write(batch(next))?;
     store.sync()?;
     drop((store, database));
     let database = FjallDatabase::open(directory.path(), crate::CONFIG)?;
     assert_eq!(progress(&*database.partition("partition")?), next);
-    Ok(found)
+    Ok(recovered)
 }
 
 #[test]
 fn a_journal_cut_short_is_a_prefix() {
-    if directory().is_some() {
+    if child_directory().is_some() {
         return;
     }
-    let (directory, bytes) = written();
+    let (directory, bytes) = write_database();
     let mut last = 0;
     for part in 0..=40 {
         let cut = bytes.len() * part / 40;
-        let found = with_journal(directory.path(), &bytes[..cut], cut as u64).expect("opens");
-        assert!(found.batches >= last, "a longer journal held less");
-        last = found.batches;
+        let recovered =
+            recover_with_journal(directory.path(), &bytes[..cut], cut as u64).expect("opens");
+        assert!(recovered.batches >= last, "a longer journal recovered fewer batches");
+        last = recovered.batches;
         // The file keeps its length and ends in zeros where nothing reached the disk.
-        let found = with_journal(directory.path(), &bytes[..cut], 64 << 20).expect("opens");
-        assert_eq!(found.batches, last);
+        let recovered =
+            recover_with_journal(directory.path(), &bytes[..cut], 64 << 20).expect("opens");
+        assert_eq!(recovered.batches, last);
     }
     assert_eq!(last, BATCHES);
 }
 
-/// A clear may not rest on what it leaves in the journal. That shows once older journals are
-/// gone: what is left of them is in the tables that a clear takes away.
+/// A clear must not depend on its record in the journal. That matters once older journals are deleted, because their
+/// data is then only in the tables that the clear removes.
 #[test]
 fn a_clear_without_its_journal_is_all_or_nothing() {
-    if directory().is_some() {
+    if child_directory().is_some() {
         return;
     }
     let directory = TempDir::new().expect("temporary directory");
-    // With so much memory, a sync of some megabytes goes to the journal.
+    // With this much memory, even a sync of several megabytes goes to the journal instead of a table.
     let config = Config { memtables_bytes: 1 << 30, ..crate::CONFIG };
     let database = FjallDatabase::open(directory.path(), config).expect("opens");
     let store = database.partition("partition").expect("opens");
@@ -99,10 +105,10 @@ fn a_clear_without_its_journal_is_all_or_nothing() {
         store.write(vec![(number.to_be_bytes().to_vec(), value)]).expect("writes");
         store.sync().expect("syncs");
     };
-    let gone = Instant::now() + Duration::from_secs(60);
+    let deadline = Instant::now() + Duration::from_secs(60);
     while directory.path().join("0.jnl").exists() {
         put(4 << 20);
-        assert!(Instant::now() < gone, "the engine keeps its first journal");
+        assert!(Instant::now() < deadline, "the engine keeps its first journal");
     }
     put(100);
     let before = journals(directory.path());
@@ -116,8 +122,8 @@ fn a_clear_without_its_journal_is_all_or_nothing() {
         fs::write(path, bytes).expect("writes");
     }
     let store = open(directory.path()).partition("partition").expect("opens");
-    let found = store.snapshot().range(Unbounded, Unbounded, false).count();
-    assert!(found == 0 || found == number as usize, "{found} of {number} keys");
+    let recovered = store.snapshot().range(Unbounded, Unbounded, false).count();
+    assert!(recovered == 0 || recovered == number as usize, "{recovered} of {number} keys");
 }
 
 fn journals(directory: &Path) -> Vec<(PathBuf, Vec<u8>)> {
@@ -128,23 +134,23 @@ fn journals(directory: &Path) -> Vec<(PathBuf, Vec<u8>)> {
         .collect()
 }
 
-/// Pages need not reach the disk in order. The engine may then refuse the whole journal.
+/// Pages may reach the disk out of order. The engine may then reject the whole journal.
 #[test]
-fn a_journal_with_a_hole_is_a_prefix_or_refused() {
-    if directory().is_some() {
+fn a_journal_with_a_hole_is_a_prefix_or_rejected() {
+    if child_directory().is_some() {
         return;
     }
     const PAGE: usize = 4096;
-    let (directory, bytes) = written();
-    let mut refused = 0;
+    let (directory, bytes) = write_database();
+    let mut rejected = 0;
     for page in 0..bytes.len() / PAGE {
         let mut torn = bytes.clone();
         torn[page * PAGE..][..PAGE].fill(0);
-        match with_journal(directory.path(), &torn, 64 << 20) {
-            Ok(found) => assert!(found.batches < BATCHES),
-            Err(Error::Open { .. }) => refused += 1,
+        match recover_with_journal(directory.path(), &torn, 64 << 20) {
+            Ok(recovered) => assert!(recovered.batches < BATCHES),
+            Err(Error::Open { .. }) => rejected += 1,
             Err(error) => panic!("{error:?}"),
         }
     }
-    assert!(refused < bytes.len() / PAGE, "every hole was refused");
+    assert!(rejected < bytes.len() / PAGE, "every hole was rejected");
 }
