@@ -10,12 +10,12 @@ use std::collections::BTreeSet;
 
 /// The generator.
 #[derive(Default)]
-pub struct Services {
+pub struct GrpcGenerator {
     /// The request and response types of all methods so far.
     messages: BTreeSet<String>,
 }
 
-impl ServiceGenerator for Services {
+impl ServiceGenerator for GrpcGenerator {
     fn generate(&mut self, service: Service, code: &mut String) {
         for method in &service.methods {
             self.messages.extend([method.input_type.clone(), method.output_type.clone()]);

@@ -1,4 +1,4 @@
-//! How messages become bytes: protobuf, in buffers that fit most of them.
+//! Protobuf encoding, with buffers sized for typical messages.
 
 use crate::rpc::Encode;
 use prost::{Message, bytes::Buf};
@@ -10,12 +10,12 @@ use tonic::{
 };
 use tonic_prost::ProstCodec;
 
-/// Bytes that are set aside for a message, each time one is sent or received; larger ones get
-/// more. Allocators have this size at hand. The library's 8 KiB are not, and a call takes four.
+/// The initial buffer size for each message; larger messages grow it. Allocators cache this size, but not
+/// tonic's default of 8 KiB, and a call needs four buffers.
 const BUFFER_BYTES: usize = 1000;
 
-/// Bytes of a stream of messages that are sent at once: as the library has it.
-const SENT_AT_ONCE: usize = 32 * 1024;
+/// The number of bytes of a message stream that are sent together; tonic's default.
+const YIELD_THRESHOLD_BYTES: usize = 32 * 1024;
 
 /// The codec of streaming calls.
 pub struct Codec<T, U>(PhantomData<(T, U)>);
@@ -37,11 +37,11 @@ where
     type Decoder = <ProstCodec<T, U> as tonic::codec::Codec>::Decoder;
 
     fn encoder(&mut self) -> Self::Encoder {
-        ProstCodec::<T, U>::raw_encoder(BufferSettings::new(BUFFER_BYTES, SENT_AT_ONCE))
+        ProstCodec::<T, U>::raw_encoder(BufferSettings::new(BUFFER_BYTES, YIELD_THRESHOLD_BYTES))
     }
 
     fn decoder(&mut self) -> Self::Decoder {
-        ProstCodec::<T, U>::raw_decoder(BufferSettings::new(BUFFER_BYTES, SENT_AT_ONCE))
+        ProstCodec::<T, U>::raw_decoder(BufferSettings::new(BUFFER_BYTES, YIELD_THRESHOLD_BYTES))
     }
 }
 
@@ -73,7 +73,7 @@ impl Encoder for UnaryCodec {
     }
 
     fn buffer_settings(&self) -> BufferSettings {
-        BufferSettings::new(BUFFER_BYTES, SENT_AT_ONCE)
+        BufferSettings::new(BUFFER_BYTES, YIELD_THRESHOLD_BYTES)
     }
 }
 
@@ -86,6 +86,6 @@ impl Decoder for UnaryCodec {
     }
 
     fn buffer_settings(&self) -> BufferSettings {
-        BufferSettings::new(BUFFER_BYTES, SENT_AT_ONCE)
+        BufferSettings::new(BUFFER_BYTES, YIELD_THRESHOLD_BYTES)
     }
 }

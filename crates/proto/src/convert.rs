@@ -1,4 +1,4 @@
-//! Messages as [`model`] types and back. Whatever comes in is checked here, once.
+//! Conversions between messages and [`model`] types. All input is validated here, once.
 
 mod bucket;
 mod cluster;
@@ -6,28 +6,28 @@ mod description;
 mod job;
 mod listing;
 mod lock;
+mod maintenance;
 mod members;
 mod object;
 mod protection;
 mod recovery;
 mod revision;
 mod small;
-mod standing;
 #[cfg(test)]
 mod tests;
-mod upkeep;
 mod upload;
 mod user;
+mod volume_status;
 
 pub use bucket::{document_kind_from, document_kind_to};
 pub use lock::{lock_from, lock_to, retention_change_from, retention_change_to};
+pub use maintenance::{setting_from, setting_to};
 pub use object::{hash_from, md5_from};
 pub use protection::{grants_from, protection_from, protection_to};
 pub use revision::{
     conditions_from, conditions_to, id_from, id_to, lookup_from, rules_from, rules_to, which_from,
     which_to,
 };
-pub use upkeep::{setting_from, setting_to};
 pub use upload::{part_number, part_refs_from, upload_description_from};
 pub use user::{role_from, role_to};
 
@@ -37,45 +37,45 @@ use model::{
     Metachunk, Properties, Versioning, VolumeId, WriteId,
 };
 
-/// The number of [`Versioning::Paused`] in requests. The first release refuses it, and all above.
-const PAUSED: i64 = 1 << 32;
+/// The number of [`Versioning::Paused`] in requests. Release 0.1 rejects it and all higher numbers.
+const PAUSED_NUMBER: i64 = 1 << 32;
 
-/// The number of [`Versioning::Newest`] in requests, less the versions that it keeps.
-const NEWEST: i64 = 1 << 33;
+/// The base of the number of [`Versioning::Newest`] in requests. The number of versions to keep is added to it.
+const NEWEST_BASE: i64 = 1 << 33;
 
-/// Most rows of a chunk table in one message.
+/// Maximum number of metachunks of an extent in one message.
 const MAX_METACHUNKS: usize = 65_536;
 
-fn narrow<T: TryFrom<u32>>(value: u32, what: &str) -> Result<T, Error> {
-    T::try_from(value).map_err(|_| Error::invalid(format!("{what} {value} is out of range")))
+fn narrow<T: TryFrom<u32>>(value: u32, label: &str) -> Result<T, Error> {
+    T::try_from(value).map_err(|_| Error::invalid(format!("{label} {value} is out of range")))
 }
 
-fn missing(what: &str) -> Error {
-    Error::invalid(format!("the message lacks its {what}"))
+fn missing(label: &str) -> Error {
+    Error::invalid(format!("the message has no {label}"))
 }
 
-fn unknown(what: &str, value: impl std::fmt::Display) -> Error {
-    Error::invalid(format!("{what} {value} is not known to this release"))
+fn unknown(label: &str, value: impl std::fmt::Display) -> Error {
+    Error::invalid(format!("{label} {value} is not known to this release"))
 }
 
-/// Keys and values; a key given twice is refused.
-fn pairs_from(list: Vec<v1::Property>, what: &str) -> Result<Properties, Error> {
+/// Converts a list of keys and values. Rejects duplicate keys.
+fn pairs_from(list: Vec<v1::Property>, label: &str) -> Result<Properties, Error> {
     let count = list.len();
     let pairs: Properties = list.into_iter().map(|p| (p.key, p.value)).collect();
     if pairs.len() != count {
-        return Err(Error::invalid(format!("a {what} is given twice")));
+        return Err(Error::invalid(format!("duplicate {label} key in the request")));
     }
     Ok(pairs)
 }
 
-/// Properties from a message; a key given twice is refused.
+/// Converts and validates properties. Rejects duplicate keys.
 pub fn properties_from(list: Vec<v1::Property>) -> Result<Properties, Error> {
     let properties = pairs_from(list, "property")?;
     model::check_properties(&properties)?;
     Ok(properties)
 }
 
-/// Properties for a message.
+/// Converts properties for a message.
 pub fn properties_to(properties: Properties) -> Vec<v1::Property> {
     properties.into_iter().map(|(key, value)| v1::Property { key, value }).collect()
 }
@@ -140,21 +140,20 @@ impl From<ContainerEntry> for v1::ContainerEntry {
     }
 }
 
-/// A versioning from its number in a request.
+/// Decodes a versioning mode from its number in a request.
 pub fn versioning_from(number: i64) -> Result<Versioning, Error> {
-    match u32::try_from(number.saturating_sub(NEWEST)) {
+    match u32::try_from(number.saturating_sub(NEWEST_BASE)) {
         Ok(versions) => Ok(Versioning::Newest(versions)),
-        Err(_) if number == PAUSED => Ok(Versioning::Paused),
+        Err(_) if number == PAUSED_NUMBER => Ok(Versioning::Paused),
         Err(_) => Versioning::from_number(number),
     }
 }
 
-/// The number of a versioning in a request: OpenIO's, or one that servers of the first release
-/// refuse.
+/// The number of a versioning mode in a request: OpenIO's, or one that release 0.1 rejects.
 pub fn versioning_to(versioning: Versioning) -> i64 {
     match versioning {
-        Versioning::Paused => PAUSED,
-        Versioning::Newest(versions) => NEWEST + i64::from(versions),
+        Versioning::Paused => PAUSED_NUMBER,
+        Versioning::Newest(versions) => NEWEST_BASE + i64::from(versions),
         other => other.number(),
     }
 }
@@ -200,7 +199,7 @@ impl TryFrom<v1::container::Frozen> for Frozen {
     }
 }
 
-/// Whether a container is frozen, for a message; nothing if it is not.
+/// Converts a container's frozen state for a message; `None` if it is not frozen.
 pub fn frozen_to(frozen: Frozen) -> Option<v1::container::Frozen> {
     use v1::container::Frozen as Message;
     match frozen {
@@ -223,7 +222,8 @@ impl From<Container> for v1::Container {
             modified: c.modified,
             policy: c.policy.map(|p| p.to_string()),
             versioning: c.versioning.number(),
-            exact_versioning: Some(versioning_to(c.versioning)).filter(|exact| *exact >= PAUSED),
+            exact_versioning: Some(versioning_to(c.versioning))
+                .filter(|exact| *exact >= PAUSED_NUMBER),
             lock: c.lock.map(Into::into),
             quota: c.quota,
             objects: c.objects,

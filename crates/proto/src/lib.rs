@@ -1,10 +1,12 @@
-//! The gRPC services of Cairn and their messages, compiled from the files in `proto/`.
+//! Cairn's gRPC services and their messages, compiled from the files in `proto/`.
 //!
-//! [`v1`] is generated: its messages by prost, and its clients and servers by `codegen.rs`. They are used like
-//! tonic's, and run on the code in `rpc`. `convert` turns messages into the types of [`model`] and back, checking
-//! every bound on the way in: what has passed it needs no further checks. `status` is the one
-//! table between [`model::ErrorKind`] and gRPC's codes, `rights` the one table of what each call
-//! needs of its caller, [`Codec`] how messages become bytes.
+//! - [`v1`] is generated: its messages by prost, and its clients and servers by `codegen.rs`. They are used like
+//!   tonic's, and run on the code in `rpc`.
+//! - [`convert`] converts messages to the types of [`model`] and back. It validates all input, so converted values need
+//!   no further checks.
+//! - `status` maps [`model::ErrorKind`] to gRPC status codes and back.
+//! - `rights` has the right and the account field of each RPC.
+//! - [`Codec`] encodes and decodes the messages of streams.
 #![forbid(unsafe_code)]
 
 mod codec;
@@ -15,19 +17,19 @@ mod status;
 
 pub use codec::Codec;
 pub use prost::Message;
-pub use rights::right_of;
+pub use rights::{AccountField, right_of};
 pub use rpc::client::{Transport, UnaryCall};
 pub use status::{LEADER, from_status, leader_of, level_of, to_status};
 
-/// Header of metadata calls, and trailer of refusals, with the highest feature level that the
-/// sender knows. The first release sends none.
+/// The header of metadata calls, and the trailer of errors, with the sender's highest feature level.
+/// Release 0.1 sends none.
 pub const LEVEL_HEADER: &str = "x-cairn-level";
 
-/// The value of [`LEVEL_HEADER`]: the highest feature level whose requests these messages express.
-pub const KNOWN_LEVEL: &str = "11";
+/// The header that marks a daemon's metadata call as made for a user to whom account quotas apply.
+pub const QUOTA_HEADER: &str = "x-cairn-quota";
 
-/// The beginning of a partition's refusal, as *unavailable*, of a request above its feature level.
-/// Callers do not repeat such a request: only an operator raises the level.
+/// The message prefix of the *unavailable* error for a request that needs a higher feature level than the partition
+/// has. Callers do not retry it, because only an operator can upgrade the feature level.
 pub const NEEDS_LEVEL: &str = "the request needs feature level";
 
 /// Messages, clients and servers of protocol version 1.

@@ -1,190 +1,20 @@
-//! The one table of the rights that calls need. A call that is not in it is refused to everybody,
-//! and a test compares it with the files in `proto/`.
+//! The right that each RPC requires, and the account that its request refers to.
+//!
+//! Both are options of the RPC in `proto/`, from which `authorization.rs` generates the code included here. A call
+//! to a path that is not in the table is denied to every caller.
 
 use model::Right;
 
-/// Every method of every service.
-const TABLE: &[(&str, &[(&str, Right)])] = &[
-    (
-        "Users",
-        &[
-            ("Login", Right::Anyone),
-            ("PutUser", Right::Cluster),
-            ("ShowUser", Right::Cluster),
-            ("ListUsers", Right::Cluster),
-            ("DeleteUser", Right::Cluster),
-        ],
-    ),
-    (
-        "Metadata",
-        &[
-            ("CreateAccount", Right::Accounts),
-            ("ShowAccount", Right::Read),
-            ("UpdateAccount", Right::Manage),
-            ("DeleteAccount", Right::Accounts),
-            ("ListAccounts", Right::Accounts),
-            ("ListContainers", Right::Read),
-            ("FindContainers", Right::Accounts),
-            ("RefreshAccount", Right::Accounts),
-            ("FlushAccount", Right::Accounts),
-            ("CreateContainer", Right::Write),
-            ("ShowContainer", Right::Read),
-            ("UpdateContainer", Right::Write),
-            ("DeleteContainer", Right::Write),
-            ("DeleteEmptyContainer", Right::Write),
-            ("LockContainer", Right::Manage),
-            ("ListObjects", Right::Read),
-            ("PurgeContainer", Right::Write),
-            ("FlushContainer", Right::Write),
-            ("RefreshContainer", Right::Write),
-            ("SetFrozen", Right::Write),
-            ("Prepare", Right::Write),
-            ("StagePage", Right::Write),
-            ("Commit", Right::Write),
-            ("StoreObject", Right::Write),
-            ("StoreSmall", Right::Write),
-            ("Abort", Right::Write),
-            ("ShowObject", Right::Read),
-            ("Locate", Right::Read),
-            ("ShowRevision", Right::Read),
-            ("LocateRevision", Right::Read),
-            ("ResolveContent", Right::Read),
-            ("TruncateObject", Right::Write),
-            ("DrainObject", Right::Write),
-            ("DeleteObject", Right::Write),
-            ("DeleteObjects", Right::Write),
-            ("UpdateObject", Right::Write),
-            ("RemoveObject", Right::Write),
-            ("RemoveObjects", Right::Write),
-            ("MakeCurrent", Right::Write),
-            ("DescribeObject", Right::Write),
-            ("LockObject", Right::Write),
-            ("CreateSnapshot", Right::Write),
-            ("ListSnapshot", Right::Write),
-            ("ImportVersion", Right::Write),
-            ("ImportSmall", Right::Write),
-            ("DropImported", Right::Write),
-            ("PublishSnapshot", Right::Write),
-            ("DiscardSnapshot", Right::Write),
-            ("ReportDamage", Right::Read),
-            ("CheckChunks", Right::Write),
-        ],
-    ),
-    (
-        "Uploads",
-        &[
-            ("CreateUpload", Right::Write),
-            ("StorePart", Right::Write),
-            ("CompleteUpload", Right::Write),
-            ("AbortUpload", Right::Write),
-            ("ListParts", Right::Read),
-            ("ListUploads", Right::Read),
-            ("LocateParts", Right::Read),
-        ],
-    ),
-    (
-        "Keys",
-        &[
-            ("CreateAccessKey", Right::Known),
-            ("UpdateAccessKey", Right::Known),
-            ("DeleteAccessKey", Right::Known),
-            ("ListAccessKeys", Right::Known),
-            ("FindAccessKey", Right::Daemon),
-            ("GetMasterKey", Right::Cluster),
-            ("PutMasterKey", Right::Cluster),
-        ],
-    ),
-    (
-        "Buckets",
-        &[
-            ("ClaimBucket", Right::Cluster),
-            ("ShowClaim", Right::Cluster),
-            ("ReleaseBucket", Right::Cluster),
-            ("PutDocument", Right::Cluster),
-            ("GetDocument", Right::Cluster),
-            ("ShowJobs", Right::Read),
-            ("RecordJob", Right::Cluster),
-            ("ListEvents", Right::Cluster),
-            ("EventsDone", Right::Cluster),
-            ("DueJobs", Right::Cluster),
-            ("ListJobs", Right::Cluster),
-        ],
-    ),
-    (
-        "Directory",
-        &[
-            ("GetMap", Right::Known),
-            ("RegisterVolume", Right::Daemon),
-            ("RegisterVolumeKind", Right::Daemon),
-            ("Heartbeat", Right::Daemon),
-            ("SetVolume", Right::Cluster),
-            ("SetPolicy", Right::Cluster),
-            ("SetPolicyClass", Right::Cluster),
-            ("GetStatus", Right::Cluster),
-            ("ListLostObjects", Right::Cluster),
-            ("RaiseLevel", Right::Cluster),
-        ],
-    ),
-    (
-        "Peer",
-        &[
-            ("Identify", Right::Daemon),
-            ("Admit", Right::Daemon),
-            ("AppendEntries", Right::Daemon),
-            ("Vote", Right::Daemon),
-            ("InstallSnapshot", Right::Daemon),
-            ("UpdateAccount", Right::Daemon),
-            ("ReadIndex", Right::Daemon),
-        ],
-    ),
-    (
-        "Volumes",
-        &[
-            ("ListVolumes", Right::Daemon),
-            ("DeleteChunks", Right::Daemon),
-            ("VerifyChunk", Right::Daemon),
-            ("ListChunks", Right::Daemon),
-            ("RebuildChunk", Right::Daemon),
-            ("DescribeChunk", Right::Daemon),
-            ("TrashChunks", Right::Daemon),
-            ("ReturnChunks", Right::Daemon),
-            ("PurgeTrash", Right::Daemon),
-            ("ListTrash", Right::Daemon),
-            ("Follow", Right::Daemon),
-        ],
-    ),
-    (
-        "Upkeep",
-        &[
-            ("GetUpkeep", Right::Cluster),
-            ("SetWorker", Right::Cluster),
-            ("MarkVolume", Right::Cluster),
-            ("ListGarbage", Right::Cluster),
-        ],
-    ),
-    (
-        "Membership",
-        &[
-            ("Join", Right::Daemon),
-            ("GetMembers", Right::Cluster),
-            ("ChangeMembers", Right::Cluster),
-            ("CreateToken", Right::Cluster),
-            ("RedeemToken", Right::Anyone),
-        ],
-    ),
-    (
-        "Recoveries",
-        &[
-            ("Backup", Right::Cluster),
-            ("GetRecovery", Right::Cluster),
-            ("FinishRecovery", Right::Cluster),
-            ("ListUnclaimed", Right::Daemon),
-        ],
-    ),
-];
+/// Reads the field that an RPC declares as its `account_field`. Every request type implements this trait.
+pub trait AccountField {
+    /// The account name as it was sent, not yet validated. `None` if the request has no account field, or if the
+    /// nested message that contains it is absent.
+    fn account(&self) -> Option<&str>;
+}
 
-/// The right that a call needs, by its path `/cairn.v1.Service/Method`; `None` if it is not in the
-/// table.
+include!(concat!(env!("OUT_DIR"), "/rights.rs"));
+
+/// The right that a call requires, by its path `/cairn.v1.Service/Method`; `None` for an unknown path.
 pub fn right_of(path: &str) -> Option<Right> {
     let (service, method) = path.strip_prefix("/cairn.v1.")?.split_once('/')?;
     let (_, methods) = TABLE.iter().find(|(name, _)| *name == service)?;
@@ -196,13 +26,14 @@ mod tests {
     use super::*;
 
     /// The methods that the files in `proto/` define, as paths.
-    fn defined() -> Vec<String> {
+    fn defined_paths() -> Vec<String> {
         let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../proto/cairn/v1");
         let mut methods = Vec::new();
         for file in std::fs::read_dir(directory).unwrap() {
             let text = std::fs::read_to_string(file.unwrap().path()).unwrap();
             let mut service = "";
-            let words: Vec<_> = text.split(|c: char| c.is_whitespace() || c == '(').collect();
+            let code = text.lines().filter_map(|line| line.split("//").next());
+            let words: Vec<_> = code.flat_map(|line| line.split([' ', '('])).collect();
             for pair in words.windows(2) {
                 match pair {
                     ["service", name] => service = name,
@@ -222,24 +53,35 @@ mod tests {
         });
         let mut listed: Vec<_> = listed.collect();
         listed.sort();
-        let defined = defined();
+        let defined = defined_paths();
         assert!(defined.len() > 30, "the files are found");
         assert_eq!(defined, listed, "every method of proto/ has one entry in the table of rights");
         assert!(listed.iter().all(|path| right_of(path).is_some()));
     }
 
     #[test]
-    fn what_is_unknown_has_no_right() {
+    fn unknown_paths_have_no_right() {
         for path in ["", "/", "/cairn.v1.Metadata", "/cairn.v1.Metadata/", "/x/Login", "Login"] {
             assert_eq!(right_of(path), None, "{path}");
         }
     }
 
     #[test]
-    fn what_matters_most_is_where_it_should_be() {
+    fn critical_methods_have_the_expected_rights() {
         assert_eq!(right_of("/cairn.v1.Peer/Vote"), Some(Right::Daemon));
         assert_eq!(right_of("/cairn.v1.Volumes/DeleteChunks"), Some(Right::Daemon));
         assert_eq!(right_of("/cairn.v1.Users/Login"), Some(Right::Anyone));
         assert_eq!(right_of("/cairn.v1.Metadata/Locate"), Some(Right::Read));
+    }
+
+    #[test]
+    fn the_account_is_read_from_the_declared_field() {
+        use crate::v1;
+        let account = || "acme".to_owned();
+        assert_eq!(v1::AccountRequest { account: account() }.account(), Some("acme"));
+        let upload = Some(v1::UploadRef { account: account(), ..Default::default() });
+        assert_eq!(v1::ListPartsRequest { upload, ..Default::default() }.account(), Some("acme"));
+        assert_eq!(v1::ListPartsRequest::default().account(), None);
+        assert_eq!(v1::ListAccountsRequest::default().account(), None);
     }
 }

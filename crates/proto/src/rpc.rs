@@ -1,4 +1,4 @@
-//! What the generated clients and servers call.
+//! The runtime of the generated clients and servers.
 //!
 //! Tonic's code is generic over the messages of a method. All unary methods share one instance of that code: to tonic,
 //! every incoming message is [`Bytes`] and every outgoing message is a `Box<dyn Encode>`.
@@ -19,7 +19,7 @@ pub trait Payload: Encode + Sized + 'static {
     /// Decodes the message.
     ///
     /// # Errors
-    /// The bytes are no such message.
+    /// The bytes are not a valid message of this type.
     fn decode_from(bytes: Bytes) -> Result<Self, Status>;
 }
 

@@ -1,6 +1,6 @@
-//! Errors as gRPC statuses: the one table between the two.
+//! Conversions between errors and gRPC statuses.
 
-use crate::{KNOWN_LEVEL, LEVEL_HEADER, v1};
+use crate::{LEVEL_HEADER, v1};
 use model::{Error, ErrorKind, Subject};
 use tonic::{Code, Status, metadata::MetadataValue};
 
@@ -8,7 +8,7 @@ use tonic::{Code, Status, metadata::MetadataValue};
 const KIND: &str = "x-cairn-kind";
 /// Trailer with the subject of an error.
 const SUBJECT: &str = "x-cairn-subject";
-/// Trailer with the address of the leader to ask instead.
+/// Trailer with the address of the leader, at which the caller should retry.
 pub const LEADER: &str = "x-cairn-leader";
 
 fn code(kind: ErrorKind) -> Code {
@@ -36,19 +36,19 @@ fn numbers(error: &Error) -> (usize, usize) {
     (kind, subject)
 }
 
-/// The kind with a number.
+/// Decodes the wire number of an error kind.
 fn kind_of(number: usize) -> Option<ErrorKind> {
     ErrorKind::ALL.get(number.checked_sub(1)?).copied()
 }
 
-/// What an error is on the wire.
+/// The gRPC status for an error.
 pub fn to_status(error: &Error) -> Status {
     let mut status = Status::new(code(error.kind), error.message.clone());
     let number = |n: usize| MetadataValue::from(n as u64);
     let (kind, subject) = numbers(error);
     status.metadata_mut().insert(KIND, number(kind));
     status.metadata_mut().insert(SUBJECT, number(subject));
-    status.metadata_mut().insert(LEVEL_HEADER, MetadataValue::from_static(KNOWN_LEVEL));
+    status.metadata_mut().insert(LEVEL_HEADER, model::level::HIGHEST.into());
     status
 }
 
@@ -62,15 +62,15 @@ impl From<Error> for v1::Failure {
 impl From<v1::Failure> for Error {
     fn from(m: v1::Failure) -> Self {
         let subject = Subject::ALL.get(m.subject as usize).copied();
-        // What a later version knows is at least no success.
+        // An unknown kind from a later release is still an error.
         let kind = kind_of(m.kind as usize).unwrap_or(ErrorKind::Internal);
         Self::new(kind, subject.unwrap_or(Subject::Request), m.message)
     }
 }
 
-/// The error a status stands for. One that did not come from a Cairn server (a connection that
-/// broke, a deadline that passed) says nothing of the outcome: it is *indeterminate*, unless
-/// the request certainly never left, which the caller must know.
+/// The error that a status represents. A status that did not come from a Cairn server (a broken connection,
+/// a timeout) leaves the outcome unknown, so it is *indeterminate*. Only the caller can know that the
+/// request was never sent.
 pub fn from_status(status: &Status) -> Error {
     let number = |key| -> Option<usize> { status.metadata().get(key)?.to_str().ok()?.parse().ok() };
     let kind = number(KIND).and_then(kind_of);
@@ -88,12 +88,12 @@ pub fn from_status(status: &Status) -> Error {
     )
 }
 
-/// The address of the leader a status names.
+/// The leader's address in a status, if it has one.
 pub fn leader_of(status: &Status) -> Option<&str> {
     status.metadata().get(LEADER)?.to_str().ok()
 }
 
-/// The highest feature level that the sender of a status knows; `None` if it is no Cairn server.
+/// The highest feature level that the sender of a status supports; `None` if the sender is not a Cairn server.
 pub fn level_of(status: &Status) -> Option<u32> {
     match status.metadata().get(LEVEL_HEADER) {
         Some(level) => level.to_str().ok()?.parse().ok(),
@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_kind_and_subject_survives_the_wire() {
+    fn every_kind_and_subject_round_trips() {
         for kind in ErrorKind::ALL {
             for subject in Subject::ALL {
                 let error = Error::new(kind, subject, "what, where, what to do");
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broken_connection_leaves_the_outcome_open() {
+    fn a_broken_connection_is_indeterminate() {
         let error = from_status(&Status::unavailable("connection reset"));
         assert_eq!(error.kind, ErrorKind::Indeterminate);
     }

@@ -1,28 +1,30 @@
-//! Access keys, claims of bucket names, and documents.
+//! Access keys, bucket name reservations, and bucket configurations (`Document`).
 
 use super::unknown;
 use crate::v1;
 use model::{AccessKey, Claim, DocumentKind, Documents, Error};
 
-/// A kind of document from a message.
+/// Decodes a kind of bucket configuration.
 pub fn document_kind_from(number: i32) -> Result<DocumentKind, Error> {
-    let found = DocumentKind::ALL.into_iter().find(|kind| document_kind_to(*kind) == number);
-    found.ok_or_else(|| unknown("kind of document", number))
+    let decoded = DocumentKind::ALL.into_iter().find(|kind| document_kind_to(*kind) == number);
+    decoded.ok_or_else(|| unknown("bucket configuration kind", number))
 }
 
-/// A kind of document for a message.
+/// Encodes a kind of bucket configuration.
 pub fn document_kind_to(kind: DocumentKind) -> i32 {
     kind as i32 + 1
 }
 
-/// Kinds of later releases are left out, so that applications can still use the container.
+/// Decodes a container's list of bucket configurations. Kinds of later releases are left out, so that applications can
+/// still use the container.
 pub(super) fn documents_from(list: Vec<v1::DocumentRevision>) -> Documents {
     list.into_iter().filter_map(|m| Some((document_kind_from(m.kind).ok()?, m.revision))).collect()
 }
 
 pub(super) fn documents_to(documents: Documents) -> Vec<v1::DocumentRevision> {
-    let one = |(kind, revision)| v1::DocumentRevision { kind: document_kind_to(kind), revision };
-    documents.into_iter().map(one).collect()
+    let to_message =
+        |(kind, revision)| v1::DocumentRevision { kind: document_kind_to(kind), revision };
+    documents.into_iter().map(to_message).collect()
 }
 
 impl TryFrom<v1::Claim> for Claim {

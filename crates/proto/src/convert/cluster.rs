@@ -76,7 +76,7 @@ impl TryFrom<v1::Policy> for Policy {
         let small = match (m.small_bytes, m.small_policy) {
             (Some(bytes), Some(policy)) => Some(SmallObjects { bytes, policy: policy.parse()? }),
             (None, None) => None,
-            _ => return Err(missing("small_bytes or small_policy: they go together")),
+            _ => return Err(missing("small_bytes or no small_policy; set both or neither")),
         };
         Self {
             name: m.name.parse()?,

@@ -1,4 +1,4 @@
-//! Descriptions of objects in requests.
+//! Object metadata in requests.
 
 use super::{pairs_from, properties_from, properties_to, unknown};
 use crate::v1;

@@ -112,7 +112,7 @@ impl TryFrom<v1::Event> for Event {
                 v1::EventKind::Completed => EventKind::Completed,
                 v1::EventKind::Removed => EventKind::Removed,
                 v1::EventKind::Marked => EventKind::Marked,
-                v1::EventKind::Unspecified => return Err(unknown("kind of event", m.kind)),
+                v1::EventKind::Unspecified => return Err(unknown("event kind", m.kind)),
             },
             id: m.id.ok_or_else(|| missing("id"))?.try_into()?,
             time: m.time,

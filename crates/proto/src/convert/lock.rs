@@ -19,19 +19,19 @@ fn mode_to(mode: LockMode) -> i32 {
     })
 }
 
-/// The lock of a version from a message; an absent one locks nothing.
+/// Decodes a version's lock. An absent message means no lock.
 pub fn lock_from(message: Option<v1::Lock>) -> Result<Lock, Error> {
     let v1::Lock { retention, hold } = message.unwrap_or_default();
     Ok(Lock { retention: retention.map(TryInto::try_into).transpose()?, hold })
 }
 
-/// The lock of a version for a message; nothing if it is empty.
+/// Encodes a version's lock; `None` if it is empty.
 pub fn lock_to(lock: Lock) -> Option<v1::Lock> {
     (!lock.is_empty())
         .then(|| v1::Lock { retention: lock.retention.map(Into::into), hold: lock.hold })
 }
 
-/// The new retention from a message: `None` keeps the old one, `Some(None)` removes it.
+/// Decodes a change of retention: `None` keeps the old one, `Some(None)` removes it.
 pub fn retention_change_from(
     message: Option<v1::RetentionChange>,
 ) -> Result<Option<Option<Retention>>, Error> {

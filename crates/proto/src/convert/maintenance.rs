@@ -1,6 +1,6 @@
 //! Reports on background work, and the settings of workers.
 
-use super::{missing, standing::alike};
+use super::{missing, volume_status::convert_same_fields};
 use crate::v1::{self, census, passes, upkeep_report as report};
 use model::{
     BlobId, Census, Error, Load, Margin, PartitionId, PartitionReport, PassCounts, Passes,
@@ -9,45 +9,59 @@ use model::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-alike!(Margin, census::Margin: losses, metachunks);
+convert_same_fields!(Margin, census::Margin: losses, metachunks);
 
-/// A worker's settings as a message.
+/// Encodes a worker's settings.
 pub fn setting_to(worker: Worker, setting: WorkerSetting) -> v1::WorkerSetting {
     let WorkerSetting { paused_until, rate, period_seconds, requested } = setting;
     v1::WorkerSetting { worker: worker.to_string(), paused_until, rate, period_seconds, requested }
 }
 
-/// The settings in a message.
+/// Decodes a worker's settings.
 pub fn setting_from(m: &v1::WorkerSetting) -> WorkerSetting {
     let v1::WorkerSetting { paused_until, rate, period_seconds, requested, .. } = *m;
     WorkerSetting { paused_until, rate, period_seconds, requested }
 }
 
 impl From<Upkeep> for v1::UpkeepReport {
-    fn from(it: Upkeep) -> Self {
-        let worker = |WorkerReport { worker, busy, per_second, trouble }| report::Worker {
-            worker: worker.to_string(),
-            busy,
-            per_second,
-            trouble,
+    fn from(value: Upkeep) -> Self {
+        let worker = |value: WorkerReport| report::Worker {
+            worker: value.worker.to_string(),
+            busy: value.busy,
+            per_second: value.per_second,
+            trouble: value.trouble,
+            last_backup: value.last_backup,
+            backup_ordered: value.backup_ordered,
         };
         Self {
-            time: it.time,
-            settings: it.settings.0.into_iter().map(|(of, set)| setting_to(of, set)).collect(),
-            workers: it.workers.into_iter().map(worker).collect(),
-            partitions: it.partitions.into_iter().map(Into::into).collect(),
+            time: value.time,
+            settings: value
+                .settings
+                .0
+                .into_iter()
+                .map(|(name, setting)| setting_to(name, setting))
+                .collect(),
+            workers: value.workers.into_iter().map(worker).collect(),
+            partitions: value.partitions.into_iter().map(Into::into).collect(),
         }
     }
 }
 
-/// Workers of later releases are left out.
+/// Workers that only later releases know are left out.
 impl TryFrom<v1::UpkeepReport> for Upkeep {
     type Error = Error;
 
     fn try_from(m: v1::UpkeepReport) -> Result<Self, Error> {
         let setting = |m: &v1::WorkerSetting| Some((m.worker.parse().ok()?, setting_from(m)));
-        let worker = |report::Worker { worker, busy, per_second, trouble }| {
-            Some(WorkerReport { worker: worker.parse().ok()?, busy, per_second, trouble })
+        let worker = |value: report::Worker| {
+            Some(WorkerReport {
+                worker: value.worker.parse().ok()?,
+                busy: value.busy,
+                per_second: value.per_second,
+                trouble: value.trouble,
+                last_backup: value.last_backup,
+                backup_ordered: value.backup_ordered,
+            })
         };
         Ok(Self {
             time: m.time,
@@ -63,17 +77,17 @@ impl TryFrom<v1::UpkeepReport> for Upkeep {
 }
 
 impl From<PartitionReport> for report::Partition {
-    fn from(it: PartitionReport) -> Self {
+    fn from(value: PartitionReport) -> Self {
         Self {
-            partition: it.partition.0,
-            term: it.term,
-            census: it.census.map(Into::into),
-            current: it.current,
-            counting: it.counting,
-            off: set_to(it.off),
-            queued: it.queued,
-            comparison: Some(it.comparison.into()),
-            moves: Some(it.moves.into()),
+            partition: value.partition.0,
+            term: value.term,
+            census: value.census.map(Into::into),
+            current: value.current,
+            counting: value.counting,
+            off: set_to(value.off),
+            queued: value.queued,
+            comparison: Some(value.comparison.into()),
+            moves: Some(value.moves.into()),
         }
     }
 }
@@ -97,7 +111,7 @@ impl TryFrom<report::Partition> for PartitionReport {
 }
 
 impl From<Census> for v1::Census {
-    fn from(it: Census) -> Self {
+    fn from(value: Census) -> Self {
         let policy = |count: PolicyCount| census::Policy {
             policy: count.policy.to_string(),
             method: count.method.to_string(),
@@ -105,16 +119,16 @@ impl From<Census> for v1::Census {
             lost: count.lost,
             crowded: count.crowded,
             now: Some(count.now.into()),
-            without: count.without.into_iter().map(|(name, it)| (name, it.into())).collect(),
+            without: count.without.into_iter().map(|(name, value)| (name, value.into())).collect(),
         };
         let load =
             |(VolumeId(volume), Load { chunks, bytes })| census::Load { volume, chunks, bytes };
         Self {
-            began: it.began,
-            took: it.took,
-            off: set_to(it.off),
-            policies: it.policies.into_iter().map(policy).collect(),
-            volumes: it.volumes.into_iter().map(load).collect(),
+            began: value.began,
+            took: value.took,
+            off: set_to(value.off),
+            policies: value.policies.into_iter().map(policy).collect(),
+            volumes: value.volumes.into_iter().map(load).collect(),
         }
     }
 }
@@ -131,7 +145,7 @@ impl TryFrom<v1::Census> for Census {
                 lost: m.lost,
                 crowded: m.crowded,
                 now: m.now.ok_or_else(|| missing("margin"))?.into(),
-                without: m.without.into_iter().map(|(name, it)| (name, it.into())).collect(),
+                without: m.without.into_iter().map(|(name, value)| (name, value.into())).collect(),
             })
         };
         let load =
@@ -147,14 +161,14 @@ impl TryFrom<v1::Census> for Census {
 }
 
 impl From<Passes> for v1::Passes {
-    fn from(it: Passes) -> Self {
+    fn from(value: Passes) -> Self {
         Self {
-            steps: it.steps,
-            current: it.current.map(Into::into),
-            last: it.last.map(Into::into),
-            trashed_at: it.trashed_at,
-            settled: map_to(it.settled),
-            alarms: map_to(it.alarms),
+            steps: value.steps,
+            current: value.current.map(Into::into),
+            last: value.last.map(Into::into),
+            trashed_at: value.trashed_at,
+            settled: map_to(value.settled),
+            alarms: map_to(value.alarms),
         }
     }
 }
@@ -175,18 +189,18 @@ impl TryFrom<v1::Passes> for Passes {
 }
 
 impl From<WorkerPass> for passes::Pass {
-    fn from(it: WorkerPass) -> Self {
-        let PassCounts { chunks, missing, trashed, purged, kept, moved, stuck } = it.counts;
-        let stage = match it.stage {
+    fn from(value: WorkerPass) -> Self {
+        let PassCounts { chunks, missing, trashed, purged, kept, moved, stuck } = value.counts;
+        let stage = match value.stage {
             Stage::Review => passes::Stage::Review,
             Stage::Purge => passes::Stage::Purge,
             Stage::Walk => passes::Stage::Walk,
         };
         Self {
-            epoch: it.epoch,
-            began: it.began,
+            epoch: value.epoch,
+            began: value.began,
             stage: stage.into(),
-            position: it.position.0.to_vec(),
+            position: value.position.0.to_vec(),
             chunks,
             missing,
             trashed,
@@ -194,8 +208,8 @@ impl From<WorkerPass> for passes::Pass {
             kept,
             moved,
             stuck,
-            skipped: set_to(it.skipped),
-            held: map_to(it.held),
+            skipped: set_to(value.skipped),
+            held: map_to(value.held),
         }
     }
 }

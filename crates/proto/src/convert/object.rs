@@ -1,5 +1,6 @@
-//! Objects in answers. Media type, notes, headers and properties travel once, in the flat form that
-//! every release reads.
+//! Objects in responses. Media type, listing attributes, headers and user metadata are sent once, in the flat form of
+//! release 0.1, which every release reads: listing attributes are parameters of the media type, and headers are
+//! properties.
 
 use super::{
     grants_from, id_from, id_to, lock_from, lock_to, missing, pairs_from, properties_from,
@@ -10,19 +11,19 @@ use model::{
     Body, ContentId, Description, Error, Hash, Notes, Object, ObjectEntry, Version, VersionId,
 };
 
-/// An MD5 from a message.
+/// Decodes an optional MD5.
 pub fn md5_from(bytes: Option<Vec<u8>>) -> Result<Option<[u8; 16]>, Error> {
     bytes
-        .map(|b| <[u8; 16]>::try_from(b).map_err(|_| Error::invalid("an MD5 has 16 bytes")))
+        .map(|b| <[u8; 16]>::try_from(b).map_err(|_| Error::invalid("an MD5 must have 16 bytes")))
         .transpose()
 }
 
-/// A BLAKE3 hash from a message.
+/// Decodes an optional BLAKE3 hash.
 pub fn hash_from(bytes: Option<Vec<u8>>) -> Result<Option<Hash>, Error> {
     bytes.map(|b| Hash::try_from(&b[..])).transpose()
 }
 
-/// The notes among the parameters of a media type. Most entries of a listing have no parameters.
+/// The listing attributes among the parameters of a media type. Most listing entries have no parameters.
 fn notes_in(mime_type: &str) -> Notes {
     if mime_type.contains(';') { Notes::split(mime_type).1 } else { Notes::default() }
 }
@@ -32,7 +33,7 @@ impl TryFrom<v1::ObjectEntry> for ObjectEntry {
     fn try_from(m: v1::ObjectEntry) -> Result<Self, Error> {
         let version = Version(m.version);
         let id = match m.id() {
-            // The first release knows revisions by their numbers only.
+            // Release 0.1 identifies versions only by number.
             v1::IdKind::Unspecified => Some(VersionId::Number(version)),
             _ => id_from(m.id, version)?,
         };
@@ -108,7 +109,7 @@ impl TryFrom<v1::Object> for Object {
         };
         let method = match (m.chunk_method, &body) {
             (Some(method), _) => Some(method.parse()?),
-            // Servers that do not say it may show the extents.
+            // If the server omits the method, use that of the first extent.
             (None, Body::Extents(extents)) => extents.first().map(|extent| extent.method),
             (None, Body::Marker) => None,
         };

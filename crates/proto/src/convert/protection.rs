@@ -1,4 +1,4 @@
-//! Owners, access lists and keys of objects, and the causes of changes.
+//! Owners, ACLs and data keys of objects, and the requests (`Cause`) behind changes.
 
 use super::{missing, unknown};
 use crate::v1::{self, grant};
@@ -18,7 +18,7 @@ const PERMISSIONS: [Permission; 5] = [
 /// In the order of their numbers in messages, from 0.
 const VIAS: [Via; 4] = [Via::Request, Via::Form, Via::Copy, Via::Lifecycle];
 
-/// A protection from a message; an absent one is empty.
+/// Decodes and validates an owner, ACL and encryption. An absent message sets none of them.
 pub fn protection_from(message: Option<v1::Protection>) -> Result<Protection, Error> {
     let v1::Protection { owner, grants, encryption } = message.unwrap_or_default();
     let grants = grants.map(|grants| grants.list.into_iter().map(TryInto::try_into).collect());
@@ -31,7 +31,7 @@ pub fn protection_from(message: Option<v1::Protection>) -> Result<Protection, Er
     Ok(protection)
 }
 
-/// A protection for a message; nothing if it is empty.
+/// Encodes an owner, ACL and encryption; `None` if none is set.
 pub fn protection_to(protection: Protection) -> Option<v1::Protection> {
     (!protection.is_empty()).then(|| v1::Protection {
         owner: protection.owner.map(|owner| owner.to_string()),
@@ -40,7 +40,7 @@ pub fn protection_to(protection: Protection) -> Option<v1::Protection> {
     })
 }
 
-/// An access list from a message.
+/// Decodes and validates an ACL.
 pub fn grants_from(grants: Option<v1::Grants>) -> Result<Option<Vec<Grant>>, Error> {
     Ok(protection_from(Some(v1::Protection { grants, ..Default::default() }))?.grants)
 }
@@ -97,9 +97,10 @@ impl TryFrom<v1::Cause> for Cause {
         let address = m.address.map(|address| address.parse()).transpose();
         Ok(Self {
             user: m.user.map(|user| user.parse()).transpose()?,
-            address: address
-                .map_err(|_| Error::invalid("the address of a cause is no IP address"))?,
-            via: *VIAS.get(m.via as usize).ok_or_else(|| unknown("kind of request", m.via))?,
+            address: address.map_err(|_| {
+                Error::invalid("the client address in the request is not an IP address")
+            })?,
+            via: *VIAS.get(m.via as usize).ok_or_else(|| unknown("request kind", m.via))?,
         })
     }
 }

@@ -1,4 +1,5 @@
-//! Revisions: their ids, the rules and conditions of their changes, and the outcomes of removals.
+//! Revisions (versions and delete markers): their IDs, the rules and conditions for changing them, and deletion
+//! results.
 
 use super::unknown;
 use crate::v1::{
@@ -10,7 +11,7 @@ use model::{
     VersionId, Which,
 };
 
-/// The rules that a message names, if it names any.
+/// Decodes the protocol rules; `None` if they are unspecified.
 pub fn rules_from(number: i32) -> Result<Option<Rules>, Error> {
     Ok(match v1::Rules::try_from(number).map_err(|_| unknown("rule set", number))? {
         v1::Rules::Unspecified => None,
@@ -19,7 +20,7 @@ pub fn rules_from(number: i32) -> Result<Option<Rules>, Error> {
     })
 }
 
-/// Rules for a message.
+/// Encodes the protocol rules.
 pub fn rules_to(rules: Option<Rules>) -> i32 {
     i32::from(match rules {
         None => v1::Rules::Unspecified,
@@ -28,16 +29,16 @@ pub fn rules_to(rules: Option<Rules>) -> i32 {
     })
 }
 
-/// The id of the revision that has the number `version`, from a message.
+/// Decodes the id of the revision with the number `version`.
 pub fn id_from(kind: i32, version: Version) -> Result<Option<VersionId>, Error> {
-    Ok(match v1::IdKind::try_from(kind).map_err(|_| unknown("kind of id", kind))? {
+    Ok(match v1::IdKind::try_from(kind).map_err(|_| unknown("version id kind", kind))? {
         v1::IdKind::Unspecified | v1::IdKind::None => None,
         v1::IdKind::Null => Some(VersionId::Null),
         v1::IdKind::Number => Some(VersionId::Number(version)),
     })
 }
 
-/// The id of a revision, for a message that has its number.
+/// Encodes the kind of a revision's id. The number is sent in another field.
 pub fn id_to(id: Option<VersionId>) -> i32 {
     i32::from(match id {
         None => v1::IdKind::None,
@@ -46,39 +47,41 @@ pub fn id_to(id: Option<VersionId>) -> i32 {
     })
 }
 
-/// The revision that a message names.
+/// Decodes a revision selector.
 pub fn which_from(message: Option<v1::Which>) -> Result<Which, Error> {
     match message.unwrap_or_default() {
         v1::Which { version, null: false } => Ok(version.map(Version).into()),
         v1::Which { version: None, null: true } => Ok(Which::Null),
-        _ => Err(Error::invalid("a request names a version or the null revision, not both")),
+        _ => Err(Error::invalid(
+            "a request can select a version number or the null version, but not both",
+        )),
     }
 }
 
-/// Names a revision in a message; the current version needs no name.
+/// Encodes a revision selector; `None` selects the current version.
 pub fn which_to(which: Which) -> Option<v1::Which> {
     let version = which.number().map(|version| version.0);
     (which != Which::Current).then_some(v1::Which { version, null: which == Which::Null })
 }
 
-/// The revision that a read asks for.
+/// Decodes the revision that a read selects.
 pub fn lookup_from(m: &v1::LocateRequest) -> Result<Lookup, Error> {
     let which = which_from(Some(v1::Which { version: m.version, null: m.null }))?;
     Ok(Lookup { which, rules: rules_from(m.rules)?, markers: m.markers })
 }
 
-/// Conditions from a message.
+/// Decodes conditions, and checks their number.
 pub fn conditions_from(list: Vec<v1::Condition>) -> Result<Vec<Condition>, Error> {
     if list.len() > MAX_CONDITIONS {
         return Err(Error::invalid(format!(
-            "a request has at most {MAX_CONDITIONS} conditions, not {}",
+            "a request can have at most {MAX_CONDITIONS} conditions, not {}",
             list.len()
         )));
     }
     list.into_iter().map(TryInto::try_into).collect()
 }
 
-/// Conditions for a message.
+/// Encodes conditions.
 pub fn conditions_to(conditions: Vec<Condition>) -> Vec<v1::Condition> {
     conditions.into_iter().map(Into::into).collect()
 }

@@ -1,4 +1,4 @@
-//! Small contents and their places.
+//! The data of small objects, and its location.
 
 use crate::v1::{
     self,

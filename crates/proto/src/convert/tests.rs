@@ -8,7 +8,7 @@ fn property(key: &str, value: &str) -> v1::Property {
     v1::Property { key: key.into(), value: value.into() }
 }
 
-/// An entry as the first release sends it.
+/// An entry as release 0.1 sends it.
 fn old_entry() -> v1::ObjectEntry {
     v1::ObjectEntry {
         name: "o".into(),
@@ -21,7 +21,7 @@ fn old_entry() -> v1::ObjectEntry {
 }
 
 #[test]
-fn the_first_release_refuses_the_versionings_that_it_lacks() {
+fn release_0_1_rejects_newer_versioning_modes() {
     use Versioning::*;
     for old in [Disabled, Suspended, Unlimited, Keep(2), Keep(u32::MAX)] {
         assert_eq!(Versioning::from_number(versioning_to(old)), Ok(old));
@@ -32,11 +32,11 @@ fn the_first_release_refuses_the_versionings_that_it_lacks() {
         assert_eq!(versioning_from(versioning_to(new)), Ok(new));
     }
     assert_eq!(versioning_from(i64::MIN), Ok(Unlimited));
-    assert!(versioning_from(PAUSED + 1).is_err() && versioning_from(i64::MAX).is_err());
+    assert!(versioning_from(PAUSED_NUMBER + 1).is_err() && versioning_from(i64::MAX).is_err());
 }
 
 #[test]
-fn an_answer_of_the_first_release_gives_a_description() {
+fn a_response_of_release_0_1_yields_structured_metadata() {
     let properties = vec![property("k", "v"), property("swift:content-encoding", "gzip")];
     let message = v1::Object { entry: Some(old_entry()), properties, ..Default::default() };
     let object = Object::try_from(message).unwrap();
@@ -45,7 +45,11 @@ fn an_answer_of_the_first_release_gives_a_description() {
     assert_eq!(object.description.notes.bytes, Some(9));
     assert_eq!(object.description.headers[&Header::Encoding], "gzip");
     assert_eq!((object.description.properties.len(), object.properties.len()), (1, 2));
-    assert_eq!(v1::ObjectEntry::from(object.entry).notes, None, "notes travel once");
+    assert_eq!(
+        v1::ObjectEntry::from(object.entry).notes,
+        None,
+        "listing attributes are sent only once"
+    );
 }
 
 #[test]
@@ -56,9 +60,9 @@ fn a_media_type_that_looks_like_notes_stays_a_media_type() {
 }
 
 #[test]
-fn conditions_and_checksums_survive_the_wire() {
+fn conditions_and_checksums_round_trip() {
     use Condition::*;
-    let all = vec![
+    let conditions = vec![
         Absent,
         Present,
         Version(model::Version(1)),
@@ -70,7 +74,7 @@ fn conditions_and_checksums_survive_the_wire() {
         Covered,
         Latest(Precondition::Absent),
     ];
-    assert_eq!(conditions_from(conditions_to(all.clone())), Ok(all));
+    assert_eq!(conditions_from(conditions_to(conditions.clone())), Ok(conditions));
     for algorithm in ChecksumAlgorithm::ALL {
         let sum = Checksum { algorithm, composite: true, value: vec![1] };
         assert_eq!(Checksum::try_from(v1::Checksum::from(sum.clone())), Ok(sum));
@@ -78,7 +82,7 @@ fn conditions_and_checksums_survive_the_wire() {
 }
 
 #[test]
-fn unknown_and_excessive_values_are_refused() {
+fn unknown_and_excessive_values_are_rejected() {
     assert!(rules_from(3).is_err());
     assert!(conditions_from(vec![v1::Condition::default()]).is_err());
     assert!(conditions_from(conditions_to(vec![Condition::Absent; 17])).is_err());

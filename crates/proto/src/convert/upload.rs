@@ -1,4 +1,4 @@
-//! Uploads and their parts.
+//! Multipart uploads and their parts.
 
 use super::{lock_from, lock_to, missing, protection_from, protection_to};
 use crate::v1::{self, listed_upload::Item};
@@ -7,7 +7,7 @@ use model::{
     UploadId, UploadsPage,
 };
 
-/// Refuses a number that no part can have.
+/// Rejects a part number that is out of range.
 pub fn part_number(number: u32) -> Result<u32, Error> {
     if (1..=MAX_PARTS).contains(&number) {
         return Ok(number);
@@ -15,15 +15,17 @@ pub fn part_number(number: u32) -> Result<u32, Error> {
     Err(Error::invalid(format!("parts are numbered from 1 to {MAX_PARTS}, not {number}")))
 }
 
-/// Numbers and blobs of the parts that make a version.
+/// Decodes the numbers and blobs of the parts that a completion lists.
 pub fn part_refs_from(list: Vec<v1::PartRef>) -> Result<Vec<(u32, BlobId)>, Error> {
     if list.is_empty() || !list.is_sorted_by(|a, b| a.number < b.number) {
-        return Err(Error::invalid("a completion lists one part at least, by rising number"));
+        return Err(Error::invalid(
+            "completing a multipart upload needs at least one part, and ascending part numbers",
+        ));
     }
     list.iter().map(|m| Ok((part_number(m.number)?, BlobId::try_from(&m.blob[..])?))).collect()
 }
 
-/// The description of an upload from a message. Its checksum may lack a value.
+/// Decodes the metadata of a multipart upload, whose checksum may have no value.
 pub fn upload_description_from(message: Option<v1::Description>) -> Result<Description, Error> {
     let mut message = message.unwrap_or_default();
     let kind = message.checksum.take_if(|sum| sum.value.is_empty());
@@ -63,9 +65,9 @@ impl TryFrom<v1::Part> for Part {
             time: m.time,
             size: m.size,
             hash: Hash::try_from(&m.hash[..])?,
-            md5: m.md5.try_into().map_err(|_| Error::invalid("an MD5 has 16 bytes"))?,
+            md5: m.md5.try_into().map_err(|_| Error::invalid("an MD5 must have 16 bytes"))?,
             checksum: m.checksum.map(TryInto::try_into).transpose()?,
-            salt: salt.map_err(|_| Error::invalid("the salt of a part has 12 bytes"))?,
+            salt: salt.map_err(|_| Error::invalid("a part's salt must have 12 bytes"))?,
         })
     }
 }

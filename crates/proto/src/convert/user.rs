@@ -3,7 +3,7 @@
 use crate::v1;
 use model::{Error, Role, User};
 
-/// A role from a message; nothing where it is left open.
+/// Decodes a role; `None` if it is unspecified.
 pub fn role_from(role: v1::Role) -> Option<Role> {
     Some(match role {
         v1::Role::Unspecified => return None,
@@ -17,7 +17,7 @@ pub fn role_from(role: v1::Role) -> Option<Role> {
     })
 }
 
-/// A role for a message.
+/// Encodes a role.
 pub fn role_to(role: Option<Role>) -> v1::Role {
     match role {
         None => v1::Role::Unspecified,
@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn users_survive_the_wire() {
+    fn users_round_trip() {
         for role in Role::ALL {
             let user =
                 User {

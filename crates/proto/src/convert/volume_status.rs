@@ -1,35 +1,35 @@
-//! The past and the condition of a volume.
+//! A volume's history and status.
 
 use crate::v1::{self, vitals::Scrub};
 use model::{Drive, Error, ScrubStatus, Standing, Vitals, VolumeKind};
 
 /// Converts both ways between two structs that have the same fields.
-macro_rules! alike {
+macro_rules! convert_same_fields {
     ($model:ident, $message:ty: $($field:ident),* $(; $($nested:ident),*)?) => {
         impl From<$model> for $message {
-            fn from(it: $model) -> Self {
-                Self { $($field: it.$field,)* $($($nested: it.$nested.map(Into::into),)*)? }
+            fn from(value: $model) -> Self {
+                Self { $($field: value.$field,)* $($($nested: value.$nested.map(Into::into),)*)? }
             }
         }
 
         impl From<$message> for $model {
-            fn from(it: $message) -> Self {
-                Self { $($field: it.$field,)* $($($nested: it.$nested.map(Into::into),)*)? }
+            fn from(value: $message) -> Self {
+                Self { $($field: value.$field,)* $($($nested: value.$nested.map(Into::into),)*)? }
             }
         }
     };
 }
-pub(super) use alike;
+pub(super) use convert_same_fields;
 
-alike!(Drive, v1::Drive: path, device, model, serial);
+convert_same_fields!(Drive, v1::Drive: path, device, model, serial);
 
-alike!(ScrubStatus, Scrub: read_since, damaged, permille, late, bytes_per_second, requested, trouble);
-alike!(Vitals, v1::Vitals: latency_micros, slow, clock_ahead_seconds, trouble; scrub);
+convert_same_fields!(ScrubStatus, Scrub: read_since, damaged, permille, late, bytes_per_second, requested, trouble);
+convert_same_fields!(Vitals, v1::Vitals: latency_micros, slow, clock_ahead_seconds, trouble, shortage; scrub);
 
 impl From<Standing> for v1::Standing {
-    fn from(it: Standing) -> Self {
+    fn from(value: Standing) -> Self {
         let Standing { removed, down_since, paused_until, reverted, garbage_allowed, drive, kind } =
-            it;
+            value;
         let (drive, kind) =
             (drive.map(Into::into), (kind != VolumeKind::default()).then(|| kind.into()));
         Self { removed, down_since, paused_until, reverted, garbage_allowed, drive, kind }
@@ -54,8 +54,11 @@ impl TryFrom<v1::Standing> for Standing {
 }
 
 impl From<VolumeKind> for v1::VolumeKind {
-    fn from(it: VolumeKind) -> Self {
-        Self { class: it.class.map(|it| it.to_string()).unwrap_or_default(), remote: it.remote }
+    fn from(value: VolumeKind) -> Self {
+        Self {
+            class: value.class.map(|value| value.to_string()).unwrap_or_default(),
+            remote: value.remote,
+        }
     }
 }
 

@@ -12,23 +12,23 @@ use tonic::{
     codegen::{BoxStream, Bytes, http::uri::PathAndQuery, tokio_stream},
 };
 
-struct Echo;
+struct EchoService;
 
 #[tonic::async_trait]
-impl Recoveries for Echo {
+impl Recoveries for EchoService {
     async fn backup(&self, _: Request<v1::Empty>) -> Result<Response<BoxStream<v1::BackupPart>>> {
         let part = Ok(v1::BackupPart { data: Bytes::from_static(b"part") });
         Ok(Response::new(Box::pin(tokio_stream::iter([part, Err(Status::aborted("cut"))]))))
     }
 
-    /// Returns the request's metadata, and as many volumes as the partition's number.
+    /// Echoes the request's `x-echo` metadata, and returns as many volumes as the partition's number.
     async fn get_recovery(
         &self,
         request: Request<v1::GetRecoveryRequest>,
     ) -> Result<Response<v1::GetRecoveryResponse>> {
-        let disobeying = (0..request.get_ref().partition).collect();
+        let volumes = (0..request.get_ref().partition).collect();
         let mut response =
-            Response::new(v1::GetRecoveryResponse { disobeying, ..Default::default() });
+            Response::new(v1::GetRecoveryResponse { disobeying: volumes, ..Default::default() });
         if let Some(value) = request.metadata().get("x-echo") {
             response.metadata_mut().insert("x-echo", value.clone());
         }
@@ -53,7 +53,7 @@ impl Recoveries for Echo {
 }
 
 fn client() -> RecoveriesClient<RecoveriesServer> {
-    RecoveriesClient::new(RecoveriesServer::new(Echo))
+    RecoveriesClient::new(RecoveriesServer::new(EchoService))
 }
 
 #[tokio::test]
@@ -80,7 +80,7 @@ async fn client_and_server_enforce_their_size_limits() {
     let large_request =
         v1::FinishRecoveryRequest { request_id: vec![0; 200], ..Default::default() };
     let large_response = v1::GetRecoveryRequest { partition: 200 };
-    let server = || RecoveriesServer::new(Echo);
+    let server = || RecoveriesServer::new(EchoService);
 
     let mut limited = RecoveriesClient::new(server().max_decoding_message_size(100));
     limited.get_recovery(large_response).await.unwrap();
@@ -107,7 +107,7 @@ async fn a_request_of_the_wrong_type_is_rejected() {
     let path = PathAndQuery::from_static("/cairn.v1.Recoveries/GetRecovery");
     let request = Request::new(v1::BackupPart { data: Bytes::from_static(b"no number") });
     let codec = crate::Codec::<_, v1::GetRecoveryResponse>::default();
-    let mut grpc = Grpc::new(RecoveriesServer::new(Echo));
+    let mut grpc = Grpc::new(RecoveriesServer::new(EchoService));
     let status = grpc.unary(request, path, codec).await.unwrap_err();
     assert_eq!(status.code(), Code::Internal);
     assert!(status.message().contains("GetRecoveryRequest.partition"), "{status}");
@@ -116,7 +116,7 @@ async fn a_request_of_the_wrong_type_is_rejected() {
 /// Clients recognise a server of an older release by this code.
 #[tokio::test]
 async fn an_unknown_method_is_unimplemented() {
-    let mut other = PeerClient::new(RecoveriesServer::new(Echo));
+    let mut other = PeerClient::new(RecoveriesServer::new(EchoService));
     let status = other.read_index(v1::ReadIndexRequest::default()).await.unwrap_err();
     assert_eq!(status.code(), Code::Unimplemented);
 }
