@@ -1,17 +1,24 @@
-//! Accepting connections until told to stop.
+//! The accept loop, with connection limits and graceful shutdown.
 
-use crate::{App, Io};
+use crate::{App, Budget, Io, Tenant};
 use boxed::boxed;
+use futures::FutureExt;
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
-use std::{future::Future, io, time::Duration};
+use std::{future::Future, io, net::IpAddr, sync::OnceLock, time::Duration};
 use tokio::net::TcpListener;
 
-/// Where connections come from.
+/// A source of incoming connections.
 pub trait Listener: Send + 'static {
-    /// What carries them.
+    /// The connection type.
     type Io: Io;
-    /// The next connection.
+    /// Waits for the next connection.
     fn accept(&mut self) -> impl Future<Output = io::Result<Self::Io>> + Send;
+
+    /// The address that a connection comes from. For the per-address limit, all connections without an address count as
+    /// one client.
+    fn peer(_io: &Self::Io) -> Option<IpAddr> {
+        None
+    }
 }
 
 impl Listener for TcpListener {
@@ -21,25 +28,38 @@ impl Listener for TcpListener {
         stream.set_nodelay(true)?;
         Ok(stream)
     }
+
+    fn peer(io: &Self::Io) -> Option<IpAddr> {
+        Some(io.peer_addr().ok()?.ip())
+    }
 }
 
-/// How long after a failed accept (no descriptors left, say) the next is tried.
+/// The pause after a failed accept, for example when descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
-/// Connections served at a time. Each takes a descriptor and may hold what it reads ahead, before
-/// it is known whose it is; the files of logs and volumes need descriptors too.
+/// Maximum concurrent connections. Each uses a descriptor and a read buffer before it is authenticated, and
+/// logs and volumes need descriptors too.
 pub const MAX_CONNECTIONS: usize = 8192;
 
-/// Serves `app` to everyone who connects until `shutdown` is ready, as [`accept`] does, to at most
-/// [`MAX_CONNECTIONS`] at a time.
+static PROCESS_CONNECTIONS: OnceLock<Budget> = OnceLock::new();
+
+/// Limits the total connections of all listeners of this process. Only the first call has an effect.
+pub fn limit_connections(limit: u64) {
+    PROCESS_CONNECTIONS.get_or_init(|| Budget::new(limit));
+}
+
+/// Serves `app` until `shutdown` is ready, like [`accept`], with at most [`MAX_CONNECTIONS`] concurrent connections.
 pub async fn serve<L: Listener>(
     listener: L,
     app: App,
     shutdown: impl Future<Output = ()>,
-    drain: Duration,
+    shutdown_timeout: Duration,
 ) {
-    let connection = move |io, watcher| app.clone().connection(io, Some(watcher));
-    accept(MAX_CONNECTIONS, listener, connection, shutdown, drain).await;
+    let connection = move |io: L::Io, watcher| {
+        let peer = L::peer(&io);
+        app.clone().serve_accepted(io, peer, Some(watcher))
+    };
+    accept(MAX_CONNECTIONS, listener, connection, shutdown, shutdown_timeout).await;
 }
 
 /// [`serve`] without generics, so that this crate compiles the server and not its caller.
@@ -48,26 +68,26 @@ pub async fn serve_tcp(
     listener: TcpListener,
     app: App,
     shutdown: futures::future::BoxFuture<'static, ()>,
-    drain: Duration,
+    shutdown_timeout: Duration,
 ) {
-    serve(listener, app, shutdown, drain).await;
+    serve(listener, app, shutdown, shutdown_timeout).await;
 }
 
-/// Has `connection` serve everyone who connects until `shutdown` is ready; then accepts no more,
-/// lets requests under way finish for at most `drain`, and drops what is left. The watcher tells a
-/// connection when to finish; what it still does after that belongs to its requests. Connections
-/// beyond `most` at a time are closed at once.
+/// Runs `connection` for every client until `shutdown` is ready. Then stops accepting, lets requests in flight finish
+/// for at most `shutdown_timeout`, and drops the rest. The `Watcher` that each connection gets signals the shutdown;
+/// the timeout also covers anything that `connection` does after its last request. Connections beyond `limit`, the
+/// [limit of the process](limit_connections) or their address's share are closed immediately.
 pub async fn accept<L, F>(
-    most: usize,
+    limit: usize,
     mut listener: L,
     mut connection: impl FnMut(L::Io, Watcher) -> F,
     shutdown: impl Future<Output = ()>,
-    drain: Duration,
+    shutdown_timeout: Duration,
 ) where
     L: Listener,
     F: Future<Output = ()> + Send + 'static,
 {
-    let mut full = false;
+    let (mut is_at_limit, budget) = (false, Budget::new(limit as u64));
     let graceful = GracefulShutdown::new();
     let mut connections = tokio::task::JoinSet::new();
     tokio::pin!(shutdown);
@@ -75,18 +95,23 @@ pub async fn accept<L, F>(
         tokio::select! {
             () = &mut shutdown => break,
             accepted = listener.accept() => match accepted {
-                Ok(_) if connections.len() >= most => {
-                    metrics::counter!("cairn_connections_refused_total").increment(1);
-                    if !std::mem::replace(&mut full, true) {
-                        tracing::warn!(most, "too many connections: new ones are closed");
+                Ok(io) => {
+                    let peer = L::peer(&io).unwrap_or(IpAddr::from([0; 4]));
+                    let budgets = std::iter::once(&budget).chain(PROCESS_CONNECTIONS.get());
+                    let permits = budgets.map(|budget| budget.try_acquire(Tenant::address(peer), 1));
+                    if let Some(permits) = permits.collect::<Option<Vec<_>>>() {
+                        is_at_limit = false;
+                        let serving = connection(io, graceful.watcher());
+                        connections.spawn(serving.map(move |()| drop(permits)));
+                    } else {
+                        metrics::counter!("cairn_connections_refused_total").increment(1);
+                        if !std::mem::replace(&mut is_at_limit, true) {
+                            tracing::warn!(limit, %peer, "too many connections: new ones are closed");
+                        }
                     }
                 }
-                Ok(io) => {
-                    full = false;
-                    connections.spawn(connection(io, graceful.watcher()));
-                }
                 Err(error) => {
-                    tracing::warn!(%error, "a connection could not be accepted");
+                    tracing::warn!(%error, "cannot accept a connection");
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                 }
             },
@@ -98,8 +123,11 @@ pub async fn accept<L, F>(
         graceful.shutdown().await;
         while connections.join_next().await.is_some() {}
     };
-    if tokio::time::timeout(drain, finished).await.is_err() {
-        tracing::warn!(?drain, "requests still under way are dropped");
+    if tokio::time::timeout(shutdown_timeout, finished).await.is_err() {
+        tracing::warn!(
+            drain = ?shutdown_timeout,
+            "the shutdown timeout expired: dropping the requests still in progress"
+        );
     }
     connections.shutdown().await;
 }
@@ -114,34 +142,41 @@ mod tests {
         net::TcpStream,
     };
 
-    /// What a new connection is told, and the connection.
-    async fn ask(address: std::net::SocketAddr) -> (Vec<u8>, TcpStream) {
-        let mut stream = TcpStream::connect(address).await.unwrap();
-        let mut answer = vec![0; 1024];
-        // One that is closed at once may be so before or after this is written.
+    /// Sends a liveness request on a new connection. Returns the response and the connection.
+    async fn probe(address: std::net::SocketAddr) -> (Vec<u8>, TcpStream) {
+        probe_from([127, 0, 0, 1], address).await
+    }
+
+    async fn probe_from(from: [u8; 4], address: std::net::SocketAddr) -> (Vec<u8>, TcpStream) {
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind((from, 0).into()).unwrap();
+        let mut stream = socket.connect(address).await.unwrap();
+        let mut response = vec![0; 1024];
+        // A rejected connection may be closed before or after this write.
         let _ = stream.write_all(b"GET /health/live HTTP/1.1\r\nhost: x\r\n\r\n").await;
-        let read = stream.read(&mut answer).await.unwrap_or(0);
-        answer.truncate(read);
-        (answer, stream)
+        let read = stream.read(&mut response).await.unwrap_or(0);
+        response.truncate(read);
+        (response, stream)
     }
 
     #[tokio::test]
-    async fn connections_beyond_the_bound_are_closed_and_places_that_become_free_are_taken() {
+    async fn one_address_cannot_use_all_connections() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let key = Secret::new([7; 32]).keys().daemon;
         let routes = tonic::service::Routes::default();
         let app = App::new(key, routes, None, Arc::new(|| Ok(())), None);
         let forever = std::future::pending();
-        let connection = move |io, watcher| app.clone().connection(io, Some(watcher));
-        let serving = tokio::spawn(accept(2, listener, connection, forever, Duration::ZERO));
-        let (one, held) = ask(address).await;
-        let (two, _held) = ask(address).await;
+        let connection = move |io, watcher| app.clone().serve_accepted(io, None, Some(watcher));
+        let serving = tokio::spawn(accept(3, listener, connection, forever, Duration::ZERO));
+        let (one, held) = probe(address).await;
+        let (two, _held) = probe(address).await;
         assert!(one.ends_with(b"live\n") && two.ends_with(b"live\n"));
-        let (three, _) = ask(address).await;
+        let (three, _) = probe(address).await;
         assert_eq!(three, b"");
+        assert!(probe_from([127, 0, 0, 2], address).await.0.ends_with(b"live\n"));
         drop(held);
-        while ask(address).await.0.is_empty() {
+        while probe(address).await.0.is_empty() {
             tokio::task::yield_now().await;
         }
         serving.abort();

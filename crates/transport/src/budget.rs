@@ -1,0 +1,260 @@
+//! Fair sharing of a limited resource, such as memory or connections, so that no tenant can exhaust it.
+//!
+//! A tenant may hold as many units as remain free. So a single tenant gets half of a budget, a second tenant half of
+//! the rest, and busy tenants converge on equal shares. Nothing is reserved for idle tenants.
+
+mod tenant;
+
+pub use tenant::{ACCOUNT_HEADER, AccountTag, Tenant};
+
+use parking_lot::Mutex;
+use std::{
+    collections::{BTreeMap, VecDeque},
+    fmt,
+    sync::Arc,
+    time::Duration,
+};
+use tenant::Share;
+use tokio::sync::oneshot;
+
+/// Maximum waiting requests per tenant. Further ones are rejected immediately.
+const MAX_WAITING: usize = 512;
+
+/// A limited resource that tenants share. Clones are the same budget.
+#[derive(Clone)]
+pub struct Budget {
+    capacity: u64,
+    state: Arc<Mutex<BudgetState>>,
+}
+
+struct BudgetState {
+    free: u64,
+    held: BTreeMap<Share, u64>,
+    waiting: BTreeMap<Tenant, VecDeque<Waiter>>,
+}
+
+struct Waiter {
+    amount: u64,
+    grant: oneshot::Sender<Permit>,
+}
+
+/// Units of a [`Budget`], which are released when the permit is dropped.
+pub struct Permit {
+    budget: Budget,
+    tenant: Tenant,
+    amount: u64,
+}
+
+impl Budget {
+    /// Creates a budget of `capacity` free units.
+    pub fn new(capacity: u64) -> Self {
+        let state = BudgetState { free: capacity, held: BTreeMap::new(), waiting: BTreeMap::new() };
+        Self { capacity, state: Arc::new(Mutex::new(state)) }
+    }
+
+    /// The total number of units.
+    pub fn capacity(&self) -> u64 {
+        self.capacity
+    }
+
+    /// The number of units in use.
+    pub fn used(&self) -> u64 {
+        self.capacity - self.state.lock().free
+    }
+
+    /// Acquires `amount` units, if the tenant's share allows that now.
+    pub fn try_acquire(&self, tenant: Tenant, amount: u64) -> Option<Permit> {
+        let amount = self.bounded(amount);
+        let acquired = self.state.lock().acquire(tenant, amount);
+        acquired.then(|| Permit { budget: self.clone(), tenant, amount })
+    }
+
+    /// Acquires `amount` units, waiting up to `timeout` for them. Each tenant's requests are served in order.
+    pub async fn acquire(&self, tenant: Tenant, amount: u64, timeout: Duration) -> Option<Permit> {
+        let amount = self.bounded(amount);
+        let granted = {
+            let mut state = self.state.lock();
+            if state.acquire(tenant, amount) {
+                return Some(Permit { budget: self.clone(), tenant, amount });
+            }
+            let queue = state.waiting.entry(tenant).or_default();
+            if queue.len() >= MAX_WAITING {
+                queue.retain(|waiter| !waiter.grant.is_closed());
+            }
+            if queue.len() >= MAX_WAITING {
+                return None;
+            }
+            let (grant, granted) = oneshot::channel();
+            queue.push_back(Waiter { amount, grant });
+            granted
+        };
+        tokio::time::timeout(timeout, granted).await.ok()?.ok()
+    }
+
+    /// Caps a request at a quarter of the budget, so that even a small budget can serve it.
+    fn bounded(&self, amount: u64) -> u64 {
+        amount.min(self.capacity / 4).max(1)
+    }
+}
+
+impl fmt::Debug for Budget {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Budget").field("capacity", &self.capacity).finish_non_exhaustive()
+    }
+}
+
+impl BudgetState {
+    /// Acquires units if the tenant's own share and those of its groups all allow it. A share that holds nothing is
+    /// limited only by the free units.
+    fn acquire(&mut self, tenant: Tenant, amount: u64) -> bool {
+        let Some(left) = self.free.checked_sub(amount) else { return false };
+        let is_within_limit = |share: Share| {
+            self.held.get(&share).is_none_or(|held| held + amount <= share.limit(left))
+        };
+        if !tenant.shares().all(is_within_limit) {
+            return false;
+        }
+        self.free = left;
+        for share in tenant.shares() {
+            *self.held.entry(share).or_default() += amount;
+        }
+        true
+    }
+
+    fn release(&mut self, tenant: Tenant, amount: u64) {
+        self.free += amount;
+        for share in tenant.shares() {
+            match self.held.get_mut(&share) {
+                Some(held) if *held > amount => *held -= amount,
+                _ => drop(self.held.remove(&share)),
+            }
+        }
+    }
+
+    /// Acquires the units for all waiting requests that now fit.
+    fn admit_waiting(&mut self) -> Vec<(Tenant, Waiter)> {
+        let (mut admitted, mut waiting) = (Vec::new(), std::mem::take(&mut self.waiting));
+        waiting.retain(|tenant, queue| {
+            while let Some(waiter) = queue.pop_front() {
+                if waiter.grant.is_closed() {
+                    continue;
+                }
+                if !self.acquire(*tenant, waiter.amount) {
+                    queue.push_front(waiter);
+                    return true;
+                }
+                admitted.push((*tenant, waiter));
+            }
+            false
+        });
+        self.waiting = waiting;
+        admitted
+    }
+}
+
+impl Permit {
+    /// Whether this permit is at least as large as a permit for `amount` units.
+    pub fn covers(&self, amount: u64) -> bool {
+        self.amount >= self.budget.bounded(amount)
+    }
+}
+
+impl Drop for Permit {
+    fn drop(&mut self) {
+        let admitted = {
+            let mut state = self.budget.state.lock();
+            state.release(self.tenant, self.amount);
+            state.admit_waiting()
+        };
+        // Send outside the lock: if a waiter has just been cancelled, its permit is dropped here.
+        for (tenant, Waiter { amount, grant }) in admitted {
+            let _ = grant.send(Permit { budget: self.budget.clone(), tenant, amount });
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::FutureExt;
+    use std::net::IpAddr;
+
+    const WAIT: Duration = Duration::from_secs(3);
+
+    fn account(name: &str) -> Tenant {
+        Tenant::account(AccountTag::of(name))
+    }
+
+    fn acquire_all(budget: &Budget, tenant: Tenant) -> Vec<Permit> {
+        std::iter::from_fn(|| budget.try_acquire(tenant, 1)).collect()
+    }
+
+    #[test]
+    fn a_tenant_gets_half_of_what_the_others_leave() {
+        let budget = Budget::new(64);
+        let acquired = ["a", "b", "c"].map(|name| acquire_all(&budget, account(name)));
+        assert_eq!(acquired.each_ref().map(Vec::len), [32, 16, 8]);
+        assert!(budget.try_acquire(account("d"), 9).is_none(), "only 8 are free");
+        assert!(budget.try_acquire(account("d"), 8).is_some(), "a first request");
+        drop(acquired);
+        assert_eq!((budget.used(), budget.state.lock().held.len()), (0, 0));
+        assert!(budget.try_acquire(account("a"), 1000).is_some_and(|permit| permit.covers(1000)));
+    }
+
+    #[test]
+    fn a_group_of_tenants_leaves_a_quarter_free() {
+        let (tag, address) = (AccountTag::of("a"), |n| IpAddr::from([10, 0, 0, n]));
+        let groups: [&dyn Fn(u8) -> Tenant; 3] = [
+            &|n| Tenant::anonymous(address(n), AccountTag::of(&n.to_string())),
+            &|n| Tenant::forwarded(address(n), tag),
+            &|n| Tenant::unverified(address(0), AccountTag::of(&n.to_string())),
+        ];
+        for tenant in groups {
+            let budget = Budget::new(64);
+            let acquired: Vec<_> = (0..100).map(|n| acquire_all(&budget, tenant(n))).collect();
+            assert_eq!((acquired[0].len(), budget.used()), (32, 48));
+            assert_eq!(acquire_all(&budget, account("a")).len(), 8);
+        }
+    }
+
+    #[test]
+    fn one_address_or_account_cannot_starve_other_anonymous_clients() {
+        let tenant = |address: u8, account: u8| {
+            Tenant::anonymous([10, 0, 0, address].into(), AccountTag::of(&account.to_string()))
+        };
+        for (addresses, accounts) in [(1, 100), (100, 1)] {
+            let budget = Budget::new(48);
+            let crowd = (0..100).map(|n| acquire_all(&budget, tenant(n % addresses, n % accounts)));
+            let acquired: Vec<_> = crowd.flatten().collect();
+            assert_eq!((acquired.len(), acquire_all(&budget, tenant(200, 200)).len()), (32, 4));
+        }
+    }
+
+    #[test]
+    fn an_ipv6_network_is_one_address() {
+        let tenant = |text: &str| Tenant::address(text.parse().unwrap());
+        assert_eq!(tenant("2001:db8::1"), tenant("2001:db8::ffff:2"));
+        assert_ne!(tenant("2001:db8::1"), tenant("2001:db8:0:1::1"));
+        assert_eq!(tenant("::ffff:10.0.0.1"), tenant("10.0.0.1"));
+        assert_ne!(tenant("::ffff:10.0.0.1"), tenant("::ffff:10.0.0.2"));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn requests_wait_in_order_and_within_bounds() {
+        let budget = Budget::new(8);
+        let mut acquired = acquire_all(&budget, account("a"));
+        let wait = || Box::pin(budget.acquire(account("a"), 1, WAIT));
+        let mut waiting: Vec<_> = (0..MAX_WAITING).map(|_| wait()).collect();
+        assert!(waiting.iter_mut().all(|request| request.now_or_never().is_none()));
+        assert!(matches!(wait().now_or_never(), Some(None)), "the queue is full");
+        assert!(budget.acquire(account("b"), 1, WAIT).await.is_some());
+        let mut waiting = waiting.into_iter().skip(1);
+        let (second, third) = (waiting.next().unwrap(), waiting.next().unwrap());
+        acquired.pop();
+        let granted = second.await;
+        assert!(granted.is_some(), "the first waiter was cancelled");
+        assert!(third.await.is_none());
+        drop((waiting, granted, acquired));
+        assert_eq!((budget.used(), budget.state.lock().waiting.len()), (0, 0));
+    }
+}

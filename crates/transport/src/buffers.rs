@@ -1,0 +1,195 @@
+//! Large buffers that are reused while a process is busy, and returned to the system afterwards.
+//!
+//! Fresh memory costs as much in page faults as the copy that fills it, so freed buffers are cached. They
+//! are anonymous mappings, because glibc's allocator never returns freed memory.
+
+use bytes::Bytes;
+use memmap2::MmapMut;
+use parking_lot::Mutex;
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, LazyLock},
+};
+
+/// The sizes of mappings are multiples of this. Smaller buffers come from the allocator.
+const STEP_BYTES: usize = 32 * 1024;
+
+/// The buffers of this process.
+pub static BUFFERS: LazyLock<BufferPool> = LazyLock::new(BufferPool::default);
+
+/// A cache of unused buffers. Clones are the same cache.
+#[derive(Debug, Clone)]
+pub struct BufferPool(Arc<Mutex<MappingCache>>);
+
+#[derive(Debug)]
+struct MappingCache {
+    by_size: BTreeMap<usize, MappingStack>,
+    bytes: usize,
+    max_bytes: usize,
+}
+
+#[derive(Debug, Default)]
+struct MappingStack {
+    mappings: Vec<MmapMut>,
+    /// The number of mappings at the bottom of the stack that were unused since the last `release_idle`.
+    idle: usize,
+}
+
+impl Default for BufferPool {
+    fn default() -> Self {
+        Self(Arc::new(Mutex::new(MappingCache {
+            by_size: BTreeMap::new(),
+            bytes: 0,
+            max_bytes: 32 << 20,
+        })))
+    }
+}
+
+impl BufferPool {
+    /// Returns a buffer of `bytes`, with arbitrary contents.
+    pub fn take(&self, bytes: usize) -> Buffer {
+        let mapping = (bytes >= STEP_BYTES).then(|| self.mapping(bytes)).flatten();
+        let memory =
+            mapping.map_or_else(|| BufferMemory::Heap(vec![0; bytes]), BufferMemory::Mapped);
+        Buffer { memory, bytes, pool: self.clone() }
+    }
+
+    /// Returns a cached or new mapping; `None` if the system cannot create one.
+    fn mapping(&self, bytes: usize) -> Option<MmapMut> {
+        let size = bytes.next_multiple_of(STEP_BYTES);
+        let cached = self.0.lock().pop(size);
+        cached.or_else(|| MmapMut::map_anon(size).ok())
+    }
+
+    /// Sets the cache limit, which is 32 MiB by default. For processes that call [`Self::release_idle`].
+    pub fn set_limit(&self, bytes: usize) {
+        self.0.lock().max_bytes = bytes;
+    }
+
+    /// Returns the buffers to the system that were not used since the last call.
+    pub fn release_idle(&self) {
+        let mut idle = Vec::new();
+        let mut cache = self.0.lock();
+        for stack in cache.by_size.values_mut() {
+            idle.extend(stack.mappings.drain(..stack.idle));
+            stack.idle = stack.mappings.len();
+        }
+        cache.bytes -= idle.iter().map(|mapping| mapping.len()).sum::<usize>();
+        // Unmapping is slow, so the lock is released first.
+        drop(cache);
+    }
+}
+
+impl MappingCache {
+    fn pop(&mut self, size: usize) -> Option<MmapMut> {
+        let stack = self.by_size.get_mut(&size)?;
+        let mapping = stack.mappings.pop()?;
+        stack.idle = stack.idle.min(stack.mappings.len());
+        self.bytes -= size;
+        Some(mapping)
+    }
+
+    /// Removes a mapping whose size is not `size`.
+    fn pop_other(&mut self, size: usize) -> Option<MmapMut> {
+        let mut stacks = self.by_size.iter();
+        let (&other, _) =
+            stacks.find(|(key, stack)| **key != size && !stack.mappings.is_empty())?;
+        self.pop(other)
+    }
+}
+
+/// A buffer that returns to its cache when it is dropped. A large one starts at a page boundary.
+#[derive(Debug)]
+pub struct Buffer {
+    memory: BufferMemory,
+    bytes: usize,
+    pool: BufferPool,
+}
+
+#[derive(Debug)]
+enum BufferMemory {
+    Heap(Vec<u8>),
+    Mapped(MmapMut),
+}
+
+impl Buffer {
+    /// Converts the buffer to `Bytes` without copying.
+    pub fn freeze(self) -> Bytes {
+        Bytes::from_owner(self)
+    }
+}
+
+impl AsRef<[u8]> for Buffer {
+    fn as_ref(&self) -> &[u8] {
+        match &self.memory {
+            BufferMemory::Heap(bytes) => bytes,
+            BufferMemory::Mapped(mapping) => &mapping[..self.bytes],
+        }
+    }
+}
+
+impl AsMut<[u8]> for Buffer {
+    fn as_mut(&mut self) -> &mut [u8] {
+        match &mut self.memory {
+            BufferMemory::Heap(bytes) => bytes,
+            BufferMemory::Mapped(mapping) => &mut mapping[..self.bytes],
+        }
+    }
+}
+
+impl Drop for Buffer {
+    fn drop(&mut self) {
+        let memory = std::mem::replace(&mut self.memory, BufferMemory::Heap(Vec::new()));
+        let BufferMemory::Mapped(mapping) = memory else { return };
+        // Declared before the lock guard, so that evicted mappings are unmapped after the lock is released.
+        let mut evicted = Vec::new();
+        let mut cache = self.pool.0.lock();
+        // Evict other sizes, or the buffers of an earlier workload would keep the current ones out of the cache.
+        while cache.bytes + mapping.len() > cache.max_bytes
+            && let Some(other) = cache.pop_other(mapping.len())
+        {
+            evicted.push(other);
+        }
+        if cache.bytes + mapping.len() <= cache.max_bytes {
+            cache.bytes += mapping.len();
+            cache.by_size.entry(mapping.len()).or_default().mappings.push(mapping);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_cache_evicts_other_sizes() {
+        let buffers = BufferPool::default();
+        buffers.set_limit(3 * STEP_BYTES);
+        drop([STEP_BYTES; 3].map(|bytes| buffers.take(bytes)));
+        buffers.take(2 * STEP_BYTES).as_mut()[0] = 7;
+        assert_eq!(buffers.0.lock().bytes, 3 * STEP_BYTES);
+        assert_eq!(buffers.take(2 * STEP_BYTES).as_ref()[0], 7, "reused");
+    }
+
+    #[test]
+    fn buffers_are_reused_within_the_limit_and_released_when_idle() {
+        const SIZE: usize = 4 * STEP_BYTES;
+        let buffers = BufferPool::default();
+        let cached = || buffers.0.lock().bytes / SIZE;
+        buffers.set_limit(3 * SIZE);
+        let mut buffer = buffers.take(SIZE - 1);
+        buffer.as_mut()[..3].copy_from_slice(b"abc");
+        let slice = buffer.freeze().slice(1..3);
+        assert_eq!((&slice[..], cached()), (&b"bc"[..], 0));
+        drop(slice);
+        assert_eq!(&buffers.take(SIZE).as_ref()[..3], b"abc", "reused");
+        drop([SIZE, SIZE, SIZE, SIZE, 10].map(|bytes| buffers.take(bytes)));
+        buffers.release_idle();
+        assert_eq!(cached(), 3);
+        drop(buffers.take(SIZE));
+        buffers.release_idle();
+        assert_eq!(cached(), 1);
+        buffers.release_idle();
+        assert_eq!(cached(), 0);
+    }
+}
