@@ -1,6 +1,6 @@
-//! All services of a process, behind one listener.
+//! The server of a process (`App`): all its services, behind one listener.
 
-use crate::{Gate, Io, Secret, greeting::Greeting, tls::Accepted, trace};
+use crate::{Gate, Io, Secret, preface::PrefaceTimeout, tls::MaybeTlsStream, trace};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::{Request, Response, StatusCode, header};
@@ -14,6 +14,7 @@ use metrics_exporter_prometheus::PrometheusHandle;
 use model::{Error, ErrorKind, Subject};
 use std::{
     convert::Infallible,
+    net::IpAddr,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -24,18 +25,18 @@ use tokio_rustls::TlsAcceptor;
 use tower_service::Service;
 use tracing::Instrument;
 
-/// Any error of a body.
+/// The type-erased error of a [`Body`].
 pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
-/// The body of an HTTP answer.
+/// The body of an HTTP response.
 pub type Body = UnsyncBoxBody<Bytes, BoxError>;
 
-/// A body that is there already.
+/// Creates a body from bytes in memory.
 pub fn full_body(bytes: impl Into<Bytes>) -> Body {
     Full::new(bytes.into()).map_err(|never: Infallible| match never {}).boxed_unsync()
 }
 
-/// Any body as a [`Body`].
+/// Converts any body to a [`Body`].
 pub(crate) fn boxed<B>(body: B) -> Body
 where
     B: hyper::body::Body<Data = Bytes> + Send + 'static,
@@ -44,24 +45,24 @@ where
     body.map_err(Into::into).boxed_unsync()
 }
 
-/// Serves plain HTTP requests. The sender of a request is among its extensions, as a
-/// [`Caller`](crate::Caller); the handler decides about its rights.
+/// Serves HTTP requests other than gRPC. The request's extensions contain the authenticated [`Caller`](crate::Caller);
+/// the handler authorizes it.
 pub trait HttpHandler: Send + Sync + 'static {
-    /// Answers a request.
+    /// Handles a request.
     fn handle(&self, request: Request<Body>) -> BoxFuture<'_, Response<Body>>;
 }
 
-/// Whether a daemon can do its work: `Err` says why not.
+/// A daemon's readiness check; `Err` has the reason.
 pub type Health = Arc<dyn Fn() -> Result<(), String> + Send + Sync>;
 
-/// Faults that an operator should mend although the daemon can do its work: a sentence each.
+/// Returns the problems that need an operator although the daemon is ready, one sentence each.
 pub type Warnings = Arc<dyn Fn() -> Vec<String> + Send + Sync>;
 
-/// Everything a process serves on one listener. Cheap to clone.
+/// The server of a process: everything that it serves on one listener. Cheap to clone.
 #[derive(Clone)]
-pub struct App(Arc<Inner>);
+pub struct App(Arc<AppState>);
 
-struct Inner {
+struct AppState {
     gate: Gate,
     grpc: tonic::service::Routes,
     http: Option<Arc<dyn HttpHandler>>,
@@ -72,23 +73,28 @@ struct Inner {
     requires_tls: bool,
 }
 
-/// The extension of a request that could have come through TLS, and did not.
+/// A request extension that marks a plaintext request on a listener that also offers TLS.
 #[derive(Debug, Clone, Copy)]
-pub struct Plain;
+pub struct PlaintextMarker;
 
-const TLS_REQUIRED: &str = "this cluster requires TLS: daemons and commands with its secret need \
-    `--cluster-tls required`, and credentials the line with its public key that `cairn secret status` prints";
+/// A request extension with the sender's address. Only requests from the network have it.
+#[derive(Debug, Clone, Copy)]
+pub struct PeerAddress(pub IpAddr);
 
-/// Bytes a connection reads at once. A slice of a buffer keeps the whole buffer in memory, filled
-/// or not: with larger ones, small slices would soon take several times their own size.
+const TLS_REQUIRED: &str = "this cluster requires TLS: pass `--cluster-tls used` to daemons and commands that use \
+ the cluster secret, and add the public key line from `cairn secret status` to credentials \
+ files";
+
+/// The size of a connection's read buffer. A `Bytes` slice keeps its whole buffer in memory, so with larger buffers
+/// small slices would cost several times their size.
 const BUFFER_BYTES: usize = 64 * 1024;
 
-/// How long a client may take for its request's head, from the end of the request before it: idle
-/// connections are closed after this too.
-pub(crate) const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
+/// The timeout for a request's headers, counted from the end of the previous request. It also closes idle
+/// connections.
+pub(crate) const HEADER_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl App {
-    /// An app whose services are behind `gate`; health and metrics are open.
+    /// Creates an app whose services require authentication. The health and metrics endpoints do not.
     pub fn new(
         gate: impl Into<Gate>,
         grpc: tonic::service::Routes,
@@ -97,7 +103,7 @@ impl App {
         metrics: Option<PrometheusHandle>,
     ) -> Self {
         let (gate, grpc, warnings) = (gate.into(), grpc.prepare(), None);
-        Self(Arc::new(Inner {
+        Self(Arc::new(AppState {
             gate,
             grpc,
             http,
@@ -109,18 +115,19 @@ impl App {
         }))
     }
 
-    /// Takes TLS on its listener too. Where that is `required`, plain connections get health and metrics
-    /// alone. Before the app is cloned.
+    /// Also accepts TLS. If TLS is `required`, plaintext connections get only health and metrics. Call this
+    /// before the app is cloned.
     pub fn with_tls(mut self, secret: &Secret, required: bool) -> Result<Self, Error> {
-        let inner =
-            Arc::get_mut(&mut self.0).ok_or_else(|| Error::internal("the app is in use"))?;
-        let acceptor =
-            secret.acceptor().map_err(|error| Error::internal(format!("TLS: {error}")))?;
+        let inner = Arc::get_mut(&mut self.0)
+            .ok_or_else(|| Error::internal("cannot enable TLS after the server has been shared"))?;
+        let acceptor = secret
+            .acceptor()
+            .map_err(|error| Error::internal(format!("cannot set up TLS: {error}")))?;
         (inner.tls, inner.requires_tls) = (Some(acceptor), required);
         Ok(self)
     }
 
-    /// Names warnings with the answer that the daemon is ready. Before the app is cloned.
+    /// Adds warnings to the readiness response. Call this before the app is cloned.
     pub fn with_warnings(mut self, warnings: Warnings) -> Self {
         if let Some(inner) = Arc::get_mut(&mut self.0) {
             inner.warnings = Some(warnings);
@@ -128,24 +135,32 @@ impl App {
         self
     }
 
-    /// Serves one connection until it ends.
+    /// Serves one connection until it closes.
     pub async fn serve_connection(self, io: impl Io) {
-        self.speak(io, None, None).await;
+        self.serve_http(io, None, None, None).await;
     }
 
-    /// Serves a connection of the listener.
-    pub(crate) async fn connection(self, io: impl Io, watcher: Option<Watcher>) {
-        let is_secured = Arc::<AtomicBool>::default();
-        let (io, is_secured): (crate::BoxIo, _) = match self.0.tls.clone() {
-            Some(tls) => (Box::new(Accepted::new(io, tls, is_secured.clone())), Some(is_secured)),
-            None => (Box::new(io), None),
-        };
-        self.speak(io, watcher, is_secured).await;
-    }
-
-    async fn speak(
+    /// Serves a connection that a listener accepted, with TLS if the client starts it.
+    pub(crate) async fn serve_accepted(
         self,
         io: impl Io,
+        peer: Option<IpAddr>,
+        watcher: Option<Watcher>,
+    ) {
+        let is_secured = Arc::<AtomicBool>::default();
+        let (io, is_secured): (crate::BoxIo, _) = match self.0.tls.clone() {
+            Some(tls) => {
+                (Box::new(MaybeTlsStream::new(io, tls, is_secured.clone())), Some(is_secured))
+            }
+            None => (Box::new(io), None),
+        };
+        self.serve_http(io, peer, watcher, is_secured).await;
+    }
+
+    async fn serve_http(
+        self,
+        io: impl Io,
+        peer: Option<IpAddr>,
         watcher: Option<Watcher>,
         is_secured: Option<Arc<AtomicBool>>,
     ) {
@@ -153,7 +168,7 @@ impl App {
         builder
             .http1()
             .timer(TokioTimer::new())
-            .header_read_timeout(HEAD_TIMEOUT)
+            .header_read_timeout(HEADER_TIMEOUT)
             .max_buf_size(BUFFER_BYTES)
             .half_close(false);
         builder
@@ -165,31 +180,34 @@ impl App {
             .max_frame_size(256 * 1024)
             .max_concurrent_streams(1024);
         let service = hyper::service::service_fn(move |mut request: Request<Incoming>| {
-            if is_secured.as_ref().is_some_and(|it| !it.load(Ordering::Acquire)) {
-                request.extensions_mut().insert(Plain);
+            if is_secured.as_ref().is_some_and(|flag| !flag.load(Ordering::Acquire)) {
+                request.extensions_mut().insert(PlaintextMarker);
+            }
+            if let Some(peer) = peer {
+                request.extensions_mut().insert(PeerAddress(peer));
             }
             let app = self.clone();
-            async move { Ok::<_, Infallible>(app.answer_traced(request).await) }
+            async move { Ok::<_, Infallible>(app.handle_traced(request).await) }
         });
-        let io = TokioIo::new(Greeting::new(io, HEAD_TIMEOUT));
+        let io = TokioIo::new(PrefaceTimeout::new(io, HEADER_TIMEOUT));
         let connection = builder.serve_connection(io, service).into_owned();
-        let ended = match watcher {
+        let result = match watcher {
             Some(watcher) => watcher.watch(connection).await,
             None => connection.await,
         };
-        if let Err(error) = ended {
-            // A client that goes away is its own business.
-            tracing::debug!(%error, "a connection ended early");
+        if let Err(error) = result {
+            // A client that disconnects is not a server error.
+            tracing::debug!(%error, "a client connection closed with an error");
         }
     }
 
-    fn ready(&self) -> String {
+    fn readiness_text(&self) -> String {
         let warnings = self.0.warnings.as_ref().map(|warnings| warnings()).unwrap_or_default();
         let lines = warnings.into_iter().map(|warning| format!("warning: {warning}\n"));
         std::iter::once("ready\n".to_owned()).chain(lines).collect()
     }
 
-    async fn answer<B>(&self, mut request: Request<B>) -> Response<Body>
+    async fn handle<B>(&self, mut request: Request<B>) -> Response<Body>
     where
         B: hyper::body::Body<Data = Bytes> + Send + 'static,
         B::Error: std::error::Error + Send + Sync + 'static,
@@ -198,8 +216,8 @@ impl App {
             "/health/live" => return text(StatusCode::OK, "live\n"),
             "/health/ready" => {
                 return match (self.0.health)() {
-                    Ok(()) => text(StatusCode::OK, self.ready()),
-                    Err(why) => text(StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")),
+                    Ok(()) => text(StatusCode::OK, self.readiness_text()),
+                    Err(reason) => text(StatusCode::SERVICE_UNAVAILABLE, format!("{reason}\n")),
                 };
             }
             "/metrics" => {
@@ -212,9 +230,9 @@ impl App {
             .headers()
             .get(header::CONTENT_TYPE)
             .is_some_and(|t| t.as_bytes().starts_with(b"application/grpc"));
-        if self.0.requires_tls && request.extensions().get::<Plain>().is_some() {
+        if self.0.requires_tls && request.extensions().get::<PlaintextMarker>().is_some() {
             return match is_grpc {
-                true => refuse_call(&Error::new(
+                true => reject_call(&Error::new(
                     ErrorKind::Unauthenticated,
                     Subject::Request,
                     TLS_REQUIRED,
@@ -225,7 +243,7 @@ impl App {
         if is_grpc {
             match self.0.gate.admit_call(request.uri().path(), request.headers()) {
                 Ok(admitted) => request.extensions_mut().insert(admitted),
-                Err(error) => return refuse_call(&error),
+                Err(error) => return reject_call(&error),
             };
             let mut routes = self.0.grpc.clone();
             let Ok(response) = routes.call(request).await;
@@ -233,7 +251,7 @@ impl App {
         }
         match &self.0.http {
             Some(handler) => {
-                match self.0.gate.caller(request.headers()) {
+                match self.0.gate.authenticate(request.headers()) {
                     Ok(caller) => request.extensions_mut().insert(caller),
                     Err(error) => {
                         return text(StatusCode::UNAUTHORIZED, format!("{error}\n"));
@@ -241,36 +259,36 @@ impl App {
                 };
                 handler.handle(request.map(boxed)).await
             }
-            None => text(StatusCode::NOT_FOUND, "this server has no chunks\n"),
+            None => text(StatusCode::NOT_FOUND, "this server does not store chunks\n"),
         }
     }
 
-    /// Answers a request. If it shows a trace id, all that is logged meanwhile has it.
-    pub(crate) async fn answer_traced<B>(self, request: Request<B>) -> Response<Body>
+    /// Handles a request. If it has a trace ID, all its log lines include that ID.
+    pub(crate) async fn handle_traced<B>(self, request: Request<B>) -> Response<Body>
     where
         B: hyper::body::Body<Data = Bytes> + Send + 'static,
         B::Error: std::error::Error + Send + Sync + 'static,
     {
-        let Some(trace) = trace::shown(request.headers()) else {
-            return self.answer(request).await;
+        let Some(trace) = trace::from_headers(request.headers()) else {
+            return self.handle(request).await;
         };
-        // Of this level, it is there for whatever line the log's filter lets through.
+        // At error level, the span is enabled for every line that passes the log filter.
         let span = tracing::error_span!("request", %trace);
         let (method, uri) = (request.method().clone(), request.uri().clone());
-        let answered = async {
-            let response = self.answer(request).await;
-            let refused =
+        let handling = async {
+            let response = self.handle(request).await;
+            let grpc_code =
                 || response.headers().get("grpc-status").and_then(|code| code.to_str().ok());
             let status = response.status().as_u16();
-            tracing::debug!(%method, path = uri.path(), status, grpc_status = refused(), "answered");
+            tracing::debug!(%method, path = uri.path(), status, grpc_status = grpc_code(), "handled a request");
             response
         };
-        answered.instrument(span).await
+        handling.instrument(span).await
     }
 }
 
-/// Tells the caller of a method that it is not let in.
-fn refuse_call(error: &Error) -> Response<Body> {
+/// The gRPC response that rejects a call.
+fn reject_call(error: &Error) -> Response<Body> {
     let response: Response<tonic::body::Body> = proto::to_status(error).into_http();
     response.map(boxed)
 }

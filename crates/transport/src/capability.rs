@@ -1,49 +1,48 @@
-//! Capabilities: what a leader lets a client do with the chunks of one blob on one volume.
+//! Capabilities: signed, temporary permissions for the chunks of one blob on one volume.
 //!
-//! Chunk servers know no users. A leader that has checked what a caller may do mints a
-//! capability; the chunk server verifies it by itself, as both derive the key from the cluster's
-//! secret.
+//! Chunk servers know no users. A partition leader authorizes the caller and mints a capability. The chunk
+//! server verifies it locally, because both derive the key from the cluster secret.
 //!
-//! | bytes | what |
+//! | bytes | field |
 //! |---|---|
 //! | 1 | verbs, a bit each: 1 PUT, 2 GET and HEAD, 4 COPY to it, 8 DELETE |
-//! | 8 | seconds since 1970 at which it expires, big-endian |
+//! | 8 | expiry in seconds since 1970, big-endian |
 //! | 16 | the first bytes of a keyed BLAKE3 over blob (16), volume (4, big-endian) and the above |
 //!
-//! In hexadecimal, in the header [`CAPABILITY`] (and for the new name of a copy in
+//! Sent in hexadecimal, in the header [`CAPABILITY`] (and for the new name of a copy in
 //! [`DESTINATION_CAPABILITY`]).
 
-use crate::auth::Ring;
+use crate::keys::KeyRing;
 use http::HeaderName;
 use model::{BlobId, ContainerId, VolumeId};
 use std::fmt;
 
-/// Header with the capability for the chunk that a request names.
+/// The header with the capability for the requested chunk.
 pub const CAPABILITY: HeaderName = HeaderName::from_static("x-cairn-capability");
-/// Header with the capability for the new name of a copy.
+/// The header with the capability for the destination of a copy.
 pub const DESTINATION_CAPABILITY: HeaderName =
     HeaderName::from_static("x-cairn-destination-capability");
 
 const MAC_BYTES: usize = 16;
 
-/// Stands for every volume in a capability to make copies, which go where their sources are.
+/// The wildcard volume in a capability for copies, which are created on the volumes of their sources.
 pub const ANY_VOLUME: VolumeId = VolumeId(0);
 
-/// What may be done with chunks: a set.
+/// A set of permitted chunk operations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Verbs(u8);
 
 impl Verbs {
-    /// Writing them.
+    /// Write chunks.
     pub const PUT: Verbs = Verbs(1);
-    /// Reading them, and asking whether they are there.
+    /// Read chunks, and check whether they exist.
     pub const GET: Verbs = Verbs(2);
-    /// Making them as copies of others.
+    /// Create chunks as copies of others.
     pub const COPY: Verbs = Verbs(4);
-    /// Removing them.
+    /// Delete chunks.
     pub const DELETE: Verbs = Verbs(8);
 
-    /// Both sets together.
+    /// The union of two sets.
     pub const fn and(self, other: Verbs) -> Verbs {
         Verbs(self.0 | other.0)
     }
@@ -53,7 +52,7 @@ impl Verbs {
     }
 }
 
-/// A capability as it travels. Never printed by `Debug`: who has it may use it.
+/// An encoded capability. Never printed by `Debug`, because any holder can use it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Capability([u8; Capability::BYTES]);
 
@@ -64,7 +63,7 @@ impl fmt::Debug for Capability {
 }
 
 impl Capability {
-    /// Its length.
+    /// The encoded length.
     pub const BYTES: usize = 1 + 8 + MAC_BYTES;
 
     /// Its bytes.
@@ -72,17 +71,17 @@ impl Capability {
         &self.0
     }
 
-    /// From its bytes; nothing if there are more or fewer.
+    /// Decodes a capability; `None` if the length is wrong.
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         bytes.try_into().ok().map(Self)
     }
 
-    /// As the header has it.
+    /// The header value.
     pub fn to_text(&self) -> String {
         hex::encode(self.0)
     }
 
-    /// From the header.
+    /// Parses the header value.
     pub fn parse(text: &str) -> Option<Self> {
         let mut bytes = [0; Self::BYTES];
         hex::decode_to_slice(text, &mut bytes).ok()?;
@@ -92,7 +91,7 @@ impl Capability {
 
 /// Mints and verifies capabilities. Never printed.
 #[derive(Clone)]
-pub struct CapabilityKey(Ring);
+pub struct CapabilityKey(KeyRing);
 
 impl fmt::Debug for CapabilityKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -101,24 +100,26 @@ impl fmt::Debug for CapabilityKey {
 }
 
 impl CapabilityKey {
-    pub(crate) fn new(key: Ring) -> Self {
+    pub(crate) fn new(key: KeyRing) -> Self {
         Self(key)
     }
 
-    /// Lets its holder do this with the blob's chunks on the volume until `expires`, in seconds
-    /// since 1970.
+    /// Creates a capability for `verbs` on the blob's chunks on the volume, valid until `expires`, in seconds since
+    /// 1970.
     pub fn mint(&self, blob: &BlobId, volume: VolumeId, verbs: Verbs, expires: u64) -> Capability {
         let mut bytes = [0; Capability::BYTES];
         let (verb, rest) = bytes.split_at_mut(1);
         let (expiry, mac) = rest.split_at_mut(8);
         verb[0] = verbs.0;
         expiry.copy_from_slice(&expires.to_be_bytes());
-        mac.copy_from_slice(&short(&self.0[0], &leave(blob, volume, verbs, expires)));
+        mac.copy_from_slice(&truncated_mac(
+            &self.0[0],
+            &capability_message(blob, volume, verbs, expires),
+        ));
         Capability(bytes)
     }
 
-    /// Whether a capability allows this with the blob's chunks on the volume at `now`, in seconds
-    /// since 1970.
+    /// Whether a capability permits `verb` on the blob's chunks on the volume at `now`, in seconds since 1970.
     pub fn allows(
         &self,
         capability: &Capability,
@@ -130,72 +131,72 @@ impl CapabilityKey {
         let Some((verbs, rest)) = capability.0.split_first() else { return false };
         let Some((expires, mac)) = rest.split_first_chunk::<8>() else { return false };
         let (verbs, expires) = (Verbs(*verbs), u64::from_be_bytes(*expires));
-        self.has_signed(&leave(blob, volume, verbs, expires), mac)
+        self.verify_mac(&capability_message(blob, volume, verbs, expires), mac)
             && verbs.contains(verb)
             && now < expires
     }
 
-    /// What shows that a blob was minted for uploads into this incarnation of a container.
+    /// Computes a MAC that proves that a blob was issued for uploads into this incarnation of a container.
     pub fn vouch(
         &self,
         blob: &BlobId,
         container: &ContainerId,
         incarnation: u64,
     ) -> [u8; MAC_BYTES] {
-        short(&self.0[0], &upload(blob, container, incarnation))
+        truncated_mac(&self.0[0], &upload_message(blob, container, incarnation))
     }
 
-    /// Whether it was.
+    /// Verifies a MAC from `vouch`.
     pub fn vouches(
         &self,
-        shown: &[u8],
+        presented: &[u8],
         blob: &BlobId,
         container: &ContainerId,
         incarnation: u64,
     ) -> bool {
-        self.has_signed(&upload(blob, container, incarnation), shown)
+        self.verify_mac(&upload_message(blob, container, incarnation), presented)
     }
 
-    fn has_signed(&self, said: &[u8], mac: &[u8]) -> bool {
-        self.0.iter().any(|key| constant_time_eq(mac, &short(key, said)))
+    fn verify_mac(&self, message: &[u8], mac: &[u8]) -> bool {
+        self.0.iter().any(|key| constant_time_eq(mac, &truncated_mac(key, message)))
     }
 }
 
 /// The bytes that a capability is signed over.
-fn leave(blob: &BlobId, volume: VolumeId, verbs: Verbs, expires: u64) -> [u8; 29] {
-    let mut said = [0; 16 + 4 + 1 + 8];
-    said[..16].copy_from_slice(&blob.0);
-    said[16..20].copy_from_slice(&volume.0.to_be_bytes());
-    said[20] = verbs.0;
-    said[21..].copy_from_slice(&expires.to_be_bytes());
-    said
+fn capability_message(blob: &BlobId, volume: VolumeId, verbs: Verbs, expires: u64) -> [u8; 29] {
+    let mut message = [0; 16 + 4 + 1 + 8];
+    message[..16].copy_from_slice(&blob.0);
+    message[16..20].copy_from_slice(&volume.0.to_be_bytes());
+    message[20] = verbs.0;
+    message[21..].copy_from_slice(&expires.to_be_bytes());
+    message
 }
 
-/// Those of an upload's proof. They are longer, so neither can pass for the other.
-fn upload(blob: &BlobId, container: &ContainerId, incarnation: u64) -> [u8; 56] {
-    let mut said = [0; 16 + 32 + 8];
-    said[..16].copy_from_slice(&blob.0);
-    said[16..48].copy_from_slice(&container.0);
-    said[48..].copy_from_slice(&incarnation.to_be_bytes());
-    said
+/// The bytes that an upload's MAC covers. They are longer than those of a capability, so the two MACs cannot be
+/// confused.
+fn upload_message(blob: &BlobId, container: &ContainerId, incarnation: u64) -> [u8; 56] {
+    let mut message = [0; 16 + 32 + 8];
+    message[..16].copy_from_slice(&blob.0);
+    message[16..48].copy_from_slice(&container.0);
+    message[48..].copy_from_slice(&incarnation.to_be_bytes());
+    message
 }
 
-fn short(key: &blake3::Hash, said: &[u8]) -> [u8; MAC_BYTES] {
+fn truncated_mac(key: &blake3::Hash, message: &[u8]) -> [u8; MAC_BYTES] {
     let mut mac = [0; MAC_BYTES];
-    mac.copy_from_slice(&blake3::keyed_hash(key.as_bytes(), said).as_bytes()[..MAC_BYTES]);
+    mac.copy_from_slice(&blake3::keyed_hash(key.as_bytes(), message).as_bytes()[..MAC_BYTES]);
     mac
 }
 
-/// Compares without telling by the time it takes where the first difference is: what `blake3`
-/// does for whole hashes.
+/// Compares in constant time, using `blake3`'s comparison of hashes.
 fn constant_time_eq(one: &[u8], other: &[u8; MAC_BYTES]) -> bool {
     if one.len() != MAC_BYTES {
         return false;
     }
     let pad = |bytes: &[u8]| {
-        let mut whole = [0; 32];
-        whole[..MAC_BYTES].copy_from_slice(bytes);
-        blake3::Hash::from_bytes(whole)
+        let mut padded = [0; 32];
+        padded[..MAC_BYTES].copy_from_slice(bytes);
+        blake3::Hash::from_bytes(padded)
     };
     pad(one) == pad(other)
 }
@@ -214,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn it_allows_what_it_says_and_nothing_else() {
+    fn a_capability_permits_only_its_verbs_blob_volume_and_lifetime() {
         let verbs = Verbs::PUT.and(Verbs::DELETE);
         let capability = key(1).mint(&BLOB, VOLUME, verbs, 1000);
         let allows = |key: CapabilityKey, blob, volume, verb, now| {
@@ -232,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn no_bit_of_it_can_be_changed() {
+    fn any_flipped_bit_invalidates_a_capability() {
         let capability = key(1).mint(&BLOB, VOLUME, Verbs::GET, 1000);
         assert_eq!(Capability::parse(&capability.to_text()), Some(capability));
         assert_eq!(Capability::from_bytes(capability.as_bytes()), Some(capability));
@@ -246,22 +247,22 @@ mod tests {
     }
 
     #[test]
-    fn an_upload_is_vouched_for_its_container_as_it_is() {
+    fn an_upload_mac_is_bound_to_blob_container_and_incarnation() {
         let (c, d) = (ContainerId([1; 32]), ContainerId([2; 32]));
-        let shown = key(1).vouch(&BLOB, &c, 5);
-        assert!(key(1).vouches(&shown, &BLOB, &c, 5));
-        assert!(!key(1).vouches(&shown, &BLOB, &d, 5), "another container");
-        assert!(!key(1).vouches(&shown, &BLOB, &c, 6), "re-created");
-        assert!(!key(1).vouches(&shown, &BlobId([8; 16]), &c, 5), "another blob");
-        assert!(!key(2).vouches(&shown, &BLOB, &c, 5), "another cluster");
-        for bad in [&[][..], &shown[..15], &[0; 16], &[0; 40]] {
+        let presented = key(1).vouch(&BLOB, &c, 5);
+        assert!(key(1).vouches(&presented, &BLOB, &c, 5));
+        assert!(!key(1).vouches(&presented, &BLOB, &d, 5), "another container");
+        assert!(!key(1).vouches(&presented, &BLOB, &c, 6), "re-created");
+        assert!(!key(1).vouches(&presented, &BlobId([8; 16]), &c, 5), "another blob");
+        assert!(!key(2).vouches(&presented, &BLOB, &c, 5), "another cluster");
+        for bad in [&[][..], &presented[..15], &[0; 16], &[0; 40]] {
             assert!(!key(1).vouches(bad, &BLOB, &c, 5));
         }
     }
 
     proptest! {
         #[test]
-        fn nothing_else_is_a_capability(
+        fn random_input_is_never_a_valid_capability(
             text in "\\PC{0,80}",
             bytes in prop::collection::vec(any::<u8>(), 0..40),
         ) {

@@ -1,8 +1,7 @@
-//! gRPC connections: one HTTP/2 connection to a server, shared by all calls to it.
+//! gRPC connections: one HTTP/2 connection per server, shared by all calls.
 //!
-//! The library's own channel puts every call through a queue to a task that hands it to the
-//! connection's task. A third of what a small call costs its sender went into those hand-overs,
-//! so that calls go to the connection directly here. Calls to an app of the same process need none.
+//! tonic's channel passes every call through a queue and an extra task, which was a third of the sender's cost of a
+//! small call. Here calls go directly to the connection. Calls to a server in the same process need no connection.
 
 use crate::{Connect, local};
 use futures::future::BoxFuture;
@@ -27,38 +26,38 @@ use std::{
 use tonic::{ConnectError, Status, body::Body};
 use tower_service::Service;
 
-/// A peer that is gone without a word is noticed within seconds.
+/// The keep-alive interval and timeout, which detect a dead peer within seconds.
 const KEEP_ALIVE: Duration = Duration::from_secs(5);
 
-/// The largest frame that is taken.
+/// The maximum HTTP/2 frame size.
 const FRAME_BYTES: u32 = 256 * 1024;
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
-/// A gRPC channel that connects when it is first used and again when it breaks. Cheap to clone.
+/// A gRPC channel that connects on first use, and reconnects after a failure. Cheap to clone.
 #[derive(Clone)]
-pub struct Channel(Arc<Inner>);
+pub struct Channel(Arc<ChannelState>);
 
-struct Inner {
+struct ChannelState {
     connector: Arc<dyn Connect>,
     authority: Authority,
     deadline: Duration,
     connection: Mutex<Option<SendRequest<Body>>>,
-    /// Held by whoever connects, so that one connection comes of many calls.
+    /// Held while connecting, so that concurrent calls share one new connection.
     connecting: tokio::sync::Mutex<()>,
-    /// Whether a call was handed to an app of this process.
+    /// Whether a call was handed directly to a server in this process.
     called_locally: AtomicBool,
 }
 
 impl Channel {
-    /// To a server; `deadline` bounds each call that sets none of its own.
+    /// Creates a channel to a server. `deadline` limits each call that sets no timeout of its own.
     pub(crate) fn new(
         connector: Arc<dyn Connect>,
         authority: Authority,
         deadline: Duration,
     ) -> Self {
         let (connection, connecting, called_locally) = Default::default();
-        Self(Arc::new(Inner {
+        Self(Arc::new(ChannelState {
             connector,
             authority,
             deadline,
@@ -68,7 +67,7 @@ impl Channel {
         }))
     }
 
-    /// Whether the server has ever been reached: before that, it has seen no call.
+    /// Whether the server has ever been reached. If not, it cannot have received a call.
     pub fn has_connected(&self) -> bool {
         self.0.called_locally.load(Ordering::SeqCst) || self.0.connection.lock().is_some()
     }
@@ -86,32 +85,32 @@ impl Service<Request<Body>> for Channel {
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let inner = self.0.clone();
         Box::pin(async move {
-            let deadline = asked_for(request.headers()).unwrap_or(inner.deadline);
-            match tokio::time::timeout(deadline, inner.answer(request)).await {
-                Ok(answered) => answered,
-                Err(_) => Err(Status::cancelled("no answer came in time").into()),
+            let deadline = requested_timeout(request.headers()).unwrap_or(inner.deadline);
+            match tokio::time::timeout(deadline, inner.dispatch(request)).await {
+                Ok(result) => result,
+                Err(_) => Err(Status::cancelled("the request timed out").into()),
             }
         })
     }
 }
 
-impl Inner {
-    async fn answer(&self, request: Request<Body>) -> Result<Response<Body>, BoxError> {
+impl ChannelState {
+    async fn dispatch(&self, request: Request<Body>) -> Result<Response<Body>, BoxError> {
         let Some(app) = self.connector.local(self.authority.as_str()) else {
             return Ok(Box::pin(self.send(request)).await?.map(Body::new));
         };
         self.called_locally.store(true, Ordering::SeqCst);
-        match local::answer(app, request).await {
+        match local::call_in_process(app, request).await {
             Some(response) => Ok(response.map(Body::new)),
-            None => Err(Status::cancelled("the server broke the call off").into()),
+            None => Err(Status::cancelled("the server aborted the request").into()),
         }
     }
 
     async fn send(&self, request: Request<Body>) -> Result<Response<Incoming>, BoxError> {
-        let mut request = self.addressed(request)?;
-        // A connection may end while a call is on its way to it. Such a call was not sent, and
-        // goes to the next connection; that too may end, but not for ever.
-        for _ in 0..CONNECTIONS {
+        let mut request = self.with_authority(request)?;
+        // A connection may close before it sends a call. Such a call is retried on a new connection, a limited
+        // number of times.
+        for _ in 0..MAX_CONNECT_ATTEMPTS {
             let mut connection = self.connection().await?;
             let mut failed = match connection.try_send_request(request).await {
                 Ok(response) => return Ok(response),
@@ -122,11 +121,12 @@ impl Inner {
                 None => return Err(failed.into_error().into()),
             }
         }
-        Err(Status::unavailable("the connection ends as soon as it comes about").into())
+        Err(Status::unavailable("the server closes each connection as soon as it is established")
+            .into())
     }
 
-    /// The request with the server's address, as HTTP/2 wants it.
-    fn addressed(&self, request: Request<Body>) -> Result<Request<Body>, http::Error> {
+    /// Adds the server's address to the request's URI, as HTTP/2 requires.
+    fn with_authority(&self, request: Request<Body>) -> Result<Request<Body>, http::Error> {
         let (mut head, body) = request.into_parts();
         let path = head.uri.path_and_query().cloned();
         head.uri = Uri::builder()
@@ -138,16 +138,16 @@ impl Inner {
     }
 
     /// The connection, if it is open.
-    fn open(&self) -> Option<SendRequest<Body>> {
+    fn open_connection(&self) -> Option<SendRequest<Body>> {
         self.connection.lock().as_ref().filter(|connection| !connection.is_closed()).cloned()
     }
 
     async fn connection(&self) -> Result<SendRequest<Body>, ConnectError> {
-        if let Some(connection) = self.open() {
+        if let Some(connection) = self.open_connection() {
             return Ok(connection);
         }
         let _connecting = self.connecting.lock().await;
-        if let Some(connection) = self.open() {
+        if let Some(connection) = self.open_connection() {
             return Ok(connection);
         }
         let io = self.connector.connect(self.authority.as_str()).await;
@@ -165,7 +165,7 @@ impl Inner {
         tokio::spawn(async move {
             if let Err(error) = driver.await {
                 // Calls on the connection fail and report it themselves.
-                tracing::debug!(%error, "a connection ended");
+                tracing::debug!(%error, "a connection to a server closed with an error");
             }
         });
         *self.connection.lock() = Some(connection.clone());
@@ -173,12 +173,11 @@ impl Inner {
     }
 }
 
-/// Connections on which a call is tried before it is given up, if none takes it.
-const CONNECTIONS: usize = 3;
+/// Maximum connections on which an unsent call is attempted.
+const MAX_CONNECT_ATTEMPTS: usize = 3;
 
-/// The deadline that a call set for itself (`Request::set_timeout`): up to eight digits and a
-/// unit, as gRPC writes it.
-fn asked_for(headers: &HeaderMap) -> Option<Duration> {
+/// Parses a call's own timeout (`Request::set_timeout`), which gRPC sends as up to eight digits and a unit.
+fn requested_timeout(headers: &HeaderMap) -> Option<Duration> {
     let text = headers.get("grpc-timeout")?.to_str().ok()?;
     let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
     let number: u64 = digits.parse().ok()?;
@@ -199,23 +198,23 @@ mod tests {
 
     #[test]
     fn a_call_may_set_its_own_deadline() {
-        let asked = |text: &'static str| {
+        let parse = |text: &'static str| {
             let mut headers = HeaderMap::new();
             headers.insert("grpc-timeout", http::HeaderValue::from_static(text));
-            asked_for(&headers)
+            requested_timeout(&headers)
         };
-        assert_eq!(asked("2H"), Some(Duration::from_secs(7200)));
-        assert_eq!(asked("3M"), Some(Duration::from_secs(180)));
-        assert_eq!(asked("4S"), Some(Duration::from_secs(4)));
-        assert_eq!(asked("300m"), Some(Duration::from_millis(300)));
-        assert_eq!(asked("99999999u"), Some(Duration::from_micros(99_999_999)));
-        assert_eq!(asked("5n"), Some(Duration::from_nanos(5)));
-        for wrong in ["", "S", "5", "5s", "-1S", "18446744073709551615H"] {
-            assert_eq!(asked(wrong), None, "{wrong}");
+        assert_eq!(parse("2H"), Some(Duration::from_secs(7200)));
+        assert_eq!(parse("3M"), Some(Duration::from_secs(180)));
+        assert_eq!(parse("4S"), Some(Duration::from_secs(4)));
+        assert_eq!(parse("300m"), Some(Duration::from_millis(300)));
+        assert_eq!(parse("99999999u"), Some(Duration::from_micros(99_999_999)));
+        assert_eq!(parse("5n"), Some(Duration::from_nanos(5)));
+        for invalid in ["", "S", "5", "5s", "-1S", "18446744073709551615H"] {
+            assert_eq!(parse(invalid), None, "{invalid}");
         }
         let mut request = tonic::Request::new(());
         request.set_timeout(Duration::from_millis(1500));
         let set = request.metadata().clone().into_headers();
-        assert_eq!(asked_for(&set), Some(Duration::from_millis(1500)));
+        assert_eq!(requested_timeout(&set), Some(Duration::from_millis(1500)));
     }
 }

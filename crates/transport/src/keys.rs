@@ -1,4 +1,4 @@
-//! The keys of daemons, and files that only their owner may read.
+//! The keys derived from the cluster secret, and the reading and writing of files that only their owner may read.
 
 use crate::{Secret, capability::CapabilityKey, token::TokenKey};
 use std::{
@@ -22,7 +22,7 @@ pub enum SecretError {
         #[source]
         source: io::Error,
     },
-    /// Others on this machine can read it.
+    /// The file's permissions let other users of this machine access it.
     #[error(
         "{path} can be read by other users (mode {mode:03o}); \
          run: chmod 600 {path}"
@@ -33,8 +33,8 @@ pub enum SecretError {
         /// Its permission bits.
         mode: u32,
     },
-    /// It is not a secret of ours.
-    #[error("{path} does not hold {expected}")]
+    /// The file has the wrong contents.
+    #[error("{path} does not contain {expected}")]
     Malformed {
         /// The file.
         path: PathBuf,
@@ -43,30 +43,31 @@ pub enum SecretError {
     },
 }
 
-/// The keys that daemons derive from the cluster's secret, each for one use.
+/// The keys that daemons derive from the cluster secret, one for each purpose.
 #[derive(Debug, Clone)]
 pub struct Keys {
-    /// What daemons show to each other.
+    /// Authenticates daemons to each other.
     pub daemon: AccessKey,
-    /// What tokens of users are signed with.
+    /// Signs users' tokens.
     pub tokens: TokenKey,
-    /// What gateways sign the tokens with that they give to users: good at every gateway, and
-    /// nowhere else.
+    /// Signs the tokens that gateways issue, which are valid at every gateway and nowhere else.
     pub gateway: TokenKey,
     /// Signs the cookies of the console.
     pub console: TokenKey,
-    /// What capabilities for chunks are signed with.
+    /// Signs capabilities for chunks.
     pub capabilities: CapabilityKey,
     /// The secret itself, for machines that join.
     pub secret: Secret,
 }
 
-/// What a daemon shows to be let in. Compared in constant time, never printed by `Debug`.
+/// The bearer key with which daemons authenticate to each other; not an S3 access key. Compared in constant time, never
+/// printed by `Debug`.
 #[derive(Clone, PartialEq, Eq)]
-pub struct AccessKey(pub(crate) Ring);
+pub struct AccessKey(pub(crate) KeyRing);
 
-/// Keys for one purpose. The first is used, and all are accepted. `blake3::Hash` compares in constant time.
-pub(crate) type Ring = Arc<[blake3::Hash]>;
+/// Keys for one purpose, one for each cluster secret during a rotation. The first is used, and all are accepted.
+/// `blake3::Hash` compares in constant time.
+pub(crate) type KeyRing = Arc<[blake3::Hash]>;
 
 impl fmt::Debug for AccessKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -75,14 +76,16 @@ impl fmt::Debug for AccessKey {
 }
 
 impl AccessKey {
-    /// From its 64 hexadecimal digits.
+    /// Parses a key of 64 hexadecimal digits.
     pub fn parse(text: &str) -> Option<Self> {
         let digits = text.trim();
-        let sound = digits.len() == 64 && digits.bytes().all(|b| b.is_ascii_hexdigit());
-        sound.then(|| blake3::Hash::from_hex(digits).ok().map(|key| Self([key].into()))).flatten()
+        let is_valid = digits.len() == 64 && digits.bytes().all(|b| b.is_ascii_hexdigit());
+        is_valid
+            .then(|| blake3::Hash::from_hex(digits).ok().map(|key| Self([key].into())))
+            .flatten()
     }
 
-    /// Its 64 hexadecimal digits, to be stored where only its owner reads.
+    /// The key as 64 hexadecimal digits. Store it only where nobody but its owner can read it.
     pub fn reveal(&self) -> String {
         self.0[0].to_hex().to_string()
     }
@@ -92,35 +95,36 @@ impl AccessKey {
         format!("Bearer {}", self.reveal())
     }
 
-    /// Whether an `authorization` header shows this key, in constant time.
+    /// Whether an `authorization` header has this key; compared in constant time.
     pub fn admits(&self, header: Option<&http::HeaderValue>) -> bool {
-        let shown = header.and_then(|h| h.to_str().ok()).and_then(|h| h.strip_prefix("Bearer "));
-        shown.and_then(Self::parse).is_some_and(|shown| self.0.contains(&shown.0[0]))
+        let presented =
+            header.and_then(|h| h.to_str().ok()).and_then(|h| h.strip_prefix("Bearer "));
+        presented.and_then(Self::parse).is_some_and(|presented| self.0.contains(&presented.0[0]))
     }
 }
 
-/// Reads a small file that nobody but its owner may read. One that systemd handed to this service
-/// (`LoadCredential=`) may show a group that can read it.
+/// Reads a small file that only its owner may read. A file that systemd passed to this service (`LoadCredential=`) may
+/// also be group-readable.
 pub fn read_private(path: &Path) -> Result<String, SecretError> {
     let io = |source| SecretError::Io { action: "read", path: path.into(), source };
     let file = std::fs::File::open(path).map_err(io)?;
     let metadata = file.metadata().map_err(io)?;
     let mode = metadata.permissions().mode() & 0o777;
     let credentials = std::env::var_os("CREDENTIALS_DIRECTORY").map(PathBuf::from);
-    if mode & forbidden_to_others(path, credentials.as_deref()) != 0 {
+    if mode & forbidden_mode_bits(path, credentials.as_deref()) != 0 {
         return Err(SecretError::Exposed { path: path.into(), mode });
     }
-    let mut text = String::new();
-    io::Read::read_to_string(&mut io::Read::take(file, 64 * 1024), &mut text).map_err(io)?;
-    Ok(text)
+    let mut bytes = Vec::new();
+    io::Read::read_to_end(&mut io::Read::take(file, 64 * 1024), &mut bytes).map_err(io)?;
+    model::text::decode(&bytes).map_err(io)
 }
 
 /// The permission bits that a private file must not have.
 ///
-/// From version 254 on, systemd leaves the files of `LoadCredential=` to root and lets the service
-/// read them by an access control list. The mask of that list is what their group bits show, so in
-/// the directory of credentials "readable by the group" says nothing about other users.
-fn forbidden_to_others(path: &Path, credentials: Option<&Path>) -> u32 {
+/// Since version 254, systemd keeps `LoadCredential=` files owned by root, and grants the service access
+/// through an ACL. The group bits then show the ACL's mask, so in the credentials directory
+/// "group-readable" does not mean that other users can read the file.
+fn forbidden_mode_bits(path: &Path, credentials: Option<&Path>) -> u32 {
     match credentials {
         Some(directory) if path.starts_with(directory) => 0o037,
         _ => 0o077,
@@ -130,19 +134,22 @@ fn forbidden_to_others(path: &Path, credentials: Option<&Path>) -> u32 {
 /// Writes a new small file that only its owner can read, durably.
 pub fn write_private(path: &Path, text: &str) -> Result<(), SecretError> {
     let io = |source| SecretError::Io { action: "write", path: path.into(), source };
-    // Written beside its name and linked to it, which is exclusive: a full disk or a crash leaves
-    // no half of a secret behind, and no secret is replaced.
-    let mut beside = path.as_os_str().to_owned();
-    beside.push(format!(".{}.tmp", std::process::id()));
-    let beside = PathBuf::from(beside);
+    // Write a temporary file and hard-link it, which fails if the name exists. So a full disk or a crash
+    // leaves no partial secret, and no secret is overwritten.
+    let mut temporary = path.as_os_str().to_owned();
+    temporary.push(format!(".{}.tmp", std::process::id()));
+    let temporary = PathBuf::from(temporary);
     let written = (|| {
-        let mut file =
-            std::fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(&beside)?;
+        let mut file = std::fs::OpenOptions::new()
+            .write(true)
+            .create_new(true)
+            .mode(0o600)
+            .open(&temporary)?;
         io::Write::write_all(&mut file, text.as_bytes())?;
         file.sync_all()?;
-        std::fs::hard_link(&beside, path)
+        std::fs::hard_link(&temporary, path)
     })();
-    let removed = std::fs::remove_file(&beside);
+    let removed = std::fs::remove_file(&temporary);
     written.and(removed).map_err(io)?;
     let dir = path.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));
     std::fs::File::open(dir).and_then(|d| d.sync_all()).map_err(io)
@@ -156,20 +163,20 @@ mod tests {
     fn credentials_from_systemd_may_be_readable_by_their_group() {
         let directory = Path::new("/run/credentials/cairn-meta.service");
         let forbidden = |path: &str, mode: u32, directory| {
-            mode & forbidden_to_others(Path::new(path), directory) != 0
+            mode & forbidden_mode_bits(Path::new(path), directory) != 0
         };
-        let given = "/run/credentials/cairn-meta.service/secret";
-        assert!(!forbidden(given, 0o440, Some(directory)), "as systemd 254 shows it");
-        assert!(!forbidden(given, 0o400, Some(directory)));
-        assert!(forbidden(given, 0o444, Some(directory)));
-        assert!(forbidden(given, 0o460, Some(directory)));
+        let systemd_path = "/run/credentials/cairn-meta.service/secret";
+        assert!(!forbidden(systemd_path, 0o440, Some(directory)), "the mode under systemd 254");
+        assert!(!forbidden(systemd_path, 0o400, Some(directory)));
+        assert!(forbidden(systemd_path, 0o444, Some(directory)));
+        assert!(forbidden(systemd_path, 0o460, Some(directory)));
         assert!(forbidden("/etc/cairn/secret", 0o440, Some(directory)));
         assert!(forbidden("/run/credentials/cairn-meta.service2/secret", 0o440, Some(directory)));
-        assert!(forbidden(given, 0o440, None));
+        assert!(forbidden(systemd_path, 0o440, None));
     }
 
     #[test]
-    fn only_the_key_itself_is_admitted() {
+    fn only_the_exact_bearer_key_is_accepted() {
         let key = Secret::new([1; 32]).access_key();
         let other = Secret::new([2; 32]).access_key();
         let header = |s: &str| http::HeaderValue::from_str(s).unwrap();

@@ -1,24 +1,28 @@
-//! The network as every daemon needs it: listening, connecting, identifying callers, and reporting
-//! health.
+//! Networking for all daemons and clients: listening, connecting, authenticating callers, and health endpoints.
 //!
-//! One listener serves everything a process does: gRPC over HTTP/2, bodies of chunks over
-//! HTTP/1.1, `/health/live`, `/health/ready` and `/metrics`. Servers take any [`Listener`] and
-//! a shutdown future, clients take any [`Connect`]: in production these are TCP, in one process
-//! they are direct calls and pipes ([`LocalConnector`]), in a simulation they are simulated.
+//! One listener serves all of a process's traffic: gRPC over HTTP/2, chunk data over HTTP/1.1, `/health/live`,
+//! `/health/ready` and `/metrics`. Servers accept any [`Listener`] and a shutdown future, and clients any [`Connect`].
+//! In production these use TCP, within one process direct calls and pipes ([`LocalConnector`]), and in a simulation a
+//! simulated network.
 //!
-//! The crate knows no service: what is served comes in as an [`App`].
+//! The crate implements no service itself; daemons pass theirs in as an [`App`].
 #![forbid(unsafe_code)]
 
 mod app;
-mod auth;
+mod authenticator;
+mod budget;
+mod buffers;
 mod capability;
 mod channel;
 mod connect;
-mod gate;
-mod greeting;
+mod guarded_body;
+mod interceptor;
+mod io;
+mod keys;
 mod listen;
 mod local;
 mod pool;
+mod preface;
 mod seal;
 mod secret;
 mod time;
@@ -26,15 +30,23 @@ mod tls;
 mod token;
 mod trace;
 
-pub use app::{App, Body, BoxError, Health, HttpHandler, Plain, Warnings, full_body};
-pub use auth::{AccessKey, Keys, SecretError, read_private, write_private};
+pub use app::{
+    App, Body, BoxError, Health, HttpHandler, PeerAddress, PlaintextMarker, Warnings, full_body,
+};
+pub use authenticator::{AdmittedCall, Bearer, Caller, Gate, IsRevoked, Seconds, denied, revoked};
+pub use budget::{ACCOUNT_HEADER, AccountTag, Budget, Permit, Tenant};
+pub use buffers::{BUFFERS, Buffer, BufferPool};
 pub use capability::{
     ANY_VOLUME, CAPABILITY, Capability, CapabilityKey, DESTINATION_CAPABILITY, Verbs,
 };
 pub use channel::Channel;
-pub use connect::{Authenticated, BoxIo, Connect, Io, LocalConnector, TcpConnector, channel};
-pub use gate::{Admitted, Bearer, Caller, Gate, Seconds, denied};
-pub use listen::{Listener, MAX_CONNECTIONS, accept, serve, serve_tcp};
+pub use connect::{Connect, LocalConnector, TcpConnector};
+pub use guarded_body::guarded_body;
+pub use interceptor::{AuthInterceptor, channel};
+pub use io::{BoxIo, Io};
+pub use keys::{AccessKey, Keys, SecretError, read_private, write_private};
+pub use listen::{Listener, MAX_CONNECTIONS, accept, limit_connections, serve, serve_tcp};
+pub use local::InProcessMarker;
 pub use pool::{HttpPool, PoolError, SHORT_READ, SHORT_READ_BYTES};
 pub use seal::SealingKey;
 pub use secret::Secret;

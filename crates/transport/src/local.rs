@@ -1,41 +1,83 @@
-//! Requests to an app of the same process, without a connection.
+//! Requests to a server ([`App`]) in the same process, without a connection.
 //!
-//! They pass the same gate as any other. A handler begins in its caller's task, where most reads also
-//! end. A handler that has to wait moves to a task of its own, as behind a connection: it may hold
-//! locks or permits, so it must go on while its caller is busy with something else.
+//! They are authenticated like any other request. A handler starts in its caller's task, where most reads also finish.
+//! A handler that has to wait moves to its own task, as it would behind a connection: it may hold locks or permits, so
+//! it must keep running while its caller is busy with something else.
 
-use crate::{App, Body};
+use crate::{App, BUFFERS, Body, BoxError};
+use bytes::Bytes;
 use futures::FutureExt;
 use http::{Request, Response};
-use std::{panic::AssertUnwindSafe, time::Duration};
+use hyper::body::Frame;
+use std::{
+    panic::AssertUnwindSafe,
+    pin::Pin,
+    task::{Context, Poll},
+    time::Duration,
+};
 use tokio::{
     task::{self, JoinHandle},
     time::Instant,
 };
 
-/// After a handler that computed this long, its caller lets other tasks run.
-const LONG: Duration = Duration::from_millis(1);
+/// If a handler ran longer than this without waiting, its caller yields to other tasks.
+const YIELD_THRESHOLD: Duration = Duration::from_millis(1);
 
-/// The answer of `app`; `None` if its handler panics or the runtime ends. Dropping the future cancels
-/// the handler.
-pub(crate) async fn answer(
+/// A request extension that marks a request from the same process.
+#[derive(Debug, Clone, Copy)]
+pub struct InProcessMarker;
+
+/// Returns the response of `app`; `None` if its handler panics or the runtime shuts down. Dropping the
+/// future cancels the handler.
+pub(crate) async fn call_in_process(
     app: App,
     mut request: Request<tonic::body::Body>,
 ) -> Option<Response<Body>> {
     task::coop::consume_budget().await;
-    // No connection would carry them, and handlers trust them.
+    // Drop the caller's extensions: handlers trust extensions, and a real connection would not carry them.
     request.extensions_mut().clear();
+    request.extensions_mut().insert(InProcessMarker);
     let started = Instant::now();
-    let mut handler = app.answer_traced(request).boxed();
-    let Some(ended) = AssertUnwindSafe(&mut handler).catch_unwind().now_or_never().map(Result::ok)
+    let mut handler = app.handle_traced(request).boxed();
+    let Some(response) =
+        AssertUnwindSafe(&mut handler).catch_unwind().now_or_never().map(Result::ok)
     else {
         let mut task = AbortOnDrop(tokio::spawn(handler));
         return (&mut task.0).await.ok();
     };
-    if started.elapsed() > LONG {
+    if started.elapsed() > YIELD_THRESHOLD {
         task::yield_now().await;
     }
-    ended
+    response
+}
+
+/// The body of an upload, as its handler would get it from a connection.
+///
+/// The first read stands for `100 Continue`. The bytes are copied, so that the sender's buffers are released: a handler
+/// collects more bytes for one disk write than the sender may have in flight.
+pub(crate) struct UploadBody<F> {
+    pub(crate) body: Body,
+    pub(crate) on_continue: Option<F>,
+}
+
+impl<F: FnOnce() + Unpin> hyper::body::Body for UploadBody<F> {
+    type Data = Bytes;
+    type Error = BoxError;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
+        if let Some(on_continue) = self.on_continue.take() {
+            on_continue();
+        }
+        let copy = |data: Bytes| {
+            let mut buffer = BUFFERS.take(data.len());
+            buffer.as_mut().copy_from_slice(&data);
+            buffer.freeze()
+        };
+        Pin::new(&mut self.body).poll_frame(cx).map_ok(|frame| frame.map_data(copy))
+    }
 }
 
 struct AbortOnDrop(JoinHandle<Response<Body>>);

@@ -1,8 +1,8 @@
 //! HTTP/1.1 connections to chunk servers, kept open between requests.
 
 use crate::{
-    Bearer, BoxIo, Connect,
-    app::{self, HEAD_TIMEOUT},
+    App, Bearer, BoxIo, Connect,
+    app::{self, HEADER_TIMEOUT},
     local,
 };
 use boxed::boxed;
@@ -25,59 +25,61 @@ use std::{
     time::Duration,
 };
 
-/// Why a request got no answer.
+/// Why a request got no response.
 #[derive(Debug, thiserror::Error)]
-#[error("no answer from {address}")]
+#[error("no response from {address}")]
 pub struct PoolError {
-    /// Who was asked.
+    /// The server's address.
     pub address: String,
-    /// Whether no connection came about, so that nothing was sent.
+    /// Whether connecting failed, so that nothing was sent.
     pub unsent: bool,
     /// The reason.
     #[source]
     pub source: hyper_util::client::legacy::Error,
 }
 
-/// Idle connections are closed after this: well before their server does it, or a request would now
-/// and then meet a connection that is just closing.
+/// The idle timeout. It is well below the server's; otherwise requests would sometimes hit a closing connection.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
-const _: () = assert!(IDLE_TIMEOUT.as_secs() + 10 <= HEAD_TIMEOUT.as_secs());
+const _: () = assert!(IDLE_TIMEOUT.as_secs() + 10 <= HEADER_TIMEOUT.as_secs());
 
 /// Bytes a connection reads ahead.
 const BUFFER_BYTES: usize = 128 * 1024;
 
-/// The header of a *short read*: a GET of a range that a chunk server may answer from a file which it
-/// opened some seconds ago. So the answer does not prove that the chunk is still on the disk.
+/// The header of a *short read*: a range GET that a chunk server may serve from a file opened seconds ago.
+/// So the response does not prove that the chunk is still on the disk.
 pub const SHORT_READ: HeaderName = HeaderName::from_static("x-cairn-short");
 
-/// The longest range of a short read: two blocks and a little. Longer ones are read as usual.
+/// The longest range of a short read: slightly more than two blocks. Longer ranges are read as usual.
 pub const SHORT_READ_BYTES: usize = 129 * 1024;
 
 /// A pool of HTTP/1.1 connections. Cheap to clone.
 #[derive(Clone)]
 pub struct HttpPool {
-    shared: Arc<Shared>,
+    shared: Arc<PoolState>,
     trace: Option<TraceId>,
 }
 
-struct Shared {
-    client: Client<Connector, crate::Body>,
+struct PoolState {
+    client: Client<HyperConnector, crate::Body>,
     connector: Arc<dyn Connect>,
     bearer: Bearer,
 }
 
 impl HttpPool {
-    /// A pool over a connector; every request shows `bearer`.
+    /// Creates a pool over a connector. Every request sends `bearer`.
     pub fn new(connector: Arc<dyn Connect>, bearer: impl Into<Bearer>) -> Self {
         let client = Client::builder(TokioExecutor::new())
             .pool_idle_timeout(IDLE_TIMEOUT)
             .pool_timer(TokioTimer::new())
             .http1_max_buf_size(BUFFER_BYTES)
-            .build(Connector(connector.clone()));
-        Self { shared: Arc::new(Shared { client, connector, bearer: bearer.into() }), trace: None }
+            .build(HyperConnector(connector.clone()));
+        Self {
+            shared: Arc::new(PoolState { client, connector, bearer: bearer.into() }),
+            trace: None,
+        }
     }
 
-    /// The same connections; every request shows `trace`.
+    /// Returns a handle to the same pool that sends `trace` with every request.
     pub fn traced(&self, trace: &TraceId) -> Self {
         Self { shared: self.shared.clone(), trace: Some(trace.clone()) }
     }
@@ -93,7 +95,7 @@ impl HttpPool {
         if let Ok(uri) = format!("http://{address}{path}").parse::<Uri>() {
             *request.uri_mut() = uri;
         }
-        self.identify(request.headers_mut());
+        self.add_credentials(request.headers_mut());
         self.shared.client.request(request).await.map_err(|source| PoolError {
             address: address.to_owned(),
             unsent: source.is_connect(),
@@ -101,28 +103,57 @@ impl HttpPool {
         })
     }
 
-    /// Sends a request without a body as a [short read](SHORT_READ). It reaches an app of this process
-    /// without a connection.
+    /// Sends a request without a body. An in-process server is called without a connection, and the response then has
+    /// that server's buffers, not copies.
     #[boxed]
     pub async fn fetch(
         &self,
         address: &str,
-        mut request: Request<()>,
+        request: Request<()>,
     ) -> Result<Response<crate::Body>, PoolError> {
-        request.headers_mut().insert(SHORT_READ, HeaderValue::from_static("1"));
         let Some(app) = self.shared.connector.local(address) else {
             let sent = self.send(address, request.map(|()| app::full_body(""))).boxed();
             return Ok(sent.await?.map(app::boxed));
         };
-        self.identify(request.headers_mut());
-        let answer = local::answer(app, request.map(|()| tonic::body::Body::empty())).await;
-        let broken = || app::text(StatusCode::INTERNAL_SERVER_ERROR, "the read was broken off\n");
-        Ok(answer.unwrap_or_else(broken))
+        Ok(self.call(app, request.map(|()| tonic::body::Body::empty())).await)
     }
 
-    fn identify(&self, headers: &mut HeaderMap) {
-        if let Some(shown) = self.shared.bearer.header() {
-            headers.insert(header::AUTHORIZATION, shown);
+    /// Sends a request with `Expect: 100-continue`, and calls `on_continue` when the server asks for the body. An
+    /// in-process server is called without a connection.
+    #[boxed]
+    pub async fn upload(
+        &self,
+        address: &str,
+        mut request: Request<crate::Body>,
+        on_continue: Box<dyn Fn() + Send + Sync>,
+    ) -> Result<Response<crate::Body>, PoolError> {
+        if let Some(app) = self.shared.connector.local(address) {
+            let body = |body| local::UploadBody { body, on_continue: Some(on_continue) };
+            return Ok(self.call(app, request.map(body).map(tonic::body::Body::new)).await);
+        }
+        request.headers_mut().insert(header::EXPECT, HeaderValue::from_static("100-continue"));
+        hyper::ext::on_informational(&mut request, move |response| {
+            if response.status() == StatusCode::CONTINUE {
+                on_continue();
+            }
+        });
+        Ok(self.send(address, request).await?.map(app::boxed))
+    }
+
+    async fn call(
+        &self,
+        app: App,
+        mut request: Request<tonic::body::Body>,
+    ) -> Response<crate::Body> {
+        self.add_credentials(request.headers_mut());
+        let cancelled_response =
+            || app::text(StatusCode::INTERNAL_SERVER_ERROR, "the request was cancelled\n");
+        local::call_in_process(app, request).await.unwrap_or_else(cancelled_response)
+    }
+
+    fn add_credentials(&self, headers: &mut HeaderMap) {
+        if let Some(credential) = self.shared.bearer.header() {
+            headers.insert(header::AUTHORIZATION, credential);
         }
         if let Some(trace) = self.trace.as_ref().and_then(|trace| trace.as_str().parse().ok()) {
             headers.insert(crate::trace::HEADER, trace);
@@ -130,14 +161,14 @@ impl HttpPool {
     }
 }
 
-/// [`Connect`] as hyper's pool wants it.
+/// Adapts a [`Connect`] to hyper's pool.
 #[derive(Clone)]
-struct Connector(Arc<dyn Connect>);
+struct HyperConnector(Arc<dyn Connect>);
 
-impl tower_service::Service<Uri> for Connector {
-    type Response = TokioIo<Pooled>;
+impl tower_service::Service<Uri> for HyperConnector {
+    type Response = TokioIo<PooledConnection>;
     type Error = io::Error;
-    type Future = BoxFuture<'static, io::Result<TokioIo<Pooled>>>;
+    type Future = BoxFuture<'static, io::Result<TokioIo<PooledConnection>>>;
 
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
         Poll::Ready(Ok(()))
@@ -146,20 +177,20 @@ impl tower_service::Service<Uri> for Connector {
     fn call(&mut self, uri: Uri) -> Self::Future {
         let address = uri.authority().map_or("", |a| a.as_str()).to_owned();
         let connecting = self.0.connect(&address);
-        Box::pin(async move { Ok(TokioIo::new(Pooled(connecting.await?))) })
+        Box::pin(async move { Ok(TokioIo::new(PooledConnection(connecting.await?))) })
     }
 }
 
 /// A connection in the pool.
-struct Pooled(BoxIo);
+struct PooledConnection(BoxIo);
 
-impl Connection for Pooled {
+impl Connection for PooledConnection {
     fn connected(&self) -> Connected {
         Connected::new()
     }
 }
 
-impl tokio::io::AsyncRead for Pooled {
+impl tokio::io::AsyncRead for PooledConnection {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -169,7 +200,7 @@ impl tokio::io::AsyncRead for Pooled {
     }
 }
 
-impl tokio::io::AsyncWrite for Pooled {
+impl tokio::io::AsyncWrite for PooledConnection {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,

@@ -1,4 +1,4 @@
-//! A caller that connects and says nothing.
+//! A timeout for clients that connect and send nothing.
 
 use crate::Io;
 use std::{
@@ -12,30 +12,30 @@ use tokio::{
     time::Sleep,
 };
 
-/// Bytes from which the versions of HTTP are told apart: the preface of HTTP/2. From then on each
-/// has deadlines of its own.
-const GREETING_BYTES: usize = 24;
+/// The length of the HTTP/2 preface. After this many bytes the server knows the HTTP version, and that version's own
+/// timeouts apply.
+const PREFACE_BYTES: usize = 24;
 
-/// A connection that fails if its first bytes do not come in time.
-pub(crate) struct Greeting<I> {
+/// A connection that fails if its first bytes do not arrive within a timeout.
+pub(crate) struct PrefaceTimeout<I> {
     io: I,
     read: usize,
     deadline: Pin<Box<Sleep>>,
 }
 
-impl<I: Io> Greeting<I> {
-    pub(crate) fn new(io: I, within: Duration) -> Self {
-        Self { io, read: 0, deadline: Box::pin(tokio::time::sleep(within)) }
+impl<I: Io> PrefaceTimeout<I> {
+    pub(crate) fn new(io: I, timeout: Duration) -> Self {
+        Self { io, read: 0, deadline: Box::pin(tokio::time::sleep(timeout)) }
     }
 }
 
-impl<I: Io> AsyncRead for Greeting<I> {
+impl<I: Io> AsyncRead for PrefaceTimeout<I> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        if self.read >= GREETING_BYTES {
+        if self.read >= PREFACE_BYTES {
             return Pin::new(&mut self.io).poll_read(cx, buf);
         }
         if self.deadline.as_mut().poll(cx).is_ready() {
@@ -48,7 +48,7 @@ impl<I: Io> AsyncRead for Greeting<I> {
     }
 }
 
-impl<I: Io> AsyncWrite for Greeting<I> {
+impl<I: Io> AsyncWrite for PrefaceTimeout<I> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -79,22 +79,22 @@ mod tests {
     use super::*;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-    #[tokio::test]
-    async fn silence_and_half_a_greeting_end_and_a_whole_one_lasts() {
-        let within = Duration::from_millis(50);
-        for said in [0, 5, GREETING_BYTES] {
-            let (mut near, far) = tokio::io::duplex(64);
-            let mut greeting = Greeting::new(far, within);
-            near.write_all(&[b'P'; GREETING_BYTES][..said]).await.unwrap();
-            let mut heard = vec![0; said];
-            greeting.read_exact(&mut heard).await.unwrap();
-            let more = tokio::time::timeout(4 * within, greeting.read_u8()).await;
+    #[tokio::test(start_paused = true)]
+    async fn only_an_incomplete_preface_times_out() {
+        let timeout = Duration::from_millis(50);
+        for sent in [0, 5, PREFACE_BYTES] {
+            let (mut client_end, server_end) = tokio::io::duplex(64);
+            let mut connection = PrefaceTimeout::new(server_end, timeout);
+            client_end.write_all(&[b'P'; PREFACE_BYTES][..sent]).await.unwrap();
+            let mut received = vec![0; sent];
+            connection.read_exact(&mut received).await.unwrap();
+            let more = tokio::time::timeout(4 * timeout, connection.read_u8()).await;
             match more {
-                Ok(ended) => {
-                    assert_eq!(ended.unwrap_err().kind(), io::ErrorKind::TimedOut);
-                    assert!(said < GREETING_BYTES);
+                Ok(result) => {
+                    assert_eq!(result.unwrap_err().kind(), io::ErrorKind::TimedOut);
+                    assert!(sent < PREFACE_BYTES);
                 }
-                Err(_) => assert_eq!(said, GREETING_BYTES),
+                Err(_) => assert_eq!(sent, PREFACE_BYTES),
             }
         }
     }

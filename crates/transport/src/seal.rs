@@ -1,7 +1,7 @@
-//! Sealing secrets that the store must be able to read again, with ChaCha20-Poly1305 (RFC 8439).
+//! Encrypts (seals) secrets that Cairn must be able to read again, with ChaCha20-Poly1305 (RFC 8439).
 //!
-//! A key that follows from the cluster's secret seals the random *master key*. The master key seals
-//! the secrets of access keys and the data keys of objects, so a new cluster secret changes one record.
+//! A key derived from the cluster secret seals the random *master key*. The master key seals secret access
+//! keys and the data keys of objects, so rotating the cluster secret changes one record.
 
 use model::{AccessKeyId, Error, ErrorKind, Sealed, SecretKey, Subject, UserName};
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
@@ -20,44 +20,47 @@ impl fmt::Debug for SealingKey {
 }
 
 impl SealingKey {
-    /// A key of 32 random bytes.
+    /// Creates a key from 32 random bytes.
     pub fn new(key: [u8; 32]) -> Self {
         Self(key.into())
     }
 
     /// Seals bytes under a random nonce. The seal opens only with the same context.
-    pub fn seal(&self, nonce: [u8; 12], context: &[u8], clear: &[u8]) -> Sealed {
-        let mut bytes = clear.to_vec();
-        let once = Nonce::assume_unique_for_key(nonce);
+    pub fn seal(&self, nonce: [u8; 12], context: &[u8], plaintext: &[u8]) -> Sealed {
+        let mut bytes = plaintext.to_vec();
+        let unique = Nonce::assume_unique_for_key(nonce);
         let sealed = self.cipher().and_then(|cipher| {
-            cipher.seal_in_place_append_tag(once, Aad::from(context), &mut bytes).ok()
+            cipher.seal_in_place_append_tag(unique, Aad::from(context), &mut bytes).ok()
         });
-        assert!(sealed.is_some(), "the cipher takes every key of 32 bytes, and 256 GiB of input");
+        assert!(
+            sealed.is_some(),
+            "the cipher accepts every 32-byte key, and up to 256 GiB of input"
+        );
         Sealed([&nonce[..], &bytes].concat())
     }
 
-    /// The bytes of a seal, unless key or context are wrong or the seal was changed.
+    /// Decrypts a seal; `None` if the key or context is wrong, or the seal was modified.
     pub fn open(&self, context: &[u8], sealed: &Sealed) -> Option<Vec<u8>> {
         let (nonce, rest) = sealed.0.split_first_chunk()?;
         let (nonce, mut bytes) = (Nonce::assume_unique_for_key(*nonce), rest.to_vec());
         Some(self.cipher()?.open_in_place(nonce, Aad::from(context), &mut bytes).ok()?.to_vec())
     }
 
-    /// Seals the master key under this key of a cluster secret.
+    /// Seals the master key under this key, which is derived from a cluster secret.
     pub fn seal_master(&self, nonce: [u8; 12], master: &Self) -> Sealed {
         self.seal(nonce, MASTER_CONTEXT, master.0.as_bytes())
     }
 
-    /// Opens the master key with this key of a cluster secret.
+    /// Opens the master key with this key, which is derived from a cluster secret.
     ///
     /// # Errors
-    /// *Conflict*: all seals are of other secrets.
+    /// *Conflict*: all seals were made with other secrets.
     pub fn open_master(&self, seals: &[Sealed]) -> Result<Self, Error> {
         let key = seals.iter().find_map(|seal| self.open(MASTER_CONTEXT, seal)?.try_into().ok());
         key.map(Self::new).ok_or_else(|| {
-            let message = "this cluster secret does not open the master key, which S3 needs: run \
-                           `cairn secret change OLD NEW` with the earlier secret file as OLD, or \
-                           `cairn secret reset` if that file is lost";
+            let message = "this cluster secret does not open the master key, which S3 needs: run `cairn \
+             secret change OLD NEW` with the previous secret file as OLD, or `cairn secret \
+             reset` if that file is lost";
             Error::new(ErrorKind::Conflict, Subject::Request, message)
         })
     }
@@ -88,7 +91,8 @@ impl SealingKey {
     }
 }
 
-/// No id has a slash, so no two pairs have the same context.
+/// The context that binds a sealed secret to its access key and user. No access key ID contains a slash, so no two
+/// pairs have the same context.
 fn context_of(id: &AccessKeyId, user: &UserName) -> Vec<u8> {
     format!("cairn secret key v1/{id}/{user}").into_bytes()
 }
@@ -98,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_seal_opens_only_whole_and_with_its_key_and_context() {
+    fn a_seal_opens_only_unmodified_and_with_its_key_and_context() {
         let key = SealingKey::new([1; 32]);
         let sealed = key.seal([2; 12], b"here", b"clear");
         assert_eq!(key.open(b"here", &sealed).unwrap(), b"clear");

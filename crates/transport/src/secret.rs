@@ -1,19 +1,19 @@
-//! The cluster's secret, and the steps by which it is changed while the cluster runs.
+//! The cluster secret, and its online rotation.
 //!
 //! The file has a line of 64 hexadecimal digits for each secret. The first is used, and all are accepted.
-//! During a change the second begins with `next` or `previous`. A line `identity` holds the key of TLS,
-//! which otherwise follows from the first secret.
+//! During a rotation the second line begins with `next` or `previous`. An `identity` line holds the TLS
+//! key, which is otherwise derived from the first secret.
 
 use crate::{
     AccessKey, CapabilityKey, Keys, SealingKey, SecretError, TokenKey,
-    auth::{Ring, read_private, write_private},
+    keys::{KeyRing, read_private, write_private},
 };
 use std::{fmt, path::Path};
 
 /// The cluster's secret, which only daemons hold. Never printed.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret {
-    used: [u8; 32],
+    active: [u8; 32],
     next: Vec<[u8; 32]>,
     previous: Vec<[u8; 32]>,
     identities: Vec<[u8; 32]>,
@@ -26,9 +26,9 @@ impl fmt::Debug for Secret {
 }
 
 impl Secret {
-    /// A secret from 32 random bytes.
+    /// Creates a secret from 32 random bytes.
     pub fn new(random: [u8; 32]) -> Self {
-        Self { used: random, next: Vec::new(), previous: Vec::new(), identities: Vec::new() }
+        Self { active: random, next: Vec::new(), previous: Vec::new(), identities: Vec::new() }
     }
 
     /// Reads a secret file, which must be readable by its owner alone.
@@ -39,7 +39,7 @@ impl Secret {
         })
     }
 
-    /// From the text of its file.
+    /// Parses the text of a secret file.
     pub fn parse(text: &str) -> Option<Self> {
         let bytes = |digits: &str| hex::decode(digits).ok()?.try_into().ok();
         let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
@@ -56,14 +56,14 @@ impl Secret {
         Some(secret)
     }
 
-    /// The text of its file.
+    /// The text of the secret file.
     pub fn reveal(&self) -> String {
         let kinds =
             [("next", &self.next), ("previous", &self.previous), ("identity", &self.identities)];
-        let lines = kinds.into_iter().flat_map(|(kind, all)| {
-            all.iter().map(move |it| format!("{kind} {}\n", hex::encode(it)))
+        let lines = kinds.into_iter().flat_map(|(kind, secrets)| {
+            secrets.iter().map(move |key| format!("{kind} {}\n", hex::encode(key)))
         });
-        format!("{}\n{}", hex::encode(self.used), lines.collect::<String>())
+        format!("{}\n{}", hex::encode(self.active), lines.collect::<String>())
     }
 
     /// Writes a new secret file that only its owner can read. An existing file is an error.
@@ -71,38 +71,38 @@ impl Secret {
         write_private(path, &self.reveal())
     }
 
-    /// The first step of a change: another secret is accepted too. The key of TLS stays.
+    /// Rotation step 1: returns a secret that also accepts the new secret `random`. The TLS key stays the same.
     pub fn announce(&self, random: [u8; 32]) -> Self {
         Self { next: vec![random], identities: self.identities(), ..self.clone() }
     }
 
-    /// The second step, if the first was taken: that secret is used.
+    /// Rotation step 2: returns a secret that uses the new secret, and still accepts the old one. `None` before step 1.
     pub fn swap(&self) -> Option<Self> {
-        let used = *self.next.first()?;
+        let active = *self.next.first()?;
         Some(Self {
-            used,
+            active,
             next: Vec::new(),
-            previous: vec![self.used],
+            previous: vec![self.active],
             identities: self.identities(),
         })
     }
 
-    /// The last step, if the second was taken: the old secret is worth nothing.
+    /// Rotation step 3: returns a secret that no longer accepts the old one. `None` before step 2.
     pub fn retire(&self) -> Option<Self> {
         (!self.previous.is_empty()).then(|| Self { previous: Vec::new(), ..self.clone() })
     }
 
-    /// Short names of its secrets that may be shown, the used one first.
+    /// Fingerprints of the secrets, which are safe to display. The active secret comes first.
     pub fn fingerprints(&self) -> Vec<String> {
-        self.derive("cairn fingerprint v1").iter().map(|it| it.to_hex()[..8].to_owned()).collect()
+        self.derive("cairn fingerprint v1").iter().map(|key| key.to_hex()[..8].to_owned()).collect()
     }
 
-    /// The key that daemons show to each other.
+    /// The key that authenticates daemons to each other.
     pub fn access_key(&self) -> AccessKey {
         AccessKey(self.derive("cairn access key v1"))
     }
 
-    /// All that daemons derive from it.
+    /// All keys derived from the secret.
     pub fn keys(&self) -> Keys {
         Keys {
             daemon: self.access_key(),
@@ -119,17 +119,17 @@ impl Secret {
         self.keys().gateway.sealing_key()
     }
 
-    /// The seeds of the keys of TLS: the first is shown, and all are trusted.
+    /// The seeds of the TLS keys: the first is presented, and all are trusted.
     pub(crate) fn identities(&self) -> Vec<[u8; 32]> {
         match self.identities.is_empty() {
-            true => self.derive("cairn tls key v1").iter().map(|it| *it.as_bytes()).collect(),
+            true => self.derive("cairn tls key v1").iter().map(|key| *key.as_bytes()).collect(),
             false => self.identities.clone(),
         }
     }
 
-    fn derive(&self, context: &str) -> Ring {
-        let all = [&self.used].into_iter().chain(&self.next).chain(&self.previous);
-        all.map(|secret| blake3::Hash::from(blake3::derive_key(context, secret))).collect()
+    fn derive(&self, context: &str) -> KeyRing {
+        let secrets = [&self.active].into_iter().chain(&self.next).chain(&self.previous);
+        secrets.map(|secret| blake3::Hash::from(blake3::derive_key(context, secret))).collect()
     }
 }
 
@@ -140,7 +140,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     #[test]
-    fn a_secret_reads_back_and_an_exposed_one_is_refused() {
+    fn a_secret_file_round_trips_and_an_exposed_one_is_rejected() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("secret");
         let secret = Secret::new([7; 32]);
@@ -160,9 +160,9 @@ mod tests {
         }
     }
 
-    /// Whether a daemon takes the key, the tokens and the capabilities of another.
-    fn takes(taker: &Secret, giver: &Secret) -> [bool; 3] {
-        let (taker, giver) = (taker.keys(), giver.keys());
+    /// Whether one daemon accepts the key, the tokens and the capabilities of another.
+    fn accepts(verifier: &Secret, issuer: &Secret) -> [bool; 3] {
+        let (verifier, issuer) = (verifier.keys(), issuer.keys());
         let claims = Claims {
             user: "u".parse().unwrap(),
             role: model::Role::Operator,
@@ -170,26 +170,26 @@ mod tests {
             revision: 1,
         };
         let (blob, volume) = (model::BlobId([1; 16]), model::VolumeId(1));
-        let capability = giver.capabilities.mint(&blob, volume, Verbs::GET, 9);
+        let capability = issuer.capabilities.mint(&blob, volume, Verbs::GET, 9);
         [
-            taker.daemon.admits(giver.daemon.bearer().parse().ok().as_ref()),
-            taker.tokens.verify(&giver.tokens.mint(&claims), 0).is_some(),
-            taker.capabilities.allows(&capability, &blob, volume, Verbs::GET, 0),
+            verifier.daemon.admits(issuer.daemon.bearer().parse().ok().as_ref()),
+            verifier.tokens.verify(&issuer.tokens.mint(&claims), 0).is_some(),
+            verifier.capabilities.allows(&capability, &blob, volume, Verbs::GET, 0),
         ]
     }
 
     #[test]
-    fn daemons_one_step_apart_work_together_and_the_old_secret_ends() {
+    fn adjacent_rotation_steps_interoperate_and_the_old_secret_is_retired() {
         let old = Secret::new([1; 32]);
         let announced = old.announce([2; 32]);
         let swapped = announced.swap().unwrap();
         let steps = [old, announced, swapped.clone(), swapped.retire().unwrap()];
         for pair in steps.windows(2) {
-            assert_eq!([takes(&pair[0], &pair[1]), takes(&pair[1], &pair[0])], [[true; 3]; 2]);
+            assert_eq!([accepts(&pair[0], &pair[1]), accepts(&pair[1], &pair[0])], [[true; 3]; 2]);
             assert_eq!(pair[0].public_key(), pair[1].public_key());
             let saved = format!("\u{feff}# ours\r\n{}", pair[1].reveal().replace('\n', "\r\n"));
             assert_eq!(Secret::parse(&saved).as_ref(), Some(&pair[1]));
         }
-        assert_eq!(takes(&steps[3], &steps[0]), [false; 3]);
+        assert_eq!(accepts(&steps[3], &steps[0]), [false; 3]);
     }
 }

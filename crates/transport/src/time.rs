@@ -1,7 +1,7 @@
 //! The cluster's time, for daemons and clients whose own clock may be wrong.
 //!
-//! Metadata nodes tell it with answers that everybody asks for anyway. Between two of them it goes
-//! on by itself, so that a jump of this machine's clock does not change it.
+//! Metadata nodes include the time in routine responses. Between responses it advances with the monotonic clock, so a
+//! jump of this machine's wall clock does not affect it.
 
 use parking_lot::Mutex;
 use std::{
@@ -13,56 +13,56 @@ use std::{
 };
 use tokio::time::Instant;
 
-/// How far a clock may be off and still be used: more than answers are late by.
-const LIMIT: Duration = Duration::from_secs(5);
+/// The maximum tolerated clock skew. It exceeds the delay of a response.
+const MAX_SKEW: Duration = Duration::from_secs(5);
 
-/// An answer that took longer tells no time.
-const LATE: Duration = Duration::from_secs(2);
+/// The time in a response that took longer than this is ignored.
+const MAX_RESPONSE_DELAY: Duration = Duration::from_secs(2);
 
-/// The cluster's time as it was last told. Clones share it.
+/// The cluster's time as last reported. Clones share it.
 #[derive(Debug, Clone, Default)]
-pub struct ClusterTime(Arc<Inner>);
+pub struct ClusterTime(Arc<TimeState>);
 
 #[derive(Debug, Default)]
-struct Inner {
-    /// Microseconds since 1970, and when they were told.
-    told: Mutex<Option<(u64, Instant)>>,
-    /// Whether the machine's clock was off when it was last corrected.
-    off: AtomicBool,
+struct TimeState {
+    /// The reported time in microseconds since 1970, and when it was received.
+    received: Mutex<Option<(u64, Instant)>>,
+    /// Whether the machine's clock was skewed at the last check.
+    is_skewed: AtomicBool,
 }
 
 impl ClusterTime {
-    /// Takes over the time that an answer tells, in microseconds since 1970; 0 tells none. An answer
-    /// that came long after it was `asked` for may have waited in a process that stood still.
-    pub fn told(&self, micros: u64, asked: Instant) {
-        if micros > 0 && asked.elapsed() < LATE {
-            *self.0.told.lock() = Some((micros, Instant::now()));
+    /// Adopts the time from a response, in microseconds since 1970; 0 means none. Ignores a response that
+    /// arrived long after `sent`, because it may have waited in a paused process.
+    pub fn update(&self, micros: u64, sent: Instant) {
+        if micros > 0 && sent.elapsed() < MAX_RESPONSE_DELAY {
+            *self.0.received.lock() = Some((micros, Instant::now()));
         }
     }
 
-    /// The time now, in microseconds since 1970, once it was told.
+    /// The current time in microseconds since 1970, once known.
     pub fn now(&self) -> Option<u64> {
-        let (micros, told) = (*self.0.told.lock())?;
-        Some(micros.saturating_add(told.elapsed().as_micros() as u64))
+        let (micros, received) = (*self.0.received.lock())?;
+        Some(micros.saturating_add(received.elapsed().as_micros() as u64))
     }
 
-    /// The time where this machine's clock reads `own`: `own`, unless the clock is off.
-    pub fn correct(&self, own: u64) -> u64 {
-        let Some(time) = self.now() else { return own };
-        let off = u128::from(time.abs_diff(own)) > LIMIT.as_micros();
-        if self.0.off.swap(off, Ordering::Relaxed) != off {
-            let ahead = (own as f64 - time as f64) / 1e6;
-            match off {
+    /// Returns the `local` time, or the cluster's time if the local clock is skewed.
+    pub fn correct(&self, local: u64) -> u64 {
+        let Some(time) = self.now() else { return local };
+        let is_skewed = u128::from(time.abs_diff(local)) > MAX_SKEW.as_micros();
+        if self.0.is_skewed.swap(is_skewed, Ordering::Relaxed) != is_skewed {
+            let ahead = (local as f64 - time as f64) / 1e6;
+            match is_skewed {
                 true => tracing::warn!(
-                    "this machine's clock is {ahead:+.0} s off the cluster's time, which is used \
-                     instead; synchronise the clock"
+                    "this machine's clock is {ahead:+.0} s off the cluster's time, which is \
+                     used instead; synchronise the clock"
                 ),
                 false => {
                     tracing::info!("this machine's clock agrees with the cluster's time again")
                 }
             }
         }
-        if off { time } else { own }
+        if is_skewed { time } else { local }
     }
 }
 
@@ -74,20 +74,20 @@ mod tests {
     const HOUR: u64 = 3_600_000_000;
 
     #[tokio::test(start_paused = true)]
-    async fn a_clock_that_is_off_is_replaced_by_the_time_that_was_told() {
+    async fn a_skewed_clock_is_replaced_by_the_cluster_time() {
         let time = ClusterTime::default();
-        time.told(0, Instant::now());
-        assert_eq!((time.now(), time.correct(HOUR)), (None, HOUR), "nobody told it");
-        time.told(NOON, Instant::now());
-        let own = NOON + 4_000_000;
-        assert_eq!(time.correct(own), own, "near enough");
+        time.update(0, Instant::now());
+        assert_eq!((time.now(), time.correct(HOUR)), (None, HOUR), "no time was received");
+        time.update(NOON, Instant::now());
+        let local = NOON + 4_000_000;
+        assert_eq!(time.correct(local), local, "within the tolerated skew");
         assert_eq!(time.correct(NOON + 2 * HOUR), NOON);
         assert_eq!(time.correct(NOON - 2 * HOUR), NOON);
-        let asked = Instant::now();
+        let sent = Instant::now();
         tokio::time::advance(Duration::from_secs(3600)).await;
-        time.told(0, Instant::now());
-        time.told(NOON, asked);
-        assert_eq!(time.clone().correct(NOON), NOON + HOUR, "it goes on between answers");
+        time.update(0, Instant::now());
+        time.update(NOON, sent);
+        assert_eq!(time.clone().correct(NOON), NOON + HOUR, "the time advances between responses");
         assert_eq!(time.correct(NOON + HOUR), NOON + HOUR);
     }
 }

@@ -1,11 +1,11 @@
 //! TLS between machines, without certificates.
 //!
-//! A cluster has one Ed25519 key, which follows from its secret file. Daemons show it as a raw public key
-//! (RFC 7250), and callers compare its 32 bytes. So nothing expires.
+//! A cluster has one Ed25519 key, derived from its secret file. Daemons present it as a raw public key (RFC
+//! 7250), and callers pin its 32 bytes, so nothing expires.
 
 mod accept;
 
-pub(crate) use accept::Accepted;
+pub(crate) use accept::MaybeTlsStream;
 
 use crate::{App, BoxIo, Connect, Secret};
 use futures::{FutureExt, future::BoxFuture};
@@ -28,16 +28,16 @@ use tokio_rustls::{
     },
 };
 
-/// The DER of an Ed25519 key up to its 32 bytes (RFC 8410): a public and a private one.
+/// The DER prefixes of a public and a private Ed25519 key (RFC 8410). The key's 32 bytes follow.
 const PUBLIC_DER: &[u8] = b"\x30\x2a\x30\x05\x06\x03\x2b\x65\x70\x03\x21\x00";
 const PRIVATE_DER: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
 
-/// The library asks for 4 KiB at a time, which would be a system call each.
+/// The size of the read buffer. Without one, rustls would make a system call for every 4 KiB.
 const READ_BYTES: usize = 64 * 1024;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The key that the daemons of a cluster show.
+/// The public key that a cluster's daemons present.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PublicKey(pub [u8; 32]);
 
@@ -65,17 +65,17 @@ impl FromStr for PublicKey {
         let bytes = hex::decode(text).ok().and_then(|bytes| bytes.try_into().ok());
         bytes
             .map(Self)
-            .ok_or_else(|| model::Error::invalid("a public key is 64 hexadecimal digits"))
+            .ok_or_else(|| model::Error::invalid("a public key must have 64 hexadecimal digits"))
     }
 }
 
 impl Secret {
-    /// The key that daemons with this secret show.
+    /// The public key that daemons with this secret present.
     pub fn public_key(&self) -> PublicKey {
         PublicKey::of(&self.identities()[0])
     }
 
-    /// The keys that they trust.
+    /// The public keys that daemons with this secret trust.
     pub fn trusted_keys(&self) -> Vec<PublicKey> {
         self.identities().iter().map(PublicKey::of).collect()
     }
@@ -95,10 +95,10 @@ impl Secret {
     }
 }
 
-/// The cheapest cipher first.
+/// The crypto provider, with the cheapest cipher first.
 #[expect(
     deprecated,
-    reason = "no key exchange against quantum computers, but it builds without cmake"
+    reason = "this provider has no post-quantum key exchange, but it builds without cmake"
 )]
 fn provider() -> Arc<CryptoProvider> {
     let cipher_suites =
@@ -106,21 +106,21 @@ fn provider() -> Arc<CryptoProvider> {
     Arc::new(CryptoProvider { cipher_suites, ..crypto::ring::default_provider() })
 }
 
-/// Speaks TLS over the connections of another connector, with daemons that show a trusted key.
+/// Adds TLS to another connector's connections, and accepts only daemons with a trusted key.
 pub struct TlsConnector {
     inner: Arc<dyn Connect>,
     tls: tokio_rustls::TlsConnector,
 }
 
 impl TlsConnector {
-    /// One that trusts these keys.
+    /// Creates a connector that trusts `keys`.
     pub fn new(inner: Arc<dyn Connect>, keys: Vec<PublicKey>) -> Self {
         let provider = provider();
         let mut config = ClientConfig::builder_with_provider(provider.clone())
             .with_protocol_versions(&[&TLS13])
             .expect("the provider has ciphers of TLS 1.3")
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(Pinned { keys, provider }))
+            .with_custom_certificate_verifier(Arc::new(PinnedKeyVerifier { keys, provider }))
             .with_no_client_auth();
         config.resumption = Resumption::disabled();
         Self { inner, tls: Arc::new(config).into() }
@@ -139,7 +139,7 @@ impl Connect for TlsConnector {
         }
         async move {
             let io = BufReader::with_capacity(READ_BYTES, connecting.await?);
-            // The key alone says who answers. An address as the name is not sent.
+            // The key alone identifies the server. With an IP address as the name, no SNI is sent.
             let handshake = tls.connect(ServerName::from(Ipv4Addr::UNSPECIFIED), io);
             let secured = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await?;
             let failed =
@@ -151,29 +151,29 @@ impl Connect for TlsConnector {
 }
 
 #[derive(Debug)]
-struct Pinned {
+struct PinnedKeyVerifier {
     keys: Vec<PublicKey>,
     provider: Arc<CryptoProvider>,
 }
 
-impl ServerCertVerifier for Pinned {
+impl ServerCertVerifier for PinnedKeyVerifier {
     fn requires_raw_public_keys(&self) -> bool {
         true
     }
 
     fn verify_server_cert(
         &self,
-        shown: &CertificateDer<'_>,
+        presented: &CertificateDer<'_>,
         _: &[CertificateDer<'_>],
         _: &ServerName<'_>,
         _: &[u8],
         _: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        let other =
-            "the daemon shows another public key: it is of another cluster, or the key was changed";
-        match self.keys.iter().any(|key| key.der() == shown.as_ref()) {
+        let mismatch = "the daemon presented another public key than expected: it belongs to another \
+             cluster, or the key was changed";
+        match self.keys.iter().any(|key| key.der() == presented.as_ref()) {
             true => Ok(ServerCertVerified::assertion()),
-            false => Err(rustls::Error::General(other.to_owned())),
+            false => Err(rustls::Error::General(mismatch.to_owned())),
         }
     }
 
@@ -183,7 +183,7 @@ impl ServerCertVerifier for Pinned {
         _: &CertificateDer<'_>,
         _: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Err(rustls::Error::General("TLS 1.2 is not spoken".to_owned()))
+        Err(rustls::Error::General("TLS 1.2 is not supported".to_owned()))
     }
 
     fn verify_tls13_signature(
@@ -212,7 +212,7 @@ mod tests {
     use crate::{HttpPool, TcpConnector, full_body};
 
     #[tokio::test]
-    async fn one_port_takes_both_and_only_the_pinned_key_is_trusted() {
+    async fn one_port_serves_tls_and_plaintext_and_only_the_pinned_key_is_trusted() {
         let secret = Secret::new([1; 32]);
         let trusting = |secret: &Secret| {
             Arc::new(TlsConnector::new(Arc::new(TcpConnector), secret.trusted_keys()))
@@ -227,9 +227,11 @@ mod tests {
                 tokio::spawn(crate::serve(listener, app, std::future::pending(), Duration::ZERO));
             let get = async |connector: Arc<dyn Connect>, path: &str| {
                 let request = http::Request::get(path).body(full_body("")).unwrap();
-                let answer =
+                let result =
                     HttpPool::new(connector, &secret.access_key()).send(&address, request).await;
-                answer.map(|it| it.status().as_u16()).map_err(|error| format!("{error:?}"))
+                result
+                    .map(|response| response.status().as_u16())
+                    .map_err(|error| format!("{error:?}"))
             };
             assert_eq!(get(trusting(&secret), "/chunk").await, Ok(404));
             assert_eq!(
@@ -237,8 +239,8 @@ mod tests {
                 Ok(if required { 401 } else { 404 })
             );
             assert_eq!(get(Arc::new(TcpConnector), "/health/live").await, Ok(200));
-            let why = get(trusting(&Secret::new([2; 32])), "/health/live").await.unwrap_err();
-            assert!(why.contains("another public key"), "{why}");
+            let message = get(trusting(&Secret::new([2; 32])), "/health/live").await.unwrap_err();
+            assert!(message.contains("another public key"), "{message}");
             serving.abort();
         }
     }

@@ -1,46 +1,46 @@
-//! Tokens: what a user shows with each call, after its key was checked once.
+//! Tokens, which a user sends with each call after logging in with a key.
 //!
-//! A token says who its holder is and until when, under a keyed BLAKE3 whose key follows from the
-//! cluster's secret: every metadata node verifies it by itself, and nobody else can make one.
-//! It is good until it expires, whatever becomes of the user meanwhile.
+//! A token states its user and expiry, signed with a keyed BLAKE3 whose key derives from the cluster
+//! secret. Every metadata node verifies it locally, and nobody else can forge one. This module checks only
+//! signature and expiry; `Gate` rejects the tokens of users that were changed or deleted.
 //!
-//! | bytes | what |
+//! | bytes | field |
 //! |---|---|
 //! | 1 | format, 1 |
 //! | 1 | role, counted from 1 |
-//! | 8 | seconds since 1970 at which it expires, big-endian |
-//! | 8 | revision of the user, big-endian |
-//! | to the end | the user's name |
-//! | last 32 | keyed BLAKE3 over all before |
+//! | 8 | expiry in seconds since 1970, big-endian |
+//! | 8 | the user's credential generation (`revision`), big-endian |
+//! | variable | the user's name |
+//! | last 32 | keyed BLAKE3 over all preceding bytes |
 //!
-//! In hexadecimal, as `authorization: Bearer <token>`.
+//! Sent in hexadecimal, as `authorization: Bearer <token>`.
 
-use crate::{SealingKey, auth::Ring};
+use crate::{SealingKey, keys::KeyRing};
 use model::{AccountName, Role, UserName};
 use std::fmt;
 
 const FORMAT: u8 = 1;
 const MAC_BYTES: usize = 32;
-const HEAD_BYTES: usize = 18;
-/// Account, colon, user.
+const HEADER_BYTES: usize = 18;
+/// The maximum length of `account:user`.
 const MAX_NAME_BYTES: usize = AccountName::MAX_BYTES + 1 + UserName::MAX_USER_BYTES;
 
-/// What a token says.
+/// The contents of a token.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Claims {
-    /// Who shows it.
+    /// The user.
     pub user: UserName,
-    /// What it may do.
+    /// The user's role.
     pub role: Role,
-    /// Seconds since 1970 from which on it is worth nothing.
+    /// The expiry, in seconds since 1970.
     pub expires: u64,
-    /// The user's revision when it logged in.
+    /// The user's credential generation at login.
     pub revision: u64,
 }
 
-/// Makes and verifies tokens. Never printed.
+/// Signs and verifies tokens. Never printed.
 #[derive(Clone)]
-pub struct TokenKey(Ring);
+pub struct TokenKey(KeyRing);
 
 impl fmt::Debug for TokenKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -49,17 +49,17 @@ impl fmt::Debug for TokenKey {
 }
 
 impl TokenKey {
-    pub(crate) fn new(key: Ring) -> Self {
+    pub(crate) fn new(key: KeyRing) -> Self {
         Self(key)
     }
 
-    /// A sealing key that follows from this one. That of [`Keys::gateway`](crate::Keys::gateway)
-    /// seals the master key.
+    /// Derives a sealing key from this key. The one derived from [`Keys::gateway`](crate::Keys::gateway) seals the
+    /// master key.
     pub fn sealing_key(&self) -> SealingKey {
         SealingKey::new(blake3::derive_key("cairn sealing key v1", self.0[0].as_bytes()))
     }
 
-    /// A token that says so.
+    /// Signs a token with these claims.
     pub fn mint(&self, claims: &Claims) -> String {
         let role =
             Role::ALL.iter().position(|role| *role == claims.role).unwrap_or(Role::ALL.len());
@@ -71,22 +71,22 @@ impl TokenKey {
         hex::encode(bytes)
     }
 
-    /// What a token says, if it is one of ours and has not expired at `now`, in seconds since
+    /// Returns a token's claims if its signature is valid and it has not expired at `now`, in seconds since
     /// 1970.
     pub fn verify(&self, token: &str, now: u64) -> Option<Claims> {
-        if token.len() > 2 * (HEAD_BYTES + MAX_NAME_BYTES + MAC_BYTES) {
+        if token.len() > 2 * (HEADER_BYTES + MAX_NAME_BYTES + MAC_BYTES) {
             return None;
         }
         let bytes = hex::decode(token).ok()?;
-        let (said, mac) = bytes.split_last_chunk::<MAC_BYTES>()?;
+        let (payload, mac) = bytes.split_last_chunk::<MAC_BYTES>()?;
         // `blake3::Hash` compares in constant time.
-        if self.0.iter().all(|key| blake3::keyed_hash(key.as_bytes(), said) != *mac) {
+        if self.0.iter().all(|key| blake3::keyed_hash(key.as_bytes(), payload) != *mac) {
             return None;
         }
-        let (format, said) = said.split_first()?;
-        let (role, said) = said.split_first()?;
-        let (expires, said) = said.split_first_chunk::<8>()?;
-        let (revision, name) = said.split_first_chunk::<8>()?;
+        let (format, payload) = payload.split_first()?;
+        let (role, payload) = payload.split_first()?;
+        let (expires, payload) = payload.split_first_chunk::<8>()?;
+        let (revision, name) = payload.split_first_chunk::<8>()?;
         let claims = Claims {
             user: std::str::from_utf8(name).ok()?.parse().ok()?,
             role: *Role::ALL.get(usize::from(*role).checked_sub(1)?)?,
@@ -112,24 +112,24 @@ mod tests {
     }
 
     #[test]
-    fn a_token_is_good_for_its_cluster_until_it_expires() {
+    fn a_token_is_valid_in_its_cluster_until_it_expires() {
         for role in Role::ALL {
             let name = if role.is_of_account() { "acme:alice" } else { "root" };
-            let said = claims(name, role);
-            let token = key(1).mint(&said);
-            assert_eq!(key(1).verify(&token, 999), Some(said));
+            let payload = claims(name, role);
+            let token = key(1).mint(&payload);
+            assert_eq!(key(1).verify(&token, 999), Some(payload));
             assert_eq!(key(1).verify(&token, 1000), None, "expired");
-            assert_eq!(key(2).verify(&token, 0), None, "of another cluster");
+            assert_eq!(key(2).verify(&token, 0), None, "another cluster's key");
             let gateway = Secret::new([1; 32]).keys().gateway;
-            assert_eq!(gateway.verify(&token, 0), None, "of another use");
+            assert_eq!(gateway.verify(&token, 0), None, "a key for another purpose");
         }
         let longest = format!("{}:{}", "a".repeat(256), "u".repeat(256));
-        let said = claims(&longest, Role::Reader);
-        assert_eq!(key(1).verify(&key(1).mint(&said), 0), Some(said));
+        let payload = claims(&longest, Role::Reader);
+        assert_eq!(key(1).verify(&key(1).mint(&payload), 0), Some(payload));
     }
 
     #[test]
-    fn no_bit_of_it_can_be_changed() {
+    fn any_flipped_bit_or_truncation_invalidates_a_token() {
         let token = hex::decode(key(1).mint(&claims("acme:alice", Role::Reader))).unwrap();
         for bit in 0..token.len() * 8 {
             let mut forged = token.clone();
@@ -143,10 +143,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn nothing_else_is_a_token(text in "\\PC{0,200}", bytes in prop::collection::vec(any::<u8>(), 0..700)) {
+        fn random_input_is_never_a_valid_token(text in "\\PC{0,200}", bytes in prop::collection::vec(any::<u8>(), 0..700)) {
             prop_assert_eq!(key(1).verify(&text, 0), None);
             prop_assert_eq!(key(1).verify(&hex::encode(&bytes), 0), None);
-            // What is signed and still no token of this format.
+            // A correctly signed but malformed token must not cause a panic.
             let mut signed = bytes;
             let mac = blake3::keyed_hash(key(1).0[0].as_bytes(), &signed);
             signed.extend(mac.as_bytes());

@@ -1,12 +1,12 @@
-//! The id of an application's request, which its client shows with every call.
+//! The trace ID of an application's request, which the client sends with every call.
 
 use http::HeaderMap;
 use model::TraceId;
 
-/// The header and the metadata of gRPC that have it.
+/// The name of the HTTP header and of the gRPC metadata key.
 pub(crate) const HEADER: &str = "x-cairn-trace";
 
-/// The id that a request shows. Whatever else is there is passed over: it would be logged.
-pub(crate) fn shown(headers: &HeaderMap) -> Option<TraceId> {
+/// A request's trace ID. An invalid value is ignored, because it would end up in the log.
+pub(crate) fn from_headers(headers: &HeaderMap) -> Option<TraceId> {
     headers.get(HEADER)?.to_str().ok()?.parse().ok()
 }

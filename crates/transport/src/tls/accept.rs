@@ -1,4 +1,4 @@
-//! A connection whose first byte tells whether it speaks TLS.
+//! Detects TLS from a connection's first byte.
 
 use super::READ_BYTES;
 use crate::{BoxIo, Io};
@@ -15,21 +15,21 @@ use std::{
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, BufReader, ReadBuf};
 use tokio_rustls::TlsAcceptor;
 
-/// The first byte of a handshake. No request of HTTP begins with it.
+/// The first byte of a TLS handshake. No HTTP request begins with it.
 const HANDSHAKE: u8 = 0x16;
 
-/// It finds out with its first read, so that deadlines and shutdowns treat it as any other connection.
-pub(crate) enum Accepted {
+/// A connection that detects TLS on its first read, so that timeouts and shutdown treat it like any other.
+pub(crate) enum MaybeTlsStream {
     Opening(BoxFuture<'static, io::Result<BoxIo>>),
     Open(BoxIo),
     Failed,
 }
 
-impl Accepted {
+impl MaybeTlsStream {
     /// `is_secured` is set before the first byte of a request comes through TLS.
     pub(crate) fn new(io: impl Io, acceptor: TlsAcceptor, is_secured: Arc<AtomicBool>) -> Self {
         let opening = async move {
-            // Longer reads pass this buffer by.
+            // Longer reads bypass this buffer.
             let mut io = BufReader::with_capacity(1, io);
             if io.fill_buf().await? != [HANDSHAKE] {
                 return Ok(Box::new(io) as BoxIo);
@@ -54,7 +54,7 @@ impl Accepted {
     }
 }
 
-impl AsyncRead for Accepted {
+impl AsyncRead for MaybeTlsStream {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -64,7 +64,7 @@ impl AsyncRead for Accepted {
     }
 }
 
-impl AsyncWrite for Accepted {
+impl AsyncWrite for MaybeTlsStream {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,

@@ -1,0 +1,82 @@
+//! gRPC channels that send the caller's credentials with every call.
+
+use crate::{Bearer, Channel, Connect, trace};
+use http::Uri;
+use model::TraceId;
+use std::{sync::Arc, time::Duration};
+use tonic::{
+    metadata::{Ascii, MetadataValue},
+    service::{Interceptor, interceptor::InterceptedService},
+};
+
+/// Adds the caller's credentials to every call, and the trace ID if there is one.
+#[derive(Clone)]
+pub struct AuthInterceptor {
+    bearer: Bearer,
+    trace: Option<MetadataValue<Ascii>>,
+    within_quotas: bool,
+}
+
+impl AuthInterceptor {
+    /// Sends `bearer` and `trace`. With `within_quotas`, account quotas apply to the calls.
+    pub fn new(bearer: Bearer, trace: Option<&TraceId>, within_quotas: bool) -> Self {
+        Self { bearer, trace: trace.and_then(|trace| trace.as_str().parse().ok()), within_quotas }
+    }
+}
+
+impl Interceptor for AuthInterceptor {
+    fn call(
+        &mut self,
+        mut request: tonic::Request<()>,
+    ) -> Result<tonic::Request<()>, tonic::Status> {
+        if let Some(credential) = self.bearer.metadata() {
+            request.metadata_mut().insert("authorization", credential);
+        }
+        if let Some(trace) = &self.trace {
+            request.metadata_mut().insert(trace::HEADER, trace.clone());
+        }
+        if self.within_quotas {
+            request.metadata_mut().insert(proto::QUOTA_HEADER, MetadataValue::from_static("1"));
+        }
+        Ok(request)
+    }
+}
+
+/// Creates a gRPC channel to `address` that connects on first use, and reconnects after a failure.
+/// `deadline` limits each call.
+///
+/// # Errors
+/// The address is not of the form `host:port`.
+pub fn channel(
+    connector: Arc<dyn Connect>,
+    address: &str,
+    bearer: impl Into<Bearer>,
+    deadline: Duration,
+) -> Result<InterceptedService<Channel, AuthInterceptor>, model::Error> {
+    Ok(Channel::for_address(connector, address, deadline)?.with_credentials(bearer, None))
+}
+
+impl Channel {
+    /// Like [`channel`], for callers that supply credentials with each use ([`Channel::with_credentials`]).
+    pub fn for_address(
+        connector: Arc<dyn Connect>,
+        address: &str,
+        deadline: Duration,
+    ) -> Result<Self, model::Error> {
+        let invalid = || {
+            model::Error::invalid(format!("{address:?} is not an address: write it as host:port"))
+        };
+        let uri = format!("http://{address}").parse::<Uri>().map_err(|_| invalid())?;
+        let authority = uri.authority().filter(|a| a.as_str() == address).ok_or_else(invalid)?;
+        Ok(Self::new(connector, authority.clone(), deadline))
+    }
+
+    /// Returns a handle to the same connection that sends `bearer` and `trace` with every call.
+    pub fn with_credentials(
+        &self,
+        bearer: impl Into<Bearer>,
+        trace: Option<&TraceId>,
+    ) -> InterceptedService<Self, AuthInterceptor> {
+        InterceptedService::new(self.clone(), AuthInterceptor::new(bearer.into(), trace, false))
+    }
+}
