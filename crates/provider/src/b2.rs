@@ -1,8 +1,9 @@
-//! Backblaze B2's own API, version 2.
+//! Backblaze B2's native API, version 4. Earlier versions reject the newer keys that are restricted to buckets.
 
 use crate::{
-    Content, Download, Driver, Error, File, Key, Kind, PAGE, Settings, Sum,
-    wire::{self, Wire},
+    DownloadStream, Error, FailureKind, ListingMarker, ListingPage, MAX_PAGE_FILES, ProviderDriver,
+    ProviderFile, ProviderKey, ProviderSettings, UploadChecksum, UploadContent,
+    http_client::{self, ProviderHttp},
 };
 use async_trait::async_trait;
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -13,93 +14,135 @@ use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use std::{ops::Range, sync::Arc};
 
-pub(crate) struct B2 {
-    settings: Settings,
-    wire: Wire,
-    login: Mutex<Arc<Login>>,
-    /// Places that serve no upload now. Each takes one at a time, and one that failed is not used again.
-    idle: Mutex<Vec<UploadPlace>>,
+pub(crate) struct B2Driver {
+    settings: ProviderSettings,
+    http: ProviderHttp,
+    session: Mutex<Arc<B2Session>>,
+    /// Idle upload URLs. Each serves one upload at a time, and is discarded after a failure.
+    idle_upload_urls: Mutex<Vec<B2UploadUrl>>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Login {
+struct B2Session {
     account_id: String,
     authorization_token: String,
-    api_url: String,
-    download_url: String,
+    api_info: ApiInfo,
     #[serde(skip)]
     bucket_id: String,
 }
 
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ApiInfo {
+    storage_api: StorageApi,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct StorageApi {
+    api_url: String,
+    download_url: String,
+    #[serde(default)]
+    allowed: Value,
+}
+
+impl B2Session {
+    /// The ID of a bucket that the key is restricted to. Such a key needs no permission to list buckets.
+    fn allowed_bucket(&self, name: &str) -> Option<String> {
+        let buckets = self.api_info.storage_api.allowed["buckets"].as_array()?;
+        Some(buckets.iter().find(|entry| entry["name"] == name)?["id"].as_str()?.to_owned())
+    }
+}
+
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct UploadPlace {
+struct B2UploadUrl {
     upload_url: String,
     authorization_token: String,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Listing {
-    files: Vec<Entry>,
+struct B2Listing {
+    files: Vec<B2File>,
     next_file_name: Option<String>,
+    next_file_id: Option<String>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Entry {
+struct B2File {
     file_name: String,
     file_id: String,
     content_length: Option<u64>,
 }
 
-async fn parse<T: DeserializeOwned>(answer: Response<Incoming>) -> Result<T, Error> {
-    serde_json::from_slice(&wire::document(answer.into_body()).await?)
-        .map_err(|_| wire::not_understood())
+async fn parse<T: DeserializeOwned>(response: Response<Incoming>) -> Result<T, Error> {
+    serde_json::from_slice(&http_client::read_body(response.into_body()).await?)
+        .map_err(|_| http_client::parse_error())
 }
 
-impl B2 {
-    pub(crate) fn new(settings: Settings) -> Result<Self, Error> {
-        let wire = Wire::new(|json| {
+impl B2Driver {
+    pub(crate) fn new(settings: ProviderSettings) -> Result<Self, Error> {
+        let http = ProviderHttp::new(|json| {
             Some(serde_json::from_slice::<Value>(json).ok()?["code"].as_str()?.to_owned())
         })?;
-        Ok(Self { settings, wire, login: Mutex::default(), idle: Mutex::default() })
+        Ok(Self { settings, http, session: Mutex::default(), idle_upload_urls: Mutex::default() })
     }
 
-    fn login(&self) -> Arc<Login> {
-        self.login.lock().clone()
+    fn session(&self) -> Arc<B2Session> {
+        self.session.lock().clone()
     }
 
     async fn call<T: DeserializeOwned>(
         &self,
-        login: &Login,
+        session: &B2Session,
         name: &str,
         arguments: Value,
     ) -> Result<T, Error> {
-        let request = Request::post(format!("{}/b2api/v2/b2_{name}", login.api_url));
+        let request =
+            Request::post(format!("{}/b2api/v4/b2_{name}", session.api_info.storage_api.api_url));
         let request = request
-            .header("authorization", &login.authorization_token)
+            .header("authorization", &session.authorization_token)
             .header("content-type", "application/json");
-        parse(self.wire.send(request.body(wire::body(arguments.to_string()))).await?).await
+        parse(self.http.send(request.body(http_client::body(arguments.to_string()))).await?).await
+    }
+
+    async fn find_bucket(&self, session: &B2Session) -> Result<String, Error> {
+        let arguments =
+            json!({ "accountId": session.account_id, "bucketName": self.settings.bucket });
+        let listed: Value = self.call(session, "list_buckets", arguments).await?;
+        let missing = "the account has no such bucket: create it, or correct its URL";
+        let id = listed["buckets"][0]["bucketId"].as_str();
+        id.map(str::to_owned).ok_or_else(|| Error::new(FailureKind::Account, missing))
     }
 
     async fn listing(
         &self,
         call: &str,
         prefix: &str,
-        from: &str,
+        from: ListingMarker,
         limit: usize,
-    ) -> Result<(Vec<File>, bool), Error> {
-        let login = self.login();
-        let arguments = json!({ "bucketId": login.bucket_id, "prefix": prefix, "startFileName": from.max(prefix), "maxFileCount": limit });
-        let Listing { files, next_file_name } = self.call(&login, call, arguments).await?;
-        let file = |it: Entry| File {
-            name: it.file_name,
-            bytes: it.content_length.unwrap_or(0),
-            version: Some(it.file_id),
+    ) -> Result<ListingPage, Error> {
+        let session = self.session();
+        let mut arguments = json!({ "bucketId": session.bucket_id, "prefix": prefix, "startFileName": from.key.as_str().max(prefix), "maxFileCount": limit });
+        // The versions of a name are listed newest first, and may have begun on the previous page.
+        let mut previous = String::new();
+        if !from.version.is_empty() {
+            (arguments["startFileId"], previous) = (from.version.into(), from.key);
+        }
+        let B2Listing { files, next_file_name, next_file_id } =
+            self.call(&session, call, arguments).await?;
+        let file = |entry: B2File| ProviderFile {
+            is_latest: std::mem::replace(&mut previous, entry.file_name.clone()) != entry.file_name,
+            name: entry.file_name,
+            bytes: entry.content_length.unwrap_or(0),
+            version: Some(entry.file_id),
         };
-        Ok((files.into_iter().map(file).collect(), next_file_name.is_some()))
+        let next = next_file_name
+            .map(|key| ListingMarker { key, version: next_file_id.unwrap_or_default() });
+        Ok(ListingPage { files: files.into_iter().map(file).collect(), next })
     }
 
     async fn download(
@@ -108,83 +151,83 @@ impl B2 {
         name: &str,
         range: Option<&Range<u64>>,
     ) -> Result<Response<Incoming>, Error> {
-        let login = self.login();
-        let url = format!("{}/file/{}/{name}", login.download_url, self.settings.bucket);
+        let session = self.session();
+        let url = format!(
+            "{}/file/{}/{name}",
+            session.api_info.storage_api.download_url, self.settings.bucket
+        );
         let request = Request::builder()
             .method(method)
             .uri(url)
-            .header("authorization", &login.authorization_token);
-        let request = range
-            .into_iter()
-            .fold(request, |request, range| request.header("range", wire::range_header(range)));
-        self.wire.send(request.body(wire::body(""))).await
+            .header("authorization", &session.authorization_token);
+        let request = range.into_iter().fold(request, |request, range| {
+            request.header("range", http_client::range_header(range))
+        });
+        self.http.send(request.body(http_client::body(""))).await
     }
 }
 
 #[async_trait]
-impl Driver for B2 {
-    fn sum(&self) -> Sum {
-        Sum::new(&ring::digest::SHA1_FOR_LEGACY_USE_ONLY)
+impl ProviderDriver for B2Driver {
+    fn new_checksum(&self) -> UploadChecksum {
+        UploadChecksum::new(&ring::digest::SHA1_FOR_LEGACY_USE_ONLY)
     }
 
-    async fn log_in(&self, key: Key) -> Result<(), Error> {
-        let Settings { endpoint, bucket, .. } = &self.settings;
+    async fn log_in(&self, key: ProviderKey) -> Result<(), Error> {
+        let ProviderSettings { endpoint, bucket, .. } = &self.settings;
         let basic = format!("Basic {}", STANDARD.encode(format!("{}:{}", key.key_id, key.key)));
-        let request = Request::get(format!("{endpoint}/b2api/v2/b2_authorize_account"))
+        let request = Request::get(format!("{endpoint}/b2api/v4/b2_authorize_account"))
             .header("authorization", basic);
-        let mut login: Login = parse(self.wire.send(request.body(wire::body(""))).await?).await?;
-        let named = json!({ "accountId": login.account_id, "bucketName": bucket });
-        let listed: Value = self.call(&login, "list_buckets", named).await?;
-        let missing = || {
-            Error::new(
-                Kind::Account,
-                "the account has no such bucket: create it, or correct its URL",
-            )
+        let mut session: B2Session =
+            parse(self.http.send(request.body(http_client::body(""))).await?).await?;
+        session.bucket_id = match session.allowed_bucket(bucket) {
+            Some(id) => id,
+            None => self.find_bucket(&session).await?,
         };
-        listed["buckets"][0]["bucketId"]
-            .as_str()
-            .ok_or_else(missing)?
-            .clone_into(&mut login.bucket_id);
-        *self.login.lock() = Arc::new(login);
-        self.idle.lock().clear();
+        *self.session.lock() = Arc::new(session);
+        self.idle_upload_urls.lock().clear();
         Ok(())
     }
 
-    async fn put(&self, name: &str, content: &Content) -> Result<(), Error> {
-        let (login, idle) = (self.login(), self.idle.lock().pop());
-        let place = match idle {
-            Some(place) => place,
+    async fn put(&self, name: &str, upload: &UploadContent) -> Result<(), Error> {
+        let (session, idle) = (self.session(), self.idle_upload_urls.lock().pop());
+        let target = match idle {
+            Some(target) => target,
             None => {
-                self.call(&login, "get_upload_url", json!({ "bucketId": login.bucket_id })).await?
+                self.call(&session, "get_upload_url", json!({ "bucketId": session.bucket_id }))
+                    .await?
             }
         };
-        let request = Request::post(&place.upload_url)
-            .header("authorization", &place.authorization_token)
+        let request = Request::post(&target.upload_url)
+            .header("authorization", &target.authorization_token)
             .header("x-bz-file-name", name)
-            .header("x-bz-content-sha1", hex::encode(content.sum.clone().finish()))
+            .header("x-bz-content-sha1", hex::encode(upload.checksum.clone().finish()))
             .header("content-type", "application/octet-stream")
-            .header("content-length", content.bytes);
-        parse::<Entry>(self.wire.send(request.body((content.open)())).await?).await?;
-        self.idle.lock().push(place);
+            .header("content-length", upload.bytes);
+        parse::<B2File>(self.http.send(request.body((upload.open)())).await?).await?;
+        self.idle_upload_urls.lock().push(target);
         Ok(())
     }
 
-    async fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Download, Error> {
-        Download::of(self.download(Method::GET, name, range.as_ref()).await?, range.as_ref())
+    async fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<DownloadStream, Error> {
+        DownloadStream::from_response(
+            self.download(Method::GET, name, range.as_ref()).await?,
+            range.as_ref(),
+        )
     }
 
     async fn head(&self, name: &str) -> Result<u64, Error> {
-        wire::length(&self.download(Method::HEAD, name, None).await?)
+        http_client::length(&self.download(Method::HEAD, name, None).await?)
     }
 
     async fn copy(&self, from: &str, to: &str) -> Result<(), Error> {
-        let (files, _) = self.listing("list_file_names", from, from, 1).await?;
+        let ListingPage { files, .. } = self.list(from, from, 1, ListingMarker::default()).await?;
         let source = files
             .into_iter()
-            .find(|it| it.name == from)
-            .ok_or_else(|| Error::new(Kind::NotFound, "there is no such file"))?;
-        self.call::<Entry>(
-            &self.login(),
+            .find(|entry| entry.name == from)
+            .ok_or_else(|| Error::new(FailureKind::NotFound, "there is no such file"))?;
+        self.call::<B2File>(
+            &self.session(),
             "copy_file",
             json!({ "sourceFileId": source.version, "fileName": to }),
         )
@@ -197,18 +240,36 @@ impl Driver for B2 {
         prefix: &str,
         after: &str,
         limit: usize,
-    ) -> Result<(Vec<File>, bool), Error> {
-        let (mut files, more) = self.listing("list_file_names", prefix, after, limit).await?;
-        files.retain(|it| it.name != after);
-        Ok((files, more))
+        marker: ListingMarker,
+    ) -> Result<ListingPage, Error> {
+        let from =
+            ListingMarker { key: marker.key.max(after.to_owned()), ..ListingMarker::default() };
+        self.listing("list_file_names", prefix, from, limit).await
     }
 
-    async fn versions(&self, prefix: &str) -> Result<(Vec<File>, bool), Error> {
-        self.listing("list_file_versions", prefix, prefix, PAGE).await
+    async fn versions(&self, prefix: &str, marker: ListingMarker) -> Result<ListingPage, Error> {
+        self.listing("list_file_versions", prefix, marker, MAX_PAGE_FILES).await
     }
 
-    async fn delete(&self, file: &File) -> Result<(), Error> {
+    async fn delete(&self, file: &ProviderFile) -> Result<(), Error> {
         let arguments = json!({ "fileName": file.name, "fileId": file.version });
-        self.call::<Value>(&self.login(), "delete_file_version", arguments).await.map(drop)
+        self.call::<Value>(&self.session(), "delete_file_version", arguments).await.map(drop)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_v4_login_lists_the_buckets_of_a_restricted_key() {
+        let session = |buckets: Value| {
+            let api = json!({ "apiUrl": "api", "downloadUrl": "files", "allowed": { "buckets": buckets } });
+            let session = json!({ "accountId": "a", "authorizationToken": "t", "apiInfo": { "storageApi": api } });
+            serde_json::from_value::<B2Session>(session).unwrap()
+        };
+        let limited = json!([{ "id": "1", "name": null }, { "id": "2", "name": "cloud" }]);
+        assert_eq!(session(limited).allowed_bucket("cloud").as_deref(), Some("2"));
+        assert_eq!(session(Value::Null).allowed_bucket("cloud"), None);
     }
 }

@@ -1,4 +1,4 @@
-//! The failures of calls, by their remedies.
+//! Errors of calls, classified by remedy.
 
 use http::StatusCode;
 use std::time::Duration;
@@ -7,66 +7,72 @@ use std::time::Duration;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct Error {
-    /// Its remedy.
-    pub kind: Kind,
-    /// Words for operators.
+    /// The error's kind, which determines the remedy.
+    pub kind: FailureKind,
+    /// A message for operators.
     pub message: String,
 }
 
 /// The kinds of failures.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
+pub enum FailureKind {
     /// There is no such file.
     NotFound,
-    /// The key or the login is refused, perhaps for this file alone.
+    /// The key or the login is rejected, perhaps only for this file.
     Denied,
-    /// It may work when it is repeated, after at least this time.
-    Passing(Duration),
-    /// The account or the bucket needs an operator: a cap, a clock, a bucket that is gone.
+    /// A transient error: retry after at least this time.
+    Transient(Duration),
+    /// The account or the bucket needs an operator: a spending cap, a wrong clock, an untrusted certificate, or a
+    /// missing bucket.
     Account,
-    /// The provider does not know the call.
+    /// The provider does not support the call.
     Unsupported,
-    /// Any other refusal.
+    /// Any other rejection.
     Other,
 }
 
 impl Error {
-    pub(crate) fn new(kind: Kind, message: impl Into<String>) -> Self {
+    pub(crate) fn new(kind: FailureKind, message: impl Into<String>) -> Self {
         Self { kind, message: message.into() }
     }
 
-    pub(crate) fn passing(message: impl Into<String>) -> Self {
-        Self::new(Kind::Passing(Duration::ZERO), message)
+    pub(crate) fn transient(message: impl Into<String>) -> Self {
+        Self::new(FailureKind::Transient(Duration::ZERO), message)
     }
 
-    /// Of an answer with the provider's code, which an answer to HEAD lacks. The provider's own words are left out:
-    /// they may repeat a key or a token.
-    pub(crate) fn of(status: StatusCode, code: &str, retry_after: Duration) -> Self {
+    /// Classifies a response by its status and the provider's error code, which HEAD responses lack. The
+    /// provider's message is omitted, because it may repeat a key or a token.
+    pub(crate) fn from_response(status: StatusCode, code: &str, retry_after: Duration) -> Self {
         let code: String =
             code.chars().filter(|c| c.is_ascii_alphanumeric() || *c == '_').take(60).collect();
         let (kind, advice) = match (status.as_u16(), &*code) {
             (_, code) if code.ends_with("cap_exceeded") => {
-                (Kind::Account, ": raise the cap of the account")
+                (FailureKind::Account, ": raise the cap of the account")
             }
-            (_, "RequestTimeTooSkewed") => (Kind::Account, ": set this machine's clock"),
+            (status, code) if status == 507 || code.ends_with("QuotaExceeded") => {
+                (FailureKind::Account, ": the bucket is full; delete objects, or raise its quota")
+            }
+            (_, "RequestTimeTooSkewed") => (FailureKind::Account, ": set this machine's clock"),
             (_, "NoSuchBucket" | "bad_bucket_id") => {
-                (Kind::Account, ": create the bucket, or correct its URL")
+                (FailureKind::Account, ": create the bucket, or correct its URL")
             }
             (301 | 307, _) | (_, "AuthorizationHeaderMalformed") => {
-                (Kind::Account, ": check region and endpoint")
+                (FailureKind::Account, ": check region and endpoint")
             }
-            // AWS answers an expired token with 400.
+            // AWS responds to an expired token with 400.
             (401 | 403, _) | (400, "" | "ExpiredToken") => {
-                (Kind::Denied, ": check the key file, and the key's rights")
+                (FailureKind::Denied, ": check the key file, and the key's permissions")
             }
-            (404, _) | (_, "file_not_present") => (Kind::NotFound, ""),
-            (405 | 501, _) => (Kind::Unsupported, ""),
-            (408 | 429 | 500.., _) | (_, "RequestTimeout") => (Kind::Passing(retry_after), ""),
-            _ => (Kind::Other, ""),
+            (404, _) | (_, "file_not_present") => (FailureKind::NotFound, ""),
+            (405 | 501, _) => (FailureKind::Unsupported, ""),
+            (408 | 429 | 500.., _) | (_, "RequestTimeout") => {
+                (FailureKind::Transient(retry_after), "")
+            }
+            _ => (FailureKind::Other, ""),
         };
         Self::new(
             kind,
-            format!("the provider answers {} {code}", status.as_u16()).trim_end().to_owned()
+            format!("the provider returned {} {code}", status.as_u16()).trim_end().to_owned()
                 + advice,
         )
     }

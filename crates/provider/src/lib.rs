@@ -1,77 +1,97 @@
-//! Files in a bucket at a provider. The crate knows no chunks.
+//! A client for the storage providers of remote volumes: S3 and Backblaze B2. It stores files in a bucket, and knows
+//! nothing of chunks.
 //!
-//! [`Bucket`] repeats calls that fail in passing, and reads its key anew when it is refused. `s3` and `b2` speak one
-//! protocol each over `wire`. No error has a key or a token in it.
+//! [`ProviderBucket`] retries transient failures, and rereads its key when the key is rejected. The modules `s3` and
+//! `b2` implement one protocol each, on the HTTP client in `http_client`. No error contains a key or a token.
 #![forbid(unsafe_code)]
 
 mod b2;
-mod calls;
+mod bucket;
+mod deadline;
 mod error;
+mod http_client;
 mod s3;
 mod settings;
-mod wire;
 
-pub use calls::Bucket;
-pub use error::{Error, Kind};
-pub use settings::{Key, ReadKey, Settings};
-pub use wire::{Body, Download};
+pub use bucket::ProviderBucket;
+pub use error::{Error, FailureKind};
+pub use http_client::{DownloadStream, ProviderBody};
+pub use settings::{KeyReader, ProviderKey, ProviderSettings};
 
 use async_trait::async_trait;
 use std::{ops::Range, sync::Arc};
 
-/// The sum of a content, of the kind that a provider wants.
-pub type Sum = ring::digest::Context;
+/// A checksum of the kind that the provider requires.
+pub type UploadChecksum = ring::digest::Context;
 
-/// The content of an upload, which may be sent several times.
+/// The data of an upload, which may be sent several times.
 #[derive(Clone)]
-pub struct Content {
-    /// Its length.
+pub struct UploadContent {
+    /// The length in bytes.
     pub bytes: u64,
-    /// Its sum, begun by [`Bucket::sum`].
-    pub sum: Sum,
-    /// Gives its bytes from the start.
-    pub open: Arc<dyn Fn() -> Body + Send + Sync>,
+    /// The checksum, created by [`ProviderBucket::checksum`].
+    pub checksum: UploadChecksum,
+    /// Opens a new stream of the data.
+    pub open: Arc<dyn Fn() -> ProviderBody + Send + Sync>,
 }
 
 /// A file, or one version of it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct File {
-    /// Its name.
+pub struct ProviderFile {
+    /// The file's name.
     pub name: String,
-    /// Its length; 0 for the marker of a deletion.
+    /// The length in bytes; 0 for a delete marker.
     pub bytes: u64,
-    /// The id of the version, in a listing of versions.
+    /// The version ID, in a listing of versions.
     pub version: Option<String>,
+    /// In a listing of versions: whether this is the newest version of its name.
+    pub is_latest: bool,
 }
 
-/// Most files in one answer.
-const PAGE: usize = 1000;
+/// One page of a listing. It may be empty and still not be the last.
+struct ListingPage {
+    files: Vec<ProviderFile>,
+    /// `None` in the last page.
+    next: Option<ListingMarker>,
+}
 
-/// One protocol. Each call is one try, and names are whole.
+/// Where a listing continues, in the provider's terms. The default is its start.
+#[derive(Clone, Default, PartialEq, Eq)]
+struct ListingMarker {
+    /// A name, or a continuation token.
+    key: String,
+    version: String,
+}
+
+/// Maximum files per page.
+const MAX_PAGE_FILES: usize = 1000;
+
+/// One provider protocol. Each call is a single attempt, and names include the prefix.
 #[async_trait]
-trait Driver: Send + Sync {
-    fn sum(&self) -> Sum;
+trait ProviderDriver: Send + Sync {
+    fn new_checksum(&self) -> UploadChecksum;
 
-    async fn log_in(&self, key: Key) -> Result<(), Error>;
+    async fn log_in(&self, key: ProviderKey) -> Result<(), Error>;
 
-    async fn put(&self, name: &str, content: &Content) -> Result<(), Error>;
+    async fn put(&self, name: &str, upload: &UploadContent) -> Result<(), Error>;
 
-    async fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Download, Error>;
+    async fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<DownloadStream, Error>;
 
     async fn head(&self, name: &str) -> Result<u64, Error>;
 
     async fn copy(&self, from: &str, to: &str) -> Result<(), Error>;
 
-    /// The files behind `after`, and whether there are more.
+    /// Lists the files after `after`. The page may include `after` itself.
     async fn list(
         &self,
         prefix: &str,
         after: &str,
         limit: usize,
-    ) -> Result<(Vec<File>, bool), Error>;
+        marker: ListingMarker,
+    ) -> Result<ListingPage, Error>;
 
-    /// The first versions and markers, the newest of each name first, and whether there are more.
-    async fn versions(&self, prefix: &str) -> Result<(Vec<File>, bool), Error>;
+    /// Lists versions and delete markers.
+    async fn versions(&self, prefix: &str, marker: ListingMarker) -> Result<ListingPage, Error>;
 
-    async fn delete(&self, file: &File) -> Result<(), Error>;
+    async fn delete(&self, file: &ProviderFile) -> Result<(), Error>;
 }

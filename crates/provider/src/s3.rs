@@ -1,40 +1,44 @@
-//! The protocol of S3, with the bucket in the path.
+//! The S3 protocol, with path-style addressing.
 
 mod signature;
 
 use crate::{
-    Content, Download, Driver, Error, File, Key, Kind, Settings, Sum,
-    wire::{self, Wire},
+    DownloadStream, Error, FailureKind, ListingMarker, ListingPage, ProviderDriver, ProviderFile,
+    ProviderKey, ProviderSettings, UploadChecksum, UploadContent,
+    http_client::{self, ProviderHttp},
 };
 use async_trait::async_trait;
 use http::{Method, Request, Response};
 use hyper::body::Incoming;
 use parking_lot::Mutex;
 use serde::{Deserialize, de::DeserializeOwned};
-use signature::Unsigned;
+use signature::UnsignedRequest;
 use std::ops::Range;
 
-pub(crate) struct S3 {
-    settings: Settings,
-    wire: Wire,
-    key: Mutex<Option<Key>>,
+pub(crate) struct S3Driver {
+    settings: ProviderSettings,
+    http: ProviderHttp,
+    key: Mutex<Option<ProviderKey>>,
 }
 
-/// The fields of all answers that are read.
+/// The response fields that are used, for all calls.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-struct Answer {
+struct S3Response {
     code: Option<String>,
     e_tag: Option<String>,
     is_truncated: Option<bool>,
-    contents: Vec<Entry>,
-    version: Vec<Entry>,
-    delete_marker: Vec<Entry>,
+    next_continuation_token: Option<String>,
+    next_key_marker: Option<String>,
+    next_version_id_marker: Option<String>,
+    contents: Vec<S3ListEntry>,
+    version: Vec<S3ListEntry>,
+    delete_marker: Vec<S3ListEntry>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-struct Entry {
+struct S3ListEntry {
     key: String,
     size: u64,
     version_id: Option<String>,
@@ -45,103 +49,128 @@ fn parse<T: DeserializeOwned>(xml: &[u8]) -> Option<T> {
     quick_xml::de::from_reader(xml).ok()
 }
 
-impl S3 {
-    pub(crate) fn new(settings: Settings) -> Result<Self, Error> {
+impl S3Driver {
+    pub(crate) fn new(settings: ProviderSettings) -> Result<Self, Error> {
         Ok(Self {
             settings,
-            wire: Wire::new(|xml| parse::<Answer>(xml)?.code)?,
+            http: ProviderHttp::new(|xml| parse::<S3Response>(xml)?.code)?,
             key: Mutex::default(),
         })
     }
 
-    /// `query` is in the order of its names.
+    /// Signs and sends a request. `query` must be sorted by name.
     async fn send(
         &self,
         method: Method,
         name: &str,
         query: &[(&str, &str)],
         header: Option<(&'static str, String)>,
-        content: Option<&Content>,
+        upload: Option<&UploadContent>,
     ) -> Result<Response<Incoming>, Error> {
-        let Settings { endpoint, bucket, region, .. } = &self.settings;
-        let key =
-            self.key.lock().clone().ok_or_else(|| Error::new(Kind::Denied, "there is no key"))?;
+        let ProviderSettings { endpoint, bucket, region, .. } = &self.settings;
+        let key = self
+            .key
+            .lock()
+            .clone()
+            .ok_or_else(|| Error::new(FailureKind::Denied, "there is no key"))?;
         let (path, query) =
             (format!("/{bucket}/{name}").trim_end_matches('/').to_owned(), signature::query(query));
-        let host = endpoint.split_once("://").map_or("", |it| it.1).to_owned();
-        let sum = hex::encode(content.map_or_else(|| self.sum(), |it| it.sum.clone()).finish());
+        let host = endpoint.split_once("://").map_or("", |parts| parts.1).to_owned();
+        let sum = hex::encode(
+            upload.map_or_else(|| self.new_checksum(), |upload| upload.checksum.clone()).finish(),
+        );
         let headers = [("host", host)].into_iter().chain(header).collect();
-        let unsigned =
-            Unsigned { method: method.as_str(), path: &path, query: &query, headers, sum };
+        let unsigned = UnsignedRequest {
+            method: method.as_str(),
+            path: &path,
+            query: &query,
+            headers,
+            body_sha256: sum,
+        };
         let headers = unsigned.sign(&key, region, jiff::Timestamp::now());
         let request =
             Request::builder().uri(format!("{endpoint}{path}?{query}").trim_end_matches('?'));
         let mut request =
             headers.into_iter().fold(request, |request, (name, value)| request.header(name, value));
         if method == Method::PUT {
-            request = request.header("content-length", content.map_or(0, |it| it.bytes));
+            request = request.header("content-length", upload.map_or(0, |upload| upload.bytes));
         }
-        self.wire
+        self.http
             .send(
                 request
                     .method(method)
-                    .body(content.map_or_else(|| wire::body(""), |it| (it.open)())),
+                    .body(upload.map_or_else(|| http_client::body(""), |upload| (upload.open)())),
             )
             .await
     }
 
-    async fn listing(&self, query: &[(&str, &str)]) -> Result<(Vec<File>, bool), Error> {
-        let xml = wire::document(self.send(Method::GET, "", query, None, None).await?.into_body())
-            .await?;
-        let Some(Answer { is_truncated: Some(more), contents, version, delete_marker, .. }) =
-            parse(&xml)
-        else {
-            return Err(wire::not_understood());
+    /// Requests one page of a listing. Empty parameters in `marker` are omitted.
+    async fn listing(
+        &self,
+        query: &[(&str, &str)],
+        marker: &[(&str, &str)],
+        header: Option<(&'static str, String)>,
+    ) -> Result<ListingPage, Error> {
+        let mut query = query.to_vec();
+        query.extend(marker.iter().filter(|(_, value)| !value.is_empty()));
+        query.sort_unstable();
+        let response = self.send(Method::GET, "", &query, header, None).await?;
+        let xml = http_client::read_body(response.into_body()).await?;
+        let response: S3Response = parse(&xml).ok_or_else(http_client::parse_error)?;
+        let next = ListingMarker {
+            key: response.next_continuation_token.or(response.next_key_marker).unwrap_or_default(),
+            version: response.next_version_id_marker.unwrap_or_default(),
         };
-        let mut entries: Vec<_> =
-            [contents, version, delete_marker].into_iter().flatten().collect();
-        entries.sort_by(|a, b| (&a.key, !a.is_latest).cmp(&(&b.key, !b.is_latest)));
-        Ok((
-            entries
-                .into_iter()
-                .map(|it| File { name: it.key, bytes: it.size, version: it.version_id })
-                .collect(),
-            more,
-        ))
+        let file = |entry: S3ListEntry| ProviderFile {
+            name: entry.key,
+            bytes: entry.size,
+            version: entry.version_id.filter(|id| !id.is_empty()),
+            is_latest: entry.is_latest,
+        };
+        let entries =
+            [response.contents, response.version, response.delete_marker].into_iter().flatten();
+        Ok(ListingPage {
+            files: entries.map(file).collect(),
+            next: response.is_truncated.ok_or_else(http_client::parse_error)?.then_some(next),
+        })
     }
 }
 
 #[async_trait]
-impl Driver for S3 {
-    fn sum(&self) -> Sum {
-        Sum::new(&ring::digest::SHA256)
+impl ProviderDriver for S3Driver {
+    fn new_checksum(&self) -> UploadChecksum {
+        UploadChecksum::new(&ring::digest::SHA256)
     }
 
-    async fn log_in(&self, key: Key) -> Result<(), Error> {
+    async fn log_in(&self, key: ProviderKey) -> Result<(), Error> {
         *self.key.lock() = Some(key);
         Ok(())
     }
 
-    async fn put(&self, name: &str, content: &Content) -> Result<(), Error> {
-        self.send(Method::PUT, name, &[], None, Some(content)).await.map(drop)
+    async fn put(&self, name: &str, upload: &UploadContent) -> Result<(), Error> {
+        self.send(Method::PUT, name, &[], None, Some(upload)).await.map(drop)
     }
 
-    async fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Download, Error> {
-        let header = range.as_ref().map(|it| ("range", wire::range_header(it)));
-        Download::of(self.send(Method::GET, name, &[], header, None).await?, range.as_ref())
+    async fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<DownloadStream, Error> {
+        let header = range.as_ref().map(|range| ("range", http_client::range_header(range)));
+        DownloadStream::from_response(
+            self.send(Method::GET, name, &[], header, None).await?,
+            range.as_ref(),
+        )
     }
 
     async fn head(&self, name: &str) -> Result<u64, Error> {
-        wire::length(&self.send(Method::HEAD, name, &[], None, None).await?)
+        http_client::length(&self.send(Method::HEAD, name, &[], None, None).await?)
     }
 
     async fn copy(&self, from: &str, to: &str) -> Result<(), Error> {
         let source = ("x-amz-copy-source", format!("/{}/{from}", self.settings.bucket));
-        let answer = self.send(Method::PUT, to, &[], Some(source), None).await?;
-        // A copy can fail inside an answer of 200.
-        let tag =
-            parse::<Answer>(&wire::document(answer.into_body()).await?).and_then(|it| it.e_tag);
-        tag.map(drop).ok_or_else(|| Error::passing("the provider began a copy, and did not end it"))
+        let response = self.send(Method::PUT, to, &[], Some(source), None).await?;
+        // A copy can fail within a 200 response.
+        let etag = parse::<S3Response>(&http_client::read_body(response.into_body()).await?)
+            .and_then(|parsed| parsed.e_tag);
+        etag.map(drop)
+            .ok_or_else(|| Error::transient("the provider started a copy, but did not complete it"))
     }
 
     async fn list(
@@ -149,21 +178,22 @@ impl Driver for S3 {
         prefix: &str,
         after: &str,
         limit: usize,
-    ) -> Result<(Vec<File>, bool), Error> {
-        self.listing(&[
-            ("list-type", "2"),
-            ("max-keys", &limit.to_string()),
-            ("prefix", prefix),
-            ("start-after", after),
-        ])
-        .await
+        marker: ListingMarker,
+    ) -> Result<ListingPage, Error> {
+        let limit = limit.to_string();
+        let query =
+            [("list-type", "2"), ("max-keys", &limit), ("prefix", prefix), ("start-after", after)];
+        self.listing(&query, &[("continuation-token", &marker.key)], None).await
     }
 
-    async fn versions(&self, prefix: &str) -> Result<(Vec<File>, bool), Error> {
-        self.listing(&[("prefix", prefix), ("versions", "")]).await
+    async fn versions(&self, prefix: &str, marker: ListingMarker) -> Result<ListingPage, Error> {
+        let marker = [("key-marker", &*marker.key), ("version-id-marker", &*marker.version)];
+        // Without this header Google Cloud Storage lists no `VersionId`. Other providers ignore it.
+        let header = ("x-amz-interop-list-objects-format", "enabled".to_owned());
+        self.listing(&[("prefix", prefix), ("versions", "")], &marker, Some(header)).await
     }
 
-    async fn delete(&self, file: &File) -> Result<(), Error> {
+    async fn delete(&self, file: &ProviderFile) -> Result<(), Error> {
         let version = file.version.as_deref().map(|id| ("versionId", id));
         self.send(Method::DELETE, &file.name, version.as_slice(), None, None).await.map(drop)
     }

@@ -1,40 +1,40 @@
-//! The place of a bucket, and its key.
+//! A bucket's location and credentials.
 
-use crate::{Error, Kind};
+use crate::{Error, FailureKind};
 use http::Uri;
 use serde::Deserialize;
 use std::{net::IpAddr, sync::Arc};
 
-/// A key of the provider. It has no `Debug`.
+/// The credentials for a provider. They do not implement `Debug`, so that they cannot be logged.
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Key {
-    /// Its public half.
+pub struct ProviderKey {
+    /// The access key ID.
     pub key_id: String,
-    /// Its secret half.
+    /// The secret key.
     pub key: String,
-    /// The token of a temporary key of S3.
+    /// The session token of temporary S3 credentials.
     pub token: Option<String>,
 }
 
-/// Reads the key as it is now, or says why it cannot.
-pub type ReadKey = Arc<dyn Fn() -> Result<Key, String> + Send + Sync>;
+/// Reads the current key, or returns why it cannot.
+pub type KeyReader = Arc<dyn Fn() -> Result<ProviderKey, String> + Send + Sync>;
 
-/// The place of a bucket.
+/// The location of a bucket.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Settings {
+pub struct ProviderSettings {
     /// `s3` or `b2`.
     pub scheme: String,
     /// The bucket's name.
     pub bucket: String,
-    /// The start of all names: empty, or with a slash at its end.
+    /// The prefix of all names: empty, or ending with a slash.
     pub prefix: String,
     pub(crate) endpoint: String,
     pub(crate) region: String,
 }
 
-impl Settings {
-    /// Of a URL such as `s3://my-bucket/cairn`.
+impl ProviderSettings {
+    /// Parses a URL such as `s3://my-bucket/cairn`.
     ///
     /// # Errors
     /// The URL or the endpoint is not valid.
@@ -49,8 +49,9 @@ impl Settings {
             || !is_plain(path)
             || !is_plain(&region)
         {
-            let why = "a bucket's URL is s3://BUCKET/PREFIX or b2://BUCKET/PREFIX, of letters, digits, '-', '_' and '.'";
-            return Err(Error::new(Kind::Other, why));
+            let why = "a bucket's URL must be s3://BUCKET/PREFIX or b2://BUCKET/PREFIX, using only \
+             letters, digits, '-', '_' and '.'";
+            return Err(Error::new(FailureKind::Other, why));
         }
         let endpoint = match (endpoint, scheme) {
             (Some(endpoint), _) => endpoint.trim_end_matches('/').to_owned(),
@@ -59,8 +60,9 @@ impl Settings {
         };
         if !endpoint.parse().is_ok_and(|uri: Uri| is_safe(&uri) && uri.path() == "/") {
             return Err(Error::new(
-                Kind::Other,
-                "an endpoint is https://HOST, or http://HOST on this machine alone",
+                FailureKind::Other,
+                "an endpoint must be https://HOST; http://HOST is allowed only for \
+                 localhost",
             ));
         }
         let prefix = prefix
@@ -71,7 +73,13 @@ impl Settings {
         Ok(Self { scheme: scheme.to_owned(), bucket: bucket.to_owned(), prefix, endpoint, region })
     }
 
-    /// Its URL.
+    /// The endpoint's host, and its port unless that is 443.
+    pub fn provider(&self) -> String {
+        let authority = self.endpoint.split_once("://").map_or("", |parts| parts.1);
+        authority.strip_suffix(":443").unwrap_or(authority).to_ascii_lowercase()
+    }
+
+    /// The bucket's URL.
     pub fn url(&self) -> String {
         format!("{}://{}/{}", self.scheme, self.bucket, self.prefix)
             .trim_end_matches('/')
@@ -79,11 +87,11 @@ impl Settings {
     }
 }
 
-/// Whether keys and contents may be sent there.
+/// Whether keys and data may be sent to this address: over TLS, or to localhost.
 pub(crate) fn is_safe(uri: &Uri) -> bool {
     let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
     let is_local = host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
-    let has_user = uri.authority().is_some_and(|it| it.as_str().contains('@'));
+    let has_user = uri.authority().is_some_and(|authority| authority.as_str().contains('@'));
     !has_user
         && (uri.scheme_str() == Some("https") || (uri.scheme_str() == Some("http") && is_local))
 }
@@ -93,17 +101,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn urls_are_taken_apart_and_keys_never_travel_in_the_clear() {
-        let settings = Settings::new("s3://b//a/c/", None, Some("eu-1")).unwrap();
+    fn urls_are_parsed_and_plain_http_is_only_local() {
+        let settings = ProviderSettings::new("s3://b//a/c/", None, Some("eu-1")).unwrap();
         assert_eq!((settings.url().as_str(), &*settings.prefix), ("s3://b/a/c", "a/c/"));
-        assert_eq!(Settings::new("b2://b", Some("http://[::1]:9/"), None).unwrap().prefix, "");
+        assert_eq!(
+            ProviderSettings::new("b2://b", Some("http://[::1]:9/"), None).unwrap().prefix,
+            ""
+        );
         for url in ["b", "gs://b", "s3://", "s3://b/a c", "s3://id:key@b"] {
-            assert!(Settings::new(url, None, None).is_err(), "{url}");
+            assert!(ProviderSettings::new(url, None, None).is_err(), "{url}");
         }
         for endpoint in
             ["http://s3.example", "s3.example", "https://s3.example/b", "https://a:b@s3.example"]
         {
-            assert!(Settings::new("s3://b", Some(endpoint), None).is_err(), "{endpoint}");
+            assert!(ProviderSettings::new("s3://b", Some(endpoint), None).is_err(), "{endpoint}");
         }
     }
 }
