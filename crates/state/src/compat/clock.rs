@@ -1,21 +1,19 @@
-//! Commands that depend on whether an object has expired, below level 2. Later entries carry the
-//! leader's clock instead.
+//! Commands that depend on whether an object has expired, below feature level 2. Later entries carry the leader's clock
+//! instead.
 //!
-//! An object expires at a time of day, and the state machine compares that with log time. Log time
-//! stays ahead of the clock for hours after the clock was ahead, and would end objects early. So a
-//! leader checks these commands against its clock before it proposes them: an object expires when
-//! both times have come.
+//! An object expires at a wall-clock time, which the state machine compares with log time. After a clock has run fast,
+//! log time can stay ahead for hours, and objects would expire early. So the leader checks these commands against its
+//! own clock before it proposes them: an object expires only when both clocks agree.
 
-use super::condition::is_absent;
-use crate::{Command, Fatal, kv::head};
+use crate::{Command, Fatal, kv::objects::version, machine::objects::condition::is_absent};
+use kvstore::Read;
 use model::{ContainerId, ObjectName, Precondition, Version};
-use store::Read;
 
 /// No version has this number.
 const NONE: Version = Version(0);
 
 impl Command {
-    /// Whether the command does something else where an object has expired.
+    /// Whether the effect of the command depends on the expiry of an object.
     pub fn depends_on_expiry(&self) -> bool {
         match self {
             Self::Expire(_) => true,
@@ -27,23 +25,23 @@ impl Command {
         }
     }
 
-    /// Changes the command so that it treats no object as expired that is not by `clock`, in
-    /// microseconds since 1970. `view` must show what all entries before the command did.
+    /// Rewrites the command so that it treats an object as expired only if it has expired by `clock`, in microseconds
+    /// since 1970. `view` must include the effects of all earlier entries.
     pub fn spare_unexpired(&mut self, view: &dyn Read, clock: u64) -> Result<(), Fatal> {
         if let Self::Expire(command) = self {
             let mut expired = Vec::new();
             for (name, version) in command.versions.drain(..) {
-                let head = head::exact(view, &command.container, &name, version)?;
-                if head.is_some_and(|head| head.is_due(clock)) {
+                let record = version::exact(view, &command.container, &name, version)?;
+                if record.is_some_and(|record| record.is_due(clock)) {
                     expired.push((name, version));
                 }
             }
             command.versions = expired;
         } else if let Some((container, object, condition)) = self.condition()
             && *condition == Precondition::Absent
-            && !is_absent(head::latest(view, container, object)?.as_ref(), clock)
+            && !is_absent(version::latest(view, container, object)?.as_ref(), clock)
         {
-            // Refused by the state machine, so that a repetition of the request is refused too.
+            // Let the state machine reject the command, so that a retry of the request is rejected too.
             *condition = Precondition::Version(NONE);
         }
         Ok(())

@@ -1,36 +1,57 @@
-//! Answers under the request ids they were given to, and those ids by age.
+//! Recorded replies by request id, and an index of those ids by age.
 
-use super::{Key, Kind, Record, key::Parts, misshapen};
-use crate::{Fatal, Reply};
+use super::{Record, RecordKey, RecordKind, key::KeyParser, malformed_key};
+use crate::{CommandResponse, Fatal, Reply, reason::Reason};
 use model::RequestId;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Answered {
+pub(crate) struct RequestRecord {
     /// Log time of the command.
     pub(crate) at: u64,
-    pub(crate) reply: Reply,
+    pub(crate) outcome: RecordedOutcome,
 }
 
-impl Record for Answered {}
+/// The result of a command, as it is recorded. The first two variants have the encoding of a [`Reply`], which is
+/// what releases 0.1 and 0.2 record.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum RecordedOutcome {
+    Accepted(CommandResponse),
+    /// Below feature level 12.
+    RejectedWithMessage(model::Error),
+    /// From feature level 12 on.
+    Rejected(Reason),
+}
 
-pub(crate) fn key(request: &RequestId) -> Key {
-    Key::new(Kind::Request).bytes(&request.0)
+impl RecordedOutcome {
+    pub(crate) fn into_reply(self) -> Reply {
+        match self {
+            Self::Accepted(response) => Ok(response),
+            Self::RejectedWithMessage(error) => Err(error),
+            Self::Rejected(reason) => Err(reason.to_error()),
+        }
+    }
+}
+
+impl Record for RequestRecord {}
+
+pub(crate) fn key(request: &RequestId) -> RecordKey {
+    RecordKey::new(RecordKind::Request).bytes(&request.0)
 }
 
 /// Ids in the order of their commands: by log time, then by log index.
-pub(crate) fn expiry() -> Key {
-    Key::new(Kind::RequestExpiry)
+pub(crate) fn expiry() -> RecordKey {
+    RecordKey::new(RecordKind::RequestExpiry)
 }
 
-pub(crate) fn expiry_key(at: u64, index: u64, request: &RequestId) -> Key {
+pub(crate) fn expiry_key(at: u64, index: u64, request: &RequestId) -> RecordKey {
     expiry().u64(at).u64(index).bytes(&request.0)
 }
 
-/// Log time and id of an entry of the order.
+/// Parses an index key into log time and request id.
 pub(crate) fn parse_expiry(key: &[u8]) -> Result<(u64, RequestId), Fatal> {
-    let mut parts = Parts::of(key);
+    let mut parts = KeyParser::of(key);
     let (at, _index) = (parts.u64(), parts.u64());
     let entry = at.zip(parts.fixed().map(RequestId));
-    entry.and_then(|entry| parts.end(entry)).ok_or_else(|| misshapen(key))
+    entry.and_then(|entry| parts.end(entry)).ok_or_else(|| malformed_key(key))
 }

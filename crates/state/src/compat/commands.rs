@@ -1,0 +1,96 @@
+//! Commands of release 0.1 that newer commands replace: `DeleteObject` (now `RemoveObject`), `Flush` (now
+//! `FlushUnlocked`) and `ImportVersion` (now `ImportObject`). Old logs contain them, and old clients send them.
+
+use crate::{
+    CommandResponse, DeleteObject, Flush, ImportVersion,
+    error::ApplyError,
+    kv::{self, containers::container as containers, objects::version::VersionRecord},
+    machine::{
+        ApplyContext,
+        containers::{
+            empty::{self, EmptyStep},
+            snapshot,
+        },
+        objects::{
+            condition, event, object,
+            revisions::{self, NextCurrent, ObjectAddress, ObjectRevisions},
+        },
+        validate,
+    },
+    reason::Reason,
+};
+use model::{Description, Rules, Which};
+
+/// With a version, removes that version. Without one, covers the object with a delete marker if the container
+/// keeps versions, and removes the object otherwise.
+pub(crate) fn delete_object(
+    cx: &mut ApplyContext,
+    command: &DeleteObject,
+) -> Result<CommandResponse, ApplyError> {
+    let missing = || Reason::missing_object(&command.object, command.version.into());
+    let object = ObjectAddress { container: &command.container, name: &command.object };
+    let grace = command.delete_grace;
+    revisions::edit(cx, object, Rules::S3, |cx, revisions| {
+        condition::check_latest(cx, revisions, &command.precondition)?;
+        revisions.modifies = true;
+        if let Some(version) = command.version {
+            if revisions.pointer == Some(version) {
+                let newest = revisions.newest().map(|(newest, _)| *newest);
+                revisions.make_current(cx, newest, None)?;
+            } else {
+                let found = revisions.find(cx, version)?.ok_or_else(missing)?;
+                event::record_removal(cx, revisions, &found, None)?;
+                revisions.remove(cx, found, NextCurrent::Newest, grace)?;
+            }
+            return Ok(CommandResponse::ObjectDeleted { version, marker: false });
+        }
+        let expired_at = command.is_expiry.then(|| cx.now() / 1_000_000);
+        let (removed, marker) = object::cover(
+            cx,
+            revisions,
+            Which::Current,
+            (command.marker_policy_if_missing.as_ref(), expired_at),
+            grace,
+        )?;
+        event::record_deletion(cx, revisions, (removed, marker), None)?;
+        let version = marker.or(removed).map(|revision| revision.version).or(revisions.pointer);
+        Ok(CommandResponse::ObjectDeleted {
+            version: version.ok_or_else(missing)?,
+            marker: marker.is_some(),
+        })
+    })
+}
+
+/// `Flush` has no cursor, so it cannot get past more locked versions than one command visits.
+pub(crate) fn flush(cx: &mut ApplyContext, command: &Flush) -> Result<CommandResponse, ApplyError> {
+    match empty::step(cx, command, None)? {
+        EmptyStep { versions: 0, markers: 0, uploads: 0, next: Some(_) } => {
+            Err(Reason::TooManyLockedVersions.into())
+        }
+        step => Ok(step.into()),
+    }
+}
+
+/// Writes a version record of format 1 at every feature level, so that a release 0.1 pointer remains a pointer. The
+/// newest revision is current.
+pub(crate) fn import_version(
+    cx: &mut ApplyContext,
+    command: &ImportVersion,
+) -> Result<CommandResponse, ApplyError> {
+    let object = ObjectAddress { container: &command.container, name: &command.object };
+    let mut container = snapshot::target(cx, object.container, Some(command.job))?;
+    let description = Description::from_flat(&command.mime_type, command.properties.clone());
+    validate::description(&description)?;
+    let marker = VersionRecord::marker(command.policy.clone(), command.created, command.modified);
+    let record = VersionRecord { delete_at: command.delete_at, ..marker };
+    let record = snapshot::with_body(
+        cx,
+        (object, &mut container),
+        (command.version, record),
+        &command.body,
+    )?;
+    let mut revisions = ObjectRevisions::open(cx, &mut container, object)?;
+    revisions.import_flat(cx, (command.version, record), description)?;
+    kv::put(&mut cx.txn, containers::key(object.container), &container)?;
+    Ok(CommandResponse::Done)
+}

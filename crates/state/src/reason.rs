@@ -1,0 +1,581 @@
+//! The reasons for which a command is rejected, and their messages.
+//!
+//! The reply to a request is part of the replicated state. From feature level 12 on, a rejection is recorded as a
+//! [`Reason`]: a code with arguments, and no wording. So the messages here can change freely, except that:
+//!
+//! - clients recognize a frozen container by the end of the message ([`model::Frozen::refused`]);
+//! - gateways recognize a quota in properties by the start of the message ([`Quota::is_exceeded_error`]).
+//!
+//! Below feature level 12 the message itself is recorded, and comes from `compat::messages`.
+
+use crate::{
+    MAX_EVENT_BATCH, MAX_EXPIRED, MAX_EXTENTS, MAX_LOST, MAX_METACHUNKS, MAX_MOVES,
+    MAX_PACK_CONTENTS, MAX_REMOVED, METACHUNKS_PER_PAGE,
+};
+use model::{
+    AccessKeyId, AccountName, BlobId, ChunkName, Class, ClusterId, ContainerId, ContainerName,
+    ContentId, Error, ErrorKind, LockMode, MAX_ACCESS_KEYS, MAX_CHUNK_BLOCKS, MAX_CONDITIONS,
+    MAX_DOCUMENT_BYTES, MAX_GRANTS, MAX_PARTS, MAX_SMALL_BYTES, MAX_WIDTH, Method, NodeId,
+    ObjectName, PolicyName, Quota, Role, Subject, UploadId, Usage, UserName, Version, VolumeId,
+    Which, Worker, WorkerChange, WriteId,
+};
+use serde::{Deserialize, Serialize};
+use std::fmt::Display;
+
+/// Declares each reason as `Name { arguments } => kind, subject, message;`.
+macro_rules! reasons {
+    ($($name:ident $({ $($field:ident: $type:ty),* })? => $kind:ident, $subject:ident, $message:expr;)*) => {
+        /// Why a command was rejected. The code of a reason is its position, so add new ones at the end, and
+        /// never change the arguments of a released one. `FORMAT.md` lists the codes.
+        #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+        pub(crate) enum Reason { $($name $({ $($field: $type),* })?,)* }
+
+        impl Reason {
+            /// The name and the arguments of each reason, by code.
+            #[cfg(test)]
+            pub(crate) const ALL: &[(&str, &[(&str, &str)])] =
+                &[$((stringify!($name), &[$($((stringify!($field), stringify!($type))),*)?]),)*];
+
+            /// The error that the caller receives.
+            pub(crate) fn to_error(&self) -> Error {
+                match self {
+                    $(Self::$name $({ $($field),* })? => {
+                        Error::new(ErrorKind::$kind, Subject::$subject, $message)
+                    })*
+                }
+            }
+        }
+    };
+}
+
+reasons! {
+    // Cluster, nodes and policies
+    ClusterNotInitialized => Unavailable, Request,
+        "the cluster is not initialized yet: wait until its metadata nodes have started";
+    OtherCluster { cluster: ClusterId } => Conflict, Request,
+        format!("the metadata already belongs to cluster {cluster}");
+    InvalidNodeIds => Invalid, Request,
+        "a cluster needs at least one metadata node, and each node needs a unique id";
+    InvalidPartitionCount { partitions: u32, max: u32 } => Invalid, Request,
+        format!("a cluster must have 1 to {max} partitions, not {partitions}");
+    InvalidAddress { length: usize, max: usize } => Invalid, Request,
+        format!("an address must be 1 to {max} bytes long, not {length}");
+    NoSuchNode { node: NodeId } => NotFound, Node,
+        format!("there is no metadata node {node}");
+    MembersChanged => Conflict, Node,
+        "another request changed the metadata nodes: try again";
+    InvalidVoters => Invalid, Request,
+        "a cluster needs at least one voter, and every voter must be one of its metadata nodes";
+    UnknownDefaultPolicy { policy: PolicyName } => Invalid, Policy,
+        format!("the default policy {policy} is not one of the cluster's policies");
+    UnknownSmallPolicy { policy: PolicyName, small: PolicyName } => Invalid, Policy,
+        format!(
+            "policy {policy} cannot use {small} for small objects: choose another policy that \
+             exists"
+        );
+    InvalidMethod { data: usize, parity: usize } => Invalid, Request,
+        format!(
+            "a policy needs at least one data fragment and at most {MAX_WIDTH} chunks in all, \
+             not {data}+{parity}"
+        );
+    InvalidPolicyBlocks { policy: PolicyName, blocks: u32 } => Invalid, Request,
+        format!(
+            "policy {policy}: a chunk must have 1 to {MAX_CHUNK_BLOCKS} blocks of 64 KiB, not \
+             {blocks}"
+        );
+    EmptyClass { class: Class } => Invalid, Policy,
+        format!(
+            "no volume has the class {class}: first set it in the configuration of a chunk \
+             server"
+        );
+
+    // Volumes and workers
+    NoSuchVolume { volume: VolumeId } => NotFound, Volume,
+        format!("there is no volume {volume}");
+    VolumeRemoved { volume: VolumeId } => Precondition, Volume,
+        format!(
+            "volume {volume} was removed, and its data is no longer needed: to reuse the disk, \
+             run `cairn volume wipe PATH` on its machine"
+        );
+    InvalidVolumeIdentity => Invalid, Request,
+        "the identity of a volume must be 1 to 128 bytes long";
+    DuplicateVolume { volume: VolumeId, identity: String, address: String } => Conflict, Volume,
+        format!(
+            "volume {volume} with identity {identity} is already up at {address}: two volumes \
+             must not have the same identity"
+        );
+    PauseTooLong => Invalid, Request,
+        "a host can be paused for 24 hours at most: renew the pause later, or drain the host";
+    VolumeCameBack { volume: VolumeId } => Conflict, Volume,
+        format!("volume {volume} was not removed, because it has responded in the meantime");
+    DriveNameTooLong => Invalid, Request,
+        "the path, device, model or serial number of a disk is longer than 4096 bytes";
+    RemoteVolumeWithoutClass => Invalid, Request,
+        "a volume in a provider's bucket needs a class";
+    ClassHasBuckets { volume: VolumeId, class: Class } => Conflict, Volume,
+        format!(
+            "a class cannot mix disks and buckets, and volume {volume} of class {class} is a \
+             bucket: choose another class"
+        );
+    ClassHasDisks { volume: VolumeId, class: Class } => Conflict, Volume,
+        format!(
+            "a class cannot mix disks and buckets, and volume {volume} of class {class} is a \
+             disk: choose another class"
+        );
+    StaleWorkerStep { worker: Worker } => Conflict, Partition,
+        format!("the step of worker {worker} is stale: its progress has changed");
+    InvalidWorkerChange { worker: Worker, change: WorkerChange } => Invalid, Request,
+        message_of(change.check(*worker));
+    NoRecovery => Conflict, Request,
+        "no recovery is in progress";
+    OwnerMissing { blob: BlobId } => Internal, Request,
+        format!("the owner of blob {blob} is missing from the metadata");
+    InvalidAdoption => Invalid, Request,
+        "an adopted metachunk must keep its length and width, and have at most one chunk on \
+         each volume";
+
+    // Users, access keys and tokens
+    NoSuchUser { user: UserName } => NotFound, User,
+        format!("there is no user {user}");
+    UserExists { user: UserName } => AlreadyExists, User,
+        format!("user {user} already exists: use `cairn user set` to change it");
+    IncompleteUser => Invalid, Request,
+        "a new user needs a role and a key";
+    LastOperator { user: UserName } => Conflict, User,
+        format!("user {user} is the last operator: create another operator first");
+    WrongRole { user: UserName, role: Role } => Invalid, User,
+        message_of(user.check_role(*role));
+    NoSuchAccessKey { key: AccessKeyId } => NotFound, User,
+        format!("there is no access key {key}");
+    AccessKeyExists { key: AccessKeyId } => AlreadyExists, User,
+        format!("access key {key} already exists: choose another id");
+    TooManyAccessKeys { user: UserName } => Exhausted, User,
+        format!("user {user} already has {MAX_ACCESS_KEYS} access keys: delete one first");
+    KeyPolicyTooLong { max: usize } => Invalid, Request,
+        format!("the policy of an access key must not be longer than {max} bytes");
+    KeyDisabledByOperator { key: AccessKeyId } => Denied, User,
+        format!("an operator has restricted access key {key}: only an operator can enable it");
+    KeyPolicySetByOperator { key: AccessKeyId } => Denied, User,
+        format!(
+            "an operator has restricted access key {key}: only an operator can change its \
+             policy"
+        );
+    KeyRestrictedByOperator { key: AccessKeyId } => Denied, User,
+        format!(
+            "an operator has restricted access key {key}: only an operator can delete it; its \
+             user can disable it"
+        );
+    InvalidMasterKey { length: usize } => Invalid, Request,
+        format!("the master key must have one or two encrypted copies of {length} bytes each");
+    MasterKeyChanged => Conflict, Request,
+        "another request changed the master key: try again";
+    InvalidToken => Denied, Request,
+        "the token is wrong, used or expired: `cairn token` makes a new one";
+    InvalidTokenLifetime => Invalid, Request,
+        "the lifetime of a token must be between one second and one day";
+    TooManyTokens { max: usize } => Conflict, Request,
+        format!("there are already {max} unused tokens: use them, or wait until they expire");
+
+    // Accounts and containers
+    NoSuchAccount { account: AccountName } => NotFound, Account,
+        format!("there is no account {account}");
+    AccountNotEmpty { account: AccountName, containers: u64 } => Conflict, Account,
+        format!(
+            "account {account} still has {}: it must be empty to be deleted",
+            count(containers, "container")
+        );
+    AccountQuotaExceeded {
+        account: AccountName, quota: Quota, before: Usage, after: Usage
+    } => Exhausted, Account,
+        message_of(quota.check((Subject::Account, account), *before, *after));
+    EmptyPropertyKey => Invalid, Request,
+        "the key of a property must not be empty";
+    PropertiesTooLarge { bytes: usize } => Invalid, Request,
+        format!("the properties have {bytes} bytes in all; at most 65536 are allowed");
+    NoSuchContainer { id: ContainerId } => NotFound, Container,
+        format!("there is no container {id}");
+    ContainerRecreated { container: ContainerName } => Conflict, Container,
+        format!(
+            "container {container} was deleted and created again during the request: start over"
+        );
+    ContainerHasVersions { container: ContainerName, versions: u64 } => Conflict, Container,
+        format!(
+            "container {container} is not empty: it holds {}; empty it first",
+            count(versions, "version")
+        );
+    ContainerNotEmpty { container: ContainerName } => Conflict, Container,
+        format!(
+            "container {container} is not empty: delete its versions and delete markers first"
+        );
+    ContainerFrozen { container: ContainerName } => Conflict, Container,
+        format!("container {container} is frozen until somebody thaws it");
+    ContainerFrozenForSnapshot { container: ContainerName } => Unavailable, Container,
+        format!("container {container} is frozen while a snapshot of it is made: try again later");
+    LeaseOnFrozenContainer { container: ContainerName } => Conflict, Container,
+        format!("cannot start the snapshot: container {container} is frozen for good");
+    FrozenByOtherJob { container: ContainerName } => Unavailable, Container,
+        format!("another job has frozen container {container}: try again when it has finished");
+    InvalidFreezeLease { until: u64, now: u64 } => Invalid, Request,
+        format!(
+            "a lease must end within the next hour, but it ends at {until} and log time is \
+             {now} (in microseconds)"
+        );
+    TooFewVersionsKept => Invalid, Request,
+        "a container with a version limit must keep at least 2 versions";
+    InvalidNewestCount { kept: u32, max: u32 } => Invalid, Request,
+        format!("a container can keep its newest 1 to {max} versions, not {kept}");
+    ByteLimitExceeded {
+        container: ContainerName, quota: u64, used: u64, size: u64
+    } => Exhausted, Container,
+        format!(
+            "container {container} has a quota of {} and uses {used}, so a write of {} does not \
+             fit: delete objects, abort open uploads, or have the quota raised",
+            count(quota, "byte"),
+            count(size, "byte")
+        );
+    ContainerQuotaExceeded {
+        container: ContainerName, quota: Quota, before: Usage, after: Usage
+    } => Exhausted, Container,
+        message_of(quota.check((Subject::Container, container), *before, *after));
+    ConfigurationTooLarge => Invalid, Request,
+        format!("a bucket configuration must not be larger than {MAX_DOCUMENT_BYTES} bytes");
+    JobNotAvailable => Conflict, Request,
+        "the job is not due, another gateway has acquired it, or its configuration has changed";
+    InvalidJobStep => Invalid, Request,
+        "the lease of a job must not exceed five minutes, and its cursor must not exceed 4 KiB";
+    TooManyEvents => Invalid, Request,
+        format!("one command can acknowledge at most {MAX_EVENT_BATCH} events");
+    TooManyLockedVersions => Denied, Object,
+        "too many versions are locked for this client: empty the container with a newer client";
+
+    // Snapshots
+    SnapshotOfItself => Invalid, Container,
+        "a container cannot be a snapshot of itself: choose another name";
+    SnapshotTargetExists { container: ContainerName } => AlreadyExists, Container,
+        format!("container {container} already exists: choose another name for the snapshot");
+    SnapshotInProgress { container: ContainerName } => Conflict, Container,
+        format!("a snapshot into container {container} is in progress: finish or discard it");
+    SnapshotTakenOver { container: ContainerName } => Conflict, Container,
+        format!("another job has taken over the snapshot {container}");
+    AlreadyImported { object: ObjectName, version: Version } => AlreadyExists, Object,
+        format!("version {version} of object {object} is already in the snapshot");
+    VersionInFuture { version: Version } => Invalid, Object,
+        format!(
+            "version {version} is more than a day in the future: check the clocks of the \
+             metadata nodes"
+        );
+    TooManyDropped { versions: usize } => Invalid, Request,
+        format!(
+            "one command can remove at most {MAX_REMOVED} versions from a snapshot, not \
+             {versions}"
+        );
+    SnapshotIncomplete {
+        container: ContainerName, versions: u64, bytes: u64, expected_versions: u64,
+        expected_bytes: u64
+    } => Conflict, Container,
+        format!(
+            "cannot publish the snapshot {container}: it has {} and {}, but should have \
+             {expected_versions} and {expected_bytes}",
+            count(versions, "version"),
+            count(bytes, "byte")
+        );
+
+    // Objects
+    NoSuchObject { object: ObjectName } => NotFound, Object,
+        format!("there is no object {object}");
+    NoSuchVersion { object: ObjectName, version: Version } => NotFound, Object,
+        format!("there is no version {version} of object {object}");
+    NoNullVersion { object: ObjectName } => NotFound, Object,
+        format!("object {object} has no null version");
+    ObjectDrained { object: ObjectName } => Drained, Object,
+        format!("the data of object {object} was drained: only its metadata remains");
+    OverwriteForbidden { object: ObjectName, container: ContainerName } => AlreadyExists, Object,
+        format!("object {object} exists, and container {container} does not allow overwrites");
+    VersioningOff { container: ContainerName } => Conflict, Container,
+        format!("container {container} does not keep versions: enable versioning first");
+    GatewayTooOld => Unavailable, Container,
+        "this gateway is too old to change versions: upgrade it to the cluster's release";
+    AppendNotAllowed => Invalid, Request,
+        "this command cannot append to an object: only `Commit` can";
+    AppendChangesContentId { object: ObjectName, content: ContentId } => Conflict, Object,
+        format!("object {object} has the content id {content}, and an append cannot change it");
+    DuplicateContentId {
+        object: ObjectName, version: Version, content: ContentId
+    } => Conflict, Object,
+        format!("version {version} of object {object} already has the content id {content}");
+    ReplacedBySmallObject { object: ObjectName } => Conflict, Object,
+        format!("object {object} was replaced by a small object during the request: try again");
+    MultipartNotResizable { object: ObjectName } => Invalid, Object,
+        format!(
+            "object {object} comes from a multipart upload, so its size cannot change: upload \
+             it again"
+        );
+    EncryptedNotResizable { object: ObjectName } => Invalid, Object,
+        format!("object {object} is encrypted, so its size cannot change: upload it again");
+    TruncateBeyondEnd { object: ObjectName, size: u64, requested: u64 } => Invalid, Object,
+        format!(
+            "cannot truncate object {object} to {}: its size is only {size}",
+            count(requested, "byte")
+        );
+    ObjectChanged { object: ObjectName } => Conflict, Object,
+        format!("object {object} changed during the request: try again");
+    TruncateSizeMismatch { kept: u64, tail: u64, size: u64 } => Invalid, Request,
+        format!(
+            "the kept bytes ({kept}) and the rewritten bytes ({tail}) do not add up to the new \
+             size ({size})"
+        );
+    InvalidTruncatePoint { extent: u32, metachunks: u32 } => Invalid, Request,
+        format!(
+            "cannot keep {} of extent {extent}: the object has no such range",
+            count(metachunks, "metachunk")
+        );
+    TooManyConditions => Invalid, Request,
+        format!("a request can have at most {MAX_CONDITIONS} conditions");
+    ConditionOnMissingObject { object: ObjectName } => Precondition, Object,
+        format!("the request's condition does not hold: object {object} does not exist");
+    ConditionOnDeletedObject { object: ObjectName, version: Version } => Precondition, Object,
+        format!(
+            "the request's condition does not hold: object {object} was deleted at version \
+             {version}"
+        );
+    ConditionOnEtag { object: ObjectName, version: Version, etag: String } => Precondition, Object,
+        format!(
+            "the request's condition does not hold: object {object} is at version {version} \
+             with ETag {etag}"
+        );
+    ConditionOnVersion { object: ObjectName, version: Version } => Precondition, Object,
+        format!("the request's condition does not hold: object {object} is at version {version}");
+    VersionNotCurrent { version: Version } => Invalid, Request,
+        format!(
+            "version {version} is not current, so it cannot get a time at which it stops being \
+             current"
+        );
+    TooManyExpired { versions: usize } => Invalid, Request,
+        format!("one command can expire at most {MAX_EXPIRED} versions, not {versions}");
+    MediaTypeTooLong { length: usize } => Invalid, Request,
+        format!("the media type has {length} bytes; at most 512 are allowed");
+    InvalidChecksum => Invalid, Request,
+        "a checksum must be 1 to 64 bytes long";
+    InvalidTags => Invalid, Request,
+        "an object can have at most 10 tags, with keys of 1 to 128 characters and values of at \
+         most 256";
+    TooManyGrants => Invalid, Request,
+        format!("an ACL can have at most {MAX_GRANTS} grants");
+    InvalidDataKey => Invalid, Request,
+        "an encrypted data key must be 60 bytes long";
+
+    // Object lock
+    LegalHold { object: ObjectName, version: Version } => Denied, Object,
+        format!(
+            "version {version} of object {object} is under a legal hold: release the hold first"
+        );
+    UnderRetention {
+        object: ObjectName, version: Version, mode: LockMode, seconds: u64
+    } => Denied, Object,
+        format!(
+            "version {version} of object {object} is locked in {mode} mode for another {}",
+            retention(*mode, *seconds)
+        );
+    ObjectLockOff { container: ContainerName } => Invalid, Container,
+        format!("container {container} has no object lock: turn it on first");
+    LockNeedsVersioning { container: ContainerName } => Conflict, Container,
+        format!("container {container} must keep versions, because object lock requires them");
+    InvalidRetentionEnd => Invalid, Request,
+        "a retention must end in the future, and before the year 10000";
+    InvalidDefaultRetention => Invalid, Request,
+        "a default retention must last from 1 day to 100 years";
+
+    // Multipart uploads, inline data and packs
+    NoSuchUpload { object: ObjectName, upload: UploadId } => NotFound, Request,
+        format!("object {object} has no open upload {upload}");
+    InvalidPartNumber { number: u32 } => Invalid, Object,
+        format!("a part number must be between 1 and {MAX_PARTS}, not {number}");
+    InvalidPartOrder => Invalid, Request,
+        format!(
+            "to complete an upload, list at least one part, in ascending order of numbers from \
+             1 to {MAX_PARTS}"
+        );
+    PartsChanged { upload: UploadId } => Conflict, Object,
+        format!("a part of upload {upload} is missing or was replaced: list the parts again");
+    IncompleteInlineData => Invalid, Request,
+        "inline data must come with its size, its hash and a content id";
+    InlineDataTooLarge { size: u64 } => Invalid, Request,
+        format!(
+            "inline data must not exceed {MAX_SMALL_BYTES} bytes, and this has {size}: store it \
+             as chunks"
+        );
+    SmallObjectMoved { object: ObjectName } => Conflict, Object,
+        format!("the data of object {object} was moved or removed during the request");
+    PackUnused { pack: BlobId } => Conflict, Object,
+        format!(
+            "pack {pack} was not stored: all its objects were moved or removed in the meantime"
+        );
+    TooManyMoves { pack: BlobId } => Invalid, Request,
+        format!("cannot store pack {pack}: one command can move at most {MAX_MOVES} objects");
+    PackTooFull { pack: BlobId } => Invalid, Request,
+        format!("cannot store pack {pack}: it has more than {MAX_PACK_CONTENTS} objects");
+    PackSizeMismatch { pack: BlobId, bytes: u64 } => Invalid, Request,
+        format!("cannot store pack {pack}: its objects cannot add up to {}", count(bytes, "byte"));
+    DuplicatePackOffset { pack: BlobId } => Invalid, Request,
+        format!("cannot store pack {pack}: two objects have the same offset");
+    MoveOverlaps { pack: BlobId, offset: u64 } => Invalid, Request,
+        format!(
+            "cannot store pack {pack}: the object at offset {offset} overlaps the previous one"
+        );
+    MoveBeyondPack { pack: BlobId, offset: u64 } => Invalid, Request,
+        format!("cannot store pack {pack}: the object at offset {offset} extends past its end");
+    MoveChangesPolicy { pack: BlobId, offset: u64 } => Invalid, Request,
+        format!("cannot store pack {pack}: the object at offset {offset} has another policy");
+    MoveWithinPack { pack: BlobId, offset: u64 } => Invalid, Request,
+        format!("cannot store pack {pack}: the object at offset {offset} is already in this pack");
+
+    // Blobs and chunk maps
+    BlobCommitted { blob: BlobId } => Conflict, Object,
+        format!("blob {blob} was already committed");
+    BlobAborted { blob: BlobId } => Conflict, Object,
+        format!("the upload of blob {blob} was aborted: upload the data again");
+    WatermarkInFuture { millis: u64, now: u64 } => Invalid, Request,
+        format!(
+            "cannot raise the GC watermark to {millis}: log time is only {now} (in \
+             milliseconds)"
+        );
+    UploadTooOld { oldest: u64, watermark: u64 } => Conflict, Chunk,
+        format!(
+            "the upload began too long ago, so its chunks may have been deleted (they date from \
+             {oldest}, and the GC watermark is {watermark}): upload the data again"
+        );
+    BlobOfOtherContainer { blob: BlobId } => Invalid, Request,
+        format!("blob {blob} was not prepared for this container");
+    InvalidChunkBlocks { blocks: u32 } => Invalid, Request,
+        format!("a chunk must have 1 to {MAX_CHUNK_BLOCKS} blocks, not {blocks}");
+    EmptyChunkMap => Invalid, Request,
+        "a chunk map must have at least one metachunk";
+    InvalidMetachunkLength { number: usize, length: u64, max: u64 } => Invalid, Request,
+        format!("metachunk {number} has {length} bytes; it must have 1 to {max}");
+    InvalidMetachunkWidth { number: usize, positions: usize, method: Method } => Invalid, Request,
+        format!(
+            "metachunk {number} has {}; {method} needs {}",
+            count(positions, "position"), method.width()
+        );
+    MetachunkRepeatsVolume { number: usize, volume: VolumeId } => Invalid, Request,
+        format!("metachunk {number} has two chunks on volume {volume}");
+    MetachunkOnVolumeZero { number: usize } => Invalid, Request,
+        format!("metachunk {number} references volume 0, but volumes are numbered from 1");
+    TooFewDurableChunks { number: usize, durable: usize, method: Method } => Unavailable, Chunk,
+        format!(
+            "metachunk {number} has {}, but {method} needs {}: try again when more volumes are \
+             up",
+            count(durable, "durable chunk"), method.quorum()
+        );
+    WrongFirstExtent => Invalid, Request,
+        "the first extent must belong to the blob that is committed";
+    SizeMismatch { stored: u64, size: u64 } => Invalid, Request,
+        format!(
+            "the metachunks hold {}, but the size of the object is {size}",
+            count(stored, "byte")
+        );
+    DuplicateBlob { blob: BlobId } => Invalid, Request,
+        format!("two extents have the same blob {blob}");
+    TooManyInlineRows { rows: usize, max: usize } => Invalid, Request,
+        format!(
+            "the chunk maps have {rows} metachunks: stage them first if there are more than \
+             {max}"
+        );
+    TooManyExtents { extents: usize, metachunks: u32 } => Exhausted, Object,
+        format!(
+            "the object would have {} and {}, but the limits are {MAX_EXTENTS} and {MAX_METACHUNKS}: \
+             upload it again with larger chunks",
+            count(extents, "extent"),
+            count(metachunks, "metachunk")
+        );
+    NothingStaged { blob: BlobId } => Conflict, Object,
+        format!("no chunk map is staged for blob {blob}, or it has expired");
+    StagedForOtherMethod { blob: BlobId } => Invalid, Request,
+        format!("the chunk map of blob {blob} was staged with another encoding");
+    StagedRowsMismatch { blob: BlobId, staged: u32, rows: u32 } => Conflict, Object,
+        format!(
+            "the staged chunk map of blob {blob} has {}, not {rows}",
+            count(staged, "metachunk")
+        );
+    PageTooLarge { rows: usize } => Invalid, Request,
+        format!("a page of a chunk map can have at most {METACHUNKS_PER_PAGE} metachunks, not {rows}");
+    PageDiffers { blob: BlobId, page: u32 } => Conflict, Object,
+        format!("page {page} of blob {blob} was already staged with other metachunks");
+    PageAfterEnd { blob: BlobId, page: u32 } => Conflict, Object,
+        format!(
+            "cannot stage page {page}: the chunk map of blob {blob} already ends with a partial \
+             page"
+        );
+    PageOutOfOrder { blob: BlobId, page: u32, next: u32 } => Conflict, Object,
+        format!("page {next} of blob {blob} must be staged before page {page}");
+    TooManyMetachunks => Exhausted, Object,
+        format!("an object can have at most {MAX_METACHUNKS} metachunks: use larger chunks");
+
+    // Repairs
+    TooManyLostVolumes { volumes: usize } => Invalid, Request,
+        format!("cannot record {volumes} lost volumes: the limit is {MAX_LOST}");
+    VolumeZero => Invalid, Request,
+        "there is no volume 0";
+    AlreadyRebuilding { chunk: ChunkName } => AlreadyExists, Chunk,
+        format!("chunk {chunk} is already being rebuilt");
+    ChunkTooOld => Conflict, Chunk,
+        "the new chunk is older than the GC watermark";
+    NoSuchMetachunk => Conflict, Chunk,
+        "the version has no such metachunk";
+    TargetVolumeLost { volume: VolumeId } => Conflict, Chunk,
+        format!("the new chunk is on volume {volume}, which is lost");
+    ChunkNotAnnounced => Conflict, Chunk,
+        "the new chunk was not announced, or has been abandoned";
+    InvalidChunkPosition => Invalid, Request,
+        "the metachunk has no such position, or the volume is 0";
+    ChunkMapChanged => Conflict, Chunk,
+        "the chunk map changed during the repair";
+    VolumeHasSibling { volume: VolumeId } => Conflict, Chunk,
+        format!("volume {volume} already has another chunk of the metachunk");
+    WriteIdReused { write: WriteId } => Invalid, Request,
+        format!("write id {write} was already used");
+    StaleScanStep { volume: VolumeId } => Conflict, Volume,
+        format!("the step of the scan for volume {volume} is stale: its progress has changed");
+    ScanGoesBack => Invalid, Request,
+        "a scan cannot move backwards";
+
+    // A bug: a query that only reads records rejected its arguments
+    QueryRejected => Internal, Request,
+        "a query of the state machine was rejected unexpectedly: this is a bug in Cairn";
+}
+
+impl Reason {
+    /// The reason for a missing object, or for a missing revision of it.
+    pub(crate) fn missing_object(name: &ObjectName, which: Which) -> Self {
+        let object = name.clone();
+        match which {
+            Which::Current => Self::NoSuchObject { object },
+            Which::Null => Self::NoNullVersion { object },
+            Which::Number(version) => Self::NoSuchVersion { object, version },
+        }
+    }
+}
+
+/// "1 version", "2 versions".
+fn count(number: impl Display, noun: &str) -> String {
+    let number = number.to_string();
+    format!("{number} {noun}{}", if number == "1" { "" } else { "s" })
+}
+
+/// The message of a check in `model`, repeated on the arguments that failed it.
+fn message_of(check: Result<(), Error>) -> String {
+    check.map_or_else(|error| error.message, |()| "the request was rejected".to_owned())
+}
+
+/// The remaining time of a retention, and what the caller can do about it.
+fn retention(mode: LockMode, seconds: u64) -> String {
+    let remaining = match seconds {
+        ..=7200 => format!("{seconds} s"),
+        7201..=172_800 => count(seconds.div_ceil(3600), "hour"),
+        _ => count(seconds.div_ceil(86_400), "day"),
+    };
+    match mode {
+        LockMode::Governance => format!("{remaining}: wait, or have an admin bypass the retention"),
+        LockMode::Compliance => format!("{remaining}: nobody can shorten this retention"),
+    }
+}

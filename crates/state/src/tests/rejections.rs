@@ -1,0 +1,154 @@
+//! How rejections are recorded: with the messages of release 0.2 below feature level 12, and as reason codes from then
+//! on.
+
+use super::{
+    harness::{TestPartition, container_id, create_container, delete, properties},
+    objects::container,
+};
+use crate::{Command, CommandResponse, SetFrozen, SetWorker, kv::request, read, reason::Reason};
+use model::{
+    Error, ErrorKind, Frozen, JobId, Properties, RequestId, Subject, Versioning, Worker,
+    WorkerChange, level,
+};
+
+const REQUEST: RequestId = RequestId([1; 16]);
+
+/// A partition at `level` whose container `a/c` has one version.
+fn new_partition(level: u32) -> TestPartition {
+    let (mut partition, c) = TestPartition::with_container(Versioning::Unlimited);
+    partition.apply_ok(Command::RaiseFeatureLevel { level });
+    partition.put(&c, "o", 10);
+    partition
+}
+
+/// Commands that the partition of `new_partition` rejects, each with the error that release 0.2 records.
+fn cases(partition: &TestPartition) -> Vec<(Command, Error)> {
+    let c = container();
+    let account = |properties: Properties| Command::CreateAccount {
+        account: "b".parse().unwrap(),
+        properties,
+    };
+    let mut long_type = partition.build_commit(&c, "p", 1);
+    long_type.mime_type = "x".repeat(513);
+    let change = WorkerChange { run: true, ..WorkerChange::default() };
+    vec![
+        (
+            Command::DeleteContainer { container: c },
+            Error::new(
+                ErrorKind::Conflict,
+                Subject::Container,
+                "container c is not empty: 1 versions are in it",
+            ),
+        ),
+        (delete(&c, "p", None), Error::not_found(Subject::Object, "there is no object p")),
+        (
+            create_container("a", "d", Versioning::Keep(1)),
+            Error::invalid("a container keeps 2 versions or more"),
+        ),
+        (
+            account(properties(&[("", "v")])),
+            Error::invalid("the key of a property must not be empty"),
+        ),
+        (
+            account(properties(&[("k", &"v".repeat(65_536))])),
+            Error::invalid("the properties have 65537 bytes in all; at most 65536 are allowed"),
+        ),
+        (
+            Command::Commit(Box::new(long_type)),
+            Error::invalid("the media type has 513 bytes; at most 512 are allowed"),
+        ),
+        (
+            Command::SetWorker(SetWorker { worker: Worker::Repair, change }),
+            Error::invalid("worker repair makes no passes; only moves, census, comparison, scrub"),
+        ),
+    ]
+}
+
+fn reject(partition: &mut TestPartition, command: Command) -> Error {
+    partition.try_run(Some(REQUEST), command).unwrap().unwrap_err()
+}
+
+fn recorded_bytes(partition: &TestPartition) -> &[u8] {
+    &partition.memory.0[request::key(&REQUEST).as_bytes()]
+}
+
+#[test]
+fn below_level_12_the_record_has_the_bytes_of_release_0_2() {
+    let initial = new_partition(11);
+    for (command, expected) in cases(&initial) {
+        let mut partition = initial.clone();
+        assert_eq!(reject(&mut partition, command), expected);
+        let record = (partition.time, Err::<CommandResponse, _>(expected));
+        assert_eq!(recorded_bytes(&partition), postcard::to_extend(&record, vec![1]).unwrap());
+    }
+}
+
+#[test]
+fn from_level_12_the_record_has_a_code_and_no_message() {
+    let initial = new_partition(level::REASON_CODES);
+    for (command, old) in cases(&initial) {
+        let mut partition = initial.clone();
+        let error = reject(&mut partition, command);
+        assert_eq!((error.kind, error.subject), (old.kind, old.subject));
+        let prefix = postcard::to_extend(&(partition.time, 2u8), vec![1]).unwrap();
+        let reason = recorded_bytes(&partition).strip_prefix(&prefix[..]).unwrap();
+        assert!(reason.len() <= 8, "{error}: {reason:?}");
+        assert_eq!(postcard::from_bytes::<Reason>(reason).unwrap().to_error(), error);
+    }
+}
+
+#[test]
+fn a_retry_gets_the_same_error_even_after_an_upgrade() {
+    for first_level in [11, level::REASON_CODES] {
+        let initial = new_partition(first_level);
+        for (command, _) in cases(&initial) {
+            let mut partition = initial.clone();
+            let first = reject(&mut partition, command.clone());
+            partition.apply_ok(Command::RaiseFeatureLevel { level: level::REASON_CODES });
+            assert_eq!(reject(&mut partition, command), first);
+            assert_eq!(
+                read::recorded_reply(&partition.memory, &REQUEST).unwrap(),
+                Some(Err(first))
+            );
+        }
+    }
+}
+
+#[test]
+fn reason_codes_match_the_format_document() {
+    let document = include_str!("../../FORMAT.md");
+    let (_, table) = document.split_once("| code | reason | arguments |\n|---|---|---|\n").unwrap();
+    let documented: Vec<_> = table.lines().take_while(|line| !line.is_empty()).collect();
+    assert_eq!(documented.len(), Reason::ALL.len());
+    for (code, (name, fields)) in Reason::ALL.iter().enumerate() {
+        let fields: Vec<_> =
+            fields.iter().map(|(field, field_type)| format!("{field}: {field_type}")).collect();
+        assert_eq!(documented[code], format!("| {code} | {name} | {} |", fields.join(", ")));
+    }
+}
+
+#[test]
+fn clients_recognize_a_frozen_container_at_every_level() {
+    for level in [1, level::REASON_CODES] {
+        let (mut partition, c) = (new_partition(level), container_id("a", "c"));
+        let freeze = |frozen| Command::SetFrozen(SetFrozen { container: c, frozen, job: None });
+        let lease = Frozen::Lease { job: JobId([1; 16]), until: partition.time + 1000 };
+        for frozen in [lease, Frozen::Forever] {
+            partition.apply_ok(freeze(frozen));
+            assert!(Frozen::refused(&partition.expect_error(delete(&c, "o", None))));
+        }
+        assert!(Frozen::refused(&partition.expect_error(freeze(lease))));
+    }
+}
+
+#[test]
+fn messages_have_correct_plurals_and_the_numbers_of_a_quota() {
+    let error = new_partition(level::REASON_CODES)
+        .expect_error(Command::DeleteContainer { container: container() });
+    assert_eq!(error.message, "container c is not empty: it holds 1 version; empty it first");
+    let reason =
+        Reason::ByteLimitExceeded { container: "c".parse().unwrap(), quota: 10, used: 8, size: 5 };
+    let expected =
+        "container c has a quota of 10 bytes and uses 8, so a write of 5 bytes does not fit";
+    assert!(reason.to_error().message.starts_with(expected));
+}
