@@ -1,0 +1,40 @@
+//! Writes under the quota of an account, from feature level 12 on.
+
+use super::{Command, ImportBody};
+use model::{Quota, Usage};
+use serde::{Deserialize, Serialize};
+
+/// A command that is rejected if it would exceed the quota of its container's account. The proposer reads
+/// the account's record and its other containers, because they are in other partitions.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WithinQuota {
+    /// The account's quota.
+    pub quota: Quota,
+    /// The account's usage in all other partitions.
+    pub elsewhere: Usage,
+    /// The command.
+    pub command: Command,
+}
+
+impl Command {
+    /// The most that a write adds to its container's usage. `None` for other commands, which no quota
+    /// rejects, even though removing a delete marker can bring an object back.
+    pub fn growth(&self) -> Option<Usage> {
+        let imported = |body: &ImportBody| match body {
+            ImportBody::Content { size, .. } => *size,
+            ImportBody::Bytes { bytes, .. } => bytes.len() as u64,
+            ImportBody::Marker | ImportBody::Parts { .. } => 0,
+        };
+        let (bytes, objects) = match self {
+            Self::Commit(command) => (command.size, 1),
+            Self::StoreObject(command) => (command.size, 1),
+            Self::StorePart(command) => (command.size, 0),
+            Self::CompleteUpload(_) | Self::MakeCurrent(_) => (0, 1),
+            Self::ImportVersion(command) => (imported(&command.body), 1),
+            Self::ImportObject(command) => (imported(&command.body), 1),
+            Self::WithinQuota(within) => return within.command.growth(),
+            _ => return None,
+        };
+        Some(Usage { bytes, objects })
+    }
+}

@@ -1,0 +1,16 @@
+//! The commands of feature level 12.
+
+use crate::{Command, PutAccessKey, WithinQuota};
+use model::{Quota, Rules, Sealed, Usage, level};
+
+pub(super) fn commands() -> Vec<Command> {
+    let command = super::partition_at(level::QUOTAS).build_store(Rules::S3, 5).into();
+    let (quota, elsewhere) =
+        (Quota(Usage { bytes: 1000, objects: 10 }), Usage { bytes: 7, objects: 2 });
+    let (id, user) = ("KEY".parse().unwrap(), "a:u".parse().unwrap());
+    let own = PutAccessKey::Own { id, user, secret: Sealed(vec![1, 2]), policy: Some("{}".into()) };
+    vec![
+        Command::WithinQuota(Box::new(WithinQuota { quota, elsewhere, command })),
+        Command::PutAccessKey(own),
+    ]
+}
