@@ -1,72 +1,41 @@
-//! The records of a partition: one file for each kind, or for kinds that are written together.
+//! The records of a partition: one file for each kind, or for kinds that are written together. The folders
+//! group them by subject, as in `partition`.
 //!
 //! A key begins with the discriminant of its kind, which is permanent; a value begins with the
 //! version of its format, followed by the record in postcard's encoding.
 
-pub(crate) mod access_key;
-pub(crate) mod account;
-pub(crate) mod barred;
-pub(crate) mod bucket;
+pub(crate) mod accounts;
+pub(crate) mod admin;
 pub(crate) mod chunks;
-pub(crate) mod class;
-pub(crate) mod cluster;
-pub(crate) mod container;
-pub(crate) mod content;
-pub(crate) mod deletion;
-pub(crate) mod description;
-pub(crate) mod document;
-pub(crate) mod event;
-pub(crate) mod expiry;
-pub(crate) mod first_release;
-pub(crate) mod head;
-pub(crate) mod inbound;
-pub(crate) mod job;
+pub(crate) mod containers;
 pub(crate) mod key;
-pub(crate) mod layout;
-pub(crate) mod leftover;
-pub(crate) mod listed;
-pub(crate) mod members;
-pub(crate) mod outbox;
-pub(crate) mod owner;
-pub(crate) mod pack;
-pub(crate) mod part;
+pub(crate) mod multipart;
+pub(crate) mod objects;
+pub(crate) mod packs;
 pub(crate) mod partition;
 pub(crate) mod properties;
-pub(crate) mod rebuild;
-pub(crate) mod recovery;
-pub(crate) mod repair;
 pub(crate) mod request;
-pub(crate) mod roster;
-pub(crate) mod scan;
-pub(crate) mod staged;
-pub(crate) mod upload;
-pub(crate) mod user;
-pub(crate) mod volume;
-pub(crate) mod waiting;
-pub(crate) mod worker;
 
 use crate::{Fatal, txn::Txn};
-use key::Key;
+use key::RecordKey;
+use kvstore::Read;
 use serde::{Serialize, de::DeserializeOwned};
 use std::ops::Bound;
-use store::Read;
 
-pub use partition::{FEATURE_LEVEL, VERSIONS_LEVEL};
-
-/// Keys that begin with this byte belong to whoever drives the state machine (the applied
-/// index, the membership): they are no part of the state and not in its hash.
+/// Keys that begin with this byte belong to the state machine's driver (applied index, membership).
+/// They are not part of the state or of its hash.
 pub const DRIVER_PREFIX: u8 = 0;
 
 macro_rules! kinds {
     ($($(#[$meta:meta])* $name:ident = $byte:literal,)*) => {
-        /// What a key leads to: its first byte. A number that was given is never given again.
+        /// The kind of a record: the first byte of its key. Numbers are never reused.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         #[repr(u8)]
-        pub(crate) enum Kind { $($(#[$meta])* $name = $byte,)* }
+        pub(crate) enum RecordKind { $($(#[$meta])* $name = $byte,)* }
 
-        impl Kind {
+        impl RecordKind {
             #[cfg(test)]
-            pub(crate) const ALL: &[Kind] = &[$(Kind::$name,)*];
+            pub(crate) const ALL: &[RecordKind] = &[$(RecordKind::$name,)*];
 
             pub(crate) fn name(byte: u8) -> &'static str {
                 match byte {
@@ -79,7 +48,7 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// Log time, fence, counters.
+    /// Log time, GC watermark, counters.
     Partition = 0x01,
     /// The hash over all other records.
     Digest = 0x02,
@@ -87,32 +56,34 @@ kinds! {
     AccountProperties = 0x11,
     /// A container in its account's list.
     Listed = 0x12,
-    /// How far the states of another partition's containers were taken over.
+    /// The last applied log index of another partition's container states.
     Inbound = 0x13,
-    /// The claim of a bucket name.
+    /// The reservation of a bucket name.
     Bucket = 0x14,
+    /// The usage of an account's containers in this partition.
+    Usage = 0x15,
     Container = 0x20,
     ContainerProperties = 0x21,
-    /// A version of an object.
+    /// A version record: a version of an object, or a delete marker.
     Head = 0x22,
     ObjectProperties = 0x23,
-    /// Rows of a chunk table that is too long for its head.
+    /// Metachunks of a chunk map that is too long for its version record.
     ChunkPage = 0x24,
-    /// The version that a blob became.
+    /// The version, part or pack that owns a blob.
     Owner = 0x25,
-    /// A blob that must not be committed.
+    /// The tombstone of a blob that must not be committed.
     Barred = 0x26,
     BarredExpiry = 0x27,
-    /// Versions by the time they go by themselves.
+    /// Index of versions by expiry time.
     Expiry = 0x28,
-    /// A small content that is in no pack yet.
+    /// Inline data that is not packed yet.
     Waiting = 0x29,
-    /// The version that has a content id.
+    /// Index of versions by content id.
     Content = 0x2A,
-    /// What is known of the chunk table of a blob that is staged and not committed yet.
+    /// The summary of a blob's staged, uncommitted chunk map.
     Staged = 0x2B,
     StagedExpiry = 0x2C,
-    /// An open upload made of parts.
+    /// An open multipart upload.
     Upload = 0x2D,
     Part = 0x2E,
     /// The state of an upload, and the order of its parts in a version.
@@ -122,20 +93,20 @@ kinds! {
     OutboxPointer = 0x31,
     Pack = 0x32,
     PackUse = 0x33,
-    /// Versions whose contents were moved into a pack.
+    /// Index of the versions whose data was moved into a pack.
     Roster = 0x34,
     Deletion = 0x40,
     Repair = 0x41,
     RepairPointer = 0x42,
-    /// How far a scan for the chunks of a volume is.
+    /// The progress of a scan for the chunks of a volume.
     VolumeScan = 0x43,
-    /// A chunk that is being made and is not named by a chunk table yet.
+    /// A chunk that is being written and that no chunk map references yet.
     Rebuild = 0x44,
-    /// Uploads by the time from which parts of them are removed.
+    /// Index of uploads with orphan parts, by removal time.
     Leftover = 0x45,
     /// The passes of a worker.
     Worker = 0x46,
-    /// Packs that may be worth emptying.
+    /// Index of fragmented packs, which may be worth compacting.
     Worn = 0x47,
     /// The last restore.
     Recovery = 0x48,
@@ -156,9 +127,9 @@ kinds! {
     MasterKey = 0x6C,
     Voters = 0x6D,
     WorkerSetting = 0x6E,
-    /// A token that is good once.
+    /// A single-use token.
     Token = 0x6F,
-    /// A setting of a container that only gateways understand.
+    /// A bucket configuration, which only gateways interpret.
     Document = 0x70,
     /// A change of an object that waits for delivery.
     Event = 0x71,
@@ -166,40 +137,40 @@ kinds! {
     JobDue = 0x73,
 }
 
-/// A value of some key.
+/// A type that is stored as the value of a key.
 pub(crate) trait Record: Serialize + DeserializeOwned {
-    /// The highest version of its format. All of them begin with the fields that serde knows.
+    /// The highest version of its format. Every version begins with the fields that serde encodes.
     const FORMAT: u8 = 1;
 
-    /// Its value: the version of its format, then its fields.
+    /// Encodes the format version, then the fields.
     fn encode(&self) -> postcard::Result<Vec<u8>> {
         postcard::to_extend(self, vec![1])
     }
 
-    /// Reads what follows those fields in some format, and gives the bytes behind it.
+    /// Reads the fields that `format` adds, and returns the remaining bytes.
     fn read_rest<'a>(&mut self, _format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
         Ok(bytes)
     }
 }
 
-/// The value of index keys, which say it all themselves.
+/// The empty value of an index entry, whose key holds all the information.
 #[derive(serde::Serialize, serde::Deserialize)]
-pub(crate) struct Present;
+pub(crate) struct IndexEntry;
 
-impl Record for Present {}
+impl Record for IndexEntry {}
 
 /// Reads a record, if its key exists.
 pub(crate) fn get<R: Record>(view: &dyn Read, key: &[u8]) -> Result<Option<R>, Fatal> {
     view.get(key)?.map(|value| decode(key, &value)).transpose()
 }
 
-/// Reads a record that another one names.
-pub(crate) fn required<R: Record>(view: &dyn Read, key: &Key) -> Result<R, Fatal> {
+/// Reads a record that must exist because another record references it.
+pub(crate) fn required<R: Record>(view: &dyn Read, key: &RecordKey) -> Result<R, Fatal> {
     get(view, key.as_bytes())?.ok_or_else(|| missing(key))
 }
 
 /// Writes a record.
-pub(crate) fn put<R: Record>(txn: &mut Txn, key: Key, record: &R) -> Result<(), Fatal> {
+pub(crate) fn put<R: Record>(txn: &mut Txn, key: RecordKey, record: &R) -> Result<(), Fatal> {
     let key = key.into_bytes();
     let value = record.encode();
     let value = value.map_err(|e| unreadable(&key, format!("it cannot be encoded: {e}")))?;
@@ -225,29 +196,33 @@ pub(crate) fn decode<R: Record>(key: &[u8], value: &[u8]) -> Result<R, Fatal> {
     }
 }
 
-/// A record that cannot be read.
+/// The error for a record that cannot be decoded.
 pub(crate) fn unreadable(key: &[u8], reason: String) -> Fatal {
     let hex = key.iter().map(|b| format!("{b:02x}")).collect();
-    Fatal::Record { kind: Kind::name(key.first().copied().unwrap_or(0)), key: hex, reason }
+    Fatal::Record { kind: RecordKind::name(key.first().copied().unwrap_or(0)), key: hex, reason }
 }
 
-/// A record that must exist and does not.
-pub(crate) fn missing(key: &Key) -> Fatal {
+/// The error for a required record that is missing.
+pub(crate) fn missing(key: &RecordKey) -> Fatal {
     unreadable(key.as_bytes(), "it is missing".into())
 }
 
-/// A key whose parts cannot be told.
-pub(crate) fn misshapen(key: &[u8]) -> Fatal {
-    unreadable(key, "its key is misshapen".into())
+/// The error for a key that cannot be parsed.
+pub(crate) fn malformed_key(key: &[u8]) -> Fatal {
+    unreadable(key, "its key is malformed".into())
 }
 
 /// The pairs whose keys begin with a prefix, ascending.
-pub(crate) fn scan<'a>(view: &'a dyn Read, prefix: &Key) -> store::Pairs<'a> {
+pub(crate) fn scan<'a>(view: &'a dyn Read, prefix: &RecordKey) -> kvstore::Pairs<'a> {
     between(view, prefix, prefix)
 }
 
 /// The pairs from a key on up to the last that begins with a prefix, ascending.
-pub(crate) fn between<'a>(view: &'a dyn Read, from: &Key, prefix: &Key) -> store::Pairs<'a> {
+pub(crate) fn between<'a>(
+    view: &'a dyn Read,
+    from: &RecordKey,
+    prefix: &RecordKey,
+) -> kvstore::Pairs<'a> {
     let end = prefix.clone().successor();
     view.range(Bound::Included(from.as_bytes()), Bound::Excluded(&end), false)
 }

@@ -1,18 +1,18 @@
 //! Keys: byte strings whose order is the order of their parts.
 
-use super::Kind;
+use super::RecordKind;
 
 /// A key under construction. Numbers are big-endian, names escaped, so that keys sort as their
 /// parts do.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Key(Vec<u8>);
+pub(crate) struct RecordKey(Vec<u8>);
 
-/// What ends a name. Within names NUL is written as `00 FF`, so a name sorts before all those
-/// it is a prefix of, and no name is mistaken for the beginning of another.
+/// The terminator of a name. NUL within a name is written as `00 FF`, so a name sorts before its
+/// extensions, and no name is mistaken for the prefix of another.
 const END: [u8; 2] = [0, 0];
 
-impl Key {
-    pub(crate) fn new(kind: Kind) -> Self {
+impl RecordKey {
+    pub(crate) fn new(kind: RecordKind) -> Self {
         let mut bytes = Vec::with_capacity(64);
         bytes.push(kind as u8);
         Self(bytes)
@@ -59,7 +59,7 @@ impl Key {
         self.0
     }
 
-    /// The first key behind all those that begin with this one.
+    /// The first key after all keys with this prefix.
     pub(crate) fn successor(self) -> Vec<u8> {
         let mut bytes = self.0;
         // The kind in front is never 0xFF, so something is left.
@@ -73,10 +73,10 @@ impl Key {
     }
 }
 
-/// Takes a key apart again, from the byte behind its kind.
-pub(crate) struct Parts<'a>(pub(crate) &'a [u8]);
+/// Parses a key, starting after its kind byte.
+pub(crate) struct KeyParser<'a>(pub(crate) &'a [u8]);
 
-impl<'a> Parts<'a> {
+impl<'a> KeyParser<'a> {
     pub(crate) fn of(key: &'a [u8]) -> Self {
         Self(key.get(1..).unwrap_or_default())
     }
@@ -110,7 +110,7 @@ impl<'a> Parts<'a> {
         }
     }
 
-    /// The value, if nothing is left behind it.
+    /// Returns `value` if the whole key was consumed.
     pub(crate) fn end<T>(self, value: T) -> Option<T> {
         self.0.is_empty().then_some(value)
     }

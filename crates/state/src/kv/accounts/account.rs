@@ -1,30 +1,32 @@
-//! Accounts: their sums. Properties are apart, because every report of a container writes
-//! this record.
+//! Accounts and their totals. Properties are stored separately, because every container report
+//! rewrites this record.
 
-use super::{Key, Kind, Record};
-use crate::ContainerCounters;
+use crate::{
+    ContainerCounters,
+    kv::{Record, RecordKey, RecordKind},
+};
 use model::{AccountName, ContainerName};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Account {
+pub(crate) struct AccountRecord {
     pub(crate) created: u64,
-    pub(crate) sums: Sums,
-    /// Sums that are being taken anew.
-    pub(crate) refresh: Option<Refresh>,
+    pub(crate) totals: AccountTotals,
+    /// A recomputation of the totals, if one is in progress.
+    pub(crate) refresh: Option<PartialTotals>,
 }
 
-/// Sums over the containers up to one. What changes among those while the others are summed
-/// changes these sums too, so that they are right when they are complete.
+/// Partial totals over the containers up to `upto`. Changes to those containers during the refresh are
+/// applied here too, so that the final totals are correct.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Refresh {
+pub(crate) struct PartialTotals {
     pub(crate) upto: ContainerName,
-    pub(crate) sums: Sums,
+    pub(crate) totals: AccountTotals,
 }
 
-/// Sums over containers, as those reported their counters.
+/// Totals of the counters that containers reported.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Sums {
+pub(crate) struct AccountTotals {
     pub(crate) containers: u64,
     pub(crate) objects: u64,
     pub(crate) bytes: u64,
@@ -32,18 +34,18 @@ pub(crate) struct Sums {
     pub(crate) live_bytes: u64,
 }
 
-impl Sums {
-    /// One more container.
+impl AccountTotals {
+    /// Adds one container to the totals.
     pub(crate) fn add(&mut self, counters: &ContainerCounters) {
-        self.each(counters, u64::saturating_add);
+        self.apply(counters, u64::saturating_add);
     }
 
-    /// One container less.
+    /// Subtracts one container from the totals.
     pub(crate) fn remove(&mut self, counters: &ContainerCounters) {
-        self.each(counters, u64::saturating_sub);
+        self.apply(counters, u64::saturating_sub);
     }
 
-    fn each(&mut self, counters: &ContainerCounters, change: fn(u64, u64) -> u64) {
+    fn apply(&mut self, counters: &ContainerCounters, change: fn(u64, u64) -> u64) {
         let ContainerCounters { objects, bytes, live_objects, live_bytes, modified: _ } = counters;
         self.containers = change(self.containers, 1);
         self.objects = change(self.objects, *objects);
@@ -53,8 +55,8 @@ impl Sums {
     }
 }
 
-impl Record for Account {}
+impl Record for AccountRecord {}
 
-pub(crate) fn key(account: &AccountName) -> Key {
-    Key::new(Kind::Account).name(account.as_str())
+pub(crate) fn key(account: &AccountName) -> RecordKey {
+    RecordKey::new(RecordKind::Account).name(account.as_str())
 }

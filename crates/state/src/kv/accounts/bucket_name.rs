@@ -1,10 +1,10 @@
-//! Claims of bucket names, each in the slot of its name.
+//! Reservations of bucket names, each in the slot of its name.
 
-use super::{Key, Kind, Record};
+use crate::kv::{Record, RecordKey, RecordKind};
 use model::{Claim, ContainerName};
 
 impl Record for Claim {}
 
-pub(crate) fn key(bucket: &ContainerName) -> Key {
-    Key::new(Kind::Bucket).name(bucket.as_str())
+pub(crate) fn key(bucket: &ContainerName) -> RecordKey {
+    RecordKey::new(RecordKind::Bucket).name(bucket.as_str())
 }

@@ -1,15 +1,15 @@
-//! How far the states of another partition's containers were taken over: the log index of the
-//! last one. What comes with an index up to it is old.
+//! The log index of the last container state applied from another partition. States up to this index
+//! are stale.
 
-use super::{Key, Kind, Record};
+use crate::kv::{Record, RecordKey, RecordKind};
 use model::PartitionId;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Mark(pub(crate) u64);
+pub(crate) struct AppliedIndex(pub(crate) u64);
 
-impl Record for Mark {}
+impl Record for AppliedIndex {}
 
-pub(crate) fn key(source: PartitionId) -> Key {
-    Key::new(Kind::Inbound).u32(source.0)
+pub(crate) fn key(source: PartitionId) -> RecordKey {
+    RecordKey::new(RecordKind::Inbound).u32(source.0)
 }

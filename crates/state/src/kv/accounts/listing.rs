@@ -1,19 +1,21 @@
 //! Containers as their account lists them.
 
-use super::{Key, Kind, Record, key::Parts, misshapen};
-use crate::{ContainerCounters, Fatal, Reserved};
+use crate::{
+    ContainerCounters, Fatal, Reserved,
+    kv::{Record, RecordKey, RecordKind, key::KeyParser, malformed_key},
+};
 use model::{AccountName, ContainerName};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Listed {
+pub(crate) struct ListedContainer {
     pub(crate) counters: ContainerCounters,
     /// Absent in format 1.
     #[serde(skip)]
     pub(crate) created: Option<u64>,
 }
 
-impl Record for Listed {
+impl Record for ListedContainer {
     const FORMAT: u8 = 2;
 
     fn encode(&self) -> postcard::Result<Vec<u8>> {
@@ -36,7 +38,7 @@ pub(super) fn encode_dated(
     }
 }
 
-/// Reads the rest of such a record.
+/// Reads the creation time that [`encode_dated`] wrote, and returns the remaining bytes.
 pub(super) fn read_date<'a>(
     created: &mut Option<u64>,
     format: u8,
@@ -50,17 +52,17 @@ pub(super) fn read_date<'a>(
     Ok(rest)
 }
 
-pub(crate) fn all(account: &AccountName) -> Key {
-    Key::new(Kind::Listed).name(account.as_str())
+pub(crate) fn all(account: &AccountName) -> RecordKey {
+    RecordKey::new(RecordKind::Listed).name(account.as_str())
 }
 
-pub(crate) fn key(account: &AccountName, container: &ContainerName) -> Key {
+pub(crate) fn key(account: &AccountName, container: &ContainerName) -> RecordKey {
     all(account).name(container.as_str())
 }
 
-/// The container's name.
+/// Parses the container's name from a key.
 pub(crate) fn name(key: &[u8]) -> Result<String, Fatal> {
-    let mut parts = Parts::of(key);
+    let mut parts = KeyParser::of(key);
     let name = parts.name().and_then(|_| parts.name());
-    name.and_then(|name| parts.end(name)).ok_or_else(|| misshapen(key))
+    name.and_then(|name| parts.end(name)).ok_or_else(|| malformed_key(key))
 }

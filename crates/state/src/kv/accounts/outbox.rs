@@ -1,13 +1,16 @@
-//! States of containers on their way to their accounts, by the log index of the change. Only
-//! the last state of a container matters: a pointer leads to it, and the next one replaces it.
+//! Container states that await delivery to their accounts, by the log index of the change. Only a
+//! container's latest state matters: a pointer locates it, and the next state replaces it.
 
-use super::{Key, Kind, Record, listed};
-use crate::ContainerCounters;
+use super::listing;
+use crate::{
+    ContainerCounters,
+    kv::{Record, RecordKey, RecordKind},
+};
 use model::{AccountName, ContainerId, ContainerName};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct State {
+pub(crate) struct OutboxEntry {
     pub(crate) account: AccountName,
     pub(crate) container: ContainerName,
     pub(crate) counters: Option<ContainerCounters>,
@@ -18,30 +21,30 @@ pub(crate) struct State {
 
 /// The log index of a container's state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Pointer(pub(crate) u64);
+pub(crate) struct OutboxPointer(pub(crate) u64);
 
-impl Record for State {
+impl Record for OutboxEntry {
     const FORMAT: u8 = 2;
 
     fn encode(&self) -> postcard::Result<Vec<u8>> {
-        listed::encode_dated(self, self.created)
+        listing::encode_dated(self, self.created)
     }
 
     fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
-        listed::read_date(&mut self.created, format, bytes)
+        listing::read_date(&mut self.created, format, bytes)
     }
 }
 
-impl Record for Pointer {}
+impl Record for OutboxPointer {}
 
-pub(crate) fn all() -> Key {
-    Key::new(Kind::Outbox)
+pub(crate) fn all() -> RecordKey {
+    RecordKey::new(RecordKind::Outbox)
 }
 
-pub(crate) fn key(index: u64) -> Key {
+pub(crate) fn key(index: u64) -> RecordKey {
     all().u64(index)
 }
 
-pub(crate) fn pointer_key(container: &ContainerId) -> Key {
-    Key::new(Kind::OutboxPointer).bytes(&container.0)
+pub(crate) fn pointer_key(container: &ContainerId) -> RecordKey {
+    RecordKey::new(RecordKind::OutboxPointer).bytes(&container.0)
 }

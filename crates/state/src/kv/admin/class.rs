@@ -1,23 +1,23 @@
-//! The classes of volumes and policies (in the directory alone). Those without a class have no record.
+//! The classes of volumes and policies (only in the directory). Those without a class have no record.
 
-use super::{Key, Kind, Record};
+use crate::kv::{Record, RecordKey, RecordKind};
 use model::{Class, PolicyName, VolumeId, VolumeKind};
 use serde::{Deserialize, Serialize};
 
-/// It stays when the volume is removed: rows may still name it.
+/// Kept when the volume is removed, because chunk maps may still reference the volume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct OfVolume(pub(crate) VolumeId, pub(crate) VolumeKind);
+pub(crate) struct VolumeClassRecord(pub(crate) VolumeId, pub(crate) VolumeKind);
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct OfPolicy(pub(crate) PolicyName, pub(crate) Class);
+pub(crate) struct PolicyClassRecord(pub(crate) PolicyName, pub(crate) Class);
 
-impl Record for OfVolume {}
-impl Record for OfPolicy {}
+impl Record for VolumeClassRecord {}
+impl Record for PolicyClassRecord {}
 
-pub(crate) fn volumes() -> Key {
-    Key::new(Kind::VolumeClass)
+pub(crate) fn volumes() -> RecordKey {
+    RecordKey::new(RecordKind::VolumeClass)
 }
 
-pub(crate) fn policies() -> Key {
-    Key::new(Kind::PolicyClass)
+pub(crate) fn policies() -> RecordKey {
+    RecordKey::new(RecordKind::PolicyClass)
 }

@@ -1,11 +1,11 @@
-//! The cluster, its metadata nodes, its policies and its partitions (in the directory alone).
+//! The cluster, its metadata nodes, its policies and its partitions (only in the directory).
 
-use super::{Key, Kind, Record};
+use crate::kv::{Record, RecordKey, RecordKind};
 use model::{ClusterId, Method, Node, NodeId, PartitionId, PolicyName, Slot, SmallObjects};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Cluster {
+pub(crate) struct ClusterRecord {
     pub(crate) id: ClusterId,
     /// Grows with every change of the map.
     pub(crate) epoch: u64,
@@ -30,20 +30,20 @@ pub(crate) struct PolicyRecord {
 
 /// The replicas of a data partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Members {
+pub(crate) struct PartitionReplicas {
     pub(crate) id: PartitionId,
     pub(crate) nodes: Vec<NodeId>,
 }
 
 /// Which partition owns which slot.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Slots(pub(crate) Vec<(Slot, PartitionId)>);
+pub(crate) struct SlotTable(pub(crate) Vec<(Slot, PartitionId)>);
 
-impl Record for Cluster {}
+impl Record for ClusterRecord {}
 impl Record for NodeRecord {}
 impl Record for PolicyRecord {}
-impl Record for Members {}
-impl Record for Slots {}
+impl Record for PartitionReplicas {}
+impl Record for SlotTable {}
 
 impl From<&Node> for NodeRecord {
     fn from(node: &Node) -> Self {
@@ -73,34 +73,34 @@ impl From<PolicyRecord> for model::Policy {
     }
 }
 
-pub(crate) fn key() -> Key {
-    Key::new(Kind::Cluster)
+pub(crate) fn key() -> RecordKey {
+    RecordKey::new(RecordKind::Cluster)
 }
 
-pub(crate) fn nodes() -> Key {
-    Key::new(Kind::Node)
+pub(crate) fn nodes() -> RecordKey {
+    RecordKey::new(RecordKind::Node)
 }
 
-pub(crate) fn node_key(id: NodeId) -> Key {
+pub(crate) fn node_key(id: NodeId) -> RecordKey {
     nodes().u64(id.0)
 }
 
-pub(crate) fn policies() -> Key {
-    Key::new(Kind::Policy)
+pub(crate) fn policies() -> RecordKey {
+    RecordKey::new(RecordKind::Policy)
 }
 
-pub(crate) fn policy_key(name: &PolicyName) -> Key {
+pub(crate) fn policy_key(name: &PolicyName) -> RecordKey {
     policies().name(name.as_str())
 }
 
-pub(crate) fn all_members() -> Key {
-    Key::new(Kind::Members)
+pub(crate) fn all_members() -> RecordKey {
+    RecordKey::new(RecordKind::Members)
 }
 
-pub(crate) fn members_key(id: PartitionId) -> Key {
+pub(crate) fn members_key(id: PartitionId) -> RecordKey {
     all_members().u32(id.0)
 }
 
-pub(crate) fn slots_key() -> Key {
-    Key::new(Kind::Slots)
+pub(crate) fn slots_key() -> RecordKey {
+    RecordKey::new(RecordKind::Slots)
 }

@@ -1,36 +1,50 @@
-//! The wanted voters, and the tokens by which machines join (in the directory alone).
+//! The desired voters, and the tokens with which machines join (only in the directory).
 
-use super::{Key, Kind, Record};
+use crate::{
+    Fatal,
+    kv::{Record, RecordKey, RecordKind, get},
+};
+use kvstore::Read;
 use model::{Hash, NodeId, TokenKind};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// Without this record every node is a voter.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Voters {
+pub(crate) struct VotersRecord {
     pub(crate) voters: BTreeSet<NodeId>,
     pub(crate) leaving: BTreeSet<NodeId>,
     pub(crate) size: u32,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Token {
+pub(crate) struct TokenRecord {
     pub(crate) kind: TokenKind,
     /// Log time.
     pub(crate) expires: u64,
 }
 
-impl Record for Voters {}
-impl Record for Token {}
+impl Record for VotersRecord {}
+impl Record for TokenRecord {}
 
-pub(crate) fn voters_key() -> Key {
-    Key::new(Kind::Voters)
+pub(crate) fn voters_key() -> RecordKey {
+    RecordKey::new(RecordKind::Voters)
 }
 
-pub(crate) fn tokens() -> Key {
-    Key::new(Kind::Token)
+pub(crate) fn tokens() -> RecordKey {
+    RecordKey::new(RecordKind::Token)
 }
 
-pub(crate) fn token_key(hash: &Hash) -> Key {
+pub(crate) fn token_key(hash: &Hash) -> RecordKey {
     tokens().bytes(&hash.0)
+}
+
+/// The purpose of a token, if it exists and has not expired at log time `now`.
+pub(crate) fn valid_token(
+    view: &dyn Read,
+    hash: &Hash,
+    now: u64,
+) -> Result<Option<TokenKind>, Fatal> {
+    let token: Option<TokenRecord> = get(view, token_key(hash).as_bytes())?;
+    Ok(token.filter(|token| now < token.expires).map(|token| token.kind))
 }

@@ -1,9 +1,9 @@
 //! The last restore.
 
-use super::{Key, Kind, Record};
+use crate::kv::{Record, RecordKey, RecordKind};
 
 impl Record for model::Recovery {}
 
-pub(crate) fn key() -> Key {
-    Key::new(Kind::Recovery)
+pub(crate) fn key() -> RecordKey {
+    RecordKey::new(RecordKind::Recovery)
 }

@@ -1,14 +1,16 @@
-//! Users (in the directory alone): first those of no account, then account by account.
+//! Users (only in the directory): first those of no account, then account by account.
 
-use super::{Key, Kind, Record, key::Parts, misshapen};
-use crate::Fatal;
+use crate::{
+    Fatal,
+    kv::{Record, RecordKey, RecordKind, key::KeyParser, malformed_key},
+};
 use model::{AccountName, KeyHash, Role, UserName};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct UserRecord {
     pub(crate) role: Role,
-    pub(crate) key: KeyHash,
+    pub(crate) key_hash: KeyHash,
     /// Log index of the last change of role or key.
     pub(crate) revision: u64,
     pub(crate) created: u64,
@@ -17,27 +19,28 @@ pub(crate) struct UserRecord {
 
 impl Record for UserRecord {}
 
-pub(crate) fn all() -> Key {
-    Key::new(Kind::User)
+pub(crate) fn all() -> RecordKey {
+    RecordKey::new(RecordKind::User)
 }
 
-/// Those of an account, or of none. No account has an empty name.
-pub(crate) fn of_account(account: Option<&AccountName>) -> Key {
+/// The key prefix for the users of an account, or for those without one. No account has an empty name.
+pub(crate) fn account_prefix(account: Option<&AccountName>) -> RecordKey {
     all().name(account.map_or("", AccountName::as_str))
 }
 
-pub(crate) fn key(name: &UserName) -> Key {
-    of_account(name.account()).name(name.user())
+pub(crate) fn key(name: &UserName) -> RecordKey {
+    account_prefix(name.account()).name(name.user())
 }
 
-/// The user's name.
+/// Parses the user's name from a key.
 pub(crate) fn name(key: &[u8]) -> Result<UserName, Fatal> {
-    let mut parts = Parts::of(key);
+    let mut parts = KeyParser::of(key);
     let names = parts.name().and_then(|account| Some((account, parts.name()?)));
-    let (account, user) = names.and_then(|names| parts.end(names)).ok_or_else(|| misshapen(key))?;
+    let (account, user) =
+        names.and_then(|names| parts.end(names)).ok_or_else(|| malformed_key(key))?;
     let account = match account.as_str() {
         "" => None,
-        account => Some(account.parse().map_err(|_| misshapen(key))?),
+        account => Some(account.parse().map_err(|_| malformed_key(key))?),
     };
-    UserName::new(account, &user).map_err(|_| misshapen(key))
+    UserName::new(account, &user).map_err(|_| malformed_key(key))
 }

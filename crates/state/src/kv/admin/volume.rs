@@ -1,7 +1,9 @@
-//! Volumes by number, and their numbers by identity (in the directory alone).
+//! Volumes by number, and their numbers by identity (only in the directory).
 
-use super::{Key, Kind, Record};
-use crate::added;
+use crate::{
+    added,
+    kv::{Record, RecordKey, RecordKind},
+};
 use model::{Administrative, Liveness, Location, Standing, VolumeId};
 use serde::{Deserialize, Serialize};
 
@@ -15,34 +17,34 @@ pub(crate) struct VolumeRecord {
     pub(crate) free: u64,
     pub(crate) liveness: Liveness,
     pub(crate) administrative: Administrative,
-    /// Format 2.
+    /// Added in format 2.
     #[serde(skip)]
-    pub(crate) past: Past,
+    pub(crate) history: VolumeHistory,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Past {
+pub(crate) struct VolumeHistory {
     /// The random number of its last start, if it registered with one.
-    pub(crate) start: Option<u64>,
-    pub(crate) standing: Standing,
+    pub(crate) last_start: Option<u64>,
+    pub(crate) status: Standing,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Number(pub(crate) VolumeId);
+pub(crate) struct VolumeNumber(pub(crate) VolumeId);
 
 impl Record for VolumeRecord {
     const FORMAT: u8 = 2;
 
     fn encode(&self) -> postcard::Result<Vec<u8>> {
-        added::encode(self, self.past.clone())
+        added::encode(self, self.history.clone())
     }
 
     fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
-        added::read_rest(&mut self.past, format, bytes)
+        added::read_rest(&mut self.history, format, bytes)
     }
 }
 
-impl Record for Number {}
+impl Record for VolumeNumber {}
 
 impl From<VolumeRecord> for model::Volume {
     fn from(record: VolumeRecord) -> Self {
@@ -53,25 +55,25 @@ impl From<VolumeRecord> for model::Volume {
             location: record.location,
             capacity: record.capacity,
             free: record.free,
-            // Scores are not logged: whoever hears heartbeats lays them over the map.
+            // Scores are not logged: the receiver of heartbeats overlays them on the map.
             score: 100,
             liveness: record.liveness,
             administrative: record.administrative,
             trouble: None,
-            standing: record.past.standing,
+            standing: record.history.status,
             vitals: Default::default(),
         }
     }
 }
 
-pub(crate) fn all() -> Key {
-    Key::new(Kind::Volume)
+pub(crate) fn all() -> RecordKey {
+    RecordKey::new(RecordKind::Volume)
 }
 
-pub(crate) fn key(id: VolumeId) -> Key {
+pub(crate) fn key(id: VolumeId) -> RecordKey {
     all().u32(id.0)
 }
 
-pub(crate) fn identity_key(identity: &str) -> Key {
-    Key::new(Kind::VolumeIdentity).name(identity)
+pub(crate) fn identity_key(identity: &str) -> RecordKey {
+    RecordKey::new(RecordKind::VolumeIdentity).name(identity)
 }

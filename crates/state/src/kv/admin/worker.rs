@@ -1,34 +1,36 @@
-//! The passes of a partition's workers, and the settings of all workers (in the directory alone).
+//! The passes of a partition's workers, and the settings of all workers (only in the directory).
 
-use super::{Key, Kind, Record};
-use crate::Reserved;
+use crate::{
+    Reserved,
+    kv::{Record, RecordKey, RecordKind},
+};
 use model::{Passes, Worker, WorkerSetting};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Progress {
+pub(crate) struct ProgressRecord {
     pub(crate) passes: Passes,
     pub(crate) reserved: Option<Reserved>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Setting {
+pub(crate) struct SettingRecord {
     pub(crate) worker: Worker,
     pub(crate) setting: WorkerSetting,
     pub(crate) reserved: Option<Reserved>,
 }
 
-impl Record for Progress {}
-impl Record for Setting {}
+impl Record for ProgressRecord {}
+impl Record for SettingRecord {}
 
-pub(crate) fn key(worker: Worker) -> Key {
-    Key::new(Kind::Worker).u8(worker as u8)
+pub(crate) fn key(worker: Worker) -> RecordKey {
+    RecordKey::new(RecordKind::Worker).u8(worker as u8)
 }
 
-pub(crate) fn settings() -> Key {
-    Key::new(Kind::WorkerSetting)
+pub(crate) fn settings() -> RecordKey {
+    RecordKey::new(RecordKind::WorkerSetting)
 }
 
-pub(crate) fn setting_key(worker: Worker) -> Key {
+pub(crate) fn setting_key(worker: Worker) -> RecordKey {
     settings().u8(worker as u8)
 }

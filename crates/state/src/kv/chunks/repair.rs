@@ -1,14 +1,17 @@
 //! Metachunks with lost chunks, by the losses they still survive. A pointer leads from the
 //! metachunk to its entry, so that there is never more than one.
 
-use super::{Key, Kind, Record, key::Parts, misshapen, owner::Owner};
-use crate::{Damage, Fatal, RepairKey};
+use super::owner::BlobOwner;
+use crate::{
+    DamagedChunk, Fatal, RepairKey,
+    kv::{Record, RecordKey, RecordKind, key::KeyParser, malformed_key},
+};
 use model::{BlobId, ChunkName, ContainerId, ObjectName, Version, VolumeId};
 use serde::{Deserialize, Serialize};
 
 /// A metachunk with lost chunks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Repair {
+pub struct RepairRecord {
     /// The container.
     pub container: ContainerId,
     /// The object's name.
@@ -26,38 +29,38 @@ pub struct Repair {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Pointer(pub(crate) RepairKey);
+pub(crate) struct RepairPointer(pub(crate) RepairKey);
 
-impl Repair {
-    /// A chunk of the metachunk as commands name it.
-    pub fn damage(&self, volume: VolumeId, chunk: &ChunkName) -> Damage {
+impl RepairRecord {
+    /// Describes a chunk of the metachunk for a repair command.
+    pub fn damage(&self, volume: VolumeId, chunk: &ChunkName) -> DamagedChunk {
         let (container, object, version) = (self.container, self.object.clone(), self.version);
-        Owner { container, object, version, part: None }.damage(volume, chunk)
+        BlobOwner { container, object, version, part: None }.damage(volume, chunk)
     }
 }
 
-impl Record for Repair {}
-impl Record for Pointer {}
+impl Record for RepairRecord {}
+impl Record for RepairPointer {}
 
-pub(crate) fn all() -> Key {
-    Key::new(Kind::Repair)
+pub(crate) fn all() -> RecordKey {
+    RecordKey::new(RecordKind::Repair)
 }
 
-pub(crate) fn key(at: RepairKey) -> Key {
-    all().u8(at.survivable).u64(at.sequence)
+pub(crate) fn key(at: RepairKey) -> RecordKey {
+    all().u8(at.tolerance).u64(at.sequence)
 }
 
 pub(crate) fn parse(key: &[u8]) -> Result<RepairKey, Fatal> {
-    let mut parts = Parts::of(key);
+    let mut parts = KeyParser::of(key);
     let at = parts.fixed::<1>().zip(parts.u64());
-    let at = at.map(|([survivable], sequence)| RepairKey { survivable, sequence });
-    at.and_then(|at| parts.end(at)).ok_or_else(|| misshapen(key))
+    let at = at.map(|([tolerance], sequence)| RepairKey { tolerance, sequence });
+    at.and_then(|at| parts.end(at)).ok_or_else(|| malformed_key(key))
 }
 
-pub(crate) fn pointers(blob: &BlobId) -> Key {
-    Key::new(Kind::RepairPointer).bytes(&blob.0)
+pub(crate) fn pointers(blob: &BlobId) -> RecordKey {
+    RecordKey::new(RecordKind::RepairPointer).bytes(&blob.0)
 }
 
-pub(crate) fn pointer_key(blob: &BlobId, metachunk: u32) -> Key {
+pub(crate) fn pointer_key(blob: &BlobId, metachunk: u32) -> RecordKey {
     pointers(blob).u32(metachunk)
 }

@@ -1,21 +1,21 @@
-//! Scans of the partition's chunk tables for the chunks of a volume.
+//! Scans of the partition's chunk maps for the chunks of a volume.
 
-use super::{Key, Kind, Record};
 use crate::{
     PackCursor, PartCursor, ScanCursor,
-    added::{self, Added},
+    added::{self, AddedField},
+    kv::{Record, RecordKey, RecordKind},
 };
 use model::VolumeId;
 use serde::{Deserialize, Serialize};
 
-/// A scan of a partition's chunk tables for the chunks of a volume.
+/// A scan of a partition's chunk maps for the chunks of a volume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VolumeScan {
     /// The volume.
     pub volume: VolumeId,
-    /// Where it goes on; none at the first row, and behind the last version.
+    /// Where it resumes; `None` at the first metachunk, and after the last version.
     pub cursor: Option<ScanCursor>,
-    /// Versions looked at.
+    /// Versions visited.
     pub versions: u64,
     /// Chunks found and queued for repair.
     pub found: u64,
@@ -23,10 +23,10 @@ pub struct VolumeScan {
     pub started: u64,
     /// Log time of its end, in microseconds.
     pub finished: Option<u64>,
-    /// Where it goes on among the parts of uploads, once it is behind the last version (format 2).
+    /// Where it resumes among the parts of uploads, after the last version (format 2).
     #[serde(skip)]
     pub parts: Option<PartCursor>,
-    /// Where it goes on among the packs, once it is behind the last part (level 9).
+    /// Where it resumes among the packs, after the last part (feature level 9).
     #[serde(skip)]
     pub packs: Option<PackCursor>,
 }
@@ -36,8 +36,10 @@ impl Record for VolumeScan {
 
     fn encode(&self) -> postcard::Result<Vec<u8>> {
         match self.packs {
-            // In the reserved option behind the parts.
-            Some(_) => postcard::to_extend(&(self, Some((self.parts, Added(self.packs)))), vec![2]),
+            // Stored in the reserved option after the parts.
+            Some(_) => {
+                postcard::to_extend(&(self, Some((self.parts, AddedField(self.packs)))), vec![2])
+            }
             None => added::encode(self, self.parts),
         }
     }
@@ -47,15 +49,15 @@ impl Record for VolumeScan {
             return Ok(bytes);
         }
         let (cursors, rest) = postcard::take_from_bytes::<Option<_>>(bytes)?;
-        (self.parts, Added(self.packs)) = cursors.unwrap_or_default();
+        (self.parts, AddedField(self.packs)) = cursors.unwrap_or_default();
         Ok(rest)
     }
 }
 
-pub(crate) fn all() -> Key {
-    Key::new(Kind::VolumeScan)
+pub(crate) fn all() -> RecordKey {
+    RecordKey::new(RecordKind::VolumeScan)
 }
 
-pub(crate) fn key(volume: VolumeId) -> Key {
+pub(crate) fn key(volume: VolumeId) -> RecordKey {
     all().u32(volume.0)
 }

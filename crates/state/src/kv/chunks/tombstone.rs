@@ -1,37 +1,39 @@
-//! Blobs that must not be committed: their upload was aborted, or they were committed and have
-//! been removed since, so that a late repetition of the commit must not bring them back.
+//! Tombstones of blobs that must not be committed: the upload was aborted, or the blob was committed
+//! and later removed, and a delayed retry of the commit must not bring it back.
 
-use super::{Key, Kind, Record, key::Parts, misshapen};
-use crate::Fatal;
+use crate::{
+    Fatal,
+    kv::{Record, RecordKey, RecordKind, key::KeyParser, malformed_key},
+};
 use model::BlobId;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Barred {
-    /// Log time at which it was barred.
-    pub(crate) at: u64,
-    /// Whether it had been committed.
+pub(crate) struct BlobTombstone {
+    /// Log time at which the tombstone was written.
+    pub(crate) written_at: u64,
+    /// Whether the blob had been committed.
     pub(crate) committed: bool,
 }
 
-impl Record for Barred {}
+impl Record for BlobTombstone {}
 
-pub(crate) fn key(blob: &BlobId) -> Key {
-    Key::new(Kind::Barred).bytes(&blob.0)
+pub(crate) fn key(blob: &BlobId) -> RecordKey {
+    RecordKey::new(RecordKind::Barred).bytes(&blob.0)
 }
 
-/// Blobs in the order in which they were barred.
-pub(crate) fn expiry() -> Key {
-    Key::new(Kind::BarredExpiry)
+/// The index of tombstones by age.
+pub(crate) fn expiry() -> RecordKey {
+    RecordKey::new(RecordKind::BarredExpiry)
 }
 
-pub(crate) fn expiry_key(at: u64, blob: &BlobId) -> Key {
+pub(crate) fn expiry_key(at: u64, blob: &BlobId) -> RecordKey {
     expiry().u64(at).bytes(&blob.0)
 }
 
-/// Log time and blob of an entry of the order.
+/// Parses an index key into log time and blob.
 pub(crate) fn parse_expiry(key: &[u8]) -> Result<(u64, BlobId), Fatal> {
-    let mut parts = Parts::of(key);
+    let mut parts = KeyParser::of(key);
     let entry = parts.u64().zip(parts.fixed().map(BlobId));
-    entry.and_then(|entry| parts.end(entry)).ok_or_else(|| misshapen(key))
+    entry.and_then(|entry| parts.end(entry)).ok_or_else(|| malformed_key(key))
 }

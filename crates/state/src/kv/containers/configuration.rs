@@ -1,14 +1,14 @@
-//! Documents of containers. Their revisions are in the container's record.
+//! Bucket configurations. Their revision numbers are in the container's record.
 
-use super::{Key, Kind, Record};
+use crate::kv::{Record, RecordKey, RecordKind};
 use model::{ContainerId, DocumentKind};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Document(pub(crate) Vec<u8>);
+pub(crate) struct ConfigurationRecord(pub(crate) Vec<u8>);
 
-impl Record for Document {}
+impl Record for ConfigurationRecord {}
 
-pub(crate) fn key(container: &ContainerId, kind: DocumentKind) -> Key {
-    Key::new(Kind::Document).bytes(&container.0).u8(kind as u8)
+pub(crate) fn key(container: &ContainerId, kind: DocumentKind) -> RecordKey {
+    RecordKey::new(RecordKind::Document).bytes(&container.0).u8(kind as u8)
 }

@@ -1,16 +1,20 @@
 //! Containers: settings and counters.
 
-use super::{Key, Kind, Record, get};
-use crate::{Failure, Fatal, Reserved};
+use crate::{
+    Fatal, Reserved,
+    error::ApplyError,
+    kv::{Record, RecordKey, RecordKind, get},
+    reason::Reason,
+};
+use kvstore::Read;
 use model::{
-    AccountName, ContainerId, ContainerLock, ContainerName, Documents, Error, ErrorKind, Frozen,
-    JobId, PolicyName, Properties, Subject, Version, VersionId, Versioning,
+    AccountName, ContainerId, ContainerLock, ContainerName, Documents, Frozen, JobId, PolicyName,
+    Properties, Usage, Version, VersionId, Versioning,
 };
 use serde::{Deserialize, Serialize};
-use store::Read;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Container {
+pub(crate) struct ContainerRecord {
     pub(crate) account: AccountName,
     pub(crate) name: ContainerName,
     /// The log index of its creation.
@@ -27,53 +31,54 @@ pub(crate) struct Container {
     pub(crate) live_objects: u64,
     /// Bytes of those versions.
     pub(crate) live_bytes: u64,
-    /// How often the counters were put right.
+    /// How often the counters were corrected.
     pub(crate) corrections: u64,
     pub(crate) frozen: Frozen,
-    /// Of what it is a snapshot.
-    pub(crate) snapshot: Option<Snapshot>,
-    /// Absent in format 1.
+    /// Set if the container is a snapshot.
+    pub(crate) snapshot: Option<SnapshotOrigin>,
+    /// How the ids of format 1 version records are read. Absent if this record is itself of format 1.
     #[serde(skip)]
-    pub(crate) old_heads: Option<OldHeads>,
+    pub(crate) format1_ids: Option<Format1Ids>,
     #[serde(skip)]
     pub(crate) lock: Option<ContainerLock>,
     /// Bytes of the parts of open uploads.
     #[serde(skip)]
     pub(crate) uploading: u64,
     #[serde(skip)]
-    pub(crate) documents: Documents,
+    pub(crate) configurations: Documents,
 }
 
-/// The end of format 2 where a container has uploaded parts or documents.
-type Extension = (u64, Documents, Option<Reserved>);
+/// The end of format 2, if a container has uploaded parts or bucket configurations.
+type ContainerExtension = (u64, Documents, Option<Reserved>);
 
-/// How to read the newest version of an object if its head is of format 1.
+/// How to read the newest version of an object if its version record is of format 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum OldHeads {
-    /// It is the null revision, unless the gateway's property gives it a number.
+pub(crate) enum Format1Ids {
+    /// The version is the null revision, unless the release 0.1 gateway gave it the property `swift:versioned`.
     Null,
-    /// It has its number as id, as all others.
+    /// The version has its number as its id, like all older ones.
     Numbered,
 }
 
-/// Of what a container is a snapshot.
+/// The origin of a snapshot container.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Snapshot {
+pub(crate) struct SnapshotOrigin {
     pub(crate) source: ContainerId,
     pub(crate) incarnation: u64,
     /// The job that makes it, or made it.
     pub(crate) job: JobId,
-    /// Whether it is not whole yet: then nothing but its job finds it.
+    /// Whether the snapshot is incomplete, and so visible only to its job.
     pub(crate) hidden: bool,
 }
 
-impl Record for Container {
+impl Record for ContainerRecord {
     const FORMAT: u8 = 2;
 
     fn encode(&self) -> postcard::Result<Vec<u8>> {
-        let extension: Option<Extension> = (self.uploading > 0 || !self.documents.is_empty())
-            .then(|| (self.uploading, self.documents.clone(), None));
-        match self.old_heads {
+        let extension: Option<ContainerExtension> = (self.uploading > 0
+            || !self.configurations.is_empty())
+        .then(|| (self.uploading, self.configurations.clone(), None));
+        match self.format1_ids {
             Some(old) => postcard::to_extend(&(self, old, self.lock, extension), vec![2]),
             None => postcard::to_extend(self, vec![1]),
         }
@@ -83,50 +88,65 @@ impl Record for Container {
         if format == 1 {
             return Ok(bytes);
         }
-        let ((old_heads, lock, extension), rest) =
-            postcard::take_from_bytes::<(_, _, Option<Extension>)>(bytes)?;
-        (self.old_heads, self.lock) = (Some(old_heads), lock);
-        (self.uploading, self.documents, _) = extension.unwrap_or_default();
+        let ((format1_ids, lock, extension), rest) =
+            postcard::take_from_bytes::<(_, _, Option<ContainerExtension>)>(bytes)?;
+        (self.format1_ids, self.lock) = (Some(format1_ids), lock);
+        (self.uploading, self.configurations, _) = extension.unwrap_or_default();
         Ok(rest)
     }
 }
 
-pub(crate) fn key(container: &ContainerId) -> Key {
-    Key::new(Kind::Container).bytes(&container.0)
+pub(crate) fn key(container: &ContainerId) -> RecordKey {
+    RecordKey::new(RecordKind::Container).bytes(&container.0)
 }
 
-/// The container, be it hidden or not.
-pub(crate) fn any(view: &dyn Read, id: &ContainerId) -> Result<Option<Container>, Fatal> {
+/// The container, even if it is hidden.
+pub(crate) fn read_including_hidden(
+    view: &dyn Read,
+    id: &ContainerId,
+) -> Result<Option<ContainerRecord>, Fatal> {
     get(view, key(id).as_bytes())
 }
 
 /// The container, unless it is hidden.
-pub(crate) fn read(view: &dyn Read, id: &ContainerId) -> Result<Option<Container>, Fatal> {
-    Ok(any(view, id)?.filter(|container| !container.is_hidden()))
+pub(crate) fn read(view: &dyn Read, id: &ContainerId) -> Result<Option<ContainerRecord>, Fatal> {
+    Ok(read_including_hidden(view, id)?.filter(|container| !container.is_hidden()))
 }
 
 /// The container, or *not found*.
-pub(crate) fn existing(view: &dyn Read, id: &ContainerId) -> Result<Container, Failure> {
+pub(crate) fn existing(view: &dyn Read, id: &ContainerId) -> Result<ContainerRecord, ApplyError> {
     Ok(read(view, id)?.ok_or_else(|| missing(id))?)
 }
 
-/// The container, *not found*, or the refusal of a frozen one.
-pub(crate) fn writable(view: &dyn Read, id: &ContainerId, now: u64) -> Result<Container, Failure> {
+/// The container. Fails if it is missing or frozen.
+pub(crate) fn writable(
+    view: &dyn Read,
+    id: &ContainerId,
+    now: u64,
+) -> Result<ContainerRecord, ApplyError> {
     let container = existing(view, id)?;
-    match container.frozen.refusal(&container.name, now) {
-        Some(refusal) => Err(refusal.into()),
-        None => Ok(container),
+    match container.frozen {
+        Frozen::Forever => Err(Reason::ContainerFrozen { container: container.name }.into()),
+        frozen if frozen.at(now) => {
+            Err(Reason::ContainerFrozenForSnapshot { container: container.name }.into())
+        }
+        _ => Ok(container),
     }
 }
 
-pub(crate) fn missing(id: &ContainerId) -> Error {
-    Error::not_found(Subject::Container, format!("there is no container {id}"))
+pub(crate) fn missing(id: &ContainerId) -> Reason {
+    Reason::NoSuchContainer { id: *id }
 }
 
-impl Container {
-    /// Whether it is the target of a snapshot that is not whole yet.
+impl ContainerRecord {
+    /// Whether it is the target of an unfinished snapshot.
     pub(crate) fn is_hidden(&self) -> bool {
         self.snapshot.as_ref().is_some_and(|snapshot| snapshot.hidden)
+    }
+
+    /// The usage that counts against quotas.
+    pub(crate) fn usage(&self) -> Usage {
+        Usage { bytes: self.bytes.saturating_add(self.uploading), objects: self.live_objects }
     }
 
     /// The id of one of its revisions.
@@ -137,13 +157,12 @@ impl Container {
         }
     }
 
-    /// Refuses what was begun in a container of the same name that is gone.
-    pub(crate) fn check_incarnation(&self, incarnation: u64) -> Result<(), Error> {
+    /// Rejects an operation that began in a deleted container of the same name.
+    pub(crate) fn check_incarnation(&self, incarnation: u64) -> Result<(), Reason> {
         if self.incarnation == incarnation {
             return Ok(());
         }
-        let message = format!("container {} was deleted and created again meanwhile", self.name);
-        Err(Error::new(ErrorKind::Conflict, Subject::Container, message))
+        Err(Reason::ContainerRecreated { container: self.name.clone() })
     }
 
     pub(crate) fn to_model(&self, id: ContainerId, properties: Properties) -> model::Container {
@@ -163,7 +182,7 @@ impl Container {
             live_objects: self.live_objects,
             live_bytes: self.live_bytes,
             uploading: self.uploading,
-            documents: self.documents.clone(),
+            documents: self.configurations.clone(),
             frozen: self.frozen,
             snapshot_of: self.snapshot.as_ref().map(|snapshot| snapshot.source),
             properties,

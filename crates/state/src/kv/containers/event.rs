@@ -1,13 +1,16 @@
 //! Events that wait for delivery, by container and in the order of the log.
 
-use super::{Key, Kind, Record, between, job::JobRecord, key::Parts, misshapen};
-use crate::Fatal;
+use super::job::JobRecord;
+use crate::{
+    Fatal,
+    kv::{Record, RecordKey, RecordKind, between, key::KeyParser, malformed_key},
+};
+use kvstore::{Pairs, Read};
 use model::{Cause, ContainerId, EventId, EventKind, ObjectName, VersionId};
 use serde::{Deserialize, Serialize};
-use store::{Pairs, Read};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Event {
+pub(crate) struct EventRecord {
     pub(crate) kind: EventKind,
     pub(crate) time: u64,
     pub(crate) object: ObjectName,
@@ -17,26 +20,26 @@ pub(crate) struct Event {
     pub(crate) cause: Cause,
 }
 
-impl Record for Event {}
+impl Record for EventRecord {}
 
-fn all(container: &ContainerId) -> Key {
-    Key::new(Kind::Event).bytes(&container.0)
+fn all(container: &ContainerId) -> RecordKey {
+    RecordKey::new(RecordKind::Event).bytes(&container.0)
 }
 
-pub(crate) fn key(container: &ContainerId, id: EventId) -> Key {
+pub(crate) fn key(container: &ContainerId, id: EventId) -> RecordKey {
     all(container).u64(id.sequence).bytes(&id.number.to_be_bytes())
 }
 
 /// The events of a container, the oldest first.
-pub(crate) fn waiting<'a>(view: &'a dyn Read, id: &ContainerId, job: &JobRecord) -> Pairs<'a> {
+pub(crate) fn pending<'a>(view: &'a dyn Read, id: &ContainerId, job: &JobRecord) -> Pairs<'a> {
     between(view, &job.removed.map_or_else(|| all(id), |removed| key(id, removed)), &all(id))
 }
 
 pub(crate) fn id(key: &[u8]) -> Result<EventId, Fatal> {
-    let parse = |mut parts: Parts| {
+    let parse = |mut parts: KeyParser| {
         parts.fixed::<32>()?;
         let id = EventId { sequence: parts.u64()?, number: u16::from_be_bytes(parts.fixed()?) };
         parts.end(id)
     };
-    parse(Parts::of(key)).ok_or_else(|| misshapen(key))
+    parse(KeyParser::of(key)).ok_or_else(|| malformed_key(key))
 }

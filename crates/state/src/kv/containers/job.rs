@@ -1,27 +1,29 @@
 //! Jobs of containers, and their index by the time at which they are due.
 
-use super::{Key, Kind, Record, get, key::Parts, misshapen};
-use crate::Fatal;
+use crate::{
+    Fatal,
+    kv::{Record, RecordKey, RecordKind, get, key::KeyParser, malformed_key},
+};
+use kvstore::Read;
 use model::{ContainerId, EventId, Job, JobKind};
 use serde::{Deserialize, Serialize};
-use store::Read;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct JobRecord {
     pub(crate) job: Job,
     /// The event that was added last.
     pub(crate) added: Option<EventId>,
-    /// The event that was removed last: the store need not step over those before it.
+    /// The event that was removed last. Scans start here, to skip the tombstones of earlier events.
     pub(crate) removed: Option<EventId>,
 }
 
 impl Record for JobRecord {}
 
-pub(crate) fn all() -> Key {
-    Key::new(Kind::Job)
+pub(crate) fn all() -> RecordKey {
+    RecordKey::new(RecordKind::Job)
 }
 
-pub(crate) fn key(container: &ContainerId, kind: JobKind) -> Key {
+pub(crate) fn key(container: &ContainerId, kind: JobKind) -> RecordKey {
     all().bytes(&container.0).u8(kind as u8)
 }
 
@@ -33,17 +35,17 @@ pub(crate) fn read(
     get(view, key(container, kind).as_bytes())
 }
 
-pub(crate) fn due_at(time: u64) -> Key {
-    Key::new(Kind::JobDue).u64(time)
+pub(crate) fn due_at(time: u64) -> RecordKey {
+    RecordKey::new(RecordKind::JobDue).u64(time)
 }
 
-pub(crate) fn due_key(time: u64, container: &ContainerId, kind: JobKind) -> Key {
+pub(crate) fn due_key(time: u64, container: &ContainerId, kind: JobKind) -> RecordKey {
     due_at(time).bytes(&container.0).u8(kind as u8)
 }
 
-/// The key of the job that a key of the index names.
-pub(crate) fn indexed(key: &[u8]) -> Result<Key, Fatal> {
-    let mut parts = Parts::of(key);
-    parts.u64().ok_or_else(|| misshapen(key))?;
+/// The key of the job that an index key references.
+pub(crate) fn indexed(key: &[u8]) -> Result<RecordKey, Fatal> {
+    let mut parts = KeyParser::of(key);
+    parts.u64().ok_or_else(|| malformed_key(key))?;
     Ok(all().bytes(parts.0))
 }

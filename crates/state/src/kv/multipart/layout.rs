@@ -1,29 +1,31 @@
 //! The state of an upload, and where its parts are in the version that it became. The record exists
 //! from the creation of the upload until its last part is removed.
 
-use super::{Key, Kind, Record, get, required};
-use crate::{Fatal, Reserved};
+use crate::{
+    Fatal, Reserved,
+    kv::{Record, RecordKey, RecordKind, get, required},
+};
+use kvstore::Read;
 use model::{ContainerId, Hash, ObjectName, UploadId, Version};
 use serde::{Deserialize, Serialize};
-use store::Read;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Layout {
+pub(crate) struct UploadLayout {
     pub(crate) container: ContainerId,
     pub(crate) object: ObjectName,
-    pub(crate) stage: Stage,
+    pub(crate) stage: UploadStage,
     /// Parts that are stored; after the completion, those of the version.
     pub(crate) parts: u32,
     pub(crate) bytes: u64,
     /// The parts of the version, by rising number; none before the completion.
-    pub(crate) runs: Vec<Run>,
+    pub(crate) runs: Vec<PartRun>,
     pub(crate) reserved: Option<Reserved>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Stage {
+pub(crate) enum UploadStage {
     Open,
-    /// `digest` is that of the selection, by which a repeated completion is known.
+    /// `digest` is that of the selected parts, and identifies a retried completion.
     Completed {
         version: Version,
         digest: Hash,
@@ -36,22 +38,22 @@ pub(crate) enum Stage {
 
 /// Parts with consecutive numbers and the same size.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Run {
+pub(crate) struct PartRun {
     first: u32,
     count: u32,
     size: u64,
 }
 
-impl Record for Layout {}
+impl Record for UploadLayout {}
 
-impl Layout {
+impl UploadLayout {
     /// Adds a part at the end of the version.
     pub(crate) fn push(&mut self, number: u32, size: u64) {
         self.parts += 1;
         self.bytes = self.bytes.saturating_add(size);
         match self.runs.last_mut() {
             Some(run) if run.first + run.count == number && run.size == size => run.count += 1,
-            _ => self.runs.push(Run { first: number, count: 1, size }),
+            _ => self.runs.push(PartRun { first: number, count: 1, size }),
         }
     }
 
@@ -67,25 +69,25 @@ impl Layout {
     }
 }
 
-pub(crate) fn key(id: &UploadId) -> Key {
-    Key::new(Kind::Layout).bytes(&id.0)
+pub(crate) fn key(id: &UploadId) -> RecordKey {
+    RecordKey::new(RecordKind::Layout).bytes(&id.0)
 }
 
-pub(crate) fn read(view: &dyn Read, id: &UploadId) -> Result<Option<Layout>, Fatal> {
+pub(crate) fn read(view: &dyn Read, id: &UploadId) -> Result<Option<UploadLayout>, Fatal> {
     get(view, key(id).as_bytes())
 }
 
-/// The layout of an upload that another record names.
-pub(crate) fn named(view: &dyn Read, id: &UploadId) -> Result<Layout, Fatal> {
+/// The layout of an upload that another record references, which must exist.
+pub(crate) fn referenced(view: &dyn Read, id: &UploadId) -> Result<UploadLayout, Fatal> {
     required(view, &key(id))
 }
 
-/// The layout of an upload, if that is one of this object.
+/// The layout of an upload, if the upload belongs to this object.
 pub(crate) fn of_object(
     view: &dyn Read,
     container: &ContainerId,
     name: &ObjectName,
     id: &UploadId,
-) -> Result<Option<Layout>, Fatal> {
-    Ok(read(view, id)?.filter(|it| it.container == *container && it.object == *name))
+) -> Result<Option<UploadLayout>, Fatal> {
+    Ok(read(view, id)?.filter(|layout| layout.container == *container && layout.object == *name))
 }

@@ -1,13 +1,18 @@
 //! Parts of uploads. A part keeps its key when its upload becomes a version.
 
-use super::{Key, Kind, Record, between, decode, get, head::Extent, key::Parts, misshapen};
-use crate::{Fatal, PartId, Reserved};
+use crate::{
+    Fatal, PartId, Reserved,
+    kv::{
+        Record, RecordKey, RecordKind, between, decode, get, key::KeyParser, malformed_key,
+        objects::version::ExtentRecord,
+    },
+};
+use kvstore::Read;
 use model::{BlobId, Checksum, Hash, UploadId};
 use serde::{Deserialize, Serialize};
-use store::Read;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Part {
+pub(crate) struct PartRecord {
     pub(crate) blob: BlobId,
     pub(crate) time: u64,
     pub(crate) hash: Hash,
@@ -15,19 +20,19 @@ pub(crate) struct Part {
     pub(crate) checksum: Option<Checksum>,
     pub(crate) salt: Option<[u8; 12]>,
     /// Absent if the part is empty.
-    pub(crate) extent: Option<Extent>,
+    pub(crate) extent: Option<ExtentRecord>,
     pub(crate) reserved: Option<Reserved>,
 }
 
-impl Record for Part {}
+impl Record for PartRecord {}
 
-impl Part {
+impl PartRecord {
     pub(crate) fn size(&self) -> u64 {
         self.extent.as_ref().map_or(0, |extent| extent.bytes)
     }
 
     pub(crate) fn rows(&self) -> u32 {
-        self.extent.as_ref().map_or(0, |extent| extent.rows)
+        self.extent.as_ref().map_or(0, |extent| extent.metachunk_count)
     }
 
     pub(crate) fn into_model(self, number: u32) -> model::Part {
@@ -37,22 +42,22 @@ impl Part {
     }
 }
 
-pub(crate) fn all() -> Key {
-    Key::new(Kind::Part)
+pub(crate) fn all() -> RecordKey {
+    RecordKey::new(RecordKind::Part)
 }
 
-pub(crate) fn key(id: PartId) -> Key {
+pub(crate) fn key(id: PartId) -> RecordKey {
     all().bytes(&id.upload.0).u32(id.number)
 }
 
 pub(crate) fn parse(key: &[u8]) -> Result<PartId, Fatal> {
-    let mut parts = Parts::of(key);
+    let mut parts = KeyParser::of(key);
     let id = parts.fixed().map(UploadId).zip(parts.fixed().map(u32::from_be_bytes));
     let id = id.and_then(|(upload, number)| parts.end(PartId { upload, number }));
-    id.ok_or_else(|| misshapen(key))
+    id.ok_or_else(|| malformed_key(key))
 }
 
-pub(crate) fn read(view: &dyn Read, id: PartId) -> Result<Option<Part>, Fatal> {
+pub(crate) fn read(view: &dyn Read, id: PartId) -> Result<Option<PartRecord>, Fatal> {
     get(view, key(id).as_bytes())
 }
 
@@ -61,7 +66,7 @@ pub(crate) fn from(
     view: &dyn Read,
     upload: UploadId,
     number: u32,
-) -> impl Iterator<Item = Result<(u32, Part), Fatal>> {
+) -> impl Iterator<Item = Result<(u32, PartRecord), Fatal>> {
     between(view, &key(PartId { upload, number }), &all().bytes(&upload.0)).map(|pair| {
         let (key, value) = pair?;
         Ok((parse(&key)?.number, decode(&key, &value)?))

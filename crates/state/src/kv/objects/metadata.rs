@@ -1,28 +1,33 @@
-//! The parts of a version's description that its head does not hold: they may be large, and
-//! listings need them only on request. A version without any has no record.
+//! The metadata of a version that is not in its version record: it may be large, and listings need it only on
+//! request. A version without any has no record.
 
-use super::{Key, Record, get, head::Head, put};
-use crate::{Fatal, added::Added, txn::Txn};
+use super::version::VersionRecord;
+use crate::{
+    Fatal,
+    added::AddedField,
+    kv::{Record, RecordKey, get, put},
+    txn::Txn,
+};
+use kvstore::Read;
 use model::{Description, Encryption, Grant, Headers, Properties, Tags};
 use serde::{Deserialize, Serialize};
-use store::Read;
 
 #[derive(Default, Serialize, Deserialize)]
-struct Rest {
+struct MetadataRecord {
     properties: Properties,
     /// Absent in format 1, which has the headers among the properties.
     #[serde(skip)]
-    more: Option<(Headers, Tags, Added<Access>)>,
+    more: Option<(Headers, Tags, AddedField<VersionAccess>)>,
 }
 
-/// The access list of a version, and the key of its content.
+/// The ACL of a version, and the encryption key of its data.
 #[derive(Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Access {
+pub(crate) struct VersionAccess {
     pub(crate) grants: Option<Vec<Grant>>,
     pub(crate) encryption: Option<Encryption>,
 }
 
-impl Record for Rest {
+impl Record for MetadataRecord {
     const FORMAT: u8 = 2;
 
     fn encode(&self) -> postcard::Result<Vec<u8>> {
@@ -42,69 +47,81 @@ impl Record for Rest {
     }
 }
 
-/// The whole description of the version with this head.
-pub(crate) fn read(view: &dyn Read, key: &Key, head: &Head) -> Result<Description, Fatal> {
-    Ok(read_all(view, key, head)?.0)
+/// Reads all metadata of a version.
+pub(crate) fn read(
+    view: &dyn Read,
+    key: &RecordKey,
+    record: &VersionRecord,
+) -> Result<Description, Fatal> {
+    Ok(read_all(view, key, record)?.0)
 }
 
-/// The same, with access list and key.
+/// As [`read`], and also returns the ACL and the encryption key.
 pub(crate) fn read_all(
     view: &dyn Read,
-    key: &Key,
-    head: &Head,
-) -> Result<(Description, Access), Fatal> {
-    let Rest { properties, more } = get(view, key.as_bytes())?.unwrap_or_default();
+    key: &RecordKey,
+    record: &VersionRecord,
+) -> Result<(Description, VersionAccess), Fatal> {
+    let MetadataRecord { properties, more } = get(view, key.as_bytes())?.unwrap_or_default();
     let mut description = Description {
-        media_type: head.media_type.clone(),
-        notes: head.notes.clone(),
-        checksum: head.checksum.clone(),
+        media_type: record.media_type.clone(),
+        notes: record.notes.clone(),
+        checksum: record.checksum.clone(),
         ..Description::default()
     };
     match more {
-        Some((headers, tags, Added(access))) => {
+        Some((headers, tags, AddedField(access))) => {
             Ok((Description { headers, tags, properties, ..description }, access))
         }
         None => {
             description.set_flat_properties(properties);
-            Ok((description, Access::default()))
+            Ok((description, VersionAccess::default()))
         }
     }
 }
 
-/// Puts a description into a head, which the caller writes, and writes the rest in the head's format.
+/// Stores metadata partly in the version record, which the caller writes, and the rest in a separate record of
+/// the same format.
 pub(crate) fn write(
     txn: &mut Txn,
-    key: Key,
-    head: &mut Head,
-    described: (Description, Access),
+    key: RecordKey,
+    record: &mut VersionRecord,
+    metadata: (Description, VersionAccess),
 ) -> Result<(), Fatal> {
-    match split(head, described) {
+    match split(record, metadata) {
         Some(rest) => put(txn, key, &rest)?,
         None => txn.delete(key.into_bytes()),
     }
     Ok(())
 }
 
-/// The same for a new version, which has no record to remove.
+/// As [`write()`], for a new version, which has no record to remove.
 pub(crate) fn write_new(
     txn: &mut Txn,
-    key: Key,
-    head: &mut Head,
+    key: RecordKey,
+    record: &mut VersionRecord,
     description: Description,
 ) -> Result<(), Fatal> {
-    split(head, (description, Access::default())).map_or(Ok(()), |rest| put(txn, key, &rest))
+    split(record, (description, VersionAccess::default()))
+        .map_or(Ok(()), |rest| put(txn, key, &rest))
 }
 
-fn split(head: &mut Head, (description, access): (Description, Access)) -> Option<Rest> {
-    let flat = head.links.is_none().then(|| description.flat_properties());
+fn split(
+    record: &mut VersionRecord,
+    (description, access): (Description, VersionAccess),
+) -> Option<MetadataRecord> {
+    let flat = record.links.is_none().then(|| description.flat_properties());
     let Description { media_type, notes, checksum, headers, tags, properties } = description;
-    (head.media_type, head.notes, head.checksum) = (media_type, notes, checksum);
-    if headers.is_empty() && tags.is_empty() && properties.is_empty() && access == Access::default()
+    (record.media_type, record.notes, record.checksum) = (media_type, notes, checksum);
+    if headers.is_empty()
+        && tags.is_empty()
+        && properties.is_empty()
+        && access == VersionAccess::default()
     {
         return None;
     }
     Some(match flat {
-        Some(properties) => Rest { properties, more: None },
-        None => Rest { properties, more: Some((headers, tags, Added(access))) },
+        Some(properties) => MetadataRecord { properties, more: None },
+        None => MetadataRecord { properties, more: Some((headers, tags, AddedField(access))) },
     })
 }

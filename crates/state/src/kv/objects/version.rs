@@ -1,34 +1,36 @@
-//! Heads of versions: what listings show, and where the bytes are.
+//! Version records: the attributes that listings show, and the location of the data. Their key kind is
+//! `RecordKind::Head`.
 
-use super::{Key, Kind, Record, decode, key::Parts, misshapen};
-use crate::{Fatal, SmallVersion, added::Added};
+use crate::{
+    Fatal, SmallVersion,
+    added::AddedField,
+    kv::{Record, RecordKey, RecordKind, decode, get, key::KeyParser, malformed_key, scan},
+};
+use kvstore::Read;
 use model::{
     AccountName, Assembly, BlobId, Checksum, ContainerId, ContentId, Hash, Lock, Metachunk, Method,
     Notes, ObjectName, PolicyName, Retention, Rules, SmallPlace, UploadId, Version,
 };
 use serde::{Deserialize, Serialize};
-use store::Read;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Head {
-    /// The blob with which the version was made; zeros for a delete marker, and for a content that
-    /// came in its command.
+pub(crate) struct VersionRecord {
+    /// The blob that the version was created with; zeros for a delete marker and for inline data.
     pub(crate) blob: BlobId,
     /// Zeros for a delete marker.
     pub(crate) content: ContentId,
     pub(crate) size: u64,
     pub(crate) hash: Option<Hash>,
     pub(crate) md5: Option<[u8; 16]>,
-    /// Format 1 stores the notes behind it.
+    /// Format 1 appends the listing attributes (`notes`) to it.
     pub(crate) media_type: String,
     pub(crate) policy: PolicyName,
     pub(crate) created: u64,
     pub(crate) modified: u64,
-    /// When the version goes by itself, in seconds since 1970: its entry under `kv::expiry`. Of a
-    /// delete marker, which has no such entry: when what it covers was over, unless that was
-    /// deleted.
+    /// When the version expires, in seconds since 1970; indexed in `kv::objects::expiry`. A delete marker has no
+    /// index entry, and holds the time at which the covered version expired, or `None` after a deletion.
     pub(crate) delete_at: Option<u64>,
-    pub(crate) body: Body,
+    pub(crate) body: VersionBody,
     #[serde(skip)]
     pub(crate) lock: Lock,
     #[serde(skip)]
@@ -37,8 +39,8 @@ pub(crate) struct Head {
     pub(crate) checksum: Option<Checksum>,
     /// Links to other revisions of the object; absent in format 1.
     #[serde(skip)]
-    pub(crate) links: Option<Links>,
-    /// Whether it is a snapshot's copy of a pointer of the first release, which stays one.
+    pub(crate) links: Option<RevisionLinks>,
+    /// Whether this is a snapshot's copy of a release 0.1 pointer. The copy remains a pointer.
     #[serde(skip)]
     pub(crate) copied_pointer: bool,
     /// Absent: the container's account.
@@ -46,21 +48,21 @@ pub(crate) struct Head {
     pub(crate) owner: Option<AccountName>,
 }
 
-/// The links from a head to revisions of its object.
+/// The links from a version record to revisions of its object.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Links {
-    /// The object's null revision when the head was written. A null revision names itself; one that
-    /// no longer does has its number as id.
+pub(crate) struct RevisionLinks {
+    /// The object's null revision when the version record was written. A null revision references itself; any other
+    /// revision has its number as id.
     pub(crate) null_revision: Option<Version>,
-    /// On the newest revision only: the current version. Absent: the newest revision is current, and
-    /// does not cease to be.
-    pub(crate) current: Option<Current>,
+    /// On the newest revision only: the current version. If absent, the newest revision is current without a time
+    /// limit.
+    pub(crate) current: Option<CurrentLink>,
 }
 
 /// Which version of an object is current.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Current {
-    /// Absent: none is.
+pub(crate) struct CurrentLink {
+    /// `None` if no version is current.
     pub(crate) version: Option<Version>,
     /// When it ceases to be current, in seconds since 1970.
     pub(crate) until: Option<u64>,
@@ -68,16 +70,15 @@ pub(crate) struct Current {
     pub(crate) since: u64,
 }
 
-/// What a version's bytes are. The numbers of the variants are permanent; `Symlink` and
-/// `Remote` are reserved.
+/// Where a version's data is. Variant indexes are permanent; `Symlink` and `Remote` are reserved.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Body {
+pub(crate) enum VersionBody {
     Marker,
-    Extents(Vec<Extent>),
+    Extents(Vec<ExtentRecord>),
     Waiting {
         number: u64,
     },
-    /// The parts of the upload whose id is the head's blob. `method` is that of the first with bytes.
+    /// The parts of the upload whose id is the version record's blob. `method` is that of the first nonempty part.
     Parts {
         count: u32,
         method: Option<Method>,
@@ -92,21 +93,21 @@ pub(crate) enum Body {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Extent {
+pub(crate) struct ExtentRecord {
     pub(crate) blob: BlobId,
     pub(crate) origin: BlobId,
     pub(crate) policy: PolicyName,
     pub(crate) method: Method,
     pub(crate) chunk_blocks: u32,
-    /// Bytes of content in it.
+    /// Bytes of data in it.
     pub(crate) bytes: u64,
-    /// How many rows the chunk table has; never none.
-    pub(crate) rows: u32,
-    /// All of them, or none where they are in pages.
+    /// How many metachunks the chunk map has; at least one.
+    pub(crate) metachunk_count: u32,
+    /// All metachunks, or empty if they are stored in pages.
     pub(crate) inline: Vec<Metachunk>,
 }
 
-impl Record for Head {
+impl Record for VersionRecord {
     const FORMAT: u8 = 2;
 
     fn encode(&self) -> postcard::Result<Vec<u8>> {
@@ -115,7 +116,7 @@ impl Record for Head {
             return postcard::to_extend(&(flat, UNUSED), vec![1]);
         };
         let rest = (links, self.lock, &self.notes, &self.checksum, self.copied_pointer);
-        postcard::to_extend(&(self, rest, Added(self.owner.as_ref())), vec![2])
+        postcard::to_extend(&(self, rest, AddedField(self.owner.as_ref())), vec![2])
     }
 
     fn read_rest<'a>(&mut self, format: u8, bytes: &'a [u8]) -> postcard::Result<&'a [u8]> {
@@ -125,7 +126,7 @@ impl Record for Head {
             self.notes = notes;
             return bytes.strip_prefix(&UNUSED).ok_or(postcard::Error::DeserializeBadEncoding);
         }
-        let ((links, lock, notes, checksum, copied_pointer, Added(owner)), rest) =
+        let ((links, lock, notes, checksum, copied_pointer, AddedField(owner)), rest) =
             postcard::take_from_bytes(bytes)?;
         (self.links, self.lock, self.notes, self.checksum) = (Some(links), lock, notes, checksum);
         (self.copied_pointer, self.owner) = (copied_pointer, owner);
@@ -136,50 +137,50 @@ impl Record for Head {
 /// The end of format 1: two fields that no command ever set.
 const UNUSED: [u8; 2] = [0, 0];
 
-/// Whether a time in seconds since 1970 has come at `now`, in microseconds.
-fn has_come(seconds: u64, now: u64) -> bool {
+/// Whether a time in seconds since 1970 has been reached at `now`, in microseconds.
+fn is_reached(seconds: u64, now: u64) -> bool {
     seconds.saturating_mul(1_000_000) <= now
 }
 
-impl Head {
+impl VersionRecord {
     pub(crate) fn is_marker(&self) -> bool {
-        self.body == Body::Marker
+        self.body == VersionBody::Marker
     }
 
     pub(crate) fn is_drained(&self) -> bool {
-        self.body == Body::Drained
+        self.body == VersionBody::Drained
     }
 
-    pub(crate) fn is_parts(&self) -> bool {
+    pub(crate) fn is_multipart(&self) -> bool {
         self.parts().is_some()
     }
 
-    /// The upload whose parts are its content.
+    /// The multipart upload whose parts hold its data.
     pub(crate) fn parts(&self) -> Option<Assembly> {
-        let Body::Parts { count, .. } = self.body else { return None };
+        let VersionBody::Parts { count, .. } = self.body else { return None };
         Some(Assembly { upload: UploadId(self.blob.0), count })
     }
 
-    /// The place of its content, if that is small.
-    pub(crate) fn small_place(&self) -> Option<SmallPlace> {
+    /// The location of its data, if it is inline or packed.
+    pub(crate) fn small_location(&self) -> Option<SmallPlace> {
         match self.body {
-            Body::Waiting { number } => Some(SmallPlace::Waiting { number }),
-            Body::Packed { pack, offset } => Some(SmallPlace::Packed { pack, offset }),
+            VersionBody::Waiting { number } => Some(SmallPlace::Waiting { number }),
+            VersionBody::Packed { pack, offset } => Some(SmallPlace::Packed { pack, offset }),
             _ => None,
         }
     }
 
-    /// How its content is encoded, if it has chunks of its own.
+    /// How its data is encoded, if it has chunks of its own.
     pub(crate) fn method(&self) -> Option<Method> {
         match self.body {
-            Body::Parts { method, .. } => method,
+            VersionBody::Parts { method, .. } => method,
             _ => self.extents().first().map(|extent| extent.method),
         }
     }
 
-    /// Whether the time at which it expires has come at `now`, in microseconds since 1970.
-    pub(crate) fn is_over(&self, now: u64) -> bool {
-        self.expires().is_some_and(|seconds| has_come(seconds, now))
+    /// Whether it has expired at `now`, in microseconds since 1970.
+    pub(crate) fn is_expired(&self, now: u64) -> bool {
+        self.expires().is_some_and(|seconds| is_reached(seconds, now))
     }
 
     /// When the version expires, in seconds since 1970.
@@ -189,15 +190,15 @@ impl Head {
 
     /// Its retention, unless that has ended at `now`.
     pub(crate) fn retention(&self, now: u64) -> Option<Retention> {
-        self.lock.retention.filter(|retention| !has_come(retention.until, now))
+        self.lock.retention.filter(|retention| !is_reached(retention.until, now))
     }
 
     pub(crate) fn is_locked(&self, now: u64) -> bool {
         self.lock.hold || self.retention(now).is_some()
     }
 
-    /// Whether a protocol shows the revision; without one, all are shown.
-    pub(crate) fn is_shown(&self, rules: Option<Rules>) -> bool {
+    /// Whether the revision is visible to a protocol. With `None`, every revision is.
+    pub(crate) fn is_visible(&self, rules: Option<Rules>) -> bool {
         match rules {
             Some(Rules::Swift) if self.is_marker() => self.delete_at.is_none(),
             Some(Rules::Swift | Rules::S3) => self.pointer().is_none(),
@@ -205,8 +206,8 @@ impl Head {
         }
     }
 
-    /// The current version, as the newest revision names it ([`Links::current`]).
-    pub(crate) fn current(&self) -> Option<Current> {
+    /// The current version, as the newest revision records it ([`RevisionLinks::current`]).
+    pub(crate) fn current(&self) -> Option<CurrentLink> {
         self.links.and_then(|links| links.current)
     }
 
@@ -215,20 +216,20 @@ impl Head {
         self.links.is_some_and(|links| links.null_revision == Some(version))
     }
 
-    /// Whether a container without ids replaces the revision, which is the newest and has this number.
-    /// A version from a time when versions were kept stays unless it is current for good.
+    /// Whether a write to a container without version ids replaces this revision, the newest. A version
+    /// from a time with versioning is kept unless it is permanently current.
     pub(crate) fn is_replaceable(&self, version: Version) -> bool {
         self.is_null(version) || self.current().is_none()
     }
 
-    /// Whether the version that it names has ceased to be current.
-    pub(crate) fn has_let_go(&self, now: u64) -> bool {
+    /// Whether the version that it references has ceased to be current.
+    pub(crate) fn has_current_lapsed(&self, now: u64) -> bool {
         let until = self.current().and_then(|current| current.until);
-        until.is_some_and(|seconds| has_come(seconds, now))
+        until.is_some_and(|seconds| is_reached(seconds, now))
     }
 
-    /// The time of its entry in the expiry index, in seconds since 1970: the version expires, or the
-    /// one that it names ceases to be current.
+    /// The time of its entry in the expiry index, in seconds since 1970: when the version expires, or the
+    /// version that it references ceases to be current.
     pub(crate) fn due(&self) -> Option<u64> {
         let until = self.current().and_then(|current| current.until);
         self.expires().into_iter().chain(until).min()
@@ -236,7 +237,7 @@ impl Head {
 
     /// Whether its entry in that index is due at `now`, in microseconds since 1970.
     pub(crate) fn is_due(&self, now: u64) -> bool {
-        self.due().is_some_and(|seconds| has_come(seconds, now))
+        self.due().is_some_and(|seconds| is_reached(seconds, now))
     }
 
     /// A delete marker.
@@ -252,7 +253,7 @@ impl Head {
             created,
             modified,
             delete_at: None,
-            body: Body::Marker,
+            body: VersionBody::Marker,
             lock: Lock::default(),
             notes: Notes::default(),
             checksum: None,
@@ -269,15 +270,15 @@ impl Head {
         made_with.into_iter().chain(others.filter(|blob| *blob != self.blob))
     }
 
-    /// The extents; none for a marker, a drained version, a small content or one of parts.
-    pub(crate) fn extents(&self) -> &[Extent] {
+    /// The extents; empty for a delete marker, discarded data, a small object or a multipart object.
+    pub(crate) fn extents(&self) -> &[ExtentRecord] {
         match &self.body {
-            Body::Extents(extents) => extents,
+            VersionBody::Extents(extents) => extents,
             _ => &[],
         }
     }
 
-    /// The media type with the notes behind it.
+    /// The media type with the listing attributes appended.
     pub(crate) fn flat_media_type(&self) -> String {
         match self.notes.is_empty() {
             true => self.media_type.clone(),
@@ -285,9 +286,9 @@ impl Head {
         }
     }
 
-    /// The MD5 of the content, else its BLAKE3, in hexadecimal. Parts have the tag of their completion.
+    /// The MD5 of the data, else its BLAKE3, in hexadecimal. A multipart object has its upload's ETag.
     pub(crate) fn content_etag(&self) -> Option<String> {
-        if self.is_parts() {
+        if self.is_multipart() {
             return self.notes.etag.clone();
         }
         let md5 = self.md5.map(|md5| format!("{:032x}", u128::from_be_bytes(md5)));
@@ -295,44 +296,47 @@ impl Head {
     }
 }
 
-/// All versions of all objects of a container.
-pub(crate) fn all(container: &ContainerId) -> Key {
-    Key::new(Kind::Head).bytes(&container.0)
+/// The key prefix of all revisions in a container.
+pub(crate) fn all(container: &ContainerId) -> RecordKey {
+    RecordKey::new(RecordKind::Head).bytes(&container.0)
 }
 
-/// All versions of an object, the newest first.
-pub(crate) fn versions(container: &ContainerId, name: &str) -> Key {
+/// The key prefix of all revisions of an object. They sort newest first.
+pub(crate) fn versions(container: &ContainerId, name: &str) -> RecordKey {
     all(container).name(name)
 }
 
-pub(crate) fn key(container: &ContainerId, name: &str, version: Version) -> Key {
+pub(crate) fn key(container: &ContainerId, name: &str, version: Version) -> RecordKey {
     versions(container, name).u64(!version.0)
 }
 
-/// The object's name, as it is escaped in the key, with its end; and the version.
+/// Splits a key into its prefix, which ends with the escaped object name, and the version.
 pub(crate) fn split(key: &[u8]) -> Result<(&[u8], Version), Fatal> {
-    let (name, version) = key.split_last_chunk::<8>().ok_or_else(|| misshapen(key))?;
+    let (name, version) = key.split_last_chunk::<8>().ok_or_else(|| malformed_key(key))?;
     Ok((name, Version(!u64::from_be_bytes(*version))))
 }
 
-/// The container.
+/// Parses the container from a key.
 pub(crate) fn container(key: &[u8]) -> Result<ContainerId, Fatal> {
-    Parts::of(key).fixed().map(ContainerId).ok_or_else(|| misshapen(key))
+    KeyParser::of(key).fixed().map(ContainerId).ok_or_else(|| malformed_key(key))
 }
 
-/// The object's name.
+/// Parses the object's name from a key.
 pub(crate) fn name(key: &[u8]) -> Result<String, Fatal> {
-    let mut parts = Parts::of(key);
-    parts.fixed::<{ ContainerId::LEN }>().and_then(|_| parts.name()).ok_or_else(|| misshapen(key))
+    let mut parts = KeyParser::of(key);
+    parts
+        .fixed::<{ ContainerId::LEN }>()
+        .and_then(|_| parts.name())
+        .ok_or_else(|| malformed_key(key))
 }
 
-/// All parts of a key.
+/// Parses container, object name and version from a key.
 pub(crate) fn parse(key: &[u8]) -> Result<(ContainerId, ObjectName, Version), Fatal> {
-    Ok((container(key)?, name(key)?.parse().map_err(|_| misshapen(key))?, split(key)?.1))
+    Ok((container(key)?, name(key)?.parse().map_err(|_| malformed_key(key))?, split(key)?.1))
 }
 
-/// A version as it is stored.
-pub(crate) type Versioned = (Version, Head);
+/// A revision as it is stored: its number and its version record.
+pub(crate) type StoredRevision = (Version, VersionRecord);
 
 /// Up to `limit` versions of an object, the newest first.
 pub(crate) fn newest(
@@ -340,8 +344,8 @@ pub(crate) fn newest(
     container: &ContainerId,
     name: &ObjectName,
     limit: usize,
-) -> Result<Vec<Versioned>, Fatal> {
-    super::scan(view, &versions(container, name.as_str())).take(limit).map(versioned).collect()
+) -> Result<Vec<StoredRevision>, Fatal> {
+    scan(view, &versions(container, name.as_str())).take(limit).map(decode_revision).collect()
 }
 
 /// The newest version of an object.
@@ -349,38 +353,38 @@ pub(crate) fn latest(
     view: &dyn Read,
     container: &ContainerId,
     name: &ObjectName,
-) -> Result<Option<Versioned>, Fatal> {
-    super::scan(view, &versions(container, name.as_str())).next().map(versioned).transpose()
+) -> Result<Option<StoredRevision>, Fatal> {
+    scan(view, &versions(container, name.as_str())).next().map(decode_revision).transpose()
 }
 
-/// The same, and whether the object has older revisions.
-pub(crate) fn top(
+/// As [`latest`], and also returns whether the object has older revisions.
+pub(crate) fn latest_and_has_older(
     view: &dyn Read,
     container: &ContainerId,
     name: &ObjectName,
-) -> Result<(Option<Versioned>, bool), Fatal> {
-    let mut pairs = super::scan(view, &versions(container, name.as_str())).fuse();
-    Ok((pairs.next().map(versioned).transpose()?, pairs.next().transpose()?.is_some()))
+) -> Result<(Option<StoredRevision>, bool), Fatal> {
+    let mut pairs = scan(view, &versions(container, name.as_str())).fuse();
+    Ok((pairs.next().map(decode_revision).transpose()?, pairs.next().transpose()?.is_some()))
 }
 
-/// The revision that the newest one of an object names: itself, an older one, or none.
-pub(crate) fn named(
+/// The revision that the newest revision marks as current: itself, an older one, or none.
+pub(crate) fn marked_current(
     view: &dyn Read,
     container: &ContainerId,
     name: &ObjectName,
-    newest: Versioned,
-) -> Result<Option<Versioned>, Fatal> {
+    newest: StoredRevision,
+) -> Result<Option<StoredRevision>, Fatal> {
     match newest.1.current().map(|current| current.version) {
         None => Ok(Some(newest)),
         Some(None) => Ok(None),
         Some(Some(version)) if version == newest.0 => Ok(Some(newest)),
         Some(Some(version)) => {
-            Ok(exact(view, container, name, version)?.map(|head| (version, head)))
+            Ok(exact(view, container, name, version)?.map(|record| (version, record)))
         }
     }
 }
 
-/// Revisions that [`surplus`] looks at.
+/// Maximum number of revisions that [`surplus`] visits.
 const SURPLUS_STEPS: usize = 1000;
 
 /// The revisions of an object that are older than its newest `kept` versions and not locked at `now`.
@@ -391,11 +395,11 @@ pub(crate) fn surplus(
     name: &ObjectName,
     mut kept: u32,
     now: u64,
-) -> Result<Vec<Versioned>, Fatal> {
+) -> Result<Vec<StoredRevision>, Fatal> {
     let mut revisions = newest(view, container, name, SURPLUS_STEPS)?;
-    revisions.retain(|(_, head)| {
-        let is_surplus = kept == 0 && !head.is_locked(now);
-        let counts = !head.is_marker() && head.pointer().is_none() && !head.is_over(now);
+    revisions.retain(|(_, record)| {
+        let is_surplus = kept == 0 && !record.is_locked(now);
+        let counts = !record.is_marker() && record.pointer().is_none() && !record.is_expired(now);
         kept = kept.saturating_sub(counts.into());
         is_surplus
     });
@@ -408,17 +412,20 @@ pub(crate) fn exact(
     container: &ContainerId,
     name: &ObjectName,
     version: Version,
-) -> Result<Option<Head>, Fatal> {
-    super::get(view, key(container, name.as_str(), version).as_bytes())
+) -> Result<Option<VersionRecord>, Fatal> {
+    get(view, key(container, name.as_str(), version).as_bytes())
 }
 
-/// The head of a version, if its content is still at that place.
-pub(crate) fn at_place(view: &dyn Read, at: &SmallVersion) -> Result<Option<Head>, Fatal> {
-    let head = exact(view, &at.container, &at.object, at.version)?;
-    Ok(head.filter(|head| head.small_place() == Some(at.place)))
+/// The version record of a version, if its data is still at the expected location.
+pub(crate) fn read_if_unmoved(
+    view: &dyn Read,
+    at: &SmallVersion,
+) -> Result<Option<VersionRecord>, Fatal> {
+    let record = exact(view, &at.container, &at.object, at.version)?;
+    Ok(record.filter(|record| record.small_location() == Some(at.location)))
 }
 
-fn versioned(pair: Result<store::Pair, store::Error>) -> Result<Versioned, Fatal> {
+fn decode_revision(pair: Result<kvstore::Pair, kvstore::Error>) -> Result<StoredRevision, Fatal> {
     let (key, value) = pair?;
     Ok((split(&key)?.1, decode(&key, &value)?))
 }

@@ -1,16 +1,21 @@
-//! Small contents that wait for a pack, by their numbers.
+//! Inline data that is not packed yet, by sequence number.
 
-use super::{Key, Kind, Record, between, key::Parts, misshapen, partition::SmallCounters};
-use crate::{Fatal, Reserved};
+use crate::{
+    Fatal, Reserved,
+    kv::{
+        Record, RecordKey, RecordKind, between, key::KeyParser, malformed_key,
+        partition::SmallCounters,
+    },
+};
+use kvstore::Read;
 use model::{ContainerId, ObjectName, SmallBytes, Version};
 use serde::{Deserialize, Serialize};
-use store::Read;
 
-/// The bytes that a content counts for at least: its records and names take room too.
+/// The minimum size that an object counts as, because its records and names need space too.
 pub(crate) const MIN_WEIGHT: u64 = 1024;
 
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Waiting {
+pub(crate) struct InlineRecord {
     pub(crate) container: ContainerId,
     pub(crate) object: ObjectName,
     pub(crate) version: Version,
@@ -19,12 +24,12 @@ pub(crate) struct Waiting {
     pub(crate) reserved: Option<Reserved>,
     /// The length of `bytes`.
     pub(crate) size: usize,
-    /// The end of the value. Only this module's functions read it, which do not copy it.
+    /// The end of the value. Only this module's functions fill it in, without copying.
     #[serde(skip)]
     pub(crate) bytes: SmallBytes,
 }
 
-impl Record for Waiting {
+impl Record for InlineRecord {
     fn encode(&self) -> postcard::Result<Vec<u8>> {
         Ok([&postcard::to_extend(self, vec![1])?[..], &self.bytes[..]].concat())
     }
@@ -34,31 +39,32 @@ impl Record for Waiting {
     }
 }
 
-pub(crate) fn key(number: u64) -> Key {
-    Key::new(Kind::Waiting).u64(number)
+pub(crate) fn key(number: u64) -> RecordKey {
+    RecordKey::new(RecordKind::Waiting).u64(number)
 }
 
-pub(crate) fn read(view: &dyn Read, number: u64) -> Result<Option<Waiting>, Fatal> {
+pub(crate) fn read(view: &dyn Read, number: u64) -> Result<Option<InlineRecord>, Fatal> {
     let key = key(number);
     view.get(key.as_bytes())?.map(|value| decode(key.as_bytes(), value)).transpose()
 }
 
-/// The records with higher numbers. The counters spare the store most steps over removed ones.
+/// The records after `number`. The counters let the scan skip most tombstones.
 pub(crate) fn after<'a>(
     view: &'a dyn Read,
     counters: &SmallCounters,
     number: u64,
-) -> impl Iterator<Item = Result<(u64, Waiting), Fatal>> + use<'a> {
-    let first = key(counters.lowest_waiting.max(number.saturating_add(1)));
-    let pairs = (counters.waiting > 0).then(|| between(view, &first, &Key::new(Kind::Waiting)));
+) -> impl Iterator<Item = Result<(u64, InlineRecord), Fatal>> + use<'a> {
+    let first = key(counters.lowest_unpacked.max(number.saturating_add(1)));
+    let pairs = (counters.unpacked > 0)
+        .then(|| between(view, &first, &RecordKey::new(RecordKind::Waiting)));
     pairs.into_iter().flatten().map(|pair| {
         let (key, value) = pair?;
-        Ok((Parts::of(&key).u64().ok_or_else(|| misshapen(&key))?, decode(&key, value)?))
+        Ok((KeyParser::of(&key).u64().ok_or_else(|| malformed_key(&key))?, decode(&key, value)?))
     })
 }
 
-fn decode(key: &[u8], value: Vec<u8>) -> Result<Waiting, Fatal> {
-    let record: Waiting = super::decode(key, &value)?;
+fn decode(key: &[u8], value: Vec<u8>) -> Result<InlineRecord, Fatal> {
+    let record: InlineRecord = crate::kv::decode(key, &value)?;
     let SmallBytes(value) = SmallBytes(value.into());
-    Ok(Waiting { bytes: value.slice(value.len() - record.size..).into(), ..record })
+    Ok(InlineRecord { bytes: value.slice(value.len() - record.size..).into(), ..record })
 }

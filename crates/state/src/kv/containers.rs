@@ -1,0 +1,6 @@
+//! Records of containers: settings and counters, bucket configurations, jobs and pending events.
+
+pub(crate) mod configuration;
+pub(crate) mod container;
+pub(crate) mod event;
+pub(crate) mod job;
