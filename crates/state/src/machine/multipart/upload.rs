@@ -1,169 +1,198 @@
-//! Uploads made of parts.
+//! Creating, completing and aborting multipart uploads, and storing their parts.
 
 use super::{
-    Context,
-    assembly::{self, Assembly},
-    blob,
-    commit::{self, Source},
-    container, extents, leftover, lock,
-    revisions::{self, Object},
-    snapshot,
+    assembly::{self, PartAssembly},
+    orphan_parts,
 };
 use crate::{
-    AbortUpload, Answer, CompleteUpload, Content, CreateUpload, Extras, Failure, PartId,
-    StoreObject, StorePart, Stored,
+    AbortUpload, CommandResponse, CompleteUpload, CreateUpload, PartId, StoreExtras, StoreObject,
+    StorePart, StoredVersion, VersionPayload,
+    compat::format1,
+    error::ApplyError,
     kv::{
         self,
-        container::{self as containers, Container},
-        first_release, head,
-        layout::{self, Layout, Stage},
-        owner::{self, NO_VERSION, Owner},
-        part::{self, Part},
-        upload::{self, Upload},
+        chunks::owner::{self, BlobOwner, NO_VERSION},
+        containers::container::{self as containers, ContainerRecord},
+        multipart::{
+            layout::{self, UploadLayout, UploadStage},
+            part::{self, PartRecord},
+            upload::{self, UploadRecord},
+        },
+        objects::version,
     },
+    machine::{
+        ApplyContext,
+        chunks::{blob, extents},
+        containers::{container, snapshot},
+        objects::{
+            commit::{self, VersionData},
+            lock,
+            revisions::{self, ObjectAddress},
+        },
+        validate,
+    },
+    reason::Reason,
 };
-use model::{
-    BlobId, ContainerId, Description, Error, ErrorKind, JobId, MAX_PARTS, Subject, UploadId,
-};
+use model::{BlobId, ContainerId, Description, JobId, MAX_PARTS, UploadId};
 
-/// Bytes of the longest entity tag that S3 gives an object of parts.
+/// The length of the longest ETag that S3 gives a multipart object.
 const ETAG_BYTES: usize = 32 + "-10000".len();
 
-pub(super) fn create(cx: &mut Context, command: &CreateUpload) -> Result<Answer, Failure> {
+pub(crate) fn create(
+    cx: &mut ApplyContext,
+    command: &CreateUpload,
+) -> Result<CommandResponse, ApplyError> {
     let CreateUpload {
         container, object, initiator, policy, description, protection, lock, ..
     } = command.clone();
-    lock::of_new(cx, &receiving(cx, &container, command.job)?, lock)?;
-    protection.check()?;
-    check_description(description.clone())?;
+    lock::for_new_version(cx, &upload_container(cx, &container, command.job)?, lock)?;
+    validate::protection(&protection)?;
+    check_metadata(description.clone())?;
     let id = mint(cx, command)?;
     let created = cx.now();
     let record =
-        Upload { created, initiator, policy, description, protection, lock, reserved: None };
+        UploadRecord { created, initiator, policy, description, protection, lock, reserved: None };
     kv::put(&mut cx.txn, upload::key(&container, object.as_str(), &id), &record)?;
-    // The id becomes the blob of the version, so no commit may take it.
-    let owner = Owner { container, object: object.clone(), version: NO_VERSION, part: None };
+    // The id becomes the blob of the version, so no other commit may use it.
+    let owner = BlobOwner { container, object: object.clone(), version: NO_VERSION, part: None };
     kv::put(&mut cx.txn, owner::key(&BlobId(id.0)), &owner)?;
-    let (stage, runs) = (Stage::Open, Vec::new());
-    let layout = Layout { container, object, stage, parts: 0, bytes: 0, runs, reserved: None };
+    let (stage, runs) = (UploadStage::Open, Vec::new());
+    let layout =
+        UploadLayout { container, object, stage, parts: 0, bytes: 0, runs, reserved: None };
     kv::put(&mut cx.txn, layout::key(&id), &layout)?;
-    Ok(Answer::UploadCreated { upload: id })
+    Ok(CommandResponse::UploadCreated { upload: id })
 }
 
-/// Checks a description as it will be at the completion, so that no part is sent in vain.
-fn check_description(mut description: Description) -> Result<(), Error> {
+/// Checks the metadata as it will be at the completion, so that no part is uploaded in vain.
+fn check_metadata(mut description: Description) -> Result<(), Reason> {
     description.checksum.take_if(|checksum| checksum.value.is_empty());
     description.notes.etag.get_or_insert_with(|| "0".repeat(ETAG_BYTES));
-    description.check()
+    validate::description(&description)
 }
 
-/// An id of slot, log time and random bytes: uploads of a name are listed in order of time.
-fn mint(cx: &Context, command: &CreateUpload) -> Result<UploadId, Failure> {
+/// Builds an id from the slot, log time and random bytes, so that the uploads of an object are listed by time.
+fn mint(cx: &ApplyContext, command: &CreateUpload) -> Result<UploadId, ApplyError> {
     let mut rest = [0; 14];
     rest[..7].copy_from_slice(&cx.now().to_be_bytes()[1..]);
     rest[7..].copy_from_slice(&command.random);
     let blob = BlobId::new(command.container.slot(), rest);
-    blob::check_open(cx, &blob)?;
+    blob::check_committable(cx, &blob)?;
     Ok(UploadId(blob.0))
 }
 
-/// The container of an upload: one that takes writes, or the hidden target of this job.
-fn receiving(cx: &Context, id: &ContainerId, job: Option<JobId>) -> Result<Container, Failure> {
+/// The container of an upload: a writable one, or the hidden target of this job.
+fn upload_container(
+    cx: &ApplyContext,
+    id: &ContainerId,
+    job: Option<JobId>,
+) -> Result<ContainerRecord, ApplyError> {
     if job.is_none() {
         return container::writable(cx, id);
     }
     let mut target = snapshot::target(cx, id, job)?;
-    first_release::settle(&cx.txn, id, &mut target)?;
+    format1::upgrade_container(&cx.txn, id, &mut target)?;
     Ok(target)
 }
 
-pub(super) fn store_part(cx: &mut Context, command: &StorePart) -> Result<Answer, Failure> {
+pub(crate) fn store_part(
+    cx: &mut ApplyContext,
+    command: &StorePart,
+) -> Result<CommandResponse, ApplyError> {
     let StorePart { upload, number, blob, size, hash, md5, salt, .. } = *command;
-    let object = Object { container: &command.container, name: &command.object };
-    // First, so that a late repetition is told that its chunks are in use, not that the upload is gone.
-    blob::check_open(cx, &blob)?;
-    let mut container = receiving(cx, object.container, command.job)?;
+    let object = ObjectAddress { container: &command.container, name: &command.object };
+    // Checked first, so that a delayed retry learns that its chunks are in use, not that the upload is gone.
+    blob::check_committable(cx, &blob)?;
+    let mut container = upload_container(cx, object.container, command.job)?;
     let mut layout = assembly::open(cx, object, &upload)?;
     check_part(command)?;
-    let added =
-        extents::check_content(cx, object.container, &blob, command.extent.as_slice(), size)?;
-    let (id, before) = (PartId { upload, number }, commit::charged(&container));
+    let added = extents::check_data(cx, object.container, &blob, command.extent.as_slice(), size)?;
+    let (id, before) = (PartId { upload, number }, commit::quota_bytes(&container));
     if let Some(replaced) = part::read(&cx.txn, id)? {
         layout.bytes = layout.bytes.saturating_sub(replaced.size());
         container.uploading = container.uploading.saturating_sub(replaced.size());
-        leftover::remove_part(cx, id, &replaced)?;
+        orphan_parts::remove_part(cx, id, &replaced)?;
     } else {
         layout.parts += 1;
     }
-    // A snapshot takes all of its source, even if that is over its quota.
+    // A snapshot copies all of its source, even if the source is over its quota.
     if command.job.is_none() {
         commit::check_quota(&container, size, before)?;
     }
     layout.bytes = layout.bytes.saturating_add(size);
     container.uploading = container.uploading.saturating_add(size);
-    let place = object.at(NO_VERSION);
-    let extent = extents::write(cx, place, &[], &added)?.pop();
+    let target = object.at(NO_VERSION);
+    let extent = extents::write(cx, target, &[], &added)?.pop();
     let (time, checksum) = (cx.now(), command.checksum.clone());
-    let record = Part { blob, time, hash, md5, checksum, salt, extent, reserved: None };
+    let record = PartRecord { blob, time, hash, md5, checksum, salt, extent, reserved: None };
     kv::put(&mut cx.txn, part::key(id), &record)?;
-    kv::put(&mut cx.txn, owner::key(&blob), &Owner { part: Some(id), ..place.owner() })?;
+    kv::put(&mut cx.txn, owner::key(&blob), &BlobOwner { part: Some(id), ..target.owner() })?;
     kv::put(&mut cx.txn, layout::key(&upload), &layout)?;
     kv::put(&mut cx.txn, containers::key(object.container), &container)?;
-    Ok(Answer::PartStored { blob, time, tolerance: added.tolerance(), dropped: added.dropped() })
-}
-
-fn check_part(StorePart { number, checksum, .. }: &StorePart) -> Result<(), Error> {
-    if !(1..=MAX_PARTS).contains(number) {
-        let message = format!("parts have the numbers 1 to {MAX_PARTS}, not {number}");
-        return Err(Error::new(ErrorKind::Invalid, Subject::Object, message));
-    }
-    Description { checksum: checksum.clone(), ..Description::default() }.check()
-}
-
-pub(super) fn complete(cx: &mut Context, command: &CompleteUpload) -> Result<Answer, Failure> {
-    if let Some(stored) = completed_before(cx, command)? {
-        return Ok(Answer::Stored(stored));
-    }
-    commit::refuse_append(command.mode)?;
-    let object = Object { container: &command.container, name: &command.object };
-    revisions::edit(cx, object, command.rules, |cx, revisions| {
-        let assembly = Assembly::check(cx, object, command.upload, &command.parts)?;
-        let store = as_store(cx, command, revisions.container, assembly.bytes())?;
-        store.description.check()?;
-        let live = commit::admit(cx, &store, revisions)?.is_some();
-        let content = (BlobId(command.upload.0), Source::Parts(Box::new(assembly)));
-        commit::create(cx, &store, revisions, live, content).map(Answer::Stored)
+    Ok(CommandResponse::PartStored {
+        blob,
+        time,
+        tolerance: added.tolerance(),
+        dropped: added.dropped(),
     })
 }
 
-/// The version that the upload became with the same parts, as long as that exists.
-fn completed_before(cx: &Context, command: &CompleteUpload) -> Result<Option<Stored>, Failure> {
+fn check_part(StorePart { number, checksum, .. }: &StorePart) -> Result<(), Reason> {
+    if !(1..=MAX_PARTS).contains(number) {
+        return Err(Reason::InvalidPartNumber { number: *number });
+    }
+    validate::checksum(checksum.as_ref())
+}
+
+pub(crate) fn complete(
+    cx: &mut ApplyContext,
+    command: &CompleteUpload,
+) -> Result<CommandResponse, ApplyError> {
+    if let Some(stored) = completed_before(cx, command)? {
+        return Ok(CommandResponse::Stored(stored));
+    }
+    commit::reject_append(command.mode)?;
+    let object = ObjectAddress { container: &command.container, name: &command.object };
+    revisions::edit(cx, object, command.rules, |cx, revisions| {
+        let assembly = PartAssembly::check(cx, object, command.upload, &command.parts)?;
+        let store = as_store(cx, command, revisions.container, assembly.bytes())?;
+        validate::description(&store.description)?;
+        let live = commit::admit(cx, &store, revisions)?.is_some();
+        let content = (BlobId(command.upload.0), VersionData::Parts(Box::new(assembly)));
+        commit::create(cx, &store, revisions, live, content).map(CommandResponse::Stored)
+    })
+}
+
+/// If the upload was already completed with the same parts, the resulting version, as long as it exists.
+fn completed_before(
+    cx: &ApplyContext,
+    command: &CompleteUpload,
+) -> Result<Option<StoredVersion>, ApplyError> {
     let CompleteUpload { container: id, object, upload, parts, .. } = command;
     match layout::of_object(&cx.txn, id, object, upload)?.map(|layout| layout.stage) {
-        Some(Stage::Completed { version, digest }) if digest == parts.digest => {
+        Some(UploadStage::Completed { version, digest }) if digest == parts.digest => {
             let container = containers::existing(&cx.txn, id)?;
-            let head = head::exact(&cx.txn, id, object, version)?;
-            Ok(head.map(|head| revisions::stored(&container, version, &head)))
+            let record = version::exact(&cx.txn, id, object, version)?;
+            Ok(record.map(|record| revisions::stored(&container, version, &record)))
         }
         _ => Ok(None),
     }
 }
 
-/// The command that would store the same version at once, without its chunks.
+/// The `StoreObject` that would create the same version, without its chunks.
 fn as_store(
-    cx: &Context,
+    cx: &ApplyContext,
     command: &CompleteUpload,
-    container: &Container,
+    container: &ContainerRecord,
     size: u64,
-) -> Result<StoreObject, Failure> {
+) -> Result<StoreObject, ApplyError> {
     let CompleteUpload { object, upload: id, .. } = command;
     let key = upload::key(&command.container, object.as_str(), id);
-    let Upload { policy, mut description, protection, mut lock, .. } =
+    let UploadRecord { policy, mut description, protection, mut lock, .. } =
         kv::get(&cx.txn, key.as_bytes())?.ok_or_else(|| upload::missing(object, id))?;
     description.notes.etag = Some(command.etag.clone());
     description.checksum.clone_from(&command.checksum);
     // A retention that ended during the upload must not make the completion fail.
-    lock.retention.take_if(|retention| retention.until <= cx.passed() / 1_000_000);
+    lock.retention.take_if(|retention| retention.until <= cx.expiry_clock() / 1_000_000);
     let incarnation = container.incarnation;
     Ok(StoreObject {
         container: command.container,
@@ -171,7 +200,7 @@ fn as_store(
         conditions: command.conditions.clone(),
         rules: command.rules,
         mode: command.mode,
-        content: Content::Chunks { incarnation, blob: BlobId(id.0), extents: Vec::new() },
+        content: VersionPayload::Chunks { incarnation, blob: BlobId(id.0), extents: Vec::new() },
         content_id: command.content_id,
         size,
         hash: None,
@@ -181,15 +210,18 @@ fn as_store(
         delete_at: command.delete_at,
         lock,
         delete_grace: command.delete_grace,
-        extras: Extras { protection, cause: command.cause.clone() },
+        extras: StoreExtras { protection, cause: command.cause.clone() },
     })
 }
 
-pub(super) fn abort(cx: &mut Context, command: &AbortUpload) -> Result<Answer, Failure> {
-    let object = Object { container: &command.container, name: &command.object };
+pub(crate) fn abort(
+    cx: &mut ApplyContext,
+    command: &AbortUpload,
+) -> Result<CommandResponse, ApplyError> {
+    let object = ObjectAddress { container: &command.container, name: &command.object };
     let mut container = container::writable(cx, object.container)?;
     assembly::open(cx, object, &command.upload)?;
-    leftover::abort(cx, &mut container, &command.upload)?;
+    orphan_parts::abort(cx, &mut container, &command.upload)?;
     kv::put(&mut cx.txn, containers::key(object.container), &container)?;
-    Ok(Answer::Done)
+    Ok(CommandResponse::Done)
 }

@@ -1,155 +1,173 @@
 //! Commits: new versions, and extents that are appended to existing ones.
 
 use super::{
-    Context,
-    assembly::Assembly,
-    blob, condition, event,
-    extents::{self, Checked},
-    lock, remove,
-    revisions::{self, Next, Object, Revisions},
-    small,
+    condition, event, lock,
+    revisions::{self, NextCurrent, ObjectAddress, ObjectRevisions},
 };
 use crate::{
-    Answer, Commit, CommitMode, Content, Failure, StoreObject, Stored,
+    CommandResponse, Commit, CommitMode, StoreObject, StoredVersion, VersionPayload,
+    error::ApplyError,
     kv::{
         self,
-        container::Container,
-        content,
-        head::{self, Body, Head, Versioned},
+        containers::container::ContainerRecord,
+        objects::{
+            content,
+            version::{self, StoredRevision, VersionBody, VersionRecord},
+        },
+    },
+    machine::{
+        ApplyContext,
+        chunks::{
+            blob,
+            extents::{self, CheckedExtents},
+            remove,
+        },
+        multipart::assembly::PartAssembly,
+        packs::inline,
+        validate,
     },
     pointed_version,
-    read::drained_object,
+    reason::Reason,
 };
-use model::{
-    BlobId, ContainerId, ContentId, Error, ErrorKind, EventKind, ObjectName, SmallBytes, Subject,
-    Versioning, Which,
-};
+use model::{BlobId, ContainerId, ContentId, EventKind, ObjectName, SmallBytes, Versioning, Which};
 
-/// The bytes of a new version.
-pub(super) enum Source<'a> {
-    Extents(&'a Checked<'a>),
-    Parts(Box<Assembly>),
+/// The data of a new version.
+pub(crate) enum VersionData<'a> {
+    Extents(&'a CheckedExtents<'a>),
+    Parts(Box<PartAssembly>),
     Bytes(&'a SmallBytes),
 }
 
-pub(super) fn store(cx: &mut Context, command: &StoreObject) -> Result<Answer, Failure> {
-    refuse_append(command.mode)?;
-    write(cx, command).map(Answer::Stored)
+pub(crate) fn store(
+    cx: &mut ApplyContext,
+    command: &StoreObject,
+) -> Result<CommandResponse, ApplyError> {
+    reject_append(command.mode)?;
+    write(cx, command).map(CommandResponse::Stored)
 }
 
-pub(super) fn refuse_append(mode: CommitMode) -> Result<(), Error> {
+pub(crate) fn reject_append(mode: CommitMode) -> Result<(), Reason> {
     if mode == CommitMode::Append {
-        return Err(Error::invalid("only a commit can append to an object"));
+        return Err(Reason::AppendNotAllowed);
     }
     Ok(())
 }
 
-pub(super) fn commit(cx: &mut Context, command: &Commit) -> Result<Answer, Failure> {
-    // A gateway of the first release may have sent it just before the raise. Stored now, its pointer
-    // would be an empty version in place of the one that it names.
+pub(crate) fn commit(
+    cx: &mut ApplyContext,
+    command: &Commit,
+) -> Result<CommandResponse, ApplyError> {
+    // A gateway of release 0.1 may have sent this just before the upgrade. If it were stored now, its pointer would
+    // become an empty version that hides the version it references.
     let is_pointer = pointed_version(command.size, &command.mime_type).is_some();
     if cx.has_links() && command.mode == CommitMode::Version && is_pointer {
-        let message = "this gateway is too old to change versions: use the cluster's release";
-        return Err(Error::new(ErrorKind::Unavailable, Subject::Container, message).into());
+        return Err(Reason::GatewayTooOld.into());
     }
-    let Stored { version, content, size, tolerance, dropped, .. } =
+    let StoredVersion { version, content, size, tolerance, dropped, .. } =
         write(cx, &command.clone().into())?;
-    Ok(Answer::Committed { version, content, size, tolerance, dropped })
+    Ok(CommandResponse::Committed { version, content, size, tolerance, dropped })
 }
 
-/// Makes a version of a content, or adds the content to the current one.
-fn write(cx: &mut Context, command: &StoreObject) -> Result<Stored, Failure> {
-    let (Content::Chunks { incarnation, .. } | Content::Bytes { incarnation, .. }) =
+/// Creates a version, or appends to the current one.
+fn write(cx: &mut ApplyContext, command: &StoreObject) -> Result<StoredVersion, ApplyError> {
+    let (VersionPayload::Chunks { incarnation, .. } | VersionPayload::Bytes { incarnation, .. }) =
         &command.content;
-    let object = Object { container: &command.container, name: &command.object };
+    let object = ObjectAddress { container: &command.container, name: &command.object };
     revisions::edit(cx, object, command.rules, |cx, revisions| {
         revisions.container.check_incarnation(*incarnation)?;
-        command.description.check()?;
+        validate::description(&command.description)?;
         let (blob, extents) = match &command.content {
-            Content::Chunks { blob, extents, .. } => (blob, extents),
-            Content::Bytes { bytes, .. } => return write_small(cx, command, revisions, bytes),
+            VersionPayload::Chunks { blob, extents, .. } => (blob, extents),
+            VersionPayload::Bytes { bytes, .. } => {
+                return write_small(cx, command, revisions, bytes);
+            }
         };
-        let added = extents::check_content(cx, object.container, blob, extents, command.size)?;
+        let added = extents::check_data(cx, object.container, blob, extents, command.size)?;
         let stored = match (command.mode, admit(cx, command, revisions)?) {
             (CommitMode::Append, Some(live)) => {
                 append(cx, command, revisions, live, (*blob, &added))?
             }
-            (_, live) => {
-                create(cx, command, revisions, live.is_some(), (*blob, Source::Extents(&added)))?
-            }
+            (_, live) => create(
+                cx,
+                command,
+                revisions,
+                live.is_some(),
+                (*blob, VersionData::Extents(&added)),
+            )?,
         };
-        Ok(Stored { tolerance: added.tolerance(), dropped: added.dropped(), ..stored })
+        Ok(StoredVersion { tolerance: added.tolerance(), dropped: added.dropped(), ..stored })
     })
 }
 
-/// Makes a version of a content that came in its command. It has no blob.
+/// Creates a version from inline data. Such a version has no blob.
 fn write_small(
-    cx: &mut Context,
+    cx: &mut ApplyContext,
     command: &StoreObject,
-    revisions: &mut Revisions,
+    revisions: &mut ObjectRevisions,
     bytes: &SmallBytes,
-) -> Result<Stored, Failure> {
+) -> Result<StoredVersion, ApplyError> {
     if command.size != bytes.len() as u64 || command.hash.is_none() || command.content_id.is_none()
     {
-        let message = "a small content must come with its size, its hash and a content id";
-        return Err(Error::invalid(message).into());
+        return Err(Reason::IncompleteInlineData.into());
     }
     let live = admit(cx, command, revisions)?.is_some();
-    create(cx, command, revisions, live, (BlobId::NONE, Source::Bytes(bytes)))
+    create(cx, command, revisions, live, (BlobId::NONE, VersionData::Bytes(bytes)))
 }
 
-/// Checks the mode and the conditions of a write. Returns the version that a read gets before it.
-pub(super) fn admit(
-    cx: &Context,
+/// Checks the mode and the conditions of a write. Returns the version that was readable before the write.
+pub(crate) fn admit(
+    cx: &ApplyContext,
     command: &StoreObject,
-    revisions: &mut Revisions,
-) -> Result<Option<Versioned>, Failure> {
+    revisions: &mut ObjectRevisions,
+) -> Result<Option<StoredRevision>, ApplyError> {
     let container = &revisions.container;
     if command.mode == CommitMode::Version && !container.versioning.keeps_versions() {
-        let message = format!("container {} does not keep versions", container.name);
-        return Err(Error::new(ErrorKind::Conflict, Subject::Container, message).into());
+        return Err(Reason::VersioningOff { container: container.name.clone() }.into());
     }
     condition::check(cx, revisions, Which::Current, &command.conditions)?;
     revisions.modifies = true;
     Ok(revisions.live(cx)?)
 }
 
-pub(super) fn create(
-    cx: &mut Context,
+pub(crate) fn create(
+    cx: &mut ApplyContext,
     command: &StoreObject,
-    revisions: &mut Revisions,
+    revisions: &mut ObjectRevisions,
     live: bool,
-    (blob, source): (BlobId, Source),
-) -> Result<Stored, Failure> {
+    (blob, source): (BlobId, VersionData),
+) -> Result<StoredVersion, ApplyError> {
     let (id, name) = (&command.container, &command.object);
     let versioning = revisions.container.versioning;
     if versioning == Versioning::Disabled && live {
         let container = &revisions.container.name;
-        let message =
-            format!("object {name} exists, and container {container} does not allow overwrites");
-        return Err(Error::new(ErrorKind::AlreadyExists, Subject::Object, message).into());
+        return Err(Reason::OverwriteForbidden {
+            object: name.clone(),
+            container: container.clone(),
+        }
+        .into());
     }
     let content = command.content_id.unwrap_or(blob.into());
     check_content_id(cx, id, &content)?;
-    let before = charged(revisions.container);
+    let before = quota_bytes(revisions.container);
     let version = revisions.next_version(cx);
     remove_replaced(cx, command, revisions)?;
-    let kind = if let Source::Parts(_) = source { EventKind::Completed } else { EventKind::Stored };
+    let kind =
+        if let VersionData::Parts(_) = source { EventKind::Completed } else { EventKind::Stored };
     let body = match source {
-        Source::Extents(added) => {
+        VersionData::Extents(added) => {
             check_quota(revisions.container, command.size, before)?;
-            Body::Extents(extents::write(cx, revisions.object.at(version), &[], added)?)
+            VersionBody::Extents(extents::write(cx, revisions.object.at(version), &[], added)?)
         }
-        Source::Bytes(bytes) => {
+        VersionData::Bytes(bytes) => {
             check_quota(revisions.container, command.size, before)?;
-            small::write(cx, revisions.object.at(version), bytes)?
+            inline::write(cx, revisions.object.at(version), bytes)?
         }
-        // The quota counts them already.
-        Source::Parts(parts) => parts.write(cx, revisions.container, version)?,
+        // The parts already count against the quota.
+        VersionData::Parts(parts) => parts.write(cx, revisions.container, version)?,
     };
     let numbered = versioning.keeps_versions();
-    let until = command.delete_at.filter(|_| revisions.outlives(numbered));
-    let head = Head {
+    let until = command.delete_at.filter(|_| revisions.is_kept_after_expiry(numbered));
+    let record = VersionRecord {
         blob,
         content,
         size: command.size,
@@ -158,28 +176,28 @@ pub(super) fn create(
         delete_at: command.delete_at.filter(|_| until.is_none()),
         body,
         notes: command.description.notes.clone(),
-        lock: lock::of_new(cx, revisions.container, command.lock)?,
-        ..Head::marker(command.policy.clone(), cx.now(), cx.now())
+        lock: lock::for_new_version(cx, revisions.container, command.lock)?,
+        ..VersionRecord::marker(command.policy.clone(), cx.now(), cx.now())
     };
     let id = revisions.container.id_of(version, !numbered);
-    let stored = Stored { id, ..revisions.stored(version, &head) };
-    revisions.add(cx, numbered, version, head, command.description.clone())?;
+    let stored = StoredVersion { id, ..revisions.stored(version, &record) };
+    revisions.add(cx, numbered, version, record, command.description.clone())?;
     if !command.extras.protection.is_empty() {
         revisions.protect(cx, version, command.extras.protection.clone())?;
     }
     if until.is_some() {
         revisions.set_current_until(cx, version, until)?;
     }
-    event::stored(cx, revisions, kind, version, command.extras.cause.as_ref())?;
+    event::record_write(cx, revisions, kind, version, command.extras.cause.as_ref())?;
     Ok(stored)
 }
 
 /// Removes the revisions that a new version replaces by the container's versioning.
 fn remove_replaced(
-    cx: &mut Context,
+    cx: &mut ApplyContext,
     command: &StoreObject,
-    revisions: &mut Revisions,
-) -> Result<(), Failure> {
+    revisions: &mut ObjectRevisions,
+) -> Result<(), ApplyError> {
     let grace = command.delete_grace;
     let replaced = match revisions.container.versioning {
         _ if command.mode == CommitMode::Keep => None,
@@ -190,117 +208,121 @@ fn remove_replaced(
         }
         Versioning::Disabled | Versioning::Unlimited | Versioning::Keep(_) => None,
     };
-    replaced.map_or(Ok(()), |replaced| revisions.take(cx, replaced, Next::Newest, grace))
+    replaced.map_or(Ok(()), |replaced| revisions.remove(cx, replaced, NextCurrent::Newest, grace))
 }
 
-/// Removes the revisions below the newest `kept` versions, the oldest first, as far as the bounds of
-/// one command let it. The next version goes on.
+/// Removes the revisions older than the newest `kept` versions, oldest first, within the work limit of one command. The
+/// next write removes more.
 fn remove_surplus(
-    cx: &mut Context,
-    revisions: &mut Revisions,
+    cx: &mut ApplyContext,
+    revisions: &mut ObjectRevisions,
     kept: u32,
     grace: u64,
-) -> Result<(), Failure> {
-    let Object { container, name } = revisions.object;
-    let mut rows = 0;
-    for (version, _) in head::surplus(&cx.txn, container, name, kept, cx.passed())?.iter().rev() {
-        if rows > remove::ROWS_AT_ONCE {
+) -> Result<(), ApplyError> {
+    let ObjectAddress { container, name } = revisions.object;
+    let mut cost = 0;
+    for (version, _) in
+        version::surplus(&cx.txn, container, name, kept, cx.expiry_clock())?.iter().rev()
+    {
+        if cost > remove::MAX_REMOVED_METACHUNKS {
             break;
         }
-        let Some(found) = revisions.find(cx, *version)? else { continue };
-        rows += remove::rows_of(&found.1);
-        event::removed(cx, revisions, &found, event::BY_ITSELF)?;
-        revisions.take(cx, found, Next::None, grace)?;
+        let Some(revision) = revisions.find(cx, *version)? else { continue };
+        cost += remove::removal_cost(&revision.1);
+        event::record_removal(cx, revisions, &revision, event::AUTOMATIC)?;
+        revisions.remove(cx, revision, NextCurrent::None, grace)?;
     }
     Ok(())
 }
 
-/// Adds to the current version, which keeps its version, content id, media type and policy.
+/// Appends to the current version, which keeps its number, content id, media type and policy.
 fn append(
-    cx: &mut Context,
+    cx: &mut ApplyContext,
     command: &StoreObject,
-    revisions: &mut Revisions,
-    live: Versioned,
-    (blob, added): (BlobId, &Checked),
-) -> Result<Stored, Failure> {
+    revisions: &mut ObjectRevisions,
+    live: StoredRevision,
+    (blob, added): (BlobId, &CheckedExtents),
+) -> Result<StoredVersion, ApplyError> {
     let name = &command.object;
     revisions.check_resizable(cx, &live)?;
     let mut description = revisions.description(cx, &live)?;
-    let (version, mut head) = live;
-    lock::permit(cx, (name, version), &head, false)?;
-    let Body::Extents(extents) = &mut head.body else {
-        return Err(without_extents(name, &head).into());
+    let (version, mut record) = live;
+    lock::permit(cx, (name, version), &record, false)?;
+    let VersionBody::Extents(extents) = &mut record.body else {
+        return Err(without_extents(name, &record).into());
     };
-    if command.content_id.is_some_and(|content| content != head.content) {
-        let there = head.content;
-        let message = format!("object {name} has the content id {there}, which an append keeps");
-        return Err(Error::new(ErrorKind::Conflict, Subject::Object, message).into());
+    if command.content_id.is_some_and(|content| content != record.content) {
+        let existing = record.content;
+        return Err(
+            Reason::AppendChangesContentId { object: name.clone(), content: existing }.into()
+        );
     }
-    check_quota(revisions.container, command.size, charged(revisions.container))?;
+    check_quota(revisions.container, command.size, quota_bytes(revisions.container))?;
     let written = extents::write(cx, revisions.object.at(version), extents, added)?;
     if written.is_empty() {
-        // There is no extent to tell by that it was committed.
-        blob::bar(cx, &blob, true)?;
-    } else if head.size == 0 {
-        (head.hash, head.md5) = (command.hash, command.md5);
+        // No extent records that the blob was committed, so a tombstone must.
+        blob::write_tombstone(cx, &blob, true)?;
+    } else if record.size == 0 {
+        (record.hash, record.md5) = (command.hash, command.md5);
     } else {
-        (head.hash, head.md5) = (None, None);
+        (record.hash, record.md5) = (None, None);
     }
     extents.extend(written);
-    head.size = head.size.saturating_add(command.size);
-    head.modified = cx.now();
+    record.size = record.size.saturating_add(command.size);
+    record.modified = cx.now();
     let until = revisions.current_until().and(command.delete_at);
-    head.delete_at = command.delete_at.filter(|_| until.is_none()).or(head.delete_at);
+    record.delete_at = command.delete_at.filter(|_| until.is_none()).or(record.delete_at);
     description.checksum.take_if(|_| command.size > 0);
     description.properties.extend(command.description.properties.clone());
     description.headers.extend(command.description.headers.clone());
-    description.check()?;
-    let stored = revisions.stored(version, &head);
-    revisions.change(cx, (version, head), Some(description))?;
+    validate::description(&description)?;
+    let stored = revisions.stored(version, &record);
+    revisions.change(cx, (version, record), Some(description))?;
     if until.is_some() {
         revisions.set_current_until(cx, version, until)?;
     }
-    event::stored(cx, revisions, EventKind::Stored, version, command.extras.cause.as_ref())?;
+    event::record_write(cx, revisions, EventKind::Stored, version, command.extras.cause.as_ref())?;
     Ok(stored)
 }
 
-/// The refusal to append to a version, or to truncate it, if it is small or drained. Its writer has seen
-/// extents or no version, so a small content has come since.
-pub(super) fn without_extents(name: &ObjectName, head: &Head) -> Error {
-    if head.small_place().is_none() {
-        return drained_object(name);
+/// The reason why a small object, or a version whose data was discarded, cannot be appended to or truncated. The writer
+/// saw extents or no version, so a small object must have been written since.
+pub(crate) fn without_extents(name: &ObjectName, record: &VersionRecord) -> Reason {
+    if record.small_location().is_none() {
+        return Reason::ObjectDrained { object: name.clone() };
     }
-    let message = format!("object {name} was replaced by a small content meanwhile: try again");
-    Error::new(ErrorKind::Conflict, Subject::Object, message)
+    Reason::ReplacedBySmallObject { object: name.clone() }
 }
 
-/// Refuses a content id that another version of the container has.
-pub(super) fn check_content_id(
-    cx: &Context,
+/// Rejects a content id that another version in the container has.
+pub(crate) fn check_content_id(
+    cx: &ApplyContext,
     container: &ContainerId,
     id: &ContentId,
-) -> Result<(), Failure> {
-    let found: Option<content::Content> = kv::get(&cx.txn, content::key(container, id).as_bytes())?;
-    let Some(content::Content { object, version }) = found else { return Ok(()) };
-    let message = format!("version {version} of object {object} has the content id {id} already");
-    Err(Error::new(ErrorKind::Conflict, Subject::Object, message).into())
+) -> Result<(), ApplyError> {
+    let existing: Option<content::ContentIndexEntry> =
+        kv::get(&cx.txn, content::key(container, id).as_bytes())?;
+    let Some(content::ContentIndexEntry { object, version }) = existing else { return Ok(()) };
+    Err(Reason::DuplicateContentId { object, version, content: *id }.into())
 }
 
 /// The bytes that count against the quota.
-pub(super) fn charged(container: &Container) -> u64 {
-    container.bytes.saturating_add(container.uploading)
+pub(crate) fn quota_bytes(container: &ContainerRecord) -> u64 {
+    container.usage().bytes
 }
 
-/// Refuses bytes beyond the quota. A container that is over it, and had as many bytes `before`, may
-/// still be overwritten in with less.
-pub(super) fn check_quota(container: &Container, more: u64, before: u64) -> Result<(), Error> {
-    let bytes = charged(container).saturating_add(more);
+/// Rejects a write of `more` bytes that exceeds the quota. A container that is already over its quota still accepts an
+/// overwrite that leaves it with at most the `before` bytes that it had.
+pub(crate) fn check_quota(
+    container: &ContainerRecord,
+    more: u64,
+    before: u64,
+) -> Result<(), Reason> {
+    let bytes = quota_bytes(container).saturating_add(more);
     match container.quota {
         Some(quota) if bytes > quota && bytes > before => {
-            let name = &container.name;
-            let message =
-                format!("container {name} would hold {bytes} bytes; its quota is {quota}");
-            Err(Error::new(ErrorKind::Exhausted, Subject::Container, message))
+            let (used, container) = (quota_bytes(container), container.name.clone());
+            Err(Reason::ByteLimitExceeded { container, quota, used, size: more })
         }
         _ => Ok(()),
     }

@@ -1,117 +1,125 @@
 //! Conditions of commands on objects.
 
-use super::{Context, revisions::Revisions};
+use super::revisions::ObjectRevisions;
 use crate::{
-    Failure,
-    kv::head::{Head, Versioned},
-    read::missing_object,
+    error::ApplyError,
+    kv::objects::version::{StoredRevision, VersionRecord},
+    machine::ApplyContext,
+    reason::Reason,
 };
-use model::{
-    Condition, Error, ErrorKind, MAX_CONDITIONS, ObjectName, Precondition, Rules, Subject, Which,
-};
+use model::{Condition, MAX_CONDITIONS, ObjectName, Precondition, Rules, Which};
 
-/// Refuses a command unless all its conditions hold of a revision.
-pub(super) fn check(
-    cx: &Context,
-    revisions: &Revisions,
+/// Rejects a command unless all its conditions hold for a revision.
+pub(crate) fn check(
+    cx: &ApplyContext,
+    revisions: &ObjectRevisions,
     which: Which,
     conditions: &[Condition],
-) -> Result<(), Failure> {
+) -> Result<(), ApplyError> {
     check_all(cx, revisions, which, conditions, false)
 }
 
-/// The same for a removal. By the rules of S3, a delete marker is a version without content.
-pub(super) fn check_removal(
-    cx: &Context,
-    revisions: &Revisions,
+/// As [`check`], for a removal. By the rules of S3, a delete marker counts as a version without data.
+pub(crate) fn check_removal(
+    cx: &ApplyContext,
+    revisions: &ObjectRevisions,
     which: Which,
     conditions: &[Condition],
-) -> Result<(), Failure> {
+) -> Result<(), ApplyError> {
     check_all(cx, revisions, which, conditions, revisions.rules == Rules::S3)
 }
 
 fn check_all(
-    cx: &Context,
-    revisions: &Revisions,
+    cx: &ApplyContext,
+    revisions: &ObjectRevisions,
     which: Which,
     conditions: &[Condition],
     markers: bool,
-) -> Result<(), Failure> {
+) -> Result<(), ApplyError> {
     if conditions.is_empty() {
         return Ok(());
     }
     if conditions.len() > MAX_CONDITIONS {
-        let message = format!("a request has at most {MAX_CONDITIONS} conditions");
-        return Err(Error::invalid(message).into());
+        return Err(Reason::TooManyConditions.into());
     }
-    let found = revisions.shown(cx, which)?.filter(|(_, head)| !head.is_over(cx.passed()));
-    let number = found.as_ref().map(|(version, _)| *version);
-    let version = found.as_ref().map(|(_, head)| head).filter(|head| !head.is_marker());
-    let is_present = version.is_some() || markers && found.is_some();
+    let revision =
+        revisions.visible(cx, which)?.filter(|(_, record)| !record.is_expired(cx.expiry_clock()));
+    let number = revision.as_ref().map(|(version, _)| *version);
+    let version = revision.as_ref().map(|(_, record)| record).filter(|record| !record.is_marker());
+    let is_present = version.is_some() || markers && revision.is_some();
     let is_current = revisions.current(cx)?.map(|(current, _)| current) == number;
     let is_newest = revisions.newest().map(|(newest, _)| *newest) == number;
-    let has_etag = |wanted: &str| {
-        let etag = version.and_then(|head| head.notes.etag.clone().or_else(|| head.content_etag()));
-        etag.is_some_and(|etag| etag.eq_ignore_ascii_case(wanted))
+    let has_etag = |expected: &str| {
+        let etag =
+            version.and_then(|record| record.notes.etag.clone().or_else(|| record.content_etag()));
+        etag.is_some_and(|etag| etag.eq_ignore_ascii_case(expected))
     };
-    let ends = |head: &Head| revisions.current_until().filter(|_| is_current).or(head.delete_at);
+    let expires_at = |record: &VersionRecord| {
+        revisions.current_until().filter(|_| is_current).or(record.delete_at)
+    };
     for condition in conditions {
         let holds = match condition {
             Condition::Absent => version.is_none(),
             Condition::Present => is_present,
-            Condition::Version(wanted) => number == Some(*wanted),
-            Condition::Etag(wanted) => has_etag(wanted),
-            Condition::NotEtag(unwanted) => !has_etag(unwanted),
-            Condition::Modified(at) => version.is_some_and(|head| head.modified / 1_000_000 == *at),
-            Condition::Size(bytes) => version.is_some_and(|head| head.size == *bytes),
-            Condition::EndsAt(at) => version.and_then(ends) == Some(*at),
-            Condition::Covered => found.is_some() && !is_current && !is_newest,
+            Condition::Version(expected) => number == Some(*expected),
+            Condition::Etag(expected) => has_etag(expected),
+            Condition::NotEtag(excluded) => !has_etag(excluded),
+            Condition::Modified(at) => {
+                version.is_some_and(|record| record.modified / 1_000_000 == *at)
+            }
+            Condition::Size(bytes) => version.is_some_and(|record| record.size == *bytes),
+            Condition::EndsAt(at) => version.and_then(expires_at) == Some(*at),
+            Condition::Covered => revision.is_some() && !is_current && !is_newest,
             Condition::Latest(latest) => check_latest(cx, revisions, latest).map(|()| true)?,
         };
         match (holds, is_present) {
             (true, _) => {}
-            (false, true) => return Err(unmet(revisions.object.name, found.as_ref()).into()),
-            (false, false) => return Err(missing_object(revisions.object.name, which).into()),
+            (false, true) => return Err(unmet(revisions.object.name, revision.as_ref()).into()),
+            (false, false) => {
+                return Err(Reason::missing_object(revisions.object.name, which).into());
+            }
         }
     }
     Ok(())
 }
 
-/// Whether there is no live object whose latest version is this one, at a time in microseconds
-/// since 1970: a delete marker or an expired version is none.
-pub(super) fn is_absent(latest: Option<&Versioned>, now: u64) -> bool {
-    latest.is_none_or(|(_, head)| head.is_marker() || head.is_over(now))
+/// Whether an object with this latest revision is absent at `now`, in microseconds since 1970. A delete marker or an
+/// expired version counts as absent.
+pub(crate) fn is_absent(latest: Option<&StoredRevision>, now: u64) -> bool {
+    latest.is_none_or(|(_, record)| record.is_marker() || record.is_expired(now))
 }
 
-/// Refuses a command unless its precondition holds of the current version.
-pub(super) fn check_latest(
-    cx: &Context,
-    revisions: &Revisions,
+/// Rejects a command unless its precondition holds for the current version.
+pub(crate) fn check_latest(
+    cx: &ApplyContext,
+    revisions: &ObjectRevisions,
     condition: &Precondition,
-) -> Result<(), Failure> {
+) -> Result<(), ApplyError> {
     let latest = revisions.current(cx)?;
     let met = match condition {
         Precondition::None => true,
-        Precondition::Absent => is_absent(latest.as_ref(), cx.passed()),
-        Precondition::Version(wanted) => {
+        Precondition::Absent => is_absent(latest.as_ref(), cx.expiry_clock()),
+        Precondition::Version(expected) => {
             [latest.as_ref().map(|(version, _)| *version), revisions.pointer]
-                .contains(&Some(*wanted))
+                .contains(&Some(*expected))
         }
-        Precondition::Etag(wanted) => {
-            let etag = latest.as_ref().and_then(|(_, head)| head.content_etag());
-            etag.is_some_and(|etag| etag.eq_ignore_ascii_case(wanted))
+        Precondition::Etag(expected) => {
+            let etag = latest.as_ref().and_then(|(_, record)| record.content_etag());
+            etag.is_some_and(|etag| etag.eq_ignore_ascii_case(expected))
         }
     };
     if met { Ok(()) } else { Err(unmet(revisions.object.name, latest.as_ref()).into()) }
 }
 
-fn unmet(name: &ObjectName, found: Option<&Versioned>) -> Error {
-    let found = match found.map(|(version, head)| (version, head, head.content_etag())) {
-        None => "does not exist".to_owned(),
-        Some((version, head, _)) if head.is_marker() => format!("was deleted at {version}"),
-        Some((version, _, Some(etag))) => format!("is at version {version} with tag {etag}"),
-        Some((version, _, None)) => format!("is at version {version}"),
+fn unmet(name: &ObjectName, revision: Option<&StoredRevision>) -> Reason {
+    let object = name.clone();
+    let Some((version, record)) = revision else {
+        return Reason::ConditionOnMissingObject { object };
     };
-    let message = format!("object {name} {found}, which the request's condition excludes");
-    Error::new(ErrorKind::Precondition, Subject::Object, message)
+    let version = *version;
+    match record.content_etag() {
+        _ if record.is_marker() => Reason::ConditionOnDeletedObject { object, version },
+        Some(etag) => Reason::ConditionOnEtag { object, version, etag },
+        None => Reason::ConditionOnVersion { object, version },
+    }
 }

@@ -1,82 +1,87 @@
-//! Events about changes of objects, in containers that have a document for notifications.
+//! Events about changes of objects, in containers that have a notification configuration.
 
-use super::{Context, job, revisions::Revisions};
+use super::revisions::ObjectRevisions;
 use crate::{
     Fatal,
-    kv::{event::Event, head::Versioned},
+    kv::{containers::event::EventRecord, objects::version::StoredRevision},
+    machine::{ApplyContext, containers::job},
 };
 use model::{Cause, DocumentKind, EventKind, Revision, Version, VersionId, Via};
 
-/// The cause of removals that no request asked for.
-pub(super) const BY_ITSELF: Option<&Cause> =
+/// The cause of automatic removals, which no request asked for.
+pub(crate) const AUTOMATIC: Option<&Cause> =
     Some(&Cause { user: None, address: None, via: Via::Lifecycle });
 
-/// Records that a version was written, got another content, or became current again.
-pub(super) fn stored(
-    cx: &mut Context,
-    revisions: &Revisions,
+/// Records that a version was written, resized, or made current again.
+pub(crate) fn record_write(
+    cx: &mut ApplyContext,
+    revisions: &ObjectRevisions,
     kind: EventKind,
     version: Version,
     cause: Option<&Cause>,
 ) -> Result<(), Fatal> {
-    let Some(mut event) = wanted(cx, revisions, kind, cause) else { return Ok(()) };
-    if let Some(found) = revisions.find(cx, version)? {
-        event.version = revisions.revision(&found).id;
-        event.size = found.1.size;
-        event.etag = revisions.description(cx, &found)?.notes.etag.or(found.1.content_etag());
+    let Some(mut event) = new_event(cx, revisions, kind, cause) else { return Ok(()) };
+    if let Some(revision) = revisions.find(cx, version)? {
+        event.version = revisions.revision(&revision).id;
+        event.size = revision.1.size;
+        event.etag = revisions.description(cx, &revision)?.notes.etag.or(revision.1.content_etag());
     }
     job::enqueue(cx, revisions.object.container, &event)
 }
 
-/// Records that a revision is removed for good.
-pub(super) fn removed(
-    cx: &mut Context,
-    revisions: &Revisions,
-    revision: &Versioned,
+/// Records that a revision was permanently removed.
+pub(crate) fn record_removal(
+    cx: &mut ApplyContext,
+    revisions: &ObjectRevisions,
+    revision: &StoredRevision,
     cause: Option<&Cause>,
 ) -> Result<(), Fatal> {
-    gone(cx, revisions, EventKind::Removed, revisions.revision(revision).id, cause)
+    enqueue_removal(cx, revisions, EventKind::Removed, revisions.revision(revision).id, cause)
 }
 
 /// Records a deletion. A marker that replaces the null revision is one event, as on AWS.
-pub(super) fn deleted(
-    cx: &mut Context,
-    revisions: &Revisions,
+pub(crate) fn record_deletion(
+    cx: &mut ApplyContext,
+    revisions: &ObjectRevisions,
     (removed, marker): (Option<Revision>, Option<Revision>),
     cause: Option<&Cause>,
 ) -> Result<(), Fatal> {
     match (removed, marker) {
-        (_, Some(marker)) => gone(cx, revisions, EventKind::Marked, marker.id, cause),
-        (Some(removed), None) => gone(cx, revisions, EventKind::Removed, removed.id, cause),
-        // By Swift's rules an object can lose its current version without either.
-        (None, None) => gone(cx, revisions, EventKind::Marked, None, cause),
+        (_, Some(marker)) => enqueue_removal(cx, revisions, EventKind::Marked, marker.id, cause),
+        (Some(removed), None) => {
+            enqueue_removal(cx, revisions, EventKind::Removed, removed.id, cause)
+        }
+        // By Swift's rules, an object can lose its current version without a removal or a marker.
+        (None, None) => enqueue_removal(cx, revisions, EventKind::Marked, None, cause),
     }
 }
 
-fn gone(
-    cx: &mut Context,
-    revisions: &Revisions,
+fn enqueue_removal(
+    cx: &mut ApplyContext,
+    revisions: &ObjectRevisions,
     kind: EventKind,
     version: Option<VersionId>,
     cause: Option<&Cause>,
 ) -> Result<(), Fatal> {
-    let Some(event) = wanted(cx, revisions, kind, cause) else { return Ok(()) };
-    job::enqueue(cx, revisions.object.container, &Event { version, ..event })
+    let Some(event) = new_event(cx, revisions, kind, cause) else { return Ok(()) };
+    job::enqueue(cx, revisions.object.container, &EventRecord { version, ..event })
 }
 
-fn wanted(
-    cx: &Context,
-    revisions: &Revisions,
+fn new_event(
+    cx: &ApplyContext,
+    revisions: &ObjectRevisions,
     kind: EventKind,
     cause: Option<&Cause>,
-) -> Option<Event> {
-    revisions.container.documents.contains_key(&DocumentKind::Notifications).then(|| Event {
-        kind,
-        time: cx.now(),
-        object: revisions.object.name.clone(),
-        version: None,
-        size: 0,
-        etag: None,
-        cause: cause.cloned().unwrap_or_default(),
+) -> Option<EventRecord> {
+    revisions.container.configurations.contains_key(&DocumentKind::Notifications).then(|| {
+        EventRecord {
+            kind,
+            time: cx.now(),
+            object: revisions.object.name.clone(),
+            version: None,
+            size: 0,
+            etag: None,
+            cause: cause.cloned().unwrap_or_default(),
+        }
     })
 }

@@ -1,39 +1,50 @@
-//! Versions that go by themselves when their time has come.
+//! Removes expired versions.
 
 use super::{
-    Context, container, event, remove,
-    revisions::{Next, Object, Revisions},
+    event,
+    revisions::{NextCurrent, ObjectAddress, ObjectRevisions},
 };
-use crate::{Answer, Expire, Failure, MAX_EXPIRED, kv::head::Versioned};
-use model::Error;
+use crate::{
+    CommandResponse, Expire, MAX_EXPIRED,
+    error::ApplyError,
+    kv::objects::version::StoredRevision,
+    machine::{ApplyContext, chunks::remove, containers::container},
+    reason::Reason,
+};
 
-/// Removes the versions whose time has come, as far as the bounds of one command let it.
-pub(super) fn expire(cx: &mut Context, command: &Expire) -> Result<Answer, Failure> {
+/// Removes the listed versions that have expired, within the work limit of one command.
+pub(crate) fn expire(
+    cx: &mut ApplyContext,
+    command: &Expire,
+) -> Result<CommandResponse, ApplyError> {
     if command.versions.len() > MAX_EXPIRED {
         let count = command.versions.len();
-        let message = format!("at most {MAX_EXPIRED} versions expire at once, not {count}");
-        return Err(Error::invalid(message).into());
+        return Err(Reason::TooManyExpired { versions: count }.into());
     }
     let id = &command.container;
     let mut container = container::writable(cx, id)?;
-    let (mut versions, mut looked_at, mut rows) = (0, 0, 0);
+    let (mut versions, mut looked_at, mut cost) = (0, 0, 0);
     for (name, version) in &command.versions {
-        if rows > remove::ROWS_AT_ONCE {
+        if cost > remove::MAX_REMOVED_METACHUNKS {
             break;
         }
         looked_at += 1;
-        let object = Object { container: id, name };
-        let mut revisions = Revisions::open(cx, &mut container, object)?;
-        // A pointer of the first release has just left its time to the revision below it.
-        let has_let_go = revisions.newest().is_some_and(|(_, head)| head.has_let_go(cx.passed()));
-        if has_let_go {
+        let object = ObjectAddress { container: id, name };
+        let mut revisions = ObjectRevisions::open(cx, &mut container, object)?;
+        // Opening the revisions may have moved the expiry time of a release 0.1 pointer to the revision below it.
+        let is_lapsed = revisions
+            .newest()
+            .is_some_and(|(_, record)| record.has_current_lapsed(cx.expiry_clock()));
+        if is_lapsed {
             revisions.make_current(cx, None, None)?;
-            event::deleted(cx, &revisions, (None, None), event::BY_ITSELF)?;
+            event::record_deletion(cx, &revisions, (None, None), event::AUTOMATIC)?;
         }
-        let expired = revisions.find(cx, *version)?.filter(|(_, head)| head.is_over(cx.passed()));
-        versions += u32::from(has_let_go || expired.is_some() || revisions.pointer.is_some());
+        let expired = revisions
+            .find(cx, *version)?
+            .filter(|(_, record)| record.is_expired(cx.expiry_clock()));
+        versions += u32::from(is_lapsed || expired.is_some() || revisions.pointer.is_some());
         if let Some(expired) = expired {
-            rows += remove::rows_of(&expired.1);
+            cost += remove::removal_cost(&expired.1);
             remove_one(cx, &mut revisions, expired, command.delete_grace)?;
         }
     }
@@ -41,25 +52,24 @@ pub(super) fn expire(cx: &mut Context, command: &Expire) -> Result<Answer, Failu
         container.modified = cx.now();
         container::save(cx, id, &container)?;
     }
-    Ok(Answer::Expired { versions, looked_at })
+    Ok(CommandResponse::Expired { versions, looked_at })
 }
 
-/// Removes a version for good. Where an older one would show through, a delete marker takes its
-/// place.
+/// Removes a version permanently. If that would expose an older version, a delete marker replaces it.
 fn remove_one(
-    cx: &mut Context,
-    revisions: &mut Revisions,
-    expired: Versioned,
+    cx: &mut ApplyContext,
+    revisions: &mut ObjectRevisions,
+    expired: StoredRevision,
     grace: u64,
-) -> Result<(), Failure> {
-    let (version, head) = &expired;
-    let (over, numbered) = (head.delete_at, !head.is_null(*version));
-    let was_current = revisions.named(cx)?.is_some_and(|(current, _)| current == *version);
-    event::removed(cx, revisions, &expired, event::BY_ITSELF)?;
-    revisions.take(cx, expired, Next::Newest, grace)?;
-    let shown = revisions.newest().filter(|(_, older)| was_current && !older.is_marker());
-    if let Some(policy) = shown.map(|(_, older)| older.policy.clone()) {
-        revisions.mark(cx, numbered, policy, over)?;
+) -> Result<(), ApplyError> {
+    let (version, record) = &expired;
+    let (expired_at, numbered) = (record.delete_at, !record.is_null(*version));
+    let was_current = revisions.marked_current(cx)?.is_some_and(|(current, _)| current == *version);
+    event::record_removal(cx, revisions, &expired, event::AUTOMATIC)?;
+    revisions.remove(cx, expired, NextCurrent::Newest, grace)?;
+    let exposed = revisions.newest().filter(|(_, older)| was_current && !older.is_marker());
+    if let Some(policy) = exposed.map(|(_, older)| older.policy.clone()) {
+        revisions.add_marker(cx, numbered, policy, expired_at)?;
     }
     Ok(())
 }

@@ -1,99 +1,102 @@
 //! Object lock: [`permit`] is the one place that allows a version to be removed or changed.
 
 use super::{
-    Context, condition, container,
-    revisions::{self, Object},
+    condition,
+    revisions::{self, ObjectAddress},
 };
 use crate::{
-    Answer, Failure, LockContainer, LockObject,
-    kv::{container::Container, head::Head},
+    CommandResponse, LockContainer, LockObject,
+    error::ApplyError,
+    kv::{containers::container::ContainerRecord, objects::version::VersionRecord},
+    machine::{ApplyContext, containers::container},
+    reason::Reason,
 };
-use model::{
-    ContainerId, Error, ErrorKind, Lock, LockMode, ObjectName, Retention, Rules, Subject, Version,
-};
+use model::{ContainerId, Lock, LockMode, ObjectName, Retention, Rules, Version};
 
-/// Refuses to remove or change a version that is locked. `bypass` passes a governance retention.
-pub(super) fn permit(
-    cx: &Context,
+/// Rejects removing or changing a locked version. `bypass` overrides a governance retention.
+pub(crate) fn permit(
+    cx: &ApplyContext,
     (name, version): (&ObjectName, Version),
-    head: &Head,
+    record: &VersionRecord,
     bypass: bool,
-) -> Result<(), Error> {
-    if head.lock.hold {
-        return Err(denied(name, version, "is under a legal hold: release the hold first"));
+) -> Result<(), Reason> {
+    if record.lock.hold {
+        return Err(Reason::LegalHold { object: name.clone(), version });
     }
-    permit_retention(cx, (name, version), head, bypass)
+    permit_retention(cx, (name, version), record, bypass)
 }
 
 fn permit_retention(
-    cx: &Context,
+    cx: &ApplyContext,
     (name, version): (&ObjectName, Version),
-    head: &Head,
+    record: &VersionRecord,
     bypass: bool,
-) -> Result<(), Error> {
-    let Some(Retention { mode, until }) = head.retention(cx.passed()) else { return Ok(()) };
-    let advice = match mode {
-        LockMode::Governance if bypass => return Ok(()),
-        LockMode::Governance => "wait, or have an admin bypass the retention",
-        LockMode::Compliance => "nobody can shorten that",
+) -> Result<(), Reason> {
+    let Some(Retention { mode, until }) = record.retention(cx.expiry_clock()) else {
+        return Ok(());
     };
-    let left = match until - cx.passed() / 1_000_000 {
-        seconds @ ..=7200 => format!("{seconds} s"),
-        seconds @ ..=172_800 => format!("{} hours", seconds.div_ceil(3600)),
-        seconds => format!("{} days", seconds.div_ceil(86_400)),
-    };
-    Err(denied(name, version, &format!("is locked in {mode} mode for another {left}: {advice}")))
+    if bypass && mode == LockMode::Governance {
+        return Ok(());
+    }
+    let seconds = until - cx.expiry_clock() / 1_000_000;
+    Err(Reason::UnderRetention { object: name.clone(), version, mode, seconds })
 }
 
-fn denied(name: &ObjectName, version: Version, reason: &str) -> Error {
-    let message = format!("version {version} of object {name} {reason}");
-    Error::new(ErrorKind::Denied, Subject::Object, message)
-}
-
-/// The lock of a new version: the one it brings, with the container's default if it has no retention.
-pub(super) fn of_new(cx: &Context, container: &Container, brought: Lock) -> Result<Lock, Error> {
-    if !brought.is_empty() {
-        check_asked(cx, container, brought.retention)?;
+/// The lock of a new version: the requested one, with the container's default retention if none was requested.
+pub(crate) fn for_new_version(
+    cx: &ApplyContext,
+    container: &ContainerRecord,
+    requested: Lock,
+) -> Result<Lock, Reason> {
+    if !requested.is_empty() {
+        check_requested(cx, container, requested.retention)?;
     }
     let default = container.lock.and_then(|lock| lock.default).map(|default| Retention {
         mode: default.mode,
         until: cx.now().div_ceil(1_000_000) + default.period.seconds(),
     });
-    Ok(Lock { retention: brought.retention.or(default), ..brought })
+    Ok(Lock { retention: requested.retention.or(default), ..requested })
 }
 
-/// The last second of the year 9999: later times cannot be shown, and are milliseconds by mistake.
-const LATEST_END: u64 = 253_402_300_799;
+/// The last second of the year 9999. Later times cannot be formatted, and are probably milliseconds by mistake.
+const MAX_RETAIN_UNTIL: u64 = 253_402_300_799;
 
-fn check_asked(cx: &Context, container: &Container, asked: Option<Retention>) -> Result<(), Error> {
+fn check_requested(
+    cx: &ApplyContext,
+    container: &ContainerRecord,
+    requested: Option<Retention>,
+) -> Result<(), Reason> {
     if container.lock.is_none() {
         let name = &container.name;
-        let message = format!("container {name} has no object lock: turn it on first");
-        return Err(Error::new(ErrorKind::Invalid, Subject::Container, message));
+        return Err(Reason::ObjectLockOff { container: name.clone() });
     }
-    let allowed = cx.passed() / 1_000_000 + 1..=LATEST_END;
-    if asked.is_some_and(|retention| !allowed.contains(&retention.until)) {
-        return Err(Error::invalid("a retention must end in the future, before the year 10000"));
+    let allowed = cx.expiry_clock() / 1_000_000 + 1..=MAX_RETAIN_UNTIL;
+    if requested.is_some_and(|retention| !allowed.contains(&retention.until)) {
+        return Err(Reason::InvalidRetentionEnd);
     }
     Ok(())
 }
 
-/// Refuses object lock in a container that keeps no versions.
-pub(super) fn check_versioning(container: &Container) -> Result<(), Error> {
+/// Rejects object lock in a container that keeps no versions.
+pub(crate) fn check_versioning(container: &ContainerRecord) -> Result<(), Reason> {
     if container.lock.is_none() || container.versioning.keeps_versions() {
         return Ok(());
     }
-    let message = format!("container {} must keep versions for its object lock", container.name);
-    Err(Error::new(ErrorKind::Conflict, Subject::Container, message))
+    Err(Reason::LockNeedsVersioning { container: container.name.clone() })
 }
 
-pub(super) fn lock_container(cx: &mut Context, command: &LockContainer) -> Result<Answer, Failure> {
+pub(crate) fn lock_container(
+    cx: &mut ApplyContext,
+    command: &LockContainer,
+) -> Result<CommandResponse, ApplyError> {
     let (LockContainer::Existing(_, lock) | LockContainer::New(_, lock)) = command;
-    lock.default.map_or(Ok(()), |default| default.period.check())?;
+    if lock.default.is_some_and(|default| default.period.check().is_err()) {
+        return Err(Reason::InvalidDefaultRetention.into());
+    }
     let (id, created) = match command {
         LockContainer::Existing(id, _) => (*id, false),
         LockContainer::New(new, _) => match container::create(cx, new)? {
-            Answer::Created { created: true } => {
+            CommandResponse::Created { created: true } => {
                 (ContainerId::of(&new.account, &new.container), true)
             }
             exists => return Ok(exists),
@@ -103,25 +106,29 @@ pub(super) fn lock_container(cx: &mut Context, command: &LockContainer) -> Resul
     (container.lock, container.modified) = (Some(*lock), cx.now());
     check_versioning(&container)?;
     container::save(cx, &id, &container)?;
-    Ok(Answer::Created { created })
+    Ok(CommandResponse::Created { created })
 }
 
-pub(super) fn lock_object(cx: &mut Context, command: &LockObject) -> Result<Answer, Failure> {
-    let object = Object { container: &command.container, name: &command.object };
+pub(crate) fn lock_object(
+    cx: &mut ApplyContext,
+    command: &LockObject,
+) -> Result<CommandResponse, ApplyError> {
+    let object = ObjectAddress { container: &command.container, name: &command.object };
     revisions::edit(cx, object, Rules::S3, |cx, revisions| {
-        check_asked(cx, revisions.container, command.retention.flatten())?;
+        check_requested(cx, revisions.container, command.retention.flatten())?;
         condition::check(cx, revisions, command.which, &command.conditions)?;
-        let (version, mut head) = revisions.unexpired(cx, command.which)?;
-        if let Some(asked) = command.retention {
-            let both = head.lock.retention.zip(asked);
-            if !both.is_some_and(|(old, new)| new.mode == old.mode && new.until >= old.until) {
-                permit_retention(cx, (object.name, version), &head, command.bypass)?;
+        let (version, mut record) = revisions.unexpired(cx, command.which)?;
+        if let Some(requested) = command.retention {
+            let old_and_new = record.lock.retention.zip(requested);
+            if !old_and_new.is_some_and(|(old, new)| new.mode == old.mode && new.until >= old.until)
+            {
+                permit_retention(cx, (object.name, version), &record, command.bypass)?;
             }
-            head.lock.retention = asked;
+            record.lock.retention = requested;
         }
-        head.lock.hold = command.hold.unwrap_or(head.lock.hold);
-        let stored = revisions.stored(version, &head);
-        revisions.change(cx, (version, head), None)?;
-        Ok(Answer::Stored(stored))
+        record.lock.hold = command.hold.unwrap_or(record.lock.hold);
+        let stored = revisions.stored(version, &record);
+        revisions.change(cx, (version, record), None)?;
+        Ok(CommandResponse::Stored(stored))
     })
 }

@@ -1,38 +1,57 @@
-//! Changing the description of a version, and when it expires.
+//! Changes the metadata and the expiry time of a version.
 
 use super::{
-    Context, condition, lock,
-    revisions::{self, Object, Revisions},
+    condition, event, lock,
+    revisions::{self, ObjectAddress, ObjectRevisions},
 };
-use crate::{Answer, DescribeObject, Failure, UpdateObject, kv::head::Versioned};
-use model::{Description, Error, Notes, Protection, Rules, Which};
+use crate::{
+    CommandResponse, DescribeObject, UpdateObject,
+    error::ApplyError,
+    kv::objects::version::StoredRevision,
+    machine::{ApplyContext, validate},
+    reason::Reason,
+};
+use model::{Description, EventKind, Notes, Protection, Rules, Which};
 
-pub(super) fn describe(cx: &mut Context, command: &DescribeObject) -> Result<Answer, Failure> {
-    let object = Object { container: &command.container, name: &command.object };
+pub(crate) fn set_metadata(
+    cx: &mut ApplyContext,
+    command: &DescribeObject,
+) -> Result<CommandResponse, ApplyError> {
+    let object = ObjectAddress { container: &command.container, name: &command.object };
     revisions::edit(cx, object, command.rules, |cx, revisions| {
         condition::check(cx, revisions, command.which, &command.conditions)?;
-        let mut found = revisions.unexpired(cx, command.which)?;
+        let mut revision = revisions.unexpired(cx, command.which)?;
         let change = |before| command.changes.clone().apply_to(before);
-        apply(cx, revisions, (command.which, &mut found), change, command.delete_at)?;
+        apply(cx, revisions, (command.which, &mut revision), change, command.delete_at)?;
         if let Some(grants) = command.grants.clone() {
-            let protection = Protection { grants, ..revisions.protection(cx, &found)? };
-            revisions.protect(cx, found.0, protection)?;
+            let protection = Protection { grants, ..revisions.protection(cx, &revision)? };
+            revisions.protect(cx, revision.0, protection)?;
         }
-        Ok(Answer::Stored(revisions.stored(found.0, &found.1)))
+        Ok(CommandResponse::Stored(revisions.stored(revision.0, &revision.1)))
     })
 }
 
-/// Changes the flat form of a description. A command without changes touches the version.
-pub(super) fn update(cx: &mut Context, command: &UpdateObject) -> Result<Answer, Failure> {
-    let object = Object { container: &command.container, name: &command.object };
+/// Changes metadata given in the flat form of release 0.1. A command without changes touches the version, which emits
+/// its creation event again.
+pub(crate) fn update(
+    cx: &mut ApplyContext,
+    command: &UpdateObject,
+) -> Result<CommandResponse, ApplyError> {
+    let object = ObjectAddress { container: &command.container, name: &command.object };
     revisions::edit(cx, object, Rules::S3, |cx, revisions| {
         condition::check_latest(cx, revisions, &command.precondition)?;
-        let mut found = revisions.version(cx, command.version.into())?;
+        let mut revision = revisions.version(cx, command.version.into())?;
         if command.is_empty() {
-            lock::permit(cx, (object.name, found.0), &found.1, false)?;
-            found.1.modified = cx.now();
-            revisions.change(cx, found, None)?;
-            return Ok(Answer::Done);
+            lock::permit(cx, (object.name, revision.0), &revision.1, false)?;
+            revision.1.modified = cx.now();
+            let version = revision.0;
+            let kind =
+                if revision.1.is_multipart() { EventKind::Completed } else { EventKind::Stored };
+            revisions.change(cx, revision, None)?;
+            if cx.has_touch_events() {
+                event::record_write(cx, revisions, kind, version, None)?;
+            }
+            return Ok(CommandResponse::Done);
         }
         let change = |mut new: Description| {
             new.set_flat_properties(command.properties.apply_to(new.flat_properties()));
@@ -41,63 +60,63 @@ pub(super) fn update(cx: &mut Context, command: &UpdateObject) -> Result<Answer,
             }
             new
         };
-        apply(cx, revisions, (command.version.into(), &mut found), change, command.delete_at)?;
-        Ok(Answer::Done)
+        apply(cx, revisions, (command.version.into(), &mut revision), change, command.delete_at)?;
+        Ok(CommandResponse::Done)
     })
 }
 
-/// `delete_at` is the end of being current where Swift's rules keep the version, and where the request
-/// is about the object and that has such an end. Otherwise the version itself expires then.
+/// `delete_at` sets when the version stops being current in two cases: Swift's rules keep the version, or the request
+/// addresses the object and the object already has such a time. Otherwise the version itself expires then.
 fn apply(
-    cx: &mut Context,
-    revisions: &mut Revisions,
-    (which, found): (Which, &mut Versioned),
+    cx: &mut ApplyContext,
+    revisions: &mut ObjectRevisions,
+    (which, revision): (Which, &mut StoredRevision),
     change: impl FnOnce(Description) -> Description,
     delete_at: Option<Option<u64>>,
-) -> Result<(), Failure> {
-    let version = found.0;
-    let stays = revisions.outlives(!found.1.is_null(version))
+) -> Result<(), ApplyError> {
+    let version = revision.0;
+    let is_kept = revisions.is_kept_after_expiry(!revision.1.is_null(version))
         || which == Which::Current && revisions.current_until().is_some();
-    let Some(until) = delete_at.filter(|_| stays) else {
-        return write(cx, revisions, found, change, delete_at);
+    let Some(until) = delete_at.filter(|_| is_kept) else {
+        return write(cx, revisions, revision, change, delete_at);
     };
-    write(cx, revisions, found, change, Some(None))?;
+    write(cx, revisions, revision, change, Some(None))?;
     let is_current = revisions.current(cx)?.is_some_and(|(current, _)| current == version);
     if is_current && until != revisions.current_until() {
         revisions.set_current_until(cx, version, until)?;
     } else if !is_current && until.is_some() {
-        let message = format!("version {version} is not current, so it cannot cease to be");
-        return Err(Error::invalid(message).into());
+        return Err(Reason::VersionNotCurrent { version }.into());
     }
     Ok(())
 }
 
-/// Tags do not modify a version. Under a lock only they and the time of expiry can change.
+/// Changing tags does not count as a modification. In a locked version, only the tags and the expiry time can change.
 fn write(
-    cx: &mut Context,
-    revisions: &mut Revisions,
-    found: &mut Versioned,
+    cx: &mut ApplyContext,
+    revisions: &mut ObjectRevisions,
+    revision: &mut StoredRevision,
     change: impl FnOnce(Description) -> Description,
     delete_at: Option<Option<u64>>,
-) -> Result<(), Failure> {
-    let before = revisions.description(cx, found)?;
+) -> Result<(), ApplyError> {
+    let before = revisions.description(cx, revision)?;
     let mut after = change(before.clone());
-    if found.1.is_parts() {
-        // It has no other entity tag, and callers replace the notes with the media type.
+    if revision.1.is_multipart() {
+        // A multipart object has no other ETag, and callers replace the listing attributes together with the media
+        // type.
         after.notes.etag.clone_from(&before.notes.etag);
     }
-    after.check()?;
-    let (version, head) = found;
-    let delete_at = delete_at.unwrap_or(head.delete_at);
-    if after == before && delete_at == head.delete_at {
+    validate::description(&after)?;
+    let (version, record) = revision;
+    let delete_at = delete_at.unwrap_or(record.delete_at);
+    if after == before && delete_at == record.delete_at {
         return Ok(());
     }
     let modifies = after != Description { tags: after.tags.clone(), ..before };
     if modifies {
-        lock::permit(cx, (revisions.object.name, *version), head, false)?;
+        lock::permit(cx, (revisions.object.name, *version), record, false)?;
     }
-    if modifies || delete_at != head.delete_at {
-        (head.delete_at, head.modified) = (delete_at, cx.now());
+    if modifies || delete_at != record.delete_at {
+        (record.delete_at, record.modified) = (delete_at, cx.now());
     }
-    Ok(revisions.change(cx, found.clone(), Some(after))?)
+    Ok(revisions.change(cx, revision.clone(), Some(after))?)
 }

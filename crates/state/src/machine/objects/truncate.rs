@@ -1,91 +1,111 @@
-//! Cutting versions short.
+//! Truncates versions.
 
 use super::{
-    Context,
     commit::without_extents,
     event,
-    extents::{self, Checked},
-    revisions::{self, Object, Revisions},
+    revisions::{self, ObjectAddress, ObjectRevisions},
 };
 use crate::{
-    Answer, Failure, Truncate,
+    CommandResponse, Truncate,
+    error::ApplyError,
     kv::{
-        chunks,
-        head::{self, Body, Head},
+        chunks::chunk_map,
+        objects::version::{self, VersionBody, VersionRecord},
     },
+    machine::{
+        ApplyContext,
+        chunks::extents::{self, CheckedExtents},
+    },
+    reason::Reason,
 };
-use model::{Error, ErrorKind, EventKind, Rules, Subject, Version};
+use model::{EventKind, Rules, Version};
 
-/// Drops the content behind the cut. The rest of the metachunk that is cut comes rewritten.
-pub(super) fn truncate(cx: &mut Context, command: &Truncate) -> Result<Answer, Failure> {
-    let object = Object { container: &command.container, name: &command.object };
+/// Drops the data after the new size. The command carries the kept part of the last metachunk, rewritten.
+pub(crate) fn truncate(
+    cx: &mut ApplyContext,
+    command: &Truncate,
+) -> Result<CommandResponse, ApplyError> {
+    let object = ObjectAddress { container: &command.container, name: &command.object };
     revisions::edit(cx, object, Rules::S3, |cx, revisions| cut(cx, revisions, command))
 }
 
-fn cut(cx: &mut Context, revisions: &mut Revisions, command: &Truncate) -> Result<Answer, Failure> {
+fn cut(
+    cx: &mut ApplyContext,
+    revisions: &mut ObjectRevisions,
+    command: &Truncate,
+) -> Result<CommandResponse, ApplyError> {
     let (id, name) = (&command.container, &command.object);
     revisions.container.check_incarnation(command.incarnation)?;
-    let mut found = revisions.version(cx, command.version.into())?;
-    revisions.check_resizable(cx, &found)?;
-    let (version, head) = &found;
-    let Body::Extents(before) = &head.body else { return Err(without_extents(name, head).into()) };
-    if command.size > head.size {
-        let (size, wanted) = (head.size, command.size);
-        let message = format!("object {name} has {size} bytes and cannot be cut to {wanted}");
-        return Err(Error::new(ErrorKind::Invalid, Subject::Object, message).into());
+    let mut revision = revisions.version(cx, command.version.into())?;
+    revisions.check_resizable(cx, &revision)?;
+    let (version, record) = &revision;
+    let VersionBody::Extents(before) = &record.body else {
+        return Err(without_extents(name, record).into());
+    };
+    if command.size > record.size {
+        let (size, requested) = (record.size, command.size);
+        return Err(Reason::TruncateBeyondEnd { object: name.clone(), size, requested }.into());
     }
-    let same = head.size == command.expected_size
+    let same = record.size == command.expected_size
         && before.iter().map(|extent| extent.blob).eq(command.expected_blobs.iter().copied());
     if !same {
-        let message = format!("object {name} was changed meanwhile");
-        return Err(Error::new(ErrorKind::Conflict, Subject::Object, message).into());
+        return Err(Reason::ObjectChanged { object: name.clone() }.into());
     }
     let tail = extents::check(cx, id, command.tail.as_slice())?;
     let kept = kept_bytes(cx, before, command)?;
     if kept.checked_add(tail.bytes()) != Some(command.size) {
         let (tail, size) = (tail.bytes(), command.size);
-        let message = format!("{kept} bytes kept and {tail} written anew are not {size}");
-        return Err(Error::invalid(message).into());
+        return Err(Reason::TruncateSizeMismatch { kept, tail, size }.into());
     }
-    if command.size == head.size && command.tail.is_none() {
-        return Ok(committed(*version, head, &tail));
+    if command.size == record.size && command.tail.is_none() {
+        return Ok(committed(*version, record, &tail));
     }
-    let kept = (command.keep_extents as usize, command.keep_rows);
-    revisions.cut(cx, &mut found, kept, command.delete_grace)?;
-    let (version, head) = &mut found;
-    if let Body::Extents(extents) = &mut head.body {
+    let kept = (command.keep_extents as usize, command.keep_metachunks);
+    revisions.cut(cx, &mut revision, kept, command.delete_grace)?;
+    let (version, record) = &mut revision;
+    if let VersionBody::Extents(extents) = &mut record.body {
         extents.extend(extents::write(cx, revisions.object.at(*version), extents, &tail)?);
     }
-    head.size = command.size;
-    (head.hash, head.md5, head.checksum) = (None, None, None);
-    head.modified = cx.now();
-    let answer = committed(*version, head, &tail);
+    record.size = command.size;
+    (record.hash, record.md5, record.checksum) = (None, None, None);
+    record.modified = cx.now();
+    let response = committed(*version, record, &tail);
     let version = *version;
-    revisions.change(cx, found, None)?;
-    event::stored(cx, revisions, EventKind::Stored, version, None)?;
+    revisions.change(cx, revision, None)?;
+    event::record_write(cx, revisions, EventKind::Stored, version, None)?;
     revisions.modifies = true;
-    Ok(answer)
+    Ok(response)
 }
 
-fn committed(version: Version, head: &Head, tail: &Checked) -> Answer {
+fn committed(version: Version, record: &VersionRecord, tail: &CheckedExtents) -> CommandResponse {
     let (tolerance, dropped) = (tail.tolerance(), tail.dropped());
-    Answer::Committed { version, content: head.content, size: head.size, tolerance, dropped }
+    CommandResponse::Committed {
+        version,
+        content: record.content,
+        size: record.size,
+        tolerance,
+        dropped,
+    }
 }
 
-/// Bytes of content in what is kept.
-fn kept_bytes(cx: &Context, extents: &[head::Extent], command: &Truncate) -> Result<u64, Failure> {
+/// The bytes of data in the kept extents and metachunks.
+fn kept_bytes(
+    cx: &ApplyContext,
+    extents: &[version::ExtentRecord],
+    command: &Truncate,
+) -> Result<u64, ApplyError> {
     let keep = extents.get(..command.keep_extents as usize);
-    let sound = match keep {
-        Some([.., last]) => (1..=last.rows).contains(&command.keep_rows),
-        Some([]) => command.keep_rows == 0,
+    let is_valid = match keep {
+        Some([.., last]) => (1..=last.metachunk_count).contains(&command.keep_metachunks),
+        Some([]) => command.keep_metachunks == 0,
         None => false,
     };
-    let Some(keep) = keep.filter(|_| sound) else {
-        let (extents, rows) = (command.keep_extents, command.keep_rows);
-        let message = format!("there are no {rows} metachunks in extent {extents} to keep");
-        return Err(Error::invalid(message).into());
+    let Some(keep) = keep.filter(|_| is_valid) else {
+        let (extents, metachunks) = (command.keep_extents, command.keep_metachunks);
+        return Err(Reason::InvalidTruncatePoint { extent: extents, metachunks }.into());
     };
-    let Some((last, whole)) = keep.split_last() else { return Ok(0) };
-    let whole = whole.iter().fold(0u64, |sum, extent| sum.saturating_add(extent.bytes));
-    Ok(whole.saturating_add(chunks::bytes(&cx.txn, last, command.keep_rows)?))
+    let Some((last, full_extents)) = keep.split_last() else { return Ok(0) };
+    let full_extents =
+        full_extents.iter().fold(0u64, |sum, extent| sum.saturating_add(extent.bytes));
+    Ok(full_extents.saturating_add(chunk_map::bytes(&cx.txn, last, command.keep_metachunks)?))
 }

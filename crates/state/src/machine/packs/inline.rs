@@ -1,98 +1,111 @@
-//! Small contents: they begin to wait, leave their places, or get chunks of their own.
+//! The data of small objects: storing it inline, releasing it, and moving it into chunks of its own.
 
-use super::{
-    Context,
-    extents::{self, Place},
-    pack, revisions,
-};
+use super::pack;
 use crate::{
-    Answer, Failure, Fatal, Unpack,
+    CommandResponse, Fatal, Unpack,
+    error::ApplyError,
     kv::{
         self,
-        head::{self, Body, Head},
-        waiting::{self, MIN_WEIGHT, Waiting},
+        objects::version::{self, VersionBody, VersionRecord},
+        packs::inline::{self, InlineRecord, MIN_WEIGHT},
     },
+    machine::{
+        ApplyContext,
+        chunks::extents::{self, VersionRef},
+    },
+    reason::Reason,
 };
-use model::{Error, ErrorKind, MAX_SMALL_BYTES, SmallBytes, SmallPlace, Subject};
+use model::{MAX_SMALL_BYTES, SmallBytes, SmallPlace};
 
-/// Keeps the bytes of a new version, and returns the body of its head. An empty content does not wait.
-pub(super) fn write(cx: &mut Context, place: Place, bytes: &SmallBytes) -> Result<Body, Failure> {
+/// Stores the inline data of a new version, and returns the body for its record. Empty data needs no record.
+pub(crate) fn write(
+    cx: &mut ApplyContext,
+    target: VersionRef,
+    bytes: &SmallBytes,
+) -> Result<VersionBody, ApplyError> {
     let size = bytes.len() as u64;
     if size > MAX_SMALL_BYTES {
-        let message = format!(
-            "a small content has at most {MAX_SMALL_BYTES} bytes, not {size}: store it as chunks"
-        );
-        return Err(Error::invalid(message).into());
+        return Err(Reason::InlineDataTooLarge { size }.into());
     }
     if size == 0 {
-        return Ok(Body::Extents(Vec::new()));
+        return Ok(VersionBody::Extents(Vec::new()));
     }
     let number = cx.partition.sequence();
-    let record = Waiting {
-        container: *place.container,
-        object: place.object.clone(),
-        version: place.version,
+    let record = InlineRecord {
+        container: *target.container,
+        object: target.object.clone(),
+        version: target.version,
         since: cx.now(),
         reserved: None,
         size: bytes.len(),
         bytes: bytes.clone(),
     };
-    kv::put(&mut cx.txn, waiting::key(number), &record)?;
+    kv::put(&mut cx.txn, inline::key(number), &record)?;
     let counters = &mut cx.partition.small;
-    if counters.waiting == 0 {
-        counters.lowest_waiting = number;
+    if counters.unpacked == 0 {
+        counters.lowest_unpacked = number;
     }
-    counters.waiting += 1;
-    counters.waiting_bytes += size;
-    counters.waiting_weight += size.max(MIN_WEIGHT);
-    Ok(Body::Waiting { number })
+    counters.unpacked += 1;
+    counters.unpacked_bytes += size;
+    counters.unpacked_weight += size.max(MIN_WEIGHT);
+    Ok(VersionBody::Waiting { number })
 }
 
-/// Takes the content of a head out of its place, if it is small. The caller changes or removes the head.
-pub(super) fn release(cx: &mut Context, head: &Head, grace: u64) -> Result<(), Failure> {
-    match head.small_place() {
+/// Frees the inline or packed data of a version, if it has any. The caller changes or removes the version record.
+pub(crate) fn release(
+    cx: &mut ApplyContext,
+    record: &VersionRecord,
+    grace: u64,
+) -> Result<(), ApplyError> {
+    match record.small_location() {
         None => {}
-        Some(SmallPlace::Packed { pack, .. }) => pack::release(cx, &pack, head.size, grace)?,
+        Some(SmallPlace::Packed { pack, .. }) => pack::release(cx, &pack, record.size, grace)?,
         Some(SmallPlace::Waiting { number }) => {
-            cx.txn.delete(waiting::key(number).into_bytes());
+            cx.txn.delete(inline::key(number).into_bytes());
             let counters = &mut cx.partition.small;
-            counters.waiting = counters.waiting.saturating_sub(1);
-            counters.waiting_bytes = counters.waiting_bytes.saturating_sub(head.size);
-            counters.waiting_weight =
-                counters.waiting_weight.saturating_sub(head.size.max(MIN_WEIGHT));
+            counters.unpacked = counters.unpacked.saturating_sub(1);
+            counters.unpacked_bytes = counters.unpacked_bytes.saturating_sub(record.size);
+            counters.unpacked_weight =
+                counters.unpacked_weight.saturating_sub(record.size.max(MIN_WEIGHT));
         }
     }
     Ok(())
 }
 
-/// As [`release`], for a content that lives on. Backups of the metadata still name its old pack.
-pub(super) fn move_out(cx: &mut Context, head: &Head, grace: u64) -> Result<(), Failure> {
-    if let Body::Packed { pack, .. } = &head.body {
+/// As [`release`], for data that moves elsewhere. Metadata backups still reference its old pack, which is therefore
+/// kept for `grace`.
+pub(crate) fn move_out(
+    cx: &mut ApplyContext,
+    record: &VersionRecord,
+    grace: u64,
+) -> Result<(), ApplyError> {
+    if let VersionBody::Packed { pack, .. } = &record.body {
         pack::keep(cx, pack, grace)?;
     }
-    release(cx, head, grace)
+    release(cx, record, grace)
 }
 
-/// Notes the lowest number that waits, so that later scans begin behind the removed records.
-pub(super) fn note_lowest(cx: &mut Context) -> Result<(), Fatal> {
-    let first = waiting::after(&cx.txn, &cx.partition.small, 0).next().transpose()?;
+/// Records the lowest number of unpacked data, so that later scans skip the removed records.
+pub(crate) fn update_lowest_number(cx: &mut ApplyContext) -> Result<(), Fatal> {
+    let first = inline::after(&cx.txn, &cx.partition.small, 0).next().transpose()?;
     if let Some((number, _)) = first {
-        cx.partition.small.lowest_waiting = number;
+        cx.partition.small.lowest_unpacked = number;
     }
     Ok(())
 }
 
-pub(super) fn unpack(cx: &mut Context, command: &Unpack) -> Result<Answer, Failure> {
-    let (place, blob) = (Place::from(&command.from), command.extent.blob);
-    let Some(head) = head::at_place(&cx.txn, &command.from)? else {
-        let message =
-            format!("the content of object {} was moved or removed meanwhile", place.object);
-        return Err(Error::new(ErrorKind::Conflict, Subject::Object, message).into());
+pub(crate) fn unpack(
+    cx: &mut ApplyContext,
+    command: &Unpack,
+) -> Result<CommandResponse, ApplyError> {
+    let (target, blob) = (VersionRef::from(&command.from), command.extent.blob);
+    let Some(record) = version::read_if_unmoved(&cx.txn, &command.from)? else {
+        return Err(Reason::SmallObjectMoved { object: target.object.clone() }.into());
     };
     let extent = [command.extent.clone().into()];
-    let added = extents::check_content(cx, place.container, &blob, &extent, head.size)?;
-    move_out(cx, &head, command.delete_grace)?;
-    let body = Body::Extents(extents::write(cx, place, &[], &added)?);
-    revisions::rewrite(cx, place, &Head { blob, body, ..head })?;
-    Ok(Answer::Done)
+    let added = extents::check_data(cx, target.container, &blob, &extent, record.size)?;
+    move_out(cx, &record, command.delete_grace)?;
+    let body = VersionBody::Extents(extents::write(cx, target, &[], &added)?);
+    extents::write_version(cx, target, &VersionRecord { blob, body, ..record })?;
+    Ok(CommandResponse::Done)
 }

@@ -1,118 +1,137 @@
-//! Packs. A pack exists exactly while a head names it.
+//! Packs. A pack exists exactly as long as a version record references it.
 
-use super::{
-    Context,
-    extents::{self, Place},
-    remove, revisions, small,
-};
+use super::inline;
 use crate::{
-    Answer, Failure, Fatal, MAX_MOVES, MAX_PACK_CONTENTS, MAX_PACK_ROWS, Move, StorePack,
+    CommandResponse, Fatal, MAX_MOVES, MAX_PACK_CONTENTS, MAX_PACK_METACHUNKS, PackMove, StorePack,
+    error::ApplyError,
     kv::{
-        self, Present,
-        head::{self, Body, Head},
-        owner::NO_VERSION,
-        pack::{self, Pack, PackUse},
-        roster,
+        self, IndexEntry,
+        chunks::owner::NO_VERSION,
+        objects::version::{self, VersionBody, VersionRecord},
+        packs::{
+            pack::{self, PackRecord, PackUse},
+            pack_index,
+        },
     },
+    machine::{
+        ApplyContext,
+        chunks::{
+            extents::{self, VersionRef},
+            remove,
+        },
+    },
+    reason::Reason,
 };
-use model::{BlobId, ContainerId, Error, ErrorKind, Subject};
+use model::{BlobId, ContainerId};
 
-pub(super) fn store(cx: &mut Context, command: &StorePack) -> Result<Answer, Failure> {
+pub(crate) fn store(
+    cx: &mut ApplyContext,
+    command: &StorePack,
+) -> Result<CommandResponse, ApplyError> {
     let id = &command.extent.blob;
     if command.moves.len() > MAX_MOVES {
-        return Err(misfit(id, format!("a command moves at most {MAX_MOVES} contents")).into());
+        return Err(Reason::TooManyMoves { pack: *id }.into());
     }
-    // The table of a stored pack may have been repaired since: the command's must not replace it.
+    // The chunk map of a stored pack may have been repaired since, so the one in the command must not replace it.
     let (pack, before) = match pack::read(&cx.txn, id)? {
         Some(pack) => (pack, kv::required(&cx.txn, &pack::use_key(id))?),
         None => create(cx, command)?,
     };
-    let (contents, bytes) = move_all(cx, &pack, command)?;
-    let used =
-        PackUse { contents: before.contents + contents, bytes: before.bytes + bytes, ..before };
-    if used.contents == 0 {
-        let message = format!("pack {id} is not stored: these contents have left their places");
-        return Err(Error::new(ErrorKind::Conflict, Subject::Object, message).into());
+    let (objects, bytes) = move_all(cx, &pack, command)?;
+    let used = PackUse { objects: before.objects + objects, bytes: before.bytes + bytes, ..before };
+    if used.objects == 0 {
+        return Err(Reason::PackUnused { pack: *id }.into());
     }
-    if used.contents > MAX_PACK_CONTENTS {
-        return Err(misfit(id, format!("it has more than {MAX_PACK_CONTENTS} contents")).into());
+    if used.objects > MAX_PACK_CONTENTS {
+        return Err(Reason::PackTooFull { pack: *id }.into());
     }
     if !(used.bytes..=pack.extent.bytes).contains(&used.content_bytes) {
-        return Err(
-            misfit(id, format!("its contents cannot have {} bytes", used.content_bytes)).into()
-        );
+        return Err(Reason::PackSizeMismatch { pack: *id, bytes: used.content_bytes }.into());
     }
-    cx.partition.small.packed += u64::from(contents);
+    cx.partition.small.packed += u64::from(objects);
     cx.partition.small.packed_bytes += bytes;
     save_use(cx, id, before, used)?;
-    small::note_lowest(cx)?;
-    Ok(Answer::Moved { contents, bytes })
+    inline::update_lowest_number(cx)?;
+    Ok(CommandResponse::Moved { contents: objects, bytes })
 }
 
-/// Writes a pack with its owner and repairs. The caller writes its use.
-fn create(cx: &mut Context, command: &StorePack) -> Result<(Pack, PackUse), Failure> {
+/// Writes a pack with its owner and its repair entries. The caller writes its utilization.
+fn create(cx: &mut ApplyContext, command: &StorePack) -> Result<(PackRecord, PackUse), ApplyError> {
     let id = command.extent.blob;
-    let (container, object) = (&ContainerId::of_packs(id.slot()), &id.to_string().parse()?);
+    let container = &ContainerId::of_packs(id.slot());
+    let object =
+        &id.to_string().parse().map_err(|_| kv::malformed_key(pack::key(&id).as_bytes()))?;
     let extent = [command.extent.clone().into()];
-    let added = extents::check_within(cx, container, &extent, MAX_PACK_ROWS)?;
+    let added = extents::check_within(cx, container, &extent, MAX_PACK_METACHUNKS)?;
     let mut written =
-        extents::write(cx, Place { container, object, version: NO_VERSION }, &[], &added)?;
-    let record = Pack { created: cx.now(), extent: written.remove(0), reserved: None };
+        extents::write(cx, VersionRef { container, object, version: NO_VERSION }, &[], &added)?;
+    let record = PackRecord { created: cx.now(), extent: written.remove(0), reserved: None };
     kv::put(&mut cx.txn, pack::key(&id), &record)?;
     cx.partition.small.packs += 1;
     cx.partition.small.pack_bytes += record.extent.bytes;
     Ok((record, PackUse { content_bytes: command.content_bytes, ..PackUse::default() }))
 }
 
-/// Moves the contents that are still at their places. Returns their number and their bytes.
-fn move_all(cx: &mut Context, pack: &Pack, command: &StorePack) -> Result<(u32, u64), Failure> {
+/// Moves the objects whose location has not changed. Returns their number and their bytes.
+fn move_all(
+    cx: &mut ApplyContext,
+    pack: &PackRecord,
+    command: &StorePack,
+) -> Result<(u32, u64), ApplyError> {
     let id = pack.extent.blob;
-    let (mut page, mut contents, mut bytes, mut end) = (roster::Page::default(), 0, 0, 0);
+    let (mut page, mut objects, mut bytes, mut end) =
+        (pack_index::PackIndexPage::default(), 0, 0, 0);
     for next in &command.moves {
-        let Some(head) = head::at_place(&cx.txn, &next.from)? else { continue };
-        end = check_move(pack, next, &head, end)?;
-        (contents, bytes) = (contents + 1, bytes + head.size);
-        if let Body::Packed { .. } = head.body {
-            cx.partition.small.moved_bytes += head.size;
+        let Some(record) = version::read_if_unmoved(&cx.txn, &next.from)? else { continue };
+        end = check_move(pack, next, &record, end)?;
+        (objects, bytes) = (objects + 1, bytes + record.size);
+        if let VersionBody::Packed { .. } = record.body {
+            cx.partition.small.moved_bytes += record.size;
         }
-        small::move_out(cx, &head, command.delete_grace)?;
-        let body = Body::Packed { pack: id, offset: next.offset };
-        revisions::rewrite(cx, Place::from(&next.from), &Head { body, ..head })?;
+        inline::move_out(cx, &record, command.delete_grace)?;
+        let body = VersionBody::Packed { pack: id, offset: next.offset };
+        extents::write_version(
+            cx,
+            VersionRef::from(&next.from),
+            &VersionRecord { body, ..record },
+        )?;
         page.push(next);
     }
     if let Some(key) = page.key(&id) {
         if cx.has(key.as_bytes())? {
-            return Err(misfit(&id, "two contents have the same offset".into()).into());
+            return Err(Reason::DuplicatePackOffset { pack: id }.into());
         }
         kv::put(&mut cx.txn, key, &page)?;
     }
-    Ok((contents, bytes))
+    Ok((objects, bytes))
 }
 
-/// Refuses a move that no sound packer proposes. `free` is the end of the content before it. Returns the
-/// end of this one.
-fn check_move(pack: &Pack, next: &Move, head: &Head, free: u64) -> Result<u64, Error> {
-    let (id, end) = (&pack.extent.blob, next.offset.saturating_add(head.size));
-    let fault = if next.offset < free {
-        "overlaps the one before"
+/// Rejects a move that no correct packer proposes. `free` is the end offset of the previous object. Returns the end
+/// offset of this one.
+fn check_move(
+    pack: &PackRecord,
+    next: &PackMove,
+    record: &VersionRecord,
+    free: u64,
+) -> Result<u64, Reason> {
+    let (id, offset) = (pack.extent.blob, next.offset);
+    let end = offset.saturating_add(record.size);
+    let reason = if offset < free {
+        Reason::MoveOverlaps { pack: id, offset }
     } else if end > pack.extent.bytes {
-        "ends behind the pack"
-    } else if head.policy != pack.extent.policy {
-        "has another policy"
-    } else if matches!(head.body, Body::Packed { pack, .. } if pack == *id) {
-        "is in this pack already"
+        Reason::MoveBeyondPack { pack: id, offset }
+    } else if record.policy != pack.extent.policy {
+        Reason::MoveChangesPolicy { pack: id, offset }
+    } else if matches!(record.body, VersionBody::Packed { pack, .. } if pack == id) {
+        Reason::MoveWithinPack { pack: id, offset }
     } else {
         return Ok(end);
     };
-    Err(misfit(id, format!("the content at offset {} {fault}", next.offset)))
+    Err(reason)
 }
 
-fn misfit(id: &BlobId, reason: String) -> Error {
-    Error::invalid(format!("pack {id} cannot be stored: {reason}"))
-}
-
-/// Keeps the chunks of a pack for `grace` at least, however its last content leaves.
-pub(super) fn keep(cx: &mut Context, id: &BlobId, grace: u64) -> Result<(), Fatal> {
+/// Keeps the chunks of a pack for at least `grace`, however its last object is removed.
+pub(crate) fn keep(cx: &mut ApplyContext, id: &BlobId, grace: u64) -> Result<(), Fatal> {
     let (key, keep_until) = (pack::use_key(id), cx.now().saturating_add(grace));
     let used: PackUse = kv::required(&cx.txn, &key)?;
     if keep_until > used.keep_until {
@@ -121,44 +140,58 @@ pub(super) fn keep(cx: &mut Context, id: &BlobId, grace: u64) -> Result<(), Fata
     Ok(())
 }
 
-/// Takes a content of `size` bytes off the use of a pack. The last one removes the pack, whose chunks are
-/// kept for `grace` at least.
-pub(super) fn release(cx: &mut Context, id: &BlobId, size: u64, grace: u64) -> Result<(), Failure> {
+/// Subtracts an object of `size` bytes from a pack's utilization. Releasing the last object removes the pack, whose
+/// chunks are kept for at least `grace`.
+pub(crate) fn release(
+    cx: &mut ApplyContext,
+    id: &BlobId,
+    size: u64,
+    grace: u64,
+) -> Result<(), ApplyError> {
     let key = pack::use_key(id);
     let before: PackUse = kv::required(&cx.txn, &key)?;
     let counters = &mut cx.partition.small;
     counters.packed = counters.packed.saturating_sub(1);
     counters.packed_bytes = counters.packed_bytes.saturating_sub(size);
-    match (before.contents.checked_sub(1), before.bytes.checked_sub(size)) {
+    match (before.objects.checked_sub(1), before.bytes.checked_sub(size)) {
         (Some(0), Some(0)) => {
             discard(cx, id, grace.max(before.keep_until.saturating_sub(cx.now())))
         }
-        (Some(contents @ 1..), Some(bytes @ 1..)) => {
-            Ok(save_use(cx, id, before, PackUse { contents, bytes, ..before })?)
+        (Some(objects @ 1..), Some(bytes @ 1..)) => {
+            Ok(save_use(cx, id, before, PackUse { objects, bytes, ..before })?)
         }
-        // To go on could delete chunks that other heads name.
-        _ => Err(kv::unreadable(key.as_bytes(), "its counters do not fit the heads".into()).into()),
+        // Continuing could delete chunks that other versions reference.
+        _ => Err(kv::unreadable(
+            key.as_bytes(),
+            "its counters do not match the version records".into(),
+        )
+        .into()),
     }
 }
 
-fn save_use(cx: &mut Context, id: &BlobId, before: PackUse, used: PackUse) -> Result<(), Fatal> {
-    let used = used.dated(cx.now());
-    match (before.contents > 0 && before.is_worn(), used.is_worn()) {
-        (false, true) => kv::put(&mut cx.txn, pack::worn_key(id), &Present)?,
-        (true, false) => cx.txn.delete(pack::worn_key(id).into_bytes()),
+fn save_use(
+    cx: &mut ApplyContext,
+    id: &BlobId,
+    before: PackUse,
+    used: PackUse,
+) -> Result<(), Fatal> {
+    let used = used.with_timestamps(cx.now());
+    match (before.objects > 0 && before.is_fragmented(), used.is_fragmented()) {
+        (false, true) => kv::put(&mut cx.txn, pack::fragmented_key(id), &IndexEntry)?,
+        (true, false) => cx.txn.delete(pack::fragmented_key(id).into_bytes()),
         _ => {}
     }
     kv::put(&mut cx.txn, pack::use_key(id), &used)
 }
 
-/// Removes a pack, and bars its blob against late commands.
-fn discard(cx: &mut Context, id: &BlobId, grace: u64) -> Result<(), Failure> {
-    let Pack { extent, .. } = kv::required(&cx.txn, &pack::key(id))?;
-    let pages = kv::scan(&cx.txn, &roster::all(id)).map(|pair| pair.map(|(key, _)| key));
+/// Removes a pack, and writes a tombstone that rejects delayed commands for it.
+fn discard(cx: &mut ApplyContext, id: &BlobId, grace: u64) -> Result<(), ApplyError> {
+    let PackRecord { extent, .. } = kv::required(&cx.txn, &pack::key(id))?;
+    let pages = kv::scan(&cx.txn, &pack_index::all(id)).map(|pair| pair.map(|(key, _)| key));
     for key in pages.collect::<Result<Vec<_>, _>>()? {
         cx.txn.delete(key);
     }
-    for key in [pack::key(id), pack::use_key(id), pack::worn_key(id)] {
+    for key in [pack::key(id), pack::use_key(id), pack::fragmented_key(id)] {
         cx.txn.delete(key.into_bytes());
     }
     let counters = &mut cx.partition.small;

@@ -1,59 +1,67 @@
-//! Access lists and keys of versions.
+//! The owner, ACL and encryption key of a version, together called its `Protection`. This is unrelated to object lock.
 
-use super::{Context, Revisions};
+use super::{ApplyContext, ObjectRevisions};
 use crate::{
-    Failure, Fatal,
+    Fatal,
+    error::ApplyError,
     kv::{
-        description::{self, Access},
-        head::Versioned,
+        objects::{
+            metadata::{self, VersionAccess},
+            version::StoredRevision,
+        },
         properties,
     },
+    machine::validate,
+    reason::Reason,
 };
-use model::{Error, ErrorKind, Protection, Subject, Version};
+use model::{Protection, Version};
 
-impl Revisions<'_> {
-    /// Owner, access list and key of a version.
+impl ObjectRevisions<'_> {
+    /// Reads the owner, ACL and encryption key of a version.
     pub(crate) fn protection(
         &self,
-        cx: &Context,
-        (version, head): &Versioned,
+        cx: &ApplyContext,
+        (version, record): &StoredRevision,
     ) -> Result<Protection, Fatal> {
-        let key = properties::of_object(self.object.container, self.object.name, *version);
-        let (_, Access { grants, encryption }) = description::read_all(&cx.txn, &key, head)?;
-        Ok(Protection { owner: head.owner.clone(), grants, encryption })
+        let key = properties::object_key(self.object.container, self.object.name, *version);
+        let (_, VersionAccess { grants, encryption }) = metadata::read_all(&cx.txn, &key, record)?;
+        Ok(Protection { owner: record.owner.clone(), grants, encryption })
     }
 
-    /// Replaces them, which does not modify the version. A delete marker has none.
+    /// Replaces the owner, ACL and encryption key, which does not count as a modification. A delete marker has none.
     pub(crate) fn protect(
         &mut self,
-        cx: &mut Context,
+        cx: &mut ApplyContext,
         version: Version,
         protection: Protection,
-    ) -> Result<(), Failure> {
-        protection.check()?;
-        let found = self.find(cx, version)?.filter(|(_, head)| !head.is_marker());
-        let Some((_, mut head)) = found else { return Ok(()) };
+    ) -> Result<(), ApplyError> {
+        validate::protection(&protection)?;
+        let revision = self.find(cx, version)?.filter(|(_, record)| !record.is_marker());
+        let Some((_, mut record)) = revision else { return Ok(()) };
         let Protection { owner, grants, encryption } = protection;
-        let key = properties::of_object(self.object.container, self.object.name, version);
-        let described = (description::read(&cx.txn, &key, &head)?, Access { grants, encryption });
-        head.links.get_or_insert_default();
-        head.owner = owner;
-        description::write(&mut cx.txn, key, &mut head, described)?;
-        Ok(self.write(cx, version, head)?)
+        let key = properties::object_key(self.object.container, self.object.name, version);
+        let contents =
+            (metadata::read(&cx.txn, &key, &record)?, VersionAccess { grants, encryption });
+        // A record without links is encoded in format 1, which cannot store an owner.
+        record.links.get_or_insert_default();
+        record.owner = owner;
+        metadata::write(&mut cx.txn, key, &mut record, contents)?;
+        Ok(self.write(cx, version, record)?)
     }
 
-    /// Refuses to append to a version, or to truncate it, if it is made of parts or encrypted.
-    pub(crate) fn check_resizable(&self, cx: &Context, found: &Versioned) -> Result<(), Failure> {
-        let reason = if found.1.is_parts() {
-            "made of parts"
-        } else if self.protection(cx, found)?.encryption.is_some() {
-            "encrypted"
-        } else {
-            return Ok(());
-        };
-        let name = self.object.name;
-        let message =
-            format!("object {name} is {reason}, so its size cannot change: store it anew");
-        Err(Error::new(ErrorKind::Invalid, Subject::Object, message).into())
+    /// Rejects appending to or truncating a multipart or encrypted version.
+    pub(crate) fn check_resizable(
+        &self,
+        cx: &ApplyContext,
+        revision: &StoredRevision,
+    ) -> Result<(), ApplyError> {
+        let object = self.object.name;
+        if revision.1.is_multipart() {
+            return Err(Reason::MultipartNotResizable { object: object.clone() }.into());
+        }
+        if self.protection(cx, revision)?.encryption.is_some() {
+            return Err(Reason::EncryptedNotResizable { object: object.clone() }.into());
+        }
+        Ok(())
     }
 }

@@ -1,42 +1,49 @@
-//! Finding a revision reads three heads at most, however many the object has.
+//! Looks up revisions. A lookup reads at most three version records, however many the object has.
 
-use super::{Context, Revisions};
+use super::{ApplyContext, ObjectRevisions};
 use crate::{
-    Failure, Fatal, Stored,
+    Fatal, StoredVersion,
+    error::ApplyError,
     kv::{
-        container::Container,
-        description,
-        head::{self, Head, Versioned},
+        containers::container::ContainerRecord,
+        objects::{
+            metadata,
+            version::{self, StoredRevision, VersionRecord},
+        },
         properties,
     },
-    read::missing_object,
+    reason::Reason,
 };
 use model::{Description, MAX_WIDTH, Revision, Rules, Version, Which};
 
-impl Revisions<'_> {
+impl ObjectRevisions<'_> {
     /// The newest revision.
-    pub(crate) fn newest(&self) -> Option<&Versioned> {
+    pub(crate) fn newest(&self) -> Option<&StoredRevision> {
         self.newest.as_ref()
     }
 
-    /// The revision that the newest one names as current. It may be a delete marker, or have expired.
-    pub(crate) fn named(&self, cx: &Context) -> Result<Option<Versioned>, Fatal> {
+    /// The revision that the newest one marks as current. It may be a delete marker, or have expired.
+    pub(crate) fn marked_current(
+        &self,
+        cx: &ApplyContext,
+    ) -> Result<Option<StoredRevision>, Fatal> {
         let Some(newest) = self.newest.clone() else { return Ok(None) };
-        head::named(&cx.txn, self.object.container, self.object.name, newest)
+        version::marked_current(&cx.txn, self.object.container, self.object.name, newest)
     }
 
-    /// The same, unless it has ceased to be current.
-    pub(crate) fn current(&self, cx: &Context) -> Result<Option<Versioned>, Fatal> {
+    /// As `marked_current`, unless the revision has stopped being current.
+    pub(crate) fn current(&self, cx: &ApplyContext) -> Result<Option<StoredRevision>, Fatal> {
         match &self.newest {
-            Some((_, newest)) if newest.has_let_go(cx.passed()) => Ok(None),
-            _ => self.named(cx),
+            Some((_, newest)) if newest.has_current_lapsed(cx.expiry_clock()) => Ok(None),
+            _ => self.marked_current(cx),
         }
     }
 
-    /// The version that a read gets. From level 2 on an expired one is none.
-    pub(crate) fn live(&self, cx: &Context) -> Result<Option<Versioned>, Fatal> {
-        let is_over = |head: &Head| cx.has_links() && head.is_over(cx.passed());
-        Ok(self.current(cx)?.filter(|(_, head)| !head.is_marker() && !is_over(head)))
+    /// The version that a read returns. From feature level 2 on, an expired version does not count.
+    pub(crate) fn live(&self, cx: &ApplyContext) -> Result<Option<StoredRevision>, Fatal> {
+        let is_expired =
+            |record: &VersionRecord| cx.has_links() && record.is_expired(cx.expiry_clock());
+        Ok(self.current(cx)?.filter(|(_, record)| !record.is_marker() && !is_expired(record)))
     }
 
     /// When the current version ceases to be current, in seconds since 1970.
@@ -44,89 +51,109 @@ impl Revisions<'_> {
         self.links().current.and_then(|current| current.until)
     }
 
-    /// Whether a version stays when its time has come, and only ceases to be current.
-    pub(crate) fn outlives(&self, numbered: bool) -> bool {
+    /// Whether a version is kept at its expiry time, and only stops being current.
+    pub(crate) fn is_kept_after_expiry(&self, numbered: bool) -> bool {
         numbered && self.rules == Rules::Swift && self.container.versioning.has_ids()
     }
 
     /// The revision with a number.
-    pub(crate) fn find(&self, cx: &Context, version: Version) -> Result<Option<Versioned>, Fatal> {
+    pub(crate) fn find(
+        &self,
+        cx: &ApplyContext,
+        version: Version,
+    ) -> Result<Option<StoredRevision>, Fatal> {
         if let Some(newest) = self.newest.as_ref().filter(|(newest, _)| *newest == version) {
             return Ok(Some(newest.clone()));
         }
-        let head = head::exact(&cx.txn, self.object.container, self.object.name, version)?;
-        Ok(head.map(|head| (version, head)))
+        let record = version::exact(&cx.txn, self.object.container, self.object.name, version)?;
+        Ok(record.map(|record| (version, record)))
     }
 
     /// The null revision.
-    pub(crate) fn null(&self, cx: &Context) -> Result<Option<Versioned>, Fatal> {
+    pub(crate) fn null(&self, cx: &ApplyContext) -> Result<Option<StoredRevision>, Fatal> {
         let Some(version) = self.links().null_revision else { return Ok(None) };
-        Ok(self.find(cx, version)?.filter(|(version, head)| head.is_null(*version)))
+        Ok(self.find(cx, version)?.filter(|(version, record)| record.is_null(*version)))
     }
 
-    /// The revision that a write without a number replaces, and a deletion without a marker removes.
-    /// A container without ids may have versions from a time when it kept them: those that are not
-    /// current stay.
-    pub(crate) fn replaced(&self, cx: &Context) -> Result<Option<Versioned>, Fatal> {
+    /// The revision that an unnumbered write replaces, and that a deletion without a marker removes. A container
+    /// without version ids may still have versions from a time with versioning; those are kept unless they are current.
+    pub(crate) fn replaced(&self, cx: &ApplyContext) -> Result<Option<StoredRevision>, Fatal> {
         if self.container.versioning.has_ids() {
             return self.null(cx);
         }
-        Ok(self.newest.clone().filter(|(version, head)| head.is_replaceable(*version)))
+        Ok(self.newest.clone().filter(|(version, record)| record.is_replaceable(*version)))
     }
 
-    /// The revision that a request names, if its protocol shows it.
-    pub(crate) fn shown(&self, cx: &Context, which: Which) -> Result<Option<Versioned>, Fatal> {
-        let found = match which {
+    /// The revision that a request addresses, if it is visible to the request's protocol.
+    pub(crate) fn visible(
+        &self,
+        cx: &ApplyContext,
+        which: Which,
+    ) -> Result<Option<StoredRevision>, Fatal> {
+        let revision = match which {
             Which::Current => self.current(cx)?,
             Which::Null => self.null(cx)?,
             Which::Number(version) => self.find(cx, version)?,
         };
-        Ok(found.filter(|(_, head)| head.is_shown(cx.has_links().then_some(self.rules))))
+        Ok(revision.filter(|(_, record)| record.is_visible(cx.has_links().then_some(self.rules))))
     }
 
-    /// A version that is no delete marker, or *not found*.
-    pub(crate) fn version(&self, cx: &Context, which: Which) -> Result<Versioned, Failure> {
-        let found = self.shown(cx, which)?.filter(|(_, head)| !head.is_marker());
-        Ok(found.ok_or_else(|| missing_object(self.object.name, which))?)
+    /// The addressed version. Fails with *not found* if it is missing or a delete marker.
+    pub(crate) fn version(
+        &self,
+        cx: &ApplyContext,
+        which: Which,
+    ) -> Result<StoredRevision, ApplyError> {
+        let revision = self.visible(cx, which)?.filter(|(_, record)| !record.is_marker());
+        Ok(revision.ok_or_else(|| Reason::missing_object(self.object.name, which))?)
     }
 
-    /// The same, but an expired version is *not found* either.
-    pub(crate) fn unexpired(&self, cx: &Context, which: Which) -> Result<Versioned, Failure> {
-        let found = Some(self.version(cx, which)?).filter(|(_, head)| !head.is_over(cx.passed()));
-        Ok(found.ok_or_else(|| missing_object(self.object.name, which))?)
+    /// As `version`, but an expired version is *not found* too.
+    pub(crate) fn unexpired(
+        &self,
+        cx: &ApplyContext,
+        which: Which,
+    ) -> Result<StoredRevision, ApplyError> {
+        let revision = Some(self.version(cx, which)?)
+            .filter(|(_, record)| !record.is_expired(cx.expiry_clock()));
+        Ok(revision.ok_or_else(|| Reason::missing_object(self.object.name, which))?)
     }
 
     pub(crate) fn description(
         &self,
-        cx: &Context,
-        (version, head): &Versioned,
+        cx: &ApplyContext,
+        (version, record): &StoredRevision,
     ) -> Result<Description, Fatal> {
-        let key = properties::of_object(self.object.container, self.object.name, *version);
-        description::read(&cx.txn, &key, head)
+        let key = properties::object_key(self.object.container, self.object.name, *version);
+        metadata::read(&cx.txn, &key, record)
     }
 
-    /// A revision as answers name it.
-    pub(crate) fn revision(&self, (version, head): &Versioned) -> Revision {
-        let id = self.container.id_of(*version, head.is_null(*version));
-        Revision { version: *version, id, marker: head.is_marker() }
+    /// A revision as responses identify it.
+    pub(crate) fn revision(&self, (version, record): &StoredRevision) -> Revision {
+        let id = self.container.id_of(*version, record.is_null(*version));
+        Revision { version: *version, id, marker: record.is_marker() }
     }
 
-    /// The answer about a version, of a command that brought no chunks.
-    pub(crate) fn stored(&self, version: Version, head: &Head) -> Stored {
-        stored(self.container, version, head)
+    /// The response about a version, for a command that carried no chunks.
+    pub(crate) fn stored(&self, version: Version, record: &VersionRecord) -> StoredVersion {
+        stored(self.container, version, record)
     }
 }
 
-/// As [`Revisions::stored`].
-pub(crate) fn stored(container: &Container, version: Version, head: &Head) -> Stored {
-    Stored {
-        id: container.id_of(version, head.is_null(version)),
+/// Builds the response about a version, for a command that carried no chunks.
+pub(crate) fn stored(
+    container: &ContainerRecord,
+    version: Version,
+    record: &VersionRecord,
+) -> StoredVersion {
+    StoredVersion {
+        id: container.id_of(version, record.is_null(version)),
         version,
-        time: head.modified,
-        etag: head.content_etag(),
-        blob: head.blob,
-        content: head.content,
-        size: head.size,
+        time: record.modified,
+        etag: record.content_etag(),
+        blob: record.blob,
+        content: record.content,
+        size: record.size,
         tolerance: MAX_WIDTH as u32,
         dropped: 0,
     }
