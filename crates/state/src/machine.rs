@@ -1,101 +1,91 @@
-//! Applying commands: one file for each family of them.
+//! Applies commands. The folders group them by subject, as in `kv`.
+//!
+//! `request` makes retries idempotent, and `validate` checks arguments.
 
-mod access_key;
-mod account;
-mod assembly;
-mod blob;
-mod bucket;
-mod chunk;
-mod class;
-mod clock;
-mod cluster;
-mod commit;
-mod condition;
-mod container;
-mod deletion;
-mod describe;
-mod document;
-mod event;
-mod expiry;
-mod extents;
-mod flush;
-pub(crate) mod job;
-pub(crate) mod leftover;
-mod lock;
-mod members;
-mod object;
-mod outbox;
-mod pack;
-mod purge;
-mod rebuild;
-mod recovery;
-mod refresh;
-mod remove;
-mod repair;
+pub(crate) mod accounts;
+pub(crate) mod admin;
+pub(crate) mod chunks;
+pub(crate) mod containers;
+pub(crate) mod multipart;
+pub(crate) mod objects;
+pub(crate) mod packs;
 pub(crate) mod request;
-mod revisions;
-mod scan;
-mod small;
-mod snapshot;
-pub(crate) mod stage;
-mod truncate;
-mod upload;
-mod user;
-mod volume;
-mod worker;
+pub(crate) mod validate;
 
 use crate::{
-    Answer, Batch, Command, Entry, FEATURE_LEVEL, Failure, Fatal, Reply, UPKEEP_LEVEL,
-    VERSIONS_LEVEL,
-    kv::partition::Partition,
+    Command, CommandResponse, Entry, EntryBatch, Fatal, Reply,
+    compat::commands,
+    error::ApplyError,
+    kv::partition::PartitionRecord,
+    machine::{
+        accounts::{account, bucket_name, outbox, quota, totals},
+        admin::{access_key, class, cluster, members, recovery, user, volume, worker},
+        chunks::{blob, deletion, rebuild, repair, replace, scan, staging},
+        containers::{configuration, container, empty, job, purge, snapshot},
+        multipart::{orphan_parts, upload},
+        objects::{commit, expiry, lock, metadata, object, truncate},
+        packs::{inline, pack},
+    },
+    reason::Reason,
     txn::{Changes, Txn},
 };
-use store::{Change, Read};
+use kvstore::{Change, Read};
+use model::level;
 
 /// The changes and the reply of an entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Applied {
-    /// To write, in one batch, in the order of their keys.
+pub struct AppliedEntry {
+    /// The changes to write in one batch, in the order of their keys.
     pub changes: Vec<Change>,
-    /// To give.
+    /// The reply to return.
     pub reply: Reply,
 }
 
 /// The state that commands work on.
-pub(crate) struct Context<'a> {
-    txn: Txn<'a>,
-    partition: Partition,
+pub(crate) struct ApplyContext<'a> {
+    pub(crate) txn: Txn<'a>,
+    partition: PartitionRecord,
     /// The entry's log index.
     index: u64,
     /// The clock of the leader that proposed the entry.
     clock: u64,
 }
 
-impl Context<'_> {
+impl ApplyContext<'_> {
     /// Log time.
-    fn now(&self) -> u64 {
+    pub(crate) fn now(&self) -> u64 {
         self.partition.log_time
     }
 
-    /// The time up to which versions have expired and locks have ended. Log time stays ahead after a
-    /// clock was, so from level 2 on the leader's clock counts, which is never later.
-    fn passed(&self) -> u64 {
+    /// The time against which expiry and retention are checked. Log time stays ahead after a clock ran fast, so from
+    /// feature level 2 on this is the leader's clock, which is never later than log time.
+    fn expiry_clock(&self) -> u64 {
         if self.has_links() { self.clock } else { self.now() }
     }
 
-    /// Whether heads say which version is current and which revision is the null revision.
+    /// Whether version records link to the current version and to the null revision.
     fn has_links(&self) -> bool {
-        self.partition.feature_level >= VERSIONS_LEVEL
+        self.partition.feature_level >= level::VERSIONS
     }
 
-    /// Whether volumes have a standing, and queued repairs count all lost volumes.
-    fn has_upkeep(&self) -> bool {
-        self.partition.feature_level >= UPKEEP_LEVEL
+    /// Whether volumes have a status record, and queued repairs count all lost volumes.
+    fn has_volume_status(&self) -> bool {
+        self.partition.feature_level >= level::MAINTENANCE
     }
 
-    /// The end of a pause of so many seconds; `None` for none.
+    /// Whether accounts have a usage, and access keys record who restricted them.
+    fn has_quotas(&self) -> bool {
+        self.partition.feature_level >= level::QUOTAS
+    }
+
+    /// Whether touches emit events.
+    fn has_touch_events(&self) -> bool {
+        self.partition.feature_level >= level::TOUCHES
+    }
+
+    /// When a pause of `seconds` ends; `None` for 0.
     fn end_of_pause(&self, seconds: u64) -> Option<u64> {
-        (seconds > 0).then(|| self.passed().saturating_add(seconds.saturating_mul(1_000_000)))
+        (seconds > 0).then(|| self.expiry_clock().saturating_add(seconds.saturating_mul(1_000_000)))
     }
 
     /// Whether a key exists.
@@ -106,75 +96,81 @@ impl Context<'_> {
 
 /// Applies an entry to a state. Returns the changes to write and the reply.
 ///
-/// A refused command changes only log time, the records that expire with it, and its recorded
-/// answer. A repeated request is given its first answer and changes no more than that.
-pub fn apply(view: &dyn Read, entry: &Entry) -> Result<Applied, Fatal> {
-    let mut batch = Batch::new(view);
+/// A rejected command changes only log time, the records that expire with it, and its recorded reply.
+/// A retried request gets its first reply, and has no further effect.
+pub fn apply(view: &dyn Read, entry: &Entry) -> Result<AppliedEntry, Fatal> {
+    let mut batch = EntryBatch::new(view);
     let reply = batch.apply(entry)?;
-    Ok(Applied { changes: batch.into_changes()?, reply })
+    Ok(AppliedEntry { changes: batch.into_changes()?, reply })
 }
 
 /// As [`apply`], but the hash of the state is left as it is.
 pub(crate) fn run(view: &dyn Read, entry: &Entry) -> Result<(Changes, Reply), Fatal> {
-    let mut partition = Partition::read(view)?;
+    let mut partition = PartitionRecord::read(view)?;
     let (needed, level) = (entry.command.level(), partition.feature_level);
     if needed > level {
-        let reason = format!("its command needs feature level {needed}, not {level}");
+        let reason = format!(
+            "its command needs feature level {needed}, but the partition is at level {level}"
+        );
         return Err(Fatal::Entry { reason });
     }
     partition.log_time = partition.log_time.max(entry.time);
     let clock = entry.time.saturating_sub(entry.ahead);
-    let mut cx = Context { txn: Txn::new(view), partition, index: entry.index, clock };
+    let mut cx = ApplyContext { txn: Txn::new(view), partition, index: entry.index, clock };
     let reply = match request::recall(&cx, entry)? {
         Some(reply) => reply,
         None => {
-            let reply = attempt(&mut cx, &entry.command)?;
-            request::record(&mut cx, entry, &reply)?;
-            reply
+            let result = attempt(&mut cx, &entry.command)?;
+            request::record(&mut cx, entry, result)?
         }
     };
     request::expire(&mut cx)?;
     blob::expire(&mut cx)?;
-    stage::expire(&mut cx)?;
+    staging::expire(&mut cx)?;
     cx.partition.write(&mut cx.txn)?;
     Ok((cx.txn.into_changes(), reply))
 }
 
-/// Executes a command; takes back what a refused one did.
-fn attempt(cx: &mut Context, command: &Command) -> Result<Reply, Fatal> {
+/// Executes a command, and rolls it back if it is rejected.
+fn attempt(
+    cx: &mut ApplyContext,
+    command: &Command,
+) -> Result<Result<CommandResponse, Reason>, Fatal> {
     let before = cx.partition.clone();
-    match execute(cx, command) {
-        Ok(answer) => Ok(Ok(answer)),
-        Err(Failure::Fatal(fatal)) => Err(fatal),
-        Err(Failure::Refused(error)) => {
+    match execute(cx, command)
+        .and_then(|response| quota::update_usage(cx, command).map(|()| response))
+    {
+        Ok(response) => Ok(Ok(response)),
+        Err(ApplyError::Fatal(fatal)) => Err(fatal),
+        Err(ApplyError::Rejected(reason)) => {
             cx.txn.clear();
             cx.partition = before;
-            Ok(Err(error))
+            Ok(Err(reason))
         }
     }
 }
 
-fn execute(cx: &mut Context, command: &Command) -> Result<Answer, Failure> {
+fn execute(cx: &mut ApplyContext, command: &Command) -> Result<CommandResponse, ApplyError> {
     match command {
         Command::CreateAccount { account, properties } => account::create(cx, account, properties),
         Command::UpdateAccount { account, properties } => account::update(cx, account, properties),
         Command::DeleteAccount { account } => account::delete(cx, account),
         Command::ApplyContainerStates { source, states } => {
-            account::take_over(cx, *source, states.iter().map(|state| (state, None)))
+            account::apply_states(cx, *source, states.iter().map(|state| (state, None)))
         }
         Command::CreateContainer(command) => container::create(cx, command),
         Command::UpdateContainer(command) => container::update(cx, command),
         Command::DeleteContainer { container } => container::delete(cx, container),
         Command::Commit(command) => commit::commit(cx, command),
-        Command::DeleteObject(command) => object::delete(cx, command),
-        Command::UpdateObject(command) => describe::update(cx, command),
+        Command::DeleteObject(command) => commands::delete_object(cx, command),
+        Command::UpdateObject(command) => metadata::update(cx, command),
         Command::Abort { blob } => blob::abort(cx, blob),
-        Command::RaiseFence { millis } => blob::raise_fence(cx, *millis),
+        Command::RaiseFence { millis } => blob::advance_watermark(cx, *millis),
         Command::OutboxDelivered { indexes } => outbox::delivered(cx, indexes),
         Command::DeletionsDone { done, postponed } => deletion::done(cx, done, postponed),
-        Command::QueueRepair { damages } => chunk::queue_damage(cx, damages),
+        Command::QueueRepair { damages } => replace::queue_damage(cx, damages),
         Command::RepairsDone { whole } => repair::done(cx, whole),
-        Command::Swap(command) => chunk::swap(cx, command),
+        Command::Swap(command) => replace::swap(cx, command),
         Command::RaiseFeatureLevel { level } => raise_feature_level(cx, *level),
         Command::InitCluster(command) => cluster::init(cx, command),
         Command::RegisterVolume(command) => volume::register(cx, command, &[], None),
@@ -186,20 +182,20 @@ fn execute(cx: &mut Context, command: &Command) -> Result<Answer, Failure> {
             cluster::set_policy(cx, policy, *make_default)
         }
         Command::UpdateNode { id, address } => cluster::update_node(cx, *id, address),
-        Command::StagePage(command) => stage::page(cx, command),
+        Command::StagePage(command) => staging::page(cx, command),
         Command::Truncate(command) => truncate::truncate(cx, command),
         Command::Drain(command) => object::drain(cx, command),
         Command::Purge(command) => purge::purge(cx, command),
-        Command::Flush(command) => flush::flush(cx, command),
+        Command::Flush(command) => commands::flush(cx, command),
         Command::SetFrozen(command) => container::set_frozen(cx, command),
         Command::RefreshContainer { account, container } => {
             container::refresh(cx, account, container)
         }
-        Command::RefreshAccount { account } => refresh::refresh(cx, account),
-        Command::FlushAccount { account } => refresh::flush(cx, account),
+        Command::RefreshAccount { account } => totals::refresh(cx, account),
+        Command::FlushAccount { account } => totals::flush(cx, account),
         Command::RecordScan(command) => scan::record(cx, command),
         Command::CreateSnapshot(command) => snapshot::create(cx, command),
-        Command::ImportVersion(command) => snapshot::import_version(cx, command),
+        Command::ImportVersion(command) => commands::import_version(cx, command),
         Command::DropImported(command) => snapshot::drop_imported(cx, command),
         Command::PublishSnapshot(command) => snapshot::publish(cx, command),
         Command::DiscardSnapshot(command) => snapshot::discard(cx, command),
@@ -213,35 +209,39 @@ fn execute(cx: &mut Context, command: &Command) -> Result<Answer, Failure> {
         Command::StoreObject(command) => commit::store(cx, command),
         Command::RemoveObject(command) => object::remove(cx, command),
         Command::MakeCurrent(command) => object::make_current(cx, command),
-        Command::DescribeObject(command) => describe::describe(cx, command),
+        Command::DescribeObject(command) => metadata::set_metadata(cx, command),
         Command::DeleteEmptyContainer { container, rules } => {
-            flush::delete_empty(cx, container, *rules)
+            empty::delete_empty(cx, container, *rules)
         }
         Command::ImportObject(command) => snapshot::import_object(cx, command),
         Command::LockContainer(command) => lock::lock_container(cx, command),
         Command::LockObject(command) => lock::lock_object(cx, command),
-        Command::FlushUnlocked(command) => flush::flush_unlocked(cx, command),
+        Command::FlushUnlocked(command) => empty::flush_unlocked(cx, command),
         Command::CreateUpload(command) => upload::create(cx, command),
         Command::StorePart(command) => upload::store_part(cx, command),
         Command::CompleteUpload(command) => upload::complete(cx, command),
         Command::AbortUpload(command) => upload::abort(cx, command),
-        Command::RemoveParts(command) => leftover::remove_due(cx, command),
+        Command::RemoveParts(command) => orphan_parts::remove_due(cx, command),
         Command::PutMasterKey(command) => access_key::put_master(cx, command),
         Command::PutAccessKey(command) => access_key::put(cx, command),
         Command::DeleteAccessKey(key) => access_key::delete(cx, key),
-        Command::ClaimBucket(command) => bucket::claim(cx, command),
-        Command::ReleaseBucket { bucket, claim } => bucket::release(cx, bucket, claim),
-        Command::TakeOverContainers { source, states } => {
-            account::take_over(cx, *source, states.iter().map(|it| (&it.state, it.created)))
-        }
-        Command::PutDocument(command) => document::put(cx, command),
+        Command::ClaimBucket(command) => bucket_name::claim(cx, command),
+        Command::ReleaseBucket { bucket, claim } => bucket_name::release(cx, bucket, claim),
+        Command::TakeOverContainers { source, states } => account::apply_states(
+            cx,
+            *source,
+            states.iter().map(|dated| (&dated.state, dated.created)),
+        ),
+        Command::PutDocument(command) => configuration::put(cx, command),
         Command::EventsDone { container, through } => job::events_done(cx, container, *through),
         Command::RecordJob(command) => job::record(cx, command),
         Command::StorePack(command) => pack::store(cx, command),
-        Command::Unpack(command) => small::unpack(cx, command),
+        Command::Unpack(command) => inline::unpack(cx, command),
         Command::AdvanceWorker(command) => worker::advance(cx, command),
         Command::SetWorker(command) => worker::set(cx, command),
-        Command::OpenVolume(it) => volume::register(cx, &it.volume, &it.starts, it.drive.as_ref()),
+        Command::OpenVolume(open) => {
+            volume::register(cx, &open.volume, &open.starts, open.drive.as_ref())
+        }
         Command::MarkVolume { volume, mark } => volume::mark(cx, *volume, *mark),
         Command::SetMembers(command) => members::set(cx, command),
         Command::PutToken { hash, kind, seconds } => members::put_token(cx, hash, kind, *seconds),
@@ -254,17 +254,22 @@ fn execute(cx: &mut Context, command: &Command) -> Result<Answer, Failure> {
         Command::SetPolicyClass { policy, class, make_default } => {
             class::set_policy(cx, policy, class.as_ref(), *make_default)
         }
+        Command::WithinQuota(within) => execute(cx, &within.command),
     }
 }
 
-fn raise_feature_level(cx: &mut Context, level: u32) -> Result<Answer, Failure> {
-    // It was raised because every replica supported it; one that does not must not go on.
-    if level > FEATURE_LEVEL {
-        return Err(Fatal::FeatureLevel { level, known: FEATURE_LEVEL }.into());
+fn raise_feature_level(cx: &mut ApplyContext, level: u32) -> Result<CommandResponse, ApplyError> {
+    // An upgrade requires every replica to support the feature level. A replica that does not must halt.
+    if level > level::HIGHEST {
+        return Err(Fatal::FeatureLevel { level, known: level::HIGHEST }.into());
     }
+    let had_quotas = cx.has_quotas();
     cx.partition.feature_level = cx.partition.feature_level.max(level);
-    if cx.has_upkeep() {
-        volume::date_all(cx)?;
+    if cx.has_volume_status() {
+        volume::backfill_down_since(cx)?;
     }
-    Ok(Answer::Done)
+    if cx.has_quotas() && !had_quotas {
+        quota::count_all(cx)?;
+    }
+    Ok(CommandResponse::Done)
 }

@@ -1,94 +1,108 @@
-//! Accounts and what containers report to them.
+//! Accounts, and the container states that are reported to them.
 
-use super::Context;
 use crate::{
-    Answer, ContainerState, Failure, Fatal, PropertyChanges,
-    kv::{self, account, account::Account, inbound, listed, listed::Listed, properties},
+    CommandResponse, ContainerState, Fatal, PropertyChanges,
+    error::ApplyError,
+    kv::{
+        self,
+        accounts::{
+            account::{self, AccountRecord},
+            inbound,
+            listing::{self, ListedContainer},
+        },
+        properties,
+    },
+    machine::{ApplyContext, validate},
     read,
+    reason::Reason,
 };
-use model::{AccountName, Error, ErrorKind, PartitionId, Properties, Subject, check_properties};
+use model::{AccountName, PartitionId, Properties};
 
-pub(super) fn create(
-    cx: &mut Context,
+pub(crate) fn create(
+    cx: &mut ApplyContext,
     name: &AccountName,
     properties: &Properties,
-) -> Result<Answer, Failure> {
-    check_properties(properties)?;
+) -> Result<CommandResponse, ApplyError> {
+    validate::properties(properties)?;
     if find(cx, name)?.is_some() {
-        return Ok(Answer::Created { created: false });
+        return Ok(CommandResponse::Created { created: false });
     }
-    let account = Account { created: cx.now(), ..Account::default() };
+    let account = AccountRecord { created: cx.now(), ..AccountRecord::default() };
     kv::put(&mut cx.txn, account::key(name), &account)?;
-    properties::write(&mut cx.txn, properties::of_account(name), properties.clone())?;
-    Ok(Answer::Created { created: true })
+    properties::write(&mut cx.txn, properties::account_key(name), properties.clone())?;
+    Ok(CommandResponse::Created { created: true })
 }
 
-pub(super) fn update(
-    cx: &mut Context,
+pub(crate) fn update(
+    cx: &mut ApplyContext,
     name: &AccountName,
     changes: &PropertyChanges,
-) -> Result<Answer, Failure> {
+) -> Result<CommandResponse, ApplyError> {
     read::existing_account(&cx.txn, name)?;
-    let key = properties::of_account(name);
+    let key = properties::account_key(name);
     let properties = changes.apply_to(properties::read(&cx.txn, &key)?);
-    check_properties(&properties)?;
+    validate::properties(&properties)?;
     properties::write(&mut cx.txn, key, properties)?;
-    Ok(Answer::Done)
+    Ok(CommandResponse::Done)
 }
 
-pub(super) fn delete(cx: &mut Context, name: &AccountName) -> Result<Answer, Failure> {
+pub(crate) fn delete(
+    cx: &mut ApplyContext,
+    name: &AccountName,
+) -> Result<CommandResponse, ApplyError> {
     let account = read::existing_account(&cx.txn, name)?;
-    let containers = account.sums.containers;
+    let containers = account.totals.containers;
     if containers > 0 {
-        let message = format!("account {name} still has {containers} containers");
-        return Err(Error::new(ErrorKind::Conflict, Subject::Account, message).into());
+        return Err(Reason::AccountNotEmpty { account: name.clone(), containers }.into());
     }
     cx.txn.delete(account::key(name).into_bytes());
-    cx.txn.delete(properties::of_account(name).into_bytes());
-    Ok(Answer::Done)
+    cx.txn.delete(properties::account_key(name).into_bytes());
+    Ok(CommandResponse::Done)
 }
 
-/// Takes over what another partition says of its containers. States are absolute and come in
-/// order, so whatever was missed or repeated, the last one is right.
-pub(super) fn take_over<'a>(
-    cx: &mut Context,
+/// Applies container states from another partition. States are absolute and arrive in order, so the last one is correct
+/// even if earlier ones were lost or duplicated.
+pub(crate) fn apply_states<'a>(
+    cx: &mut ApplyContext,
     source: PartitionId,
     states: impl Iterator<Item = (&'a ContainerState, Option<u64>)>,
-) -> Result<Answer, Failure> {
+) -> Result<CommandResponse, ApplyError> {
     let key = inbound::key(source);
-    let mut mark: inbound::Mark = kv::get(&cx.txn, key.as_bytes())?.unwrap_or_default();
+    let mut applied: inbound::AppliedIndex = kv::get(&cx.txn, key.as_bytes())?.unwrap_or_default();
     for (state, created) in states {
-        if state.index > mark.0 {
-            mark.0 = state.index;
+        if state.index > applied.0 {
+            applied.0 = state.index;
             apply_state(cx, state, created)?;
         }
     }
-    kv::put(&mut cx.txn, key, &mark)?;
-    Ok(Answer::Done)
+    kv::put(&mut cx.txn, key, &applied)?;
+    Ok(CommandResponse::Done)
 }
 
 fn apply_state(
-    cx: &mut Context,
+    cx: &mut ApplyContext,
     state: &ContainerState,
     created: Option<u64>,
 ) -> Result<(), Fatal> {
-    let key = listed::key(&state.account, &state.container);
-    let before: Option<Listed> = kv::get(&cx.txn, key.as_bytes())?;
+    let key = listing::key(&state.account, &state.container);
+    let before: Option<ListedContainer> = kv::get(&cx.txn, key.as_bytes())?;
     if before.is_none() && state.counters.is_none() {
         return Ok(());
     }
-    // A container may come before its account: it is what makes it.
-    let new = || Account { created: cx.now(), ..Account::default() };
+    // The first state of a container creates its account if necessary.
+    let new = || AccountRecord { created: cx.now(), ..AccountRecord::default() };
     let mut account = find(cx, &state.account)?.unwrap_or_else(new);
-    // Where its sums are taken anew, this one may have been counted.
-    let anew = account.refresh.as_mut().filter(|refresh| state.container <= refresh.upto);
-    for sums in [&mut account.sums].into_iter().chain(anew.map(|refresh| &mut refresh.sums)) {
-        before.iter().for_each(|listed| sums.remove(&listed.counters));
-        state.counters.iter().for_each(|counters| sums.add(counters));
+    // If the totals are being recomputed, this container may already have been counted.
+    let recount = account.refresh.as_mut().filter(|refresh| state.container <= refresh.upto);
+    for totals in
+        [&mut account.totals].into_iter().chain(recount.map(|refresh| &mut refresh.totals))
+    {
+        before.iter().for_each(|listed| totals.remove(&listed.counters));
+        state.counters.iter().for_each(|counters| totals.add(counters));
     }
     kv::put(&mut cx.txn, account::key(&state.account), &account)?;
     match state.counters {
-        Some(counters) => kv::put(&mut cx.txn, key, &Listed { counters, created }),
+        Some(counters) => kv::put(&mut cx.txn, key, &ListedContainer { counters, created }),
         None => {
             cx.txn.delete(key.into_bytes());
             Ok(())
@@ -96,6 +110,6 @@ fn apply_state(
     }
 }
 
-fn find(cx: &Context, name: &AccountName) -> Result<Option<Account>, Fatal> {
+fn find(cx: &ApplyContext, name: &AccountName) -> Result<Option<AccountRecord>, Fatal> {
     kv::get(&cx.txn, account::key(name).as_bytes())
 }

@@ -1,41 +1,45 @@
-//! Claims of bucket names.
+//! Reservations of bucket names.
 
-use super::Context;
 use crate::{
-    Answer, ClaimBucket, Failure,
-    kv::{self, bucket},
+    ClaimBucket, CommandResponse,
+    error::ApplyError,
+    kv::{self, accounts::bucket_name},
+    machine::ApplyContext,
     read,
 };
 use model::{Claim, ContainerName};
 
-/// Microseconds that an account has to create the container of its claim.
-const PROTECTED: u64 = 60 * 1_000_000;
+/// How long an account has to create the container for its reservation, in microseconds.
+const RESERVATION_GRACE: u64 = 60 * 1_000_000;
 
-pub(super) fn claim(cx: &mut Context, command: &ClaimBucket) -> Result<Answer, Failure> {
+pub(crate) fn claim(
+    cx: &mut ApplyContext,
+    command: &ClaimBucket,
+) -> Result<CommandResponse, ApplyError> {
     let is_abandoned = |claim: &Claim| {
         command.replacing.as_ref() == Some(claim)
-            && cx.now().saturating_sub(claim.time) >= PROTECTED
+            && cx.now().saturating_sub(claim.time) >= RESERVATION_GRACE
     };
     let time = match read::claim(&cx.txn, &command.bucket)? {
         None => cx.now(),
-        // A renewed claim differs from the one before, even within one microsecond.
+        // A renewed reservation must differ from the previous one, even within one microsecond.
         Some(claim) if claim.account == command.account || is_abandoned(&claim) => {
             cx.now().max(claim.time.saturating_add(1))
         }
-        Some(claim) => return Ok(Answer::Claim(claim)),
+        Some(claim) => return Ok(CommandResponse::Claim(claim)),
     };
     let claim = Claim { account: command.account.clone(), time };
-    kv::put(&mut cx.txn, bucket::key(&command.bucket), &claim)?;
-    Ok(Answer::Claim(claim))
+    kv::put(&mut cx.txn, bucket_name::key(&command.bucket), &claim)?;
+    Ok(CommandResponse::Claim(claim))
 }
 
-pub(super) fn release(
-    cx: &mut Context,
+pub(crate) fn release(
+    cx: &mut ApplyContext,
     name: &ContainerName,
     claim: &Claim,
-) -> Result<Answer, Failure> {
+) -> Result<CommandResponse, ApplyError> {
     if read::claim(&cx.txn, name)?.as_ref() == Some(claim) {
-        cx.txn.delete(bucket::key(name).into_bytes());
+        cx.txn.delete(bucket_name::key(name).into_bytes());
     }
-    Ok(Answer::Done)
+    Ok(CommandResponse::Done)
 }

@@ -1,75 +1,84 @@
-//! Accounts whose sums are taken anew, and whose list is emptied.
+//! Recomputes the totals of an account, and clears its container list.
 
-use super::Context;
 use crate::{
-    Answer, ContainerCounters, Failure, Fatal,
+    CommandResponse, ContainerCounters, Fatal,
+    error::ApplyError,
     kv::{
-        self, account,
-        account::{Account, Refresh, Sums},
-        listed,
+        self,
+        accounts::{
+            account::{self, AccountRecord, AccountTotals, PartialTotals},
+            listing,
+        },
     },
+    machine::ApplyContext,
     read,
 };
+use kvstore::Read;
 use model::{AccountName, ContainerName};
 use std::ops::Bound;
-use store::Read;
 
-/// Containers that one command sums up or removes, at most.
-pub(crate) const CONTAINERS_AT_ONCE: usize = 1000;
+/// Maximum number of containers that one command adds up or removes.
+pub(crate) const MAX_CONTAINERS_PER_COMMAND: usize = 1000;
 
-/// Sums up the next containers of the list; at its end the sums are the account's.
-pub(super) fn refresh(cx: &mut Context, name: &AccountName) -> Result<Answer, Failure> {
+/// Adds up the next containers of the list. At the end of the list, the result replaces the account's totals.
+pub(crate) fn refresh(
+    cx: &mut ApplyContext,
+    name: &AccountName,
+) -> Result<CommandResponse, ApplyError> {
     let mut account = read::existing_account(&cx.txn, name)?;
-    let (next, complete) = listed_behind(cx, name, account.refresh.as_ref().map(|r| &r.upto))?;
+    let (next, complete) = listed_after(cx, name, account.refresh.as_ref().map(|r| &r.upto))?;
     for (container, counters) in next {
-        let new = || Refresh { upto: container.clone(), sums: Sums::default() };
+        let new = || PartialTotals { upto: container.clone(), totals: AccountTotals::default() };
         let refresh = account.refresh.get_or_insert_with(new);
         refresh.upto = container;
-        refresh.sums.add(&counters);
+        refresh.totals.add(&counters);
     }
     if complete {
-        account.sums = account.refresh.take().map(|refresh| refresh.sums).unwrap_or_default();
+        account.totals = account.refresh.take().map(|refresh| refresh.totals).unwrap_or_default();
     }
     kv::put(&mut cx.txn, account::key(name), &account)?;
-    Ok(Answer::AccountRefreshed { complete })
+    Ok(CommandResponse::AccountRefreshed { complete })
 }
 
 /// Removes the first containers from the list.
-pub(super) fn flush(cx: &mut Context, name: &AccountName) -> Result<Answer, Failure> {
-    let Account { created, mut sums, .. } = read::existing_account(&cx.txn, name)?;
-    let (first, complete) = listed_behind(cx, name, None)?;
+pub(crate) fn flush(
+    cx: &mut ApplyContext,
+    name: &AccountName,
+) -> Result<CommandResponse, ApplyError> {
+    let AccountRecord { created, totals: mut sums, .. } = read::existing_account(&cx.txn, name)?;
+    let (first, complete) = listed_after(cx, name, None)?;
     for (container, counters) in first {
-        cx.txn.delete(listed::key(name, &container).into_bytes());
+        cx.txn.delete(listing::key(name, &container).into_bytes());
         sums.remove(&counters);
     }
     if complete {
-        sums = Sums::default();
+        sums = AccountTotals::default();
     }
-    let account = Account { created, sums, refresh: None };
+    let account = AccountRecord { created, totals: sums, refresh: None };
     kv::put(&mut cx.txn, account::key(name), &account)?;
-    Ok(Answer::AccountFlushed { complete })
+    Ok(CommandResponse::AccountFlushed { complete })
 }
 
-/// The next containers of the list behind one, and whether those are the last.
-fn listed_behind(
-    cx: &Context,
+/// The listed containers that follow `after`, and whether they are the last.
+fn listed_after(
+    cx: &ApplyContext,
     account: &AccountName,
-    behind: Option<&ContainerName>,
+    after: Option<&ContainerName>,
 ) -> Result<(Vec<(ContainerName, ContainerCounters)>, bool), Fatal> {
-    let all = listed::all(account);
-    let from = match behind {
-        Some(container) => listed::key(account, container).u8(0),
+    let all = listing::all(account);
+    let from = match after {
+        Some(container) => listing::key(account, container).u8(0),
         None => all.clone(),
     };
     let end = all.successor();
-    let mut found = Vec::new();
+    let mut containers = Vec::new();
     for pair in cx.txn.range(Bound::Included(from.as_bytes()), Bound::Excluded(&end), false) {
-        if found.len() >= CONTAINERS_AT_ONCE {
-            return Ok((found, false));
+        if containers.len() >= MAX_CONTAINERS_PER_COMMAND {
+            return Ok((containers, false));
         }
         let (key, value) = pair?;
-        let name = listed::name(&key)?.parse().map_err(|_| kv::misshapen(&key))?;
-        found.push((name, kv::decode::<listed::Listed>(&key, &value)?.counters));
+        let name = listing::name(&key)?.parse().map_err(|_| kv::malformed_key(&key))?;
+        containers.push((name, kv::decode::<listing::ListedContainer>(&key, &value)?.counters));
     }
-    Ok((found, true))
+    Ok((containers, true))
 }

@@ -1,99 +1,140 @@
 //! Access keys and the master key.
 
-use super::Context;
+use super::cluster;
 use crate::{
-    Answer, Failure, Fatal, NamedKey, PutAccessKey, PutMasterKey,
+    AccessKeyRef, CommandResponse, Fatal, PutAccessKey, PutMasterKey,
+    error::ApplyError,
     kv::{
-        self, Present,
-        access_key::{self, AccessKey, MasterKey},
+        self, IndexEntry,
+        admin::access_key::{self, AccessKeyRecord, MasterKey, UserRestrictions},
     },
+    machine::ApplyContext,
     read,
+    reason::Reason,
 };
-use model::{AccessKeyId, Error, ErrorKind, MAX_ACCESS_KEYS, Subject, UserName};
+use model::{AccessKeyId, MAX_ACCESS_KEYS, UserName};
 
-/// The longest policy of a key: that of a bucket on AWS.
+/// The maximum size of a key's policy, the same as for a bucket policy on AWS.
 const MAX_POLICY_BYTES: usize = 20 * 1024;
 
-/// Bytes of a seal of the master key: nonce, key and tag.
-const SEAL_BYTES: usize = 12 + 32 + 16;
+/// The size of an encrypted copy of the master key: nonce, key and tag.
+const ENCRYPTED_KEY_BYTES: usize = 12 + 32 + 16;
 
-pub(super) fn put_master(cx: &mut Context, command: &PutMasterKey) -> Result<Answer, Failure> {
-    super::cluster::existing(cx)?;
+pub(crate) fn put_master(
+    cx: &mut ApplyContext,
+    command: &PutMasterKey,
+) -> Result<CommandResponse, ApplyError> {
+    cluster::existing(cx)?;
     let PutMasterKey { expected, seals } = command;
-    if !(1..=2).contains(&seals.len()) || seals.iter().any(|seal| seal.0.len() != SEAL_BYTES) {
-        let message = format!("the master key has one or two seals of {SEAL_BYTES} bytes");
-        return Err(Error::invalid(message).into());
+    if !(1..=2).contains(&seals.len())
+        || seals.iter().any(|seal| seal.0.len() != ENCRYPTED_KEY_BYTES)
+    {
+        return Err(Reason::InvalidMasterKey { length: ENCRYPTED_KEY_BYTES }.into());
     }
     if read::master_key(&cx.txn)? != *expected {
-        let message = "the master key was changed meanwhile: try again";
-        return Err(Error::new(ErrorKind::Conflict, Subject::Request, message).into());
+        return Err(Reason::MasterKeyChanged.into());
     }
-    kv::put(&mut cx.txn, access_key::master(), &MasterKey(seals.clone()))?;
-    Ok(Answer::Done)
+    kv::put(&mut cx.txn, access_key::master_key(), &MasterKey(seals.clone()))?;
+    Ok(CommandResponse::Done)
 }
 
-pub(super) fn put(cx: &mut Context, command: &PutAccessKey) -> Result<Answer, Failure> {
+pub(crate) fn put(
+    cx: &mut ApplyContext,
+    command: &PutAccessKey,
+) -> Result<CommandResponse, ApplyError> {
     let (id, record) = match command.clone() {
-        PutAccessKey::New { id, user, secret, policy } => {
+        PutAccessKey::New { id, user, secret, policy }
+        | PutAccessKey::Own { id, user, secret, policy } => {
             check_new(cx, &id, &user)?;
-            kv::put(&mut cx.txn, access_key::index_key(&user, &id), &Present)?;
-            (id, AccessKey { user, secret, created: cx.now(), enabled: true, policy })
+            kv::put(&mut cx.txn, access_key::index_key(&user, &id), &IndexEntry)?;
+            let is_own = matches!(command, PutAccessKey::Own { .. });
+            let by_user = UserRestrictions { disabled: false, policy: is_own && policy.is_some() };
+            (
+                id,
+                AccessKeyRecord { user, secret, created: cx.now(), enabled: true, policy, by_user },
+            )
         }
         PutAccessKey::Existing { key, enabled, policy } => {
             let mut record = existing(cx, &key)?;
-            record.enabled = enabled.unwrap_or(record.enabled);
-            record.policy = policy.unwrap_or(record.policy);
+            let is_user = key.acting_user.is_some() && cx.has_quotas();
+            if let Some(enabled) = enabled {
+                if !(is_user && record.is_disabled_by_operator()) {
+                    (record.enabled, record.by_user.disabled) = (enabled, is_user && !enabled);
+                } else if enabled {
+                    return Err(Reason::KeyDisabledByOperator { key: key.id }.into());
+                }
+            }
+            if let Some(policy) = policy {
+                if !(is_user && record.has_policy_of_operator()) {
+                    record.by_user.policy = is_user && policy.is_some();
+                    record.policy = policy;
+                } else if policy != record.policy {
+                    return Err(Reason::KeyPolicySetByOperator { key: key.id }.into());
+                }
+            }
             (key.id, record)
         }
     };
     if record.policy.as_ref().is_some_and(|policy| policy.len() > MAX_POLICY_BYTES) {
-        let message = format!("the policy of an access key has at most {MAX_POLICY_BYTES} bytes");
-        return Err(Error::invalid(message).into());
+        return Err(Reason::KeyPolicyTooLong { max: MAX_POLICY_BYTES }.into());
     }
     kv::put(&mut cx.txn, access_key::key(&id), &record)?;
-    Ok(Answer::AccessKey { created: record.created })
+    Ok(CommandResponse::AccessKey { created: record.created })
 }
 
-fn check_new(cx: &Context, id: &AccessKeyId, user: &UserName) -> Result<(), Failure> {
-    let (kind, message) = if read::find_user(&cx.txn, user)?.is_none() {
-        (ErrorKind::NotFound, format!("there is no user {user}"))
+fn check_new(cx: &ApplyContext, id: &AccessKeyId, user: &UserName) -> Result<(), ApplyError> {
+    let reason = if read::find_user(&cx.txn, user)?.is_none() {
+        Reason::NoSuchUser { user: user.clone() }
     } else if cx.has(access_key::key(id).as_bytes())? {
-        (ErrorKind::AlreadyExists, format!("access key {id} exists already: choose another one"))
+        Reason::AccessKeyExists { key: id.clone() }
     } else if ids_of(cx, user)?.len() >= MAX_ACCESS_KEYS {
-        (ErrorKind::Exhausted, format!("user {user} has {MAX_ACCESS_KEYS} access keys: delete one"))
+        Reason::TooManyAccessKeys { user: user.clone() }
     } else {
         return Ok(());
     };
-    Err(Error::new(kind, Subject::User, message).into())
+    Err(reason.into())
 }
 
-pub(super) fn delete(cx: &mut Context, key: &NamedKey) -> Result<Answer, Failure> {
-    let user = existing(cx, key)?.user;
-    remove(cx, &user, &key.id);
-    Ok(Answer::Done)
+pub(crate) fn delete(
+    cx: &mut ApplyContext,
+    key: &AccessKeyRef,
+) -> Result<CommandResponse, ApplyError> {
+    let record = existing(cx, key)?;
+    // Otherwise the user could delete the key and create the same one again, without the restriction.
+    let is_restricted = record.is_disabled_by_operator() || record.has_policy_of_operator();
+    if is_restricted && key.acting_user.is_some() && cx.has_quotas() {
+        return Err(Reason::KeyRestrictedByOperator { key: key.id.clone() }.into());
+    }
+    remove(cx, &record.user, &key.id);
+    Ok(CommandResponse::Done)
 }
 
 /// Removes the keys of a user, so that a later user of the same name does not inherit them.
-pub(super) fn remove_all(cx: &mut Context, user: &UserName) -> Result<(), Fatal> {
+pub(crate) fn remove_all(cx: &mut ApplyContext, user: &UserName) -> Result<(), Fatal> {
     for id in ids_of(cx, user)? {
         remove(cx, user, &id);
     }
     Ok(())
 }
 
-fn remove(cx: &mut Context, user: &UserName, id: &AccessKeyId) {
+fn remove(cx: &mut ApplyContext, user: &UserName, id: &AccessKeyId) {
     cx.txn.delete(access_key::key(id).into_bytes());
     cx.txn.delete(access_key::index_key(user, id).into_bytes());
 }
 
-fn ids_of(cx: &Context, user: &UserName) -> Result<Vec<AccessKeyId>, Fatal> {
-    kv::scan(&cx.txn, &access_key::of_user(user))
-        .map(|pair| access_key::indexed(&pair?.0))
+fn ids_of(cx: &ApplyContext, user: &UserName) -> Result<Vec<AccessKeyId>, Fatal> {
+    kv::scan(&cx.txn, &access_key::user_prefix(user))
+        .map(|pair| access_key::parse_index_key(&pair?.0))
         .collect()
 }
 
-fn existing(cx: &Context, NamedKey { id, of }: &NamedKey) -> Result<AccessKey, Failure> {
-    let found = access_key::read(&cx.txn, id)?;
-    let missing = || Error::not_found(Subject::User, format!("there is no access key {id}"));
-    Ok(found.filter(|key| of.as_ref().is_none_or(|user| *user == key.user)).ok_or_else(missing)?)
+fn existing(
+    cx: &ApplyContext,
+    AccessKeyRef { id, acting_user }: &AccessKeyRef,
+) -> Result<AccessKeyRecord, ApplyError> {
+    let record = access_key::read(&cx.txn, id)?;
+    let missing = || Reason::NoSuchAccessKey { key: id.clone() };
+    Ok(record
+        .filter(|key| acting_user.as_ref().is_none_or(|user| *user == key.user))
+        .ok_or_else(missing)?)
 }

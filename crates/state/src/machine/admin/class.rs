@@ -1,69 +1,70 @@
-//! The classes of volumes and policies. Each is set in the same command as the rest: a new bucket without its class
-//! would attract nearly every chunk.
+//! The classes of volumes and policies. A class is set by the command that registers the volume or sets the policy,
+//! because a new remote volume without its class would attract nearly every chunk.
 
-use super::{Context, cluster, volume};
+use super::{cluster, volume};
 use crate::{
-    Answer, Failure, OpenVolume,
-    kv::{self, Record, class, key::Key},
+    CommandResponse, OpenVolume,
+    error::ApplyError,
+    kv::{self, Record, admin::class, key::RecordKey},
+    machine::ApplyContext,
     read,
+    reason::Reason,
 };
-use model::{Administrative, Class, Error, ErrorKind, Policy, Subject, VolumeKind};
+use model::{Administrative, Class, Policy, VolumeKind};
 
-pub(super) fn open_volume(
-    cx: &mut Context,
-    it: &OpenVolume,
+pub(crate) fn open_volume(
+    cx: &mut ApplyContext,
+    command: &OpenVolume,
     kind: &VolumeKind,
-) -> Result<Answer, Failure> {
+) -> Result<CommandResponse, ApplyError> {
     if kind.remote && kind.class.is_none() {
-        return Err(Error::invalid("a bucket needs a class").into());
+        return Err(Reason::RemoteVolumeWithoutClass.into());
     }
     let mut others =
         read::cluster_map(&cx.txn)?.map(|map| map.volumes).unwrap_or_default().into_iter();
-    let clashes = |other: &model::Volume| {
+    let conflicts = |other: &model::Volume| {
         other.administrative != Administrative::Out
             && other.class() == kind.class.as_ref()
             && other.is_remote() != kind.remote
     };
-    if let (Some(other), Some(class)) = (others.find(clashes), &kind.class) {
-        let (id, sort) = (other.id, if other.is_remote() { "a bucket" } else { "a disk" });
-        let why = format!(
-            "a class has disks or buckets, and volume {id} of class {class} is {sort}: name another class"
-        );
-        return Err(Error::new(ErrorKind::Conflict, Subject::Volume, why).into());
+    if let (Some(other), Some(class)) = (others.find(conflicts), &kind.class) {
+        let (volume, class) = (other.id, class.clone());
+        return Err(match other.is_remote() {
+            true => Reason::ClassHasBuckets { volume, class }.into(),
+            false => Reason::ClassHasDisks { volume, class }.into(),
+        });
     }
-    let answer = volume::register(cx, &it.volume, &it.starts, it.drive.as_ref())?;
-    if let Answer::Volume { id } = answer {
-        let record = kind.class.is_some().then(|| class::OfVolume(id, kind.clone()));
+    let response = volume::register(cx, &command.volume, &command.starts, command.drive.as_ref())?;
+    if let CommandResponse::Volume { id } = response {
+        let record = kind.class.is_some().then(|| class::VolumeClassRecord(id, kind.clone()));
         set(cx, class::volumes().u32(id.0), record)?;
     }
-    Ok(answer)
+    Ok(response)
 }
 
-pub(super) fn set_policy(
-    cx: &mut Context,
+pub(crate) fn set_policy(
+    cx: &mut ApplyContext,
     policy: &Policy,
-    of: Option<&Class>,
+    requested_class: Option<&Class>,
     make_default: bool,
-) -> Result<Answer, Failure> {
+) -> Result<CommandResponse, ApplyError> {
     let map = read::cluster_map(&cx.txn)?;
-    if let Some(class) =
-        of.filter(|_| map.is_none_or(|map| !map.pool(of).iter().any(model::Volume::exists)))
-    {
-        let why = format!(
-            "no volume has the class {class}: give it to volumes in the settings of their servers first"
-        );
-        return Err(Error::new(ErrorKind::Invalid, Subject::Policy, why).into());
+    if let Some(class) = requested_class.filter(|_| {
+        map.is_none_or(|map| !map.pool(requested_class).iter().any(model::Volume::exists))
+    }) {
+        return Err(Reason::EmptyClass { class: class.clone() }.into());
     }
-    let record = of.map(|class| class::OfPolicy(policy.name.clone(), class.clone()));
+    let record =
+        requested_class.map(|class| class::PolicyClassRecord(policy.name.clone(), class.clone()));
     set(cx, class::policies().name(policy.name.as_str()), record)?;
     cluster::set_policy(cx, policy, make_default)
 }
 
 fn set<R: Record + PartialEq>(
-    cx: &mut Context,
-    key: Key,
+    cx: &mut ApplyContext,
+    key: RecordKey,
     record: Option<R>,
-) -> Result<(), Failure> {
+) -> Result<(), ApplyError> {
     if kv::get::<R>(&cx.txn, key.as_bytes())? == record {
         return Ok(());
     }

@@ -1,34 +1,35 @@
 //! The cluster, its nodes and its policies.
 
-use super::Context;
 use crate::{
-    Answer, Failure, InitCluster,
-    kv::{self, cluster},
+    CommandResponse, InitCluster,
+    error::ApplyError,
+    kv::{self, admin::cluster},
+    machine::{ApplyContext, validate},
+    reason::Reason,
 };
-use model::{
-    ClusterId, Error, ErrorKind, Node, NodeId, PartitionId, PartitionTable, Policy, PolicyName,
-    Subject,
-};
+use model::{ClusterId, Node, NodeId, PartitionId, PartitionTable, Policy, PolicyName};
 
-/// Most data partitions of a cluster.
+/// Maximum number of data partitions of a cluster.
 const MAX_PARTITIONS: u32 = 4096;
 
-/// Most nodes that all keep a replica of every partition; with more, each partition has
-/// [`REPLICAS`].
+/// Up to this many nodes, every node has a replica of every partition. With more, each partition has [`REPLICAS`].
 const MAX_MEMBERS: usize = 5;
 
-/// Replicas of a partition in a cluster of many nodes.
+/// The number of replicas of a partition in a large cluster.
 const REPLICAS: usize = 3;
 
 /// The longest address, in bytes.
 const MAX_ADDRESS_BYTES: usize = 256;
 
-/// Makes the cluster, unless it is there.
-pub(super) fn init(cx: &mut Context, command: &InitCluster) -> Result<Answer, Failure> {
-    if let Some(there) = find(cx)? {
-        return match there.id == command.cluster {
-            true => Ok(Answer::Created { created: false }),
-            false => Err(other_cluster(there.id).into()),
+/// Bootstraps the cluster, unless it exists.
+pub(crate) fn init(
+    cx: &mut ApplyContext,
+    command: &InitCluster,
+) -> Result<CommandResponse, ApplyError> {
+    if let Some(current) = find(cx)? {
+        return match current.id == command.cluster {
+            true => Ok(CommandResponse::Created { created: false }),
+            false => Err(other_cluster(current.id).into()),
         };
     }
     check(command)?;
@@ -41,29 +42,29 @@ pub(super) fn init(cx: &mut Context, command: &InitCluster) -> Result<Answer, Fa
     }
     for number in 1..=command.partitions {
         let id = PartitionId(number);
-        let record = cluster::Members { id, nodes: members(&command.nodes, number) };
+        let record = cluster::PartitionReplicas { id, nodes: members(&command.nodes, number) };
         kv::put(&mut cx.txn, cluster::members_key(id), &record)?;
     }
-    let slots = cluster::Slots(PartitionTable::even(command.partitions).ranges().to_vec());
+    let slots = cluster::SlotTable(PartitionTable::even(command.partitions).ranges().to_vec());
     kv::put(&mut cx.txn, cluster::slots_key(), &slots)?;
-    let record = cluster::Cluster {
+    let record = cluster::ClusterRecord {
         id: command.cluster,
         epoch: 1,
         default_policy: command.default_policy.clone(),
         next_volume: 1,
     };
     kv::put(&mut cx.txn, cluster::key(), &record)?;
-    Ok(Answer::Created { created: true })
+    Ok(CommandResponse::Created { created: true })
 }
 
-/// Makes or changes a policy. Contents keep the method they were written with.
-pub(super) fn set_policy(
-    cx: &mut Context,
+/// Creates or changes a policy. Existing objects keep the encoding that they were written with.
+pub(crate) fn set_policy(
+    cx: &mut ApplyContext,
     policy: &Policy,
     make_default: bool,
-) -> Result<Answer, Failure> {
+) -> Result<CommandResponse, ApplyError> {
     let mut cluster = existing(cx)?;
-    policy.clone().checked()?;
+    validate::policy(policy)?;
     if let Some(small) = &policy.small {
         let known =
             small.policy != policy.name && cx.has(cluster::policy_key(&small.policy).as_bytes())?;
@@ -82,66 +83,69 @@ pub(super) fn set_policy(
         kv::put(&mut cx.txn, key, &record)?;
         save_changed(cx, cluster)?;
     }
-    Ok(Answer::Done)
+    Ok(CommandResponse::Done)
 }
 
-/// Tells where a metadata node listens.
-pub(super) fn update_node(cx: &mut Context, id: NodeId, address: &str) -> Result<Answer, Failure> {
+/// Sets the address of a metadata node.
+pub(crate) fn update_node(
+    cx: &mut ApplyContext,
+    id: NodeId,
+    address: &str,
+) -> Result<CommandResponse, ApplyError> {
     let cluster = existing(cx)?;
     check_address(address)?;
     let key = cluster::node_key(id);
-    let missing = || Error::not_found(Subject::Node, format!("there is no metadata node {id}"));
+    let missing = || Reason::NoSuchNode { node: id };
     let mut node: cluster::NodeRecord = kv::get(&cx.txn, key.as_bytes())?.ok_or_else(missing)?;
     if node.address != address {
         address.clone_into(&mut node.address);
         kv::put(&mut cx.txn, key, &node)?;
         save_changed(cx, cluster)?;
     }
-    Ok(Answer::Done)
+    Ok(CommandResponse::Done)
 }
 
-/// The cluster, or a refusal while there is none.
-pub(super) fn existing(cx: &Context) -> Result<cluster::Cluster, Failure> {
-    let missing = || Error::unavailable("the cluster is not initialized yet");
+/// The cluster's record. Fails with *unavailable* before the bootstrap.
+pub(crate) fn existing(cx: &ApplyContext) -> Result<cluster::ClusterRecord, ApplyError> {
+    let missing = || Reason::ClusterNotInitialized;
     Ok(find(cx)?.ok_or_else(missing)?)
 }
 
-/// Writes the cluster after a change of the map.
-pub(super) fn save_changed(cx: &mut Context, mut record: cluster::Cluster) -> Result<(), Failure> {
+/// Writes the cluster's record with the next epoch, after a change of the cluster map.
+pub(crate) fn save_changed(
+    cx: &mut ApplyContext,
+    mut record: cluster::ClusterRecord,
+) -> Result<(), ApplyError> {
     record.epoch += 1;
     Ok(kv::put(&mut cx.txn, cluster::key(), &record)?)
 }
 
-pub(super) fn check_address(address: &str) -> Result<(), Error> {
+pub(crate) fn check_address(address: &str) -> Result<(), Reason> {
     match (1..=MAX_ADDRESS_BYTES).contains(&address.len()) {
         true => Ok(()),
-        false => Err(Error::invalid(format!(
-            "an address has 1 to {MAX_ADDRESS_BYTES} bytes, not {}",
-            address.len()
-        ))),
+        false => Err(Reason::InvalidAddress { length: address.len(), max: MAX_ADDRESS_BYTES }),
     }
 }
 
-fn find(cx: &Context) -> Result<Option<cluster::Cluster>, Failure> {
+fn find(cx: &ApplyContext) -> Result<Option<cluster::ClusterRecord>, ApplyError> {
     Ok(kv::get(&cx.txn, cluster::key().as_bytes())?)
 }
 
-fn check(command: &InitCluster) -> Result<(), Error> {
+fn check(command: &InitCluster) -> Result<(), Reason> {
     let mut ids: Vec<_> = command.nodes.iter().map(|node| node.id).collect();
     ids.sort_unstable();
     ids.dedup();
     if ids.is_empty() || ids.len() != command.nodes.len() {
-        return Err(Error::invalid("a cluster needs metadata nodes, each with an id of its own"));
+        return Err(Reason::InvalidNodeIds);
     }
     command.nodes.iter().try_for_each(|node| check_address(&node.address))?;
     if !(1..=MAX_PARTITIONS).contains(&command.partitions) {
         let count = command.partitions;
-        let message = format!("a cluster has 1 to {MAX_PARTITIONS} partitions, not {count}");
-        return Err(Error::invalid(message));
+        return Err(Reason::InvalidPartitionCount { partitions: count, max: MAX_PARTITIONS });
     }
     let known = |name: &PolicyName| command.policies.iter().any(|policy| policy.name == *name);
     for policy in &command.policies {
-        policy.clone().checked()?;
+        validate::policy(policy)?;
         match &policy.small {
             Some(small) if small.policy == policy.name || !known(&small.policy) => {
                 return Err(unknown_small(policy, &small.policy));
@@ -151,25 +155,23 @@ fn check(command: &InitCluster) -> Result<(), Error> {
     }
     if !known(&command.default_policy) {
         let name = &command.default_policy;
-        let message = format!("the default policy {name} is none of the policies");
-        return Err(Error::new(ErrorKind::Invalid, Subject::Policy, message));
+        return Err(Reason::UnknownDefaultPolicy { policy: name.clone() });
     }
     Ok(())
 }
 
-/// The replicas of a partition: every node of a small cluster, else some in turn.
+/// The replicas of a partition: every node of a small cluster, otherwise a round-robin selection.
 fn members(nodes: &[Node], partition: u32) -> Vec<NodeId> {
     let count = if nodes.len() <= MAX_MEMBERS { nodes.len() } else { REPLICAS };
     let first = partition as usize % nodes.len();
     nodes.iter().cycle().skip(first).take(count).map(|node| node.id).collect()
 }
 
-fn unknown_small(policy: &Policy, small: &PolicyName) -> Error {
+fn unknown_small(policy: &Policy, small: &PolicyName) -> Reason {
     let name = &policy.name;
-    let message = format!("policy {name} hands small objects to {small}, which is no other policy");
-    Error::new(ErrorKind::Invalid, Subject::Policy, message)
+    Reason::UnknownSmallPolicy { policy: name.clone(), small: small.clone() }
 }
 
-fn other_cluster(id: ClusterId) -> Error {
-    Error::new(ErrorKind::Conflict, Subject::Request, format!("this is cluster {id} already"))
+fn other_cluster(id: ClusterId) -> Reason {
+    Reason::OtherCluster { cluster: id }
 }

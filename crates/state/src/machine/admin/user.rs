@@ -1,21 +1,26 @@
 //! Users.
 
-use super::Context;
+use super::{access_key, cluster};
 use crate::{
-    Answer, Failure, PutUser,
-    kv::{self, user, user::UserRecord},
+    CommandResponse, PutUser,
+    error::ApplyError,
+    kv::{
+        self,
+        admin::user::{self, UserRecord},
+    },
+    machine::ApplyContext,
+    reason::Reason,
 };
-use model::{Error, ErrorKind, Role, Subject, UserName};
+use model::{Role, UserName};
 
-/// Makes a user, or changes what is said of one.
-pub(super) fn put(cx: &mut Context, command: &PutUser) -> Result<Answer, Failure> {
-    // Users are of a cluster, and kept in its directory alone.
-    super::cluster::existing(cx)?;
+/// Creates a user, or changes its role or key.
+pub(crate) fn put(cx: &mut ApplyContext, command: &PutUser) -> Result<CommandResponse, ApplyError> {
+    // Users are stored only in the directory, which holds the cluster's record.
+    cluster::existing(cx)?;
     let name = &command.name;
     let record = match (find(cx, name)?, command.create) {
         (Some(_), true) => {
-            let why = format!("user {name} exists already; `cairn user set` changes it");
-            return Err(Error::new(ErrorKind::AlreadyExists, Subject::User, why).into());
+            return Err(Reason::UserExists { user: name.clone() }.into());
         }
         (None, false) => return Err(missing(name).into()),
         (Some(before), false) => {
@@ -23,54 +28,58 @@ pub(super) fn put(cx: &mut Context, command: &PutUser) -> Result<Answer, Failure
             if before.role == Role::Operator && role != Role::Operator {
                 check_not_last(cx, name)?;
             }
-            let key = command.key.clone().unwrap_or_else(|| before.key.clone());
-            if (role, &key) == (before.role, &before.key) {
-                return Ok(Answer::Done);
+            let key = command.key.clone().unwrap_or_else(|| before.key_hash.clone());
+            if (role, &key) == (before.role, &before.key_hash) {
+                return Ok(CommandResponse::Done);
             }
-            UserRecord { role, key, revision: cx.index, changed: cx.now(), ..before }
+            UserRecord { role, key_hash: key, revision: cx.index, changed: cx.now(), ..before }
         }
         (None, true) => {
             let (Some(role), Some(key)) = (command.role, command.key.clone()) else {
-                return Err(Error::invalid("a new user needs a role and a key").into());
+                return Err(Reason::IncompleteUser.into());
             };
             let now = cx.now();
-            UserRecord { role, key, revision: cx.index, created: now, changed: now }
+            UserRecord { role, key_hash: key, revision: cx.index, created: now, changed: now }
         }
     };
-    name.check_role(record.role)?;
+    name.check_role(record.role)
+        .map_err(|_| Reason::WrongRole { user: name.clone(), role: record.role })?;
     kv::put(&mut cx.txn, user::key(name), &record)?;
-    Ok(Answer::Done)
+    Ok(CommandResponse::Done)
 }
 
 /// Removes a user.
-pub(super) fn delete(cx: &mut Context, name: &UserName) -> Result<Answer, Failure> {
+pub(crate) fn delete(
+    cx: &mut ApplyContext,
+    name: &UserName,
+) -> Result<CommandResponse, ApplyError> {
     let record = find(cx, name)?.ok_or_else(|| missing(name))?;
     if record.role == Role::Operator {
         check_not_last(cx, name)?;
     }
     cx.txn.delete(user::key(name).into_bytes());
-    super::access_key::remove_all(cx, name)?;
-    Ok(Answer::Done)
+    access_key::remove_all(cx, name)?;
+    Ok(CommandResponse::Done)
 }
 
-/// Without an operator nobody could make another one, but on a daemon's machine.
-fn check_not_last(cx: &Context, name: &UserName) -> Result<(), Failure> {
+/// Rejects deleting or demoting the last operator: a new one could then be created only on a machine that runs a
+/// daemon.
+fn check_not_last(cx: &ApplyContext, name: &UserName) -> Result<(), ApplyError> {
     let key = user::key(name).into_bytes();
-    for pair in kv::scan(&cx.txn, &user::of_account(None)) {
+    for pair in kv::scan(&cx.txn, &user::account_prefix(None)) {
         let (other, value) = pair.map_err(crate::Fatal::from)?;
         let record: UserRecord = kv::decode(&other, &value)?;
         if other != key && record.role == Role::Operator {
             return Ok(());
         }
     }
-    let why = format!("user {name} is the last operator; create another one first");
-    Err(Error::new(ErrorKind::Conflict, Subject::User, why).into())
+    Err(Reason::LastOperator { user: name.clone() }.into())
 }
 
-fn find(cx: &Context, name: &UserName) -> Result<Option<UserRecord>, Failure> {
+fn find(cx: &ApplyContext, name: &UserName) -> Result<Option<UserRecord>, ApplyError> {
     Ok(kv::get(&cx.txn, user::key(name).as_bytes())?)
 }
 
-fn missing(name: &UserName) -> Error {
-    Error::not_found(Subject::User, format!("there is no user {name}"))
+fn missing(name: &UserName) -> Reason {
+    Reason::NoSuchUser { user: name.clone() }
 }

@@ -1,30 +1,38 @@
 //! The passes and the settings of workers.
 
-use super::{Context, cluster};
+use super::cluster;
 use crate::{
-    AdvanceWorker, Answer, Failure, SetWorker,
+    AdvanceWorker, CommandResponse, SetWorker,
+    error::ApplyError,
     kv::{
         self,
-        worker::{self, Progress, Setting},
+        admin::worker::{self, ProgressRecord, SettingRecord},
     },
+    machine::ApplyContext,
     read,
+    reason::Reason,
 };
-use model::{Error, ErrorKind, Passes, Subject};
+use model::Passes;
 
-pub(super) fn advance(cx: &mut Context, command: &AdvanceWorker) -> Result<Answer, Failure> {
+pub(crate) fn advance(
+    cx: &mut ApplyContext,
+    command: &AdvanceWorker,
+) -> Result<CommandResponse, ApplyError> {
     let AdvanceWorker { worker, passes } = command;
     if read::passes(&cx.txn, *worker)?.steps != passes.steps {
-        let message = format!("worker {worker} is not where this step begins");
-        return Err(Error::new(ErrorKind::Conflict, Subject::Partition, message).into());
+        return Err(Reason::StaleWorkerStep { worker: *worker }.into());
     }
     let passes = Passes { steps: passes.steps.wrapping_add(1), ..passes.clone() };
-    kv::put(&mut cx.txn, worker::key(*worker), &Progress { passes, reserved: None })?;
-    Ok(Answer::Done)
+    kv::put(&mut cx.txn, worker::key(*worker), &ProgressRecord { passes, reserved: None })?;
+    Ok(CommandResponse::Done)
 }
 
-pub(super) fn set(cx: &mut Context, command: &SetWorker) -> Result<Answer, Failure> {
+pub(crate) fn set(
+    cx: &mut ApplyContext,
+    command: &SetWorker,
+) -> Result<CommandResponse, ApplyError> {
     let SetWorker { worker, change } = *command;
-    change.check(worker)?;
+    change.check(worker).map_err(|_| Reason::InvalidWorkerChange { worker, change })?;
     let cluster = cluster::existing(cx)?;
     let mut setting = read::worker_settings(&cx.txn)?.of(worker);
     if let Some(seconds) = change.pause_seconds {
@@ -35,8 +43,8 @@ pub(super) fn set(cx: &mut Context, command: &SetWorker) -> Result<Answer, Failu
     if change.run {
         setting.requested = cluster.epoch + 1;
     }
-    let record = Setting { worker, setting, reserved: None };
+    let record = SettingRecord { worker, setting, reserved: None };
     kv::put(&mut cx.txn, worker::setting_key(worker), &record)?;
     cluster::save_changed(cx, cluster)?;
-    Ok(Answer::Done)
+    Ok(CommandResponse::Done)
 }

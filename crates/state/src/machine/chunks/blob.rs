@@ -1,107 +1,119 @@
-//! Blobs that must not be committed, and the fence.
+//! Tombstones of blobs that must not be committed, and the GC watermark.
 
-use super::{Context, stage};
+use super::staging;
 use crate::{
-    Answer, Failure, Fatal,
-    kv::{self, Present, barred, owner},
+    CommandResponse, Fatal,
+    error::ApplyError,
+    kv::{
+        self, IndexEntry,
+        chunks::{owner, tombstone},
+    },
+    machine::ApplyContext,
+    reason::Reason,
 };
-use model::{BlobId, Error, ErrorKind, Subject};
+use model::BlobId;
 
-/// How long a blob stays barred by its record, in microseconds of log time. The fence keeps it
-/// out from then on.
-pub(crate) const BARRED: u64 = 3 * 24 * 3600 * 1_000_000;
+/// How long a tombstone is kept, in microseconds of log time. After that, the GC watermark rejects the blob.
+pub(crate) const TOMBSTONE_TTL: u64 = 3 * 24 * 3600 * 1_000_000;
 
-/// How far behind log time the fence is raised when a record expires: later than the record was
-/// written by a day, which covers what clocks differ by.
-const FENCE_BEHIND: u64 = 2 * 24 * 3600 * 1_000_000;
+/// When a tombstone expires, the GC watermark advances to this far before log time. That is a day after the tombstone
+/// was written, which allows for clock skew.
+const WATERMARK_LAG: u64 = 2 * 24 * 3600 * 1_000_000;
 
-/// Records that one command removes at most.
-const EXPIRED_AT_ONCE: usize = 16;
+/// Maximum number of tombstones that one command removes.
+const MAX_EXPIRED_TOMBSTONES: usize = 16;
 
-/// Bars a blob unless it was committed, and drops what is staged under it.
-pub(super) fn abort(cx: &mut Context, blob: &BlobId) -> Result<Answer, Failure> {
+/// Writes a tombstone for an uncommitted blob, and drops its staged chunk map.
+pub(crate) fn abort(cx: &mut ApplyContext, blob: &BlobId) -> Result<CommandResponse, ApplyError> {
     check_uncommitted(cx, blob)?;
-    let barred: Option<barred::Barred> = kv::get(&cx.txn, barred::key(blob).as_bytes())?;
-    match barred {
-        // The caller would delete its chunks all the same, but it was not aborted: it was
-        // committed and removed.
+    let existing: Option<tombstone::BlobTombstone> =
+        kv::get(&cx.txn, tombstone::key(blob).as_bytes())?;
+    match existing {
+        // The blob was committed and later removed. Reporting success would make the caller delete its chunks.
         Some(record) if record.committed => Err(committed(blob).into()),
-        Some(_) => Ok(Answer::Done),
+        Some(_) => Ok(CommandResponse::Done),
         None => {
-            stage::discard(cx, blob)?;
-            bar(cx, blob, false)?;
-            Ok(Answer::Done)
+            staging::discard(cx, blob)?;
+            write_tombstone(cx, blob, false)?;
+            Ok(CommandResponse::Done)
         }
     }
 }
 
-/// Bars a blob.
-pub(super) fn bar(cx: &mut Context, blob: &BlobId, committed: bool) -> Result<(), Fatal> {
+/// Writes the tombstone of a blob.
+pub(crate) fn write_tombstone(
+    cx: &mut ApplyContext,
+    blob: &BlobId,
+    committed: bool,
+) -> Result<(), Fatal> {
     let at = cx.now();
-    kv::put(&mut cx.txn, barred::key(blob), &barred::Barred { at, committed })?;
-    kv::put(&mut cx.txn, barred::expiry_key(at, blob), &Present)
+    kv::put(
+        &mut cx.txn,
+        tombstone::key(blob),
+        &tombstone::BlobTombstone { written_at: at, committed },
+    )?;
+    kv::put(&mut cx.txn, tombstone::expiry_key(at, blob), &IndexEntry)
 }
 
-/// Refuses a blob that was committed or is barred.
-pub(super) fn check_open(cx: &Context, blob: &BlobId) -> Result<(), Failure> {
+/// Rejects a blob that was committed or has a tombstone.
+pub(crate) fn check_committable(cx: &ApplyContext, blob: &BlobId) -> Result<(), ApplyError> {
     check_uncommitted(cx, blob)?;
-    let barred: Option<barred::Barred> = kv::get(&cx.txn, barred::key(blob).as_bytes())?;
-    match barred {
+    let existing: Option<tombstone::BlobTombstone> =
+        kv::get(&cx.txn, tombstone::key(blob).as_bytes())?;
+    match existing {
         Some(record) if record.committed => Err(committed(blob).into()),
-        Some(_) => Err(conflict(format!("the upload of blob {blob} was aborted")).into()),
+        Some(_) => Err(Reason::BlobAborted { blob: *blob }.into()),
         None => Ok(()),
     }
 }
 
-fn check_uncommitted(cx: &Context, blob: &BlobId) -> Result<(), Failure> {
+fn check_uncommitted(cx: &ApplyContext, blob: &BlobId) -> Result<(), ApplyError> {
     match cx.has(owner::key(blob).as_bytes())? {
         true => Err(committed(blob).into()),
         false => Ok(()),
     }
 }
 
-fn committed(blob: &BlobId) -> Error {
-    conflict(format!("blob {blob} was committed already"))
+fn committed(blob: &BlobId) -> Reason {
+    Reason::BlobCommitted { blob: *blob }
 }
 
-fn conflict(message: String) -> Error {
-    Error::new(ErrorKind::Conflict, Subject::Object, message)
-}
-
-/// Raises the fence.
-pub(super) fn raise_fence(cx: &mut Context, millis: u64) -> Result<Answer, Failure> {
+/// Advances the GC watermark.
+pub(crate) fn advance_watermark(
+    cx: &mut ApplyContext,
+    millis: u64,
+) -> Result<CommandResponse, ApplyError> {
     if millis > cx.now() / 1000 {
         let now = cx.now() / 1000;
-        let message = format!("the fence cannot be raised to {millis}: log time is {now}");
-        return Err(Error::invalid(message).into());
+        return Err(Reason::WatermarkInFuture { millis, now }.into());
     }
-    cx.partition.fence = cx.partition.fence.max(millis);
-    Ok(Answer::Fence { millis: cx.partition.fence })
+    cx.partition.gc_watermark = cx.partition.gc_watermark.max(millis);
+    Ok(CommandResponse::Fence { millis: cx.partition.gc_watermark })
 }
 
-/// Removes the oldest records of barred blobs. Their chunks were written before they were
-/// barred, so the fence, raised behind that, bars them for good.
-pub(super) fn expire(cx: &mut Context) -> Result<(), Fatal> {
-    let expired = |cx: &Context, at: u64| at.saturating_add(BARRED) <= cx.now();
-    if !expired(cx, cx.partition.oldest_barred) {
+/// Removes the oldest tombstones. A blob's chunks are older than its tombstone, so advancing the GC watermark past the
+/// tombstone rejects them permanently.
+pub(crate) fn expire(cx: &mut ApplyContext) -> Result<(), Fatal> {
+    let expired = |cx: &ApplyContext, at: u64| at.saturating_add(TOMBSTONE_TTL) <= cx.now();
+    if !expired(cx, cx.partition.oldest_tombstone) {
         return Ok(());
     }
-    let (from, end) = (barred::expiry().u64(cx.partition.oldest_barred), barred::expiry());
+    let (from, end) = (tombstone::expiry().u64(cx.partition.oldest_tombstone), tombstone::expiry());
     let oldest: Vec<_> =
-        kv::between(&cx.txn, &from, &end).take(EXPIRED_AT_ONCE).collect::<Result<_, _>>()?;
-    // What comes later is barred later.
-    let mut first_left = cx.now();
+        kv::between(&cx.txn, &from, &end).take(MAX_EXPIRED_TOMBSTONES).collect::<Result<_, _>>()?;
+    // Future tombstones cannot be older than the current log time.
+    let mut oldest_remaining = cx.now();
     for (key, _) in oldest {
-        let (at, blob) = barred::parse_expiry(&key)?;
-        first_left = at;
+        let (at, blob) = tombstone::parse_expiry(&key)?;
+        oldest_remaining = at;
         if !expired(cx, at) {
             break;
         }
         cx.txn.delete(key);
-        cx.txn.delete(barred::key(&blob).into_bytes());
-        let fence = cx.now().saturating_sub(FENCE_BEHIND) / 1000;
-        cx.partition.fence = cx.partition.fence.max(fence);
+        cx.txn.delete(tombstone::key(&blob).into_bytes());
+        let watermark = cx.now().saturating_sub(WATERMARK_LAG) / 1000;
+        cx.partition.gc_watermark = cx.partition.gc_watermark.max(watermark);
     }
-    cx.partition.oldest_barred = first_left;
+    cx.partition.oldest_tombstone = oldest_remaining;
     Ok(())
 }

@@ -1,239 +1,257 @@
-//! Extents that a command brings into a version.
+//! Validates and writes the extents that a command adds to a version.
 
 mod check;
 
-use super::{Context, blob, repair, stage};
+use super::{blob, repair, staging};
 use crate::{
-    CommitExtent, Failure, MAX_EXTENTS, MAX_INLINE_ROWS, MAX_ROWS, PAGE_ROWS, Rows, SmallVersion,
+    ChunkMapSource, CommitExtent, Fatal, MAX_EXTENTS, MAX_INLINE_METACHUNKS, MAX_METACHUNKS,
+    METACHUNKS_PER_PAGE, SmallVersion,
+    error::ApplyError,
     kv::{
-        self, chunks, head,
-        owner::{self, Owner},
-        staged::{self, Summary},
+        self,
+        chunks::{
+            chunk_map,
+            owner::{self, BlobOwner},
+            staged::{self, ChunkMapSummary},
+        },
+        objects::version::{self, VersionRecord},
     },
+    machine::ApplyContext,
+    reason::Reason,
 };
-use model::{
-    BlobId, ContainerId, Error, ErrorKind, MAX_WIDTH, Metachunk, ObjectName, Subject, Version,
-};
+use model::{BlobId, ContainerId, MAX_WIDTH, Metachunk, ObjectName, Version};
 use std::collections::BTreeSet;
 
-pub(super) use check::{fence, prepared_for, table};
+pub(crate) use check::{above_watermark, chunk_map, prepared_for};
 
 /// The version that extents become part of.
 #[derive(Clone, Copy)]
-pub(super) struct Place<'a> {
-    pub(super) container: &'a ContainerId,
-    pub(super) object: &'a ObjectName,
-    pub(super) version: Version,
+pub(crate) struct VersionRef<'a> {
+    pub(crate) container: &'a ContainerId,
+    pub(crate) object: &'a ObjectName,
+    pub(crate) version: Version,
 }
 
-impl Place<'_> {
-    /// The record that leads from a blob to it.
-    pub(super) fn owner(self) -> Owner {
+impl VersionRef<'_> {
+    /// The record that maps a blob to this version.
+    pub(crate) fn owner(self) -> BlobOwner {
         let Self { container, object, version } = self;
-        Owner { container: *container, object: object.clone(), version, part: None }
+        BlobOwner { container: *container, object: object.clone(), version, part: None }
     }
 }
 
-impl<'a> From<&'a SmallVersion> for Place<'a> {
+impl<'a> From<&'a SmallVersion> for VersionRef<'a> {
     fn from(at: &'a SmallVersion) -> Self {
         Self { container: &at.container, object: &at.object, version: at.version }
     }
 }
 
-/// Extents that may become part of a version.
-pub(super) struct Checked<'a>(Vec<(&'a CommitExtent, Summary)>);
+/// Extents that passed validation.
+pub(crate) struct CheckedExtents<'a>(Vec<(&'a CommitExtent, ChunkMapSummary)>);
 
-impl Checked<'_> {
-    /// Bytes of content in them.
-    pub(super) fn bytes(&self) -> u64 {
+impl CheckedExtents<'_> {
+    /// The bytes of data in the extents.
+    pub(crate) fn bytes(&self) -> u64 {
         self.0.iter().fold(0, |sum, (_, summary)| sum.saturating_add(summary.bytes))
     }
 
-    /// The losses that their weakest metachunk survives.
-    pub(super) fn tolerance(&self) -> u32 {
-        let more = |(extent, summary): &(&CommitExtent, Summary)| {
+    /// The number of chunk losses that the least redundant metachunk survives.
+    pub(crate) fn tolerance(&self) -> u32 {
+        let more = |(extent, summary): &(&CommitExtent, ChunkMapSummary)| {
             summary.durable.saturating_sub(extent.method.data() as u32)
         };
         self.0.iter().map(more).min().unwrap_or(MAX_WIDTH as u32)
     }
 
-    /// Places without a chunk.
-    pub(super) fn dropped(&self) -> u32 {
+    /// The number of positions without a chunk.
+    pub(crate) fn dropped(&self) -> u32 {
         self.0.iter().fold(0, |sum, (_, summary)| sum.saturating_add(summary.dropped))
     }
 }
 
-/// Checks the extents of a content of `size` bytes that was prepared under a blob.
-pub(super) fn check_content<'a>(
-    cx: &Context,
+/// Checks the extents of `size` bytes of data that was prepared under `blob`.
+pub(crate) fn check_data<'a>(
+    cx: &ApplyContext,
     container: &ContainerId,
     blob: &BlobId,
     extents: &'a [CommitExtent],
     size: u64,
-) -> Result<Checked<'a>, Failure> {
+) -> Result<CheckedExtents<'a>, ApplyError> {
     prepared_for(container, blob)?;
     let added = check(cx, container, extents)?;
     match extents.first() {
         Some(first) if first.blob != *blob => {
-            return Err(Error::invalid("the first extent must be that of the blob").into());
+            return Err(Reason::WrongFirstExtent.into());
         }
         Some(_) => {}
-        None => blob::check_open(cx, blob)?,
+        None => blob::check_committable(cx, blob)?,
     }
     if added.bytes() != size {
         let sum = added.bytes();
-        let message = format!("the metachunks hold {sum} bytes, the content has {size}");
-        return Err(Error::invalid(message).into());
+        return Err(Reason::SizeMismatch { stored: sum, size }.into());
     }
     Ok(added)
 }
 
-/// Checks extents, with the rows that were staged for them.
-pub(super) fn check<'a>(
-    cx: &Context,
+/// Checks extents, with the metachunks that were staged for them.
+pub(crate) fn check<'a>(
+    cx: &ApplyContext,
     container: &ContainerId,
     extents: &'a [CommitExtent],
-) -> Result<Checked<'a>, Failure> {
-    check_within(cx, container, extents, MAX_INLINE_ROWS)
+) -> Result<CheckedExtents<'a>, ApplyError> {
+    check_within(cx, container, extents, MAX_INLINE_METACHUNKS)
 }
 
-/// The same for a command that may bring `most_rows` itself: a page at most.
-pub(super) fn check_within<'a>(
-    cx: &Context,
+/// As [`check()`], for a command that may carry up to `max_metachunks` itself, which must fit into one page.
+pub(crate) fn check_within<'a>(
+    cx: &ApplyContext,
     container: &ContainerId,
     extents: &'a [CommitExtent],
-    most_rows: usize,
-) -> Result<Checked<'a>, Failure> {
+    max_metachunks: usize,
+) -> Result<CheckedExtents<'a>, ApplyError> {
     let (mut blobs, mut inline) = (BTreeSet::new(), 0);
     let mut checked = Vec::new();
     for extent in extents {
         check::prepared_for(container, &extent.blob)?;
         check::shape(extent.method, extent.chunk_blocks)?;
         if !blobs.insert(extent.blob) {
-            let message = format!("two extents have the blob {}", extent.blob);
-            return Err(Error::invalid(message).into());
+            return Err(Reason::DuplicateBlob { blob: extent.blob }.into());
         }
-        let summary = match &extent.rows {
-            Rows::Inline(rows) => {
-                inline += rows.len();
-                check::table(extent.method, extent.chunk_blocks, rows)?
+        let summary = match &extent.chunk_map {
+            ChunkMapSource::Inline(metachunks) => {
+                inline += metachunks.len();
+                check::chunk_map(extent.method, extent.chunk_blocks, metachunks)?
             }
-            Rows::Staged(rows) => staged_summary(cx, extent, *rows)?,
+            ChunkMapSource::Staged(metachunks) => staged_summary(cx, extent, *metachunks)?,
         };
-        check::fence(&summary, cx.partition.fence)?;
-        blob::check_open(cx, &extent.blob)?;
+        check::above_watermark(&summary, cx.partition.gc_watermark)?;
+        blob::check_committable(cx, &extent.blob)?;
         checked.push((extent, summary));
     }
-    if inline > most_rows {
-        let message = format!(
-            "the chunk tables have {inline} rows; those of more than {most_rows} must be staged"
-        );
-        return Err(Error::invalid(message).into());
+    if inline > max_metachunks {
+        return Err(Reason::TooManyInlineRows { rows: inline, max: max_metachunks }.into());
     }
-    Ok(Checked(checked))
+    Ok(CheckedExtents(checked))
 }
 
-fn staged_summary(cx: &Context, extent: &CommitExtent, rows: u32) -> Result<Summary, Failure> {
+fn staged_summary(
+    cx: &ApplyContext,
+    extent: &CommitExtent,
+    metachunks: u32,
+) -> Result<ChunkMapSummary, ApplyError> {
     let blob = &extent.blob;
-    let record: Option<staged::Staged> = kv::get(&cx.txn, staged::key(blob).as_bytes())?;
+    let record: Option<staged::StagedRecord> = kv::get(&cx.txn, staged::key(blob).as_bytes())?;
     let Some(record) = record else {
-        let message = format!("no rows are staged for blob {blob}, or they expired");
-        return Err(Error::new(ErrorKind::Conflict, Subject::Object, message).into());
+        return Err(Reason::NothingStaged { blob: *blob }.into());
     };
     if (record.method, record.chunk_blocks) != (extent.method, extent.chunk_blocks) {
-        let message = format!("the rows of blob {blob} were staged for another method");
-        return Err(Error::invalid(message).into());
+        return Err(Reason::StagedForOtherMethod { blob: *blob }.into());
     }
-    if record.summary.rows != rows {
-        let staged = record.summary.rows;
-        let message = format!("{staged} rows are staged for blob {blob}, not {rows}");
-        return Err(Error::new(ErrorKind::Conflict, Subject::Object, message).into());
+    if record.summary.metachunk_count != metachunks {
+        let staged = record.summary.metachunk_count;
+        return Err(Reason::StagedRowsMismatch { blob: *blob, staged, rows: metachunks }.into());
     }
     Ok(record.summary)
 }
 
-/// Writes what belongs to extents besides the head: pages, owners, repairs. The form in which
-/// they go to the head, behind those that it has.
-pub(super) fn write(
-    cx: &mut Context,
-    place: Place,
-    before: &[head::Extent],
-    added: &Checked,
-) -> Result<Vec<head::Extent>, Failure> {
-    check_room(before, added)?;
-    let mut room =
-        MAX_INLINE_ROWS.saturating_sub(before.iter().map(|extent| extent.inline.len()).sum());
+/// Writes the pages, owners and repair entries of new extents. Returns the extents in the form in which the caller
+/// appends them to those in the version record.
+pub(crate) fn write(
+    cx: &mut ApplyContext,
+    target: VersionRef,
+    before: &[version::ExtentRecord],
+    added: &CheckedExtents,
+) -> Result<Vec<version::ExtentRecord>, ApplyError> {
+    check_limits(before, added)?;
+    let mut free_inline =
+        MAX_INLINE_METACHUNKS.saturating_sub(before.iter().map(|extent| extent.inline.len()).sum());
     let mut extents = Vec::new();
     for (extent, summary) in &added.0 {
-        let mut written = head::Extent {
+        let mut written = version::ExtentRecord {
             blob: extent.blob,
             origin: extent.origin,
             policy: extent.policy.clone(),
             method: extent.method,
             chunk_blocks: extent.chunk_blocks,
             bytes: summary.bytes,
-            rows: summary.rows,
+            metachunk_count: summary.metachunk_count,
             inline: Vec::new(),
         };
-        match &extent.rows {
-            // What was staged under the blob is not its table, and would expire with it.
-            Rows::Inline(_) => stage::discard(cx, &extent.blob)?,
-            Rows::Staged(_) => stage::forget(cx, &extent.blob)?,
+        match &extent.chunk_map {
+            // A chunk map that was staged under the blob is not the committed one. If it stayed, its expiry would
+            // remove the blob's pages.
+            ChunkMapSource::Inline(_) => staging::discard(cx, &extent.blob)?,
+            ChunkMapSource::Staged(_) => staging::forget(cx, &extent.blob)?,
         }
-        match &extent.rows {
-            Rows::Inline(rows) if rows.len() <= room => {
-                room -= rows.len();
-                written.inline.clone_from(rows);
+        match &extent.chunk_map {
+            ChunkMapSource::Inline(metachunks) if metachunks.len() <= free_inline => {
+                free_inline -= metachunks.len();
+                written.inline.clone_from(metachunks);
             }
-            Rows::Inline(rows) => {
-                chunks::write_page(&mut cx.txn, &extent.blob, 0, rows.clone())?;
+            ChunkMapSource::Inline(metachunks) => {
+                chunk_map::write_page(&mut cx.txn, &extent.blob, 0, metachunks.clone())?;
             }
-            Rows::Staged(_) => {}
+            ChunkMapSource::Staged(_) => {}
         }
-        kv::put(&mut cx.txn, owner::key(&extent.blob), &place.owner())?;
-        if summary.dropped > 0 || !cx.partition.lost.is_empty() {
-            queue_dropped(cx, place, &written)?;
+        kv::put(&mut cx.txn, owner::key(&extent.blob), &target.owner())?;
+        if summary.dropped > 0 || !cx.partition.lost_volumes.is_empty() {
+            queue_dropped(cx, target, &written)?;
         }
         extents.push(written);
     }
     Ok(extents)
 }
 
-fn check_room(before: &[head::Extent], added: &Checked) -> Result<(), Error> {
-    let rows = |sum: u32, more: u32| sum.saturating_add(more);
+fn check_limits(before: &[version::ExtentRecord], added: &CheckedExtents) -> Result<(), Reason> {
+    let add = |sum: u32, more: u32| sum.saturating_add(more);
     let count = before.len() + added.0.len();
-    let all = before.iter().map(|extent| extent.rows).fold(0, rows);
-    let all = added.0.iter().map(|(_, summary)| summary.rows).fold(all, rows);
-    if count <= MAX_EXTENTS && all <= MAX_ROWS {
+    let total = before.iter().map(|extent| extent.metachunk_count).fold(0, add);
+    let total = added.0.iter().map(|(_, summary)| summary.metachunk_count).fold(total, add);
+    if count <= MAX_EXTENTS && total <= MAX_METACHUNKS {
         return Ok(());
     }
-    let message = format!(
-        "the content would have {count} extents and {all} metachunks; at most {MAX_EXTENTS} and \
-         {MAX_ROWS} are possible: store it anew, in larger chunks"
-    );
-    Err(Error::new(ErrorKind::Exhausted, Subject::Object, message))
+    Err(Reason::TooManyExtents { extents: count, metachunks: total })
 }
 
-/// Queues the places that no chunk is durable at.
-fn queue_dropped(cx: &mut Context, place: Place, extent: &head::Extent) -> Result<(), Failure> {
-    for page in 0..chunks::pages(extent.rows) {
-        let rows: Vec<Metachunk> = match extent.inline.is_empty() {
-            true => chunks::find_page(&cx.txn, &extent.blob, page)?.unwrap_or_default(),
+/// Queues a repair for each position without a durable chunk.
+fn queue_dropped(
+    cx: &mut ApplyContext,
+    target: VersionRef,
+    extent: &version::ExtentRecord,
+) -> Result<(), ApplyError> {
+    for page in 0..chunk_map::page_count(extent.metachunk_count) {
+        let metachunks: Vec<Metachunk> = match extent.inline.is_empty() {
+            true => chunk_map::find_page(&cx.txn, &extent.blob, page)?.unwrap_or_default(),
             false => extent.inline.clone(),
         };
-        for (number, row) in (page * PAGE_ROWS as u32..).zip(&rows) {
-            let lost = repair::missing(row) | repair::on_lost_volumes(cx, row);
+        for (number, metachunk) in (page * METACHUNKS_PER_PAGE as u32..).zip(&metachunks) {
+            let lost =
+                repair::missing_positions(metachunk) | repair::on_lost_volumes(cx, metachunk);
             if lost != 0 {
-                let at = repair::Place {
-                    container: *place.container,
-                    object: place.object.clone(),
-                    version: place.version,
+                let at = repair::MetachunkRef {
+                    container: *target.container,
+                    object: target.object.clone(),
+                    version: target.version,
                     blob: extent.blob,
                     metachunk: number,
                 };
-                repair::queue(cx, at, row, extent.method.data(), lost)?;
+                repair::queue(cx, at, metachunk, extent.method.data(), lost)?;
             }
         }
     }
     Ok(())
+}
+
+/// Writes a version record without updating counters or indexes. Outside `revisions`, only the location of its data
+/// may have changed.
+pub(crate) fn write_version(
+    cx: &mut ApplyContext,
+    target: VersionRef,
+    record: &VersionRecord,
+) -> Result<(), Fatal> {
+    kv::put(
+        &mut cx.txn,
+        version::key(target.container, target.object.as_str(), target.version),
+        record,
+    )
 }

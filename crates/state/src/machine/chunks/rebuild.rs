@@ -1,67 +1,83 @@
-//! Chunks that are being made, and volumes whose chunks are lost.
+//! Chunks that are being rebuilt, and the list of lost volumes.
 
-use super::{Context, deletion};
+use super::deletion;
 use crate::{
-    Answer, Failure, Fatal, MAX_LOST, Rebuilding,
-    kv::{self, rebuild, rebuild::Rebuild, scan},
+    AnnouncedChunk, CommandResponse, Fatal, MAX_LOST,
+    error::ApplyError,
+    kv::{
+        self,
+        chunks::{
+            rebuild::{self, RebuildRecord},
+            scan,
+        },
+    },
+    machine::ApplyContext,
+    reason::Reason,
 };
-use model::{ChunkName, Error, ErrorKind, Subject, VolumeId};
+use model::{ChunkName, VolumeId};
 
-/// Takes over which volumes are lost.
-pub(super) fn set_lost(cx: &mut Context, volumes: &[VolumeId]) -> Result<Answer, Failure> {
+/// Replaces the list of lost volumes.
+pub(crate) fn set_lost(
+    cx: &mut ApplyContext,
+    volumes: &[VolumeId],
+) -> Result<CommandResponse, ApplyError> {
     let mut volumes = volumes.to_vec();
     volumes.sort_unstable();
     volumes.dedup();
     if volumes.len() > MAX_LOST {
-        let message = format!("{} volumes are lost; at most {MAX_LOST} can be", volumes.len());
-        return Err(Error::invalid(message).into());
+        return Err(Reason::TooManyLostVolumes { volumes: volumes.len() }.into());
     }
-    // A volume that is back may be lost once more, with other chunks: it is searched for anew.
-    for back in std::mem::take(&mut cx.partition.lost) {
-        if volumes.binary_search(&back).is_err() {
-            cx.txn.delete(scan::key(back).into_bytes());
+    // A volume that came back may be lost again with other chunks, so its scan must start over.
+    for previous in std::mem::take(&mut cx.partition.lost_volumes) {
+        if volumes.binary_search(&previous).is_err() {
+            cx.txn.delete(scan::key(previous).into_bytes());
         }
     }
-    cx.partition.lost = volumes;
-    Ok(Answer::Done)
+    cx.partition.lost_volumes = volumes;
+    Ok(CommandResponse::Done)
 }
 
-/// Announces chunks. Until they are named or given up they are remembered.
-pub(super) fn begin(cx: &mut Context, rebuilds: &[Rebuilding]) -> Result<Answer, Failure> {
-    for Rebuilding { chunk, volume } in rebuilds {
+/// Announces chunks before they are written. Each record stays until its chunk is swapped in or abandoned.
+pub(crate) fn begin(
+    cx: &mut ApplyContext,
+    rebuilds: &[AnnouncedChunk],
+) -> Result<CommandResponse, ApplyError> {
+    for AnnouncedChunk { chunk, volume } in rebuilds {
         if *volume == VolumeId(0) {
-            return Err(Error::invalid("there is no volume 0").into());
+            return Err(Reason::VolumeZero.into());
         }
         let key = rebuild::key(chunk);
         if cx.has(key.as_bytes())? {
-            let message = format!("chunk {chunk} is being made already");
-            return Err(Error::new(ErrorKind::AlreadyExists, Subject::Chunk, message).into());
+            return Err(Reason::AlreadyRebuilding { chunk: *chunk }.into());
         }
-        kv::put(&mut cx.txn, key, &Rebuild { volume: *volume })?;
+        kv::put(&mut cx.txn, key, &RebuildRecord { volume: *volume })?;
     }
-    Ok(Answer::Done)
+    Ok(CommandResponse::Done)
 }
 
-/// Gives chunks up. Those that were named meanwhile are not announced any more and stay.
-pub(super) fn end(
-    cx: &mut Context,
+/// Abandons announced chunks. Those that were swapped in are no longer announced, and are kept.
+pub(crate) fn end(
+    cx: &mut ApplyContext,
     chunks: &[ChunkName],
     delete_grace: u64,
-) -> Result<Answer, Failure> {
+) -> Result<CommandResponse, ApplyError> {
     for chunk in chunks {
-        if let Some(volume) = take(cx, chunk)? {
+        if let Some(volume) = remove_announcement(cx, chunk)? {
             deletion::queue_chunk(cx, chunk, volume, delete_grace)?;
         }
     }
-    Ok(Answer::Done)
+    Ok(CommandResponse::Done)
 }
 
-/// Takes the announcement of a chunk; the volume it names.
-pub(super) fn take(cx: &mut Context, chunk: &ChunkName) -> Result<Option<VolumeId>, Fatal> {
+/// Removes the announcement of a chunk, and returns its volume.
+pub(crate) fn remove_announcement(
+    cx: &mut ApplyContext,
+    chunk: &ChunkName,
+) -> Result<Option<VolumeId>, Fatal> {
     let key = rebuild::key(chunk);
-    let found: Option<Rebuild> = kv::get(&cx.txn, key.as_bytes())?;
-    if found.is_some() {
+    let record: Option<RebuildRecord> = kv::get(&cx.txn, key.as_bytes())?;
+    if record.is_some() {
         cx.txn.delete(key.into_bytes());
     }
-    Ok(found.map(|found| found.volume))
+    Ok(record.map(|record| record.volume))
 }

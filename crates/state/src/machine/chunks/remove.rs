@@ -1,67 +1,74 @@
-//! Removal of the records behind versions, or behind a part of their content: chunks, owners and
-//! repairs.
+//! Removes the records for a version's data, or for its tail: chunk maps, blob owners and repair entries.
 
-use super::{Context, blob, deletion, repair};
+use super::{blob, deletion, repair};
 use crate::{
-    Failure,
+    error::ApplyError,
     kv::{
-        chunks,
-        head::{Body, Extent, Head},
-        owner,
+        chunks::{chunk_map, owner},
+        objects::version::{ExtentRecord, VersionBody, VersionRecord},
     },
+    machine::ApplyContext,
 };
 use model::BlobId;
 
-/// Rows of chunk tables that one command queues for deletion, roughly at most.
-pub(super) const ROWS_AT_ONCE: u64 = 16_384;
+/// The approximate maximum number of metachunks that one command queues for deletion.
+pub(crate) const MAX_REMOVED_METACHUNKS: u64 = 16_384;
 
-/// Queues the chunks of an extent for deletion and removes its pages and repairs.
-pub(super) fn extent(cx: &mut Context, extent: &Extent, grace: u64) -> Result<(), Failure> {
-    queue_rows(cx, extent, 0, grace)?;
-    chunks::remove(&mut cx.txn, extent);
+/// Queues the chunks of an extent for deletion, and removes its pages and repair entries.
+pub(crate) fn extent(
+    cx: &mut ApplyContext,
+    extent: &ExtentRecord,
+    grace: u64,
+) -> Result<(), ApplyError> {
+    queue_metachunks(cx, extent, 0, grace)?;
+    chunk_map::remove(&mut cx.txn, extent);
     Ok(repair::forget(cx, &extent.blob, 0)?)
 }
 
-/// Queues the chunks of an extent's rows behind the first `keep` for deletion, and removes those
-/// rows. The head must be written by the caller.
-pub(super) fn rows(
-    cx: &mut Context,
-    extent: &mut Extent,
+/// Removes the metachunks of an extent after the first `keep`, and queues their chunks for deletion. The caller writes
+/// the version record.
+pub(crate) fn extent_tail(
+    cx: &mut ApplyContext,
+    extent: &mut ExtentRecord,
     keep: u32,
     grace: u64,
-) -> Result<(), Failure> {
-    queue_rows(cx, extent, keep, grace)?;
-    chunks::cut(&mut cx.txn, extent, keep)?;
+) -> Result<(), ApplyError> {
+    queue_metachunks(cx, extent, keep, grace)?;
+    chunk_map::truncate(&mut cx.txn, extent, keep)?;
     Ok(repair::forget(cx, &extent.blob, keep)?)
 }
 
-fn queue_rows(cx: &mut Context, extent: &Extent, from: u32, grace: u64) -> Result<(), Failure> {
-    let runs: Vec<_> = chunks::runs_from(&cx.txn, extent, from).collect::<Result<_, _>>()?;
-    for (first, mut rows) in runs {
+fn queue_metachunks(
+    cx: &mut ApplyContext,
+    extent: &ExtentRecord,
+    from: u32,
+    grace: u64,
+) -> Result<(), ApplyError> {
+    let runs: Vec<_> = chunk_map::runs_from(&cx.txn, extent, from).collect::<Result<_, _>>()?;
+    for (first, mut metachunks) in runs {
         let skipped = from.saturating_sub(first);
-        rows.drain(..rows.len().min(skipped as usize));
-        if !rows.is_empty() {
-            deletion::queue(cx, extent.blob, first + skipped, rows, grace)?;
+        metachunks.drain(..metachunks.len().min(skipped as usize));
+        if !metachunks.is_empty() {
+            deletion::queue(cx, extent.blob, first + skipped, metachunks, grace)?;
         }
     }
     Ok(())
 }
 
-/// Takes a blob from the version it belonged to, for good: a repetition of its commit that comes
-/// late must not bring it back.
-pub(super) fn disown(cx: &mut Context, blob: &BlobId) -> Result<(), Failure> {
+/// Detaches a blob from its version, and writes a tombstone so that a delayed retry of the commit cannot bring it back.
+pub(crate) fn disown(cx: &mut ApplyContext, blob: &BlobId) -> Result<(), ApplyError> {
     cx.txn.delete(owner::key(blob).into_bytes());
-    Ok(blob::bar(cx, blob, true)?)
+    Ok(blob::write_tombstone(cx, blob, true)?)
 }
 
-/// Rows of the chunk tables of a version. Parts are removed later, but their layout is rewritten, and
-/// ten of them take as much of it as a row at most. The hash of the state reads the bytes of a waiting
-/// content once more, so each KiB counts as a row.
-pub(super) fn rows_of(head: &Head) -> u64 {
-    match head.body {
-        Body::Parts { count, .. } => u64::from(count / 10),
-        Body::Waiting { .. } => head.size / 1024,
-        Body::Packed { .. } => 1,
-        _ => head.extents().iter().map(|extent| u64::from(extent.rows)).sum(),
+/// The cost of removing a version, in metachunks. Parts are removed later, but their layout is rewritten now, and ten
+/// parts cost at most as much as a metachunk. The state hash reads unpacked inline data once more, so each KiB counts
+/// as a metachunk.
+pub(crate) fn removal_cost(record: &VersionRecord) -> u64 {
+    match record.body {
+        VersionBody::Parts { count, .. } => u64::from(count / 10),
+        VersionBody::Waiting { .. } => record.size / 1024,
+        VersionBody::Packed { .. } => 1,
+        _ => record.extents().iter().map(|extent| u64::from(extent.metachunk_count)).sum(),
     }
 }

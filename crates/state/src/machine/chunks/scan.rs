@@ -1,17 +1,25 @@
 //! Scans for the chunks of a volume.
 
-use super::{Context, chunk};
+use super::replace;
 use crate::{
-    Answer, Damage, Failure, Fatal, PackCursor, PartCursor, RecordScan, ScanCursor, ScanStep,
+    CommandResponse, DamagedChunk, Fatal, PackCursor, PartCursor, RecordScan, ScanCursor, ScanStep,
+    error::ApplyError,
     kv::{
-        self, pack, part,
-        scan::{self, VolumeScan},
+        self,
+        chunks::scan::{self, VolumeScan},
+        multipart::part,
+        packs::pack,
     },
+    machine::ApplyContext,
+    reason::Reason,
 };
-use model::{ContainerId, Error, ErrorKind, ObjectName, Subject, Version, VolumeId};
+use model::{ContainerId, ObjectName, Version, VolumeId};
 use std::cmp::Reverse;
 
-pub(super) fn record(cx: &mut Context, command: &RecordScan) -> Result<Answer, Failure> {
+pub(crate) fn record(
+    cx: &mut ApplyContext,
+    command: &RecordScan,
+) -> Result<CommandResponse, ApplyError> {
     let volume = command.volume;
     let before: Option<VolumeScan> = kv::get(&cx.txn, scan::key(volume).as_bytes())?;
     match &command.step {
@@ -27,18 +35,18 @@ pub(super) fn record(cx: &mut Context, command: &RecordScan) -> Result<Answer, F
         }
         ScanStep::Forget => {
             cx.txn.delete(scan::key(volume).into_bytes());
-            Ok(Answer::Done)
+            Ok(CommandResponse::Done)
         }
     }
 }
 
 fn start(
-    cx: &mut Context,
+    cx: &mut ApplyContext,
     volume: VolumeId,
     before: Option<VolumeScan>,
-) -> Result<Answer, Failure> {
+) -> Result<CommandResponse, ApplyError> {
     if before.is_some_and(|scan| scan.finished.is_none()) {
-        return Ok(Answer::Done);
+        return Ok(CommandResponse::Done);
     }
     let started = cx.now();
     let scan = VolumeScan {
@@ -52,29 +60,32 @@ fn start(
         packs: None,
     };
     kv::put(&mut cx.txn, scan::key(volume), &scan)?;
-    Ok(Answer::Done)
+    Ok(CommandResponse::Done)
 }
 
-/// A place in the order in which versions are scanned: the newest version of an object first.
-fn place(at: &ScanCursor) -> (ContainerId, &ObjectName, Reverse<Version>, u32, u32) {
-    (at.container, &at.object, Reverse(at.version), at.extent, at.row)
+/// The sort key of a cursor in scan order, in which an object's newest version comes first.
+fn sort_key(at: &ScanCursor) -> (ContainerId, &ObjectName, Reverse<Version>, u32, u32) {
+    (at.container, &at.object, Reverse(at.version), at.extent, at.metachunk)
 }
 
 fn advance(
-    cx: &mut Context,
+    cx: &mut ApplyContext,
     volume: VolumeId,
     before: Option<VolumeScan>,
     from: &Option<ScanCursor>,
     to: &Option<ScanCursor>,
     versions: u64,
-    found: &[Damage],
-) -> Result<Answer, Failure> {
-    let is_there = |it: &VolumeScan| {
-        it.finished.is_none() && it.parts.is_none() && it.packs.is_none() && it.cursor == *from
+    found: &[DamagedChunk],
+) -> Result<CommandResponse, ApplyError> {
+    let is_at_start = |previous: &VolumeScan| {
+        previous.finished.is_none()
+            && previous.parts.is_none()
+            && previous.packs.is_none()
+            && previous.cursor == *from
     };
-    let mut scan = before.filter(is_there).ok_or_else(|| elsewhere(volume))?;
+    let mut scan = before.filter(is_at_start).ok_or_else(|| stale_step(volume))?;
     if let (Some(from), Some(to)) = (from, to)
-        && place(to) <= place(from)
+        && sort_key(to) <= sort_key(from)
     {
         return Err(backwards().into());
     }
@@ -83,7 +94,7 @@ fn advance(
     if to.is_none()
         && let Some((first, _)) = kv::scan(&cx.txn, &part::all()).next().transpose()?
     {
-        scan.parts = Some(PartCursor { part: part::parse(&first)?, row: 0 });
+        scan.parts = Some(PartCursor { part: part::parse(&first)?, metachunk: 0 });
     }
     if to.is_none() && scan.parts.is_none() {
         scan.packs = first_pack(cx)?;
@@ -92,13 +103,13 @@ fn advance(
 }
 
 fn advance_parts(
-    cx: &mut Context,
+    cx: &mut ApplyContext,
     volume: VolumeId,
     before: Option<VolumeScan>,
     (from, to): (PartCursor, Option<PartCursor>),
-    found: &[Damage],
-) -> Result<Answer, Failure> {
-    let scan = before.filter(|scan| scan.parts == Some(from)).ok_or_else(|| elsewhere(volume))?;
+    found: &[DamagedChunk],
+) -> Result<CommandResponse, ApplyError> {
+    let scan = before.filter(|scan| scan.parts == Some(from)).ok_or_else(|| stale_step(volume))?;
     if to.is_some_and(|to| to <= from) {
         return Err(backwards().into());
     }
@@ -106,39 +117,42 @@ fn advance_parts(
     save(cx, VolumeScan { parts: to, packs, ..scan }, found)
 }
 
-fn first_pack(cx: &Context) -> Result<Option<PackCursor>, Fatal> {
+fn first_pack(cx: &ApplyContext) -> Result<Option<PackCursor>, Fatal> {
     let first = kv::scan(&cx.txn, &pack::all()).next().transpose()?;
-    first.map(|(key, _)| Ok(PackCursor { pack: pack::parse(&key)?, row: 0 })).transpose()
+    first.map(|(key, _)| Ok(PackCursor { pack: pack::parse(&key)?, metachunk: 0 })).transpose()
 }
 
 fn advance_packs(
-    cx: &mut Context,
+    cx: &mut ApplyContext,
     volume: VolumeId,
     before: Option<VolumeScan>,
     (from, to): (PackCursor, Option<PackCursor>),
-    found: &[Damage],
-) -> Result<Answer, Failure> {
-    let scan = before.filter(|scan| scan.packs == Some(from)).ok_or_else(|| elsewhere(volume))?;
+    found: &[DamagedChunk],
+) -> Result<CommandResponse, ApplyError> {
+    let scan = before.filter(|scan| scan.packs == Some(from)).ok_or_else(|| stale_step(volume))?;
     if to.is_some_and(|to| to <= from) {
         return Err(backwards().into());
     }
     save(cx, VolumeScan { packs: to, ..scan }, found)
 }
 
-/// Queues the chunks of a step, and writes the scan, which is finished if it has no cursor left.
-fn save(cx: &mut Context, mut scan: VolumeScan, found: &[Damage]) -> Result<Answer, Failure> {
-    scan.found = scan.found.saturating_add(chunk::queue_damages(cx, found)?);
+/// Queues the chunks that a step found, and writes the scan. The scan is finished when it has no cursor left.
+fn save(
+    cx: &mut ApplyContext,
+    mut scan: VolumeScan,
+    found: &[DamagedChunk],
+) -> Result<CommandResponse, ApplyError> {
+    scan.found = scan.found.saturating_add(replace::queue_damages(cx, found)?);
     scan.finished =
         (scan.cursor.is_none() && scan.parts.is_none() && scan.packs.is_none()).then_some(cx.now());
     kv::put(&mut cx.txn, scan::key(scan.volume), &scan)?;
-    Ok(Answer::Done)
+    Ok(CommandResponse::Done)
 }
 
-fn elsewhere(volume: VolumeId) -> Error {
-    let message = format!("the scan for volume {volume} is not where this step begins");
-    Error::new(ErrorKind::Conflict, Subject::Volume, message)
+fn stale_step(volume: VolumeId) -> Reason {
+    Reason::StaleScanStep { volume }
 }
 
-fn backwards() -> Error {
-    Error::invalid("a scan goes forward")
+fn backwards() -> Reason {
+    Reason::ScanGoesBack
 }

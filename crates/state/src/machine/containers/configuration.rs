@@ -1,34 +1,39 @@
-//! Documents of containers.
+//! Bucket configurations, such as policies, CORS rules and lifecycle rules.
 
-use super::{Context, container, job};
+use super::{container, job};
 use crate::{
-    Answer, Failure, PutDocument,
+    CommandResponse, PutDocument,
+    error::ApplyError,
     kv::{
         self,
-        document::{self, Document},
+        containers::configuration::{self, ConfigurationRecord},
     },
+    machine::ApplyContext,
+    reason::Reason,
 };
-use model::{Error, MAX_DOCUMENT_BYTES};
+use model::MAX_DOCUMENT_BYTES;
 
-pub(super) fn put(cx: &mut Context, command: &PutDocument) -> Result<Answer, Failure> {
+pub(crate) fn put(
+    cx: &mut ApplyContext,
+    command: &PutDocument,
+) -> Result<CommandResponse, ApplyError> {
     let (id, kind) = (&command.container, command.kind);
     let mut container = container::writable(cx, id)?;
     container.check_incarnation(command.incarnation)?;
     if let Some(bytes) = &command.bytes {
         if bytes.len() > MAX_DOCUMENT_BYTES {
-            let message = format!("a document has at most {MAX_DOCUMENT_BYTES} bytes");
-            return Err(Error::invalid(message).into());
+            return Err(Reason::ConfigurationTooLarge.into());
         }
-        kv::put(&mut cx.txn, document::key(id, kind), &Document(bytes.clone()))?;
-        container.documents.insert(kind, cx.index);
+        kv::put(&mut cx.txn, configuration::key(id, kind), &ConfigurationRecord(bytes.clone()))?;
+        container.configurations.insert(kind, cx.index);
         if let Some(kind) = kind.job() {
             job::start(cx, id, &container, kind)?;
         }
-    } else if job::remove_documents(cx, id, &[kind])? {
-        container.documents.remove(&kind);
+    } else if job::remove_configurations(cx, id, &[kind])? {
+        container.configurations.remove(&kind);
     } else {
-        return Ok(Answer::DocumentPut { complete: false });
+        return Ok(CommandResponse::DocumentPut { complete: false });
     }
-    kv::put(&mut cx.txn, kv::container::key(id), &container)?;
-    Ok(Answer::DocumentPut { complete: true })
+    kv::put(&mut cx.txn, kv::containers::container::key(id), &container)?;
+    Ok(CommandResponse::DocumentPut { complete: true })
 }

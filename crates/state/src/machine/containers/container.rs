@@ -1,39 +1,51 @@
-//! Containers.
+//! Creating, changing, freezing and deleting containers.
 
-use super::{Context, job, leftover, lock, outbox, revisions};
+use super::job;
 use crate::{
-    Answer, CorrectCounters, CreateContainer, Failure, SetFrozen, UpdateContainer,
+    CommandResponse, CorrectCounters, CreateContainer, SetFrozen, UpdateContainer,
+    compat::format1,
+    error::ApplyError,
     kv::{
-        self, container,
-        container::{Container, OldHeads},
-        first_release, properties,
+        self,
+        containers::container::{self, ContainerRecord, Format1Ids},
+        properties,
     },
+    machine::{
+        ApplyContext,
+        accounts::outbox,
+        multipart::orphan_parts,
+        objects::{lock, revisions},
+        validate,
+    },
+    reason::Reason,
 };
-use model::{
-    AccountName, ContainerId, ContainerName, Error, ErrorKind, Frozen, Subject, Versioning,
-    check_properties,
-};
+use model::{AccountName, ContainerId, ContainerName, Frozen, Versioning};
 
-/// Delete markers that one command removes at most.
-pub(crate) const MARKERS_AT_ONCE: usize = 1000;
+/// Maximum number of delete markers that one command removes.
+pub(crate) const MAX_REMOVED_MARKERS: usize = 1000;
 
-/// The longest that a lease may last unless it is renewed, in microseconds: a job that died must
-/// not keep a container frozen for good.
-pub(crate) const LONGEST_LEASE: u64 = 3600 * 1_000_000;
+/// The maximum duration of a lease between renewals, in microseconds. A job that crashed must not keep a container
+/// frozen permanently.
+pub(crate) const MAX_FREEZE_LEASE: u64 = 3600 * 1_000_000;
 
-/// Most versions that a container can keep by removing the older ones with each write.
+/// The upper limit of `Versioning::Newest`, with which each write removes the older versions.
 const MAX_NEWEST: u32 = 100;
 
-pub(super) fn create(cx: &mut Context, command: &CreateContainer) -> Result<Answer, Failure> {
-    check_properties(&command.properties)?;
+pub(crate) fn create(
+    cx: &mut ApplyContext,
+    command: &CreateContainer,
+) -> Result<CommandResponse, ApplyError> {
+    validate::properties(&command.properties)?;
     check_versioning(command.versioning)?;
     let id = ContainerId::of(&command.account, &command.container);
-    match container::any(&cx.txn, &id)? {
-        Some(there) if there.is_hidden() => return Err(under_way(&there).into()),
-        Some(_) => return Ok(Answer::Created { created: false }),
+    match container::read_including_hidden(&cx.txn, &id)? {
+        Some(existing) if existing.is_hidden() => {
+            return Err(snapshot_in_progress(&existing).into());
+        }
+        Some(_) => return Ok(CommandResponse::Created { created: false }),
         None => {}
     }
-    let container = Container {
+    let container = ContainerRecord {
         account: command.account.clone(),
         name: command.container.clone(),
         incarnation: cx.index,
@@ -49,27 +61,30 @@ pub(super) fn create(cx: &mut Context, command: &CreateContainer) -> Result<Answ
         corrections: 0,
         frozen: Frozen::No,
         snapshot: None,
-        old_heads: cx.has_links().then_some(OldHeads::Numbered),
+        format1_ids: cx.has_links().then_some(Format1Ids::Numbered),
         uploading: 0,
-        documents: Default::default(),
+        configurations: Default::default(),
         lock: None,
     };
     let properties = command.properties.clone();
-    properties::write(&mut cx.txn, properties::of_container(&id), properties)?;
+    properties::write(&mut cx.txn, properties::container_key(&id), properties)?;
     save(cx, &id, &container)?;
-    Ok(Answer::Created { created: true })
+    Ok(CommandResponse::Created { created: true })
 }
 
-/// The container that a command changes, or *not found*, or the refusal if it is frozen.
-pub(super) fn writable(cx: &Context, id: &ContainerId) -> Result<Container, Failure> {
+/// The container that a command changes. Fails if it is missing or frozen.
+pub(crate) fn writable(cx: &ApplyContext, id: &ContainerId) -> Result<ContainerRecord, ApplyError> {
     let mut container = container::writable(&cx.txn, id, cx.now())?;
     if cx.has_links() {
-        first_release::settle(&cx.txn, id, &mut container)?;
+        format1::upgrade_container(&cx.txn, id, &mut container)?;
     }
     Ok(container)
 }
 
-pub(super) fn update(cx: &mut Context, command: &UpdateContainer) -> Result<Answer, Failure> {
+pub(crate) fn update(
+    cx: &mut ApplyContext,
+    command: &UpdateContainer,
+) -> Result<CommandResponse, ApplyError> {
     let id = &command.container;
     let changes = !command.properties.is_empty()
         || command.policy.is_some()
@@ -80,13 +95,13 @@ pub(super) fn update(cx: &mut Context, command: &UpdateContainer) -> Result<Answ
         false => container::existing(&cx.txn, id)?,
     };
     let before = container.clone();
-    let mut same = changes;
+    let mut is_unchanged = changes;
     if !command.properties.is_empty() {
-        let key = properties::of_container(id);
+        let key = properties::container_key(id);
         let before = properties::read(&cx.txn, &key)?;
         let properties = command.properties.apply_to(before.clone());
-        check_properties(&properties)?;
-        same = properties == before;
+        validate::properties(&properties)?;
+        is_unchanged = properties == before;
         properties::write(&mut cx.txn, key, properties)?;
     }
     if let Some(policy) = &command.policy {
@@ -100,81 +115,94 @@ pub(super) fn update(cx: &mut Context, command: &UpdateContainer) -> Result<Answ
     if let Some(quota) = command.quota {
         container.quota = quota;
     }
-    // Without any change to make, it is touched.
-    if same && container == before {
-        return Ok(Answer::Done);
+    // A command that requests no change is a touch, and is not skipped here.
+    if is_unchanged && container == before {
+        return Ok(CommandResponse::Done);
     }
     container.modified = cx.now();
     save(cx, id, &container)?;
-    Ok(Answer::Done)
+    if !changes {
+        job::touch(cx, id)?;
+    }
+    Ok(CommandResponse::Done)
 }
 
-/// Removes a container that holds nothing but delete markers and open uploads, and those first.
-pub(super) fn delete(cx: &mut Context, id: &ContainerId) -> Result<Answer, Failure> {
+/// Removes a container that holds only delete markers and open uploads. Those are removed first.
+pub(crate) fn delete(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+) -> Result<CommandResponse, ApplyError> {
     let mut container = writable(cx, id)?;
     if container.objects > 0 {
         let (name, objects) = (&container.name, container.objects);
-        let message = format!("container {name} is not empty: {objects} versions are in it");
-        return Err(Error::new(ErrorKind::Conflict, Subject::Container, message).into());
+        return Err(
+            Reason::ContainerHasVersions { container: name.clone(), versions: objects }.into()
+        );
     }
-    let (aborted, next) = leftover::abort_some(cx, (id, &mut container))?;
+    let (aborted, next) = orphan_parts::abort_some(cx, (id, &mut container))?;
     if aborted > 0 {
         kv::put(&mut cx.txn, container::key(id), &container)?;
     }
-    let complete = next.is_none() && revisions::remove_markers(cx, id, MARKERS_AT_ONCE)?;
-    let documents: Vec<_> = container.documents.keys().copied().collect();
-    let complete = complete && job::remove_documents(cx, id, &documents)?;
+    let complete = next.is_none() && revisions::remove_markers(cx, id, MAX_REMOVED_MARKERS)?;
+    let configurations: Vec<_> = container.configurations.keys().copied().collect();
+    let complete = complete && job::remove_configurations(cx, id, &configurations)?;
     if complete {
         remove(cx, id);
-        outbox::announce_gone(cx, &container.account, &container.name)?;
+        outbox::announce_deleted(cx, &container.account, &container.name)?;
     }
-    Ok(Answer::ContainerDeleted { complete })
+    Ok(CommandResponse::ContainerDeleted { complete })
 }
 
-/// Removes the records of a container that has nothing in it.
-pub(super) fn remove(cx: &mut Context, id: &ContainerId) {
+/// Removes the records of an empty container.
+pub(crate) fn remove(cx: &mut ApplyContext, id: &ContainerId) {
     cx.txn.delete(container::key(id).into_bytes());
-    cx.txn.delete(properties::of_container(id).into_bytes());
+    cx.txn.delete(properties::container_key(id).into_bytes());
 }
 
-/// Tells the account what there is of a container: its state, or that it is gone.
-pub(super) fn refresh(
-    cx: &mut Context,
+/// Reports the state of a container, or its absence, to its account.
+pub(crate) fn refresh(
+    cx: &mut ApplyContext,
     account: &AccountName,
     name: &ContainerName,
-) -> Result<Answer, Failure> {
-    let found = container::read(&cx.txn, &ContainerId::of(account, name))?;
-    match &found {
+) -> Result<CommandResponse, ApplyError> {
+    let record = container::read(&cx.txn, &ContainerId::of(account, name))?;
+    match &record {
         Some(container) => outbox::announce(cx, container)?,
-        None => outbox::announce_gone(cx, account, name)?,
+        None => outbox::announce_deleted(cx, account, name)?,
     }
-    Ok(Answer::ContainerRefreshed { exists: found.is_some() })
+    Ok(CommandResponse::ContainerRefreshed { exists: record.is_some() })
 }
 
-/// Puts the counters of a container right, unless that was done meanwhile, or it is another one.
-pub(super) fn correct(cx: &mut Context, command: &CorrectCounters) -> Result<Answer, Failure> {
+/// Corrects the counters of a container, unless they were corrected or the container was re-created since the recount.
+pub(crate) fn correct(
+    cx: &mut ApplyContext,
+    command: &CorrectCounters,
+) -> Result<CommandResponse, ApplyError> {
     let id = &command.container;
     let mut container = container::existing(&cx.txn, id)?;
     let counted = (container.incarnation, container.corrections);
     if counted != (command.incarnation, command.corrections) {
-        return Ok(Answer::Done);
+        return Ok(CommandResponse::Done);
     }
-    for (counter, off) in [
+    for (counter, delta) in [
         (&mut container.objects, command.objects),
         (&mut container.bytes, command.bytes),
         (&mut container.live_objects, command.live_objects),
         (&mut container.live_bytes, command.live_bytes),
     ] {
-        let right = i128::from(*counter).saturating_add(off).clamp(0, i128::from(u64::MAX));
-        *counter = u64::try_from(right).unwrap_or(u64::MAX);
+        let corrected = i128::from(*counter).saturating_add(delta).clamp(0, i128::from(u64::MAX));
+        *counter = u64::try_from(corrected).unwrap_or(u64::MAX);
     }
     container.corrections += 1;
     save(cx, id, &container)?;
-    Ok(Answer::Done)
+    Ok(CommandResponse::Done)
 }
 
 /// Freezes or thaws a container.
-pub(super) fn set_frozen(cx: &mut Context, command: &SetFrozen) -> Result<Answer, Failure> {
+pub(crate) fn set_frozen(
+    cx: &mut ApplyContext,
+    command: &SetFrozen,
+) -> Result<CommandResponse, ApplyError> {
     let id = &command.container;
     let mut container = container::existing(&cx.txn, id)?;
     let holder = match container.frozen {
@@ -190,51 +218,46 @@ pub(super) fn set_frozen(cx: &mut Context, command: &SetFrozen) -> Result<Answer
     };
     if job.is_some() {
         if container.frozen == Frozen::Forever {
-            let message = format!("container {} is frozen for good", container.name);
-            return Err(Error::new(ErrorKind::Conflict, Subject::Container, message).into());
+            return Err(Reason::LeaseOnFrozenContainer { container: container.name.clone() }.into());
         }
         if holder.is_some() && holder != job {
-            let message = format!("another job has frozen container {}", container.name);
-            return Err(Error::new(ErrorKind::Unavailable, Subject::Container, message).into());
+            return Err(Reason::FrozenByOtherJob { container: container.name.clone() }.into());
         }
     }
     container.frozen = command.frozen;
     kv::put(&mut cx.txn, container::key(id), &container)?;
-    Ok(Answer::Done)
+    Ok(CommandResponse::Done)
 }
 
-fn check_lease(until: u64, now: u64) -> Result<(), Error> {
-    match until > now && until - now <= LONGEST_LEASE {
+fn check_lease(until: u64, now: u64) -> Result<(), Reason> {
+    match until > now && until - now <= MAX_FREEZE_LEASE {
         true => Ok(()),
-        false => Err(Error::invalid(format!(
-            "a lease ends within an hour: {until} is not within an hour of {now}"
-        ))),
+        false => Err(Reason::InvalidFreezeLease { until, now }),
     }
 }
 
-/// The refusal of what another snapshot stands in the way of.
-pub(super) fn under_way(container: &Container) -> Error {
+/// The reason for rejecting a command that conflicts with an unfinished snapshot.
+pub(crate) fn snapshot_in_progress(container: &ContainerRecord) -> Reason {
     let name = &container.name;
-    let message = format!("a snapshot into container {name} is under way: finish or discard it");
-    Error::new(ErrorKind::Conflict, Subject::Container, message)
+    Reason::SnapshotInProgress { container: name.clone() }
 }
 
-/// Writes a container and tells its account.
-pub(super) fn save(
-    cx: &mut Context,
+/// Writes a container and reports its state to its account.
+pub(crate) fn save(
+    cx: &mut ApplyContext,
     id: &ContainerId,
-    container: &Container,
-) -> Result<(), Failure> {
+    container: &ContainerRecord,
+) -> Result<(), ApplyError> {
     kv::put(&mut cx.txn, container::key(id), container)?;
     Ok(outbox::announce(cx, container)?)
 }
 
-pub(super) fn check_versioning(versioning: Versioning) -> Result<(), Error> {
+pub(crate) fn check_versioning(versioning: Versioning) -> Result<(), Reason> {
     match versioning {
-        Versioning::Keep(0 | 1) => Err(Error::invalid("a container keeps 2 versions or more")),
-        Versioning::Newest(kept) if !(1..=MAX_NEWEST).contains(&kept) => Err(Error::invalid(
-            format!("a container can keep its newest 1 to {MAX_NEWEST} versions, not {kept}"),
-        )),
+        Versioning::Keep(0 | 1) => Err(Reason::TooFewVersionsKept),
+        Versioning::Newest(kept) if !(1..=MAX_NEWEST).contains(&kept) => {
+            Err(Reason::InvalidNewestCount { kept, max: MAX_NEWEST })
+        }
         _ => Ok(()),
     }
 }

@@ -1,53 +1,53 @@
-//! Emptying a container, some revisions with each command: the last names and the oldest revisions
-//! first, so that no overwritten or deleted version becomes visible in between. Open uploads go last.
+//! Empties a container in bounded steps. Names are visited in reverse order and revisions oldest first, so no
+//! overwritten or deleted version becomes visible between steps. Open uploads are aborted last.
 
 use super::{
-    Context, container, leftover,
-    purge::{Batch, STEPS_AT_ONCE, limit_of, oldest_first},
+    container,
+    purge::{MAX_VISITED, RemovalBatch, limit_of, oldest_first},
 };
 use crate::{
-    Answer, Failure, Flush, FlushUnlocked, MAX_REMOVED, PurgeCursor,
-    kv::{container::Container, head},
+    CommandResponse, Flush, FlushUnlocked, MAX_REMOVED, PurgeCursor,
+    error::ApplyError,
+    kv::{containers::container::ContainerRecord, objects::version},
+    machine::{ApplyContext, multipart::orphan_parts},
+    reason::Reason,
 };
-use model::{ContainerId, Error, ErrorKind, ObjectName, Rules, Subject, Version};
+use model::{ContainerId, ObjectName, Rules, Version};
 
 /// A revision of some object.
-type Place = (ObjectName, Version);
+type RevisionCursor = (ObjectName, Version);
 
 /// The outcome of one command.
-pub(super) struct Step {
-    versions: u32,
-    markers: u32,
-    uploads: usize,
-    /// The last revision that it looked at, unless no other follows.
-    next: Option<Place>,
+pub(crate) struct EmptyStep {
+    pub(crate) versions: u32,
+    pub(crate) markers: u32,
+    pub(crate) uploads: usize,
+    /// The last revision that was visited; `None` if the container is done.
+    pub(crate) next: Option<RevisionCursor>,
 }
 
-impl From<Step> for Answer {
-    fn from(Step { versions, markers, next, .. }: Step) -> Self {
+impl From<EmptyStep> for CommandResponse {
+    fn from(EmptyStep { versions, markers, next, .. }: EmptyStep) -> Self {
         Self::Flushed { versions, markers, complete: next.is_none() }
     }
 }
 
-/// Each command begins anew, so it cannot get past more locked versions than it may look at.
-pub(super) fn flush(cx: &mut Context, command: &Flush) -> Result<Answer, Failure> {
-    match step(cx, command, None)? {
-        Step { versions: 0, markers: 0, uploads: 0, next: Some(_) } => {
-            let message = "too many versions are locked: flush the container with a newer client";
-            Err(Error::new(ErrorKind::Denied, Subject::Object, message).into())
-        }
-        step => Ok(step.into()),
-    }
-}
-
-pub(super) fn flush_unlocked(cx: &mut Context, command: &FlushUnlocked) -> Result<Answer, Failure> {
-    let Step { versions, markers, next, .. } = step(cx, &command.flush, command.after.as_ref())?;
+pub(crate) fn flush_unlocked(
+    cx: &mut ApplyContext,
+    command: &FlushUnlocked,
+) -> Result<CommandResponse, ApplyError> {
+    let EmptyStep { versions, markers, next, .. } =
+        step(cx, &command.flush, command.after.as_ref())?;
     let next =
         next.map(|(object, version)| PurgeCursor { object, version: Some(version), kept: 0 });
-    Ok(Answer::Purged { versions, markers, next })
+    Ok(CommandResponse::Purged { versions, markers, next })
 }
 
-fn step(cx: &mut Context, command: &Flush, after: Option<&Place>) -> Result<Step, Failure> {
+pub(crate) fn step(
+    cx: &mut ApplyContext,
+    command: &Flush,
+    after: Option<&RevisionCursor>,
+) -> Result<EmptyStep, ApplyError> {
     let id = &command.container;
     let mut container = container::writable(cx, id)?;
     container.check_incarnation(command.incarnation)?;
@@ -59,58 +59,57 @@ fn step(cx: &mut Context, command: &Flush, after: Option<&Place>) -> Result<Step
     Ok(step)
 }
 
-/// Removes revisions that are not locked, then aborts uploads. The container is changed, not written.
-pub(super) fn empty(
-    cx: &mut Context,
-    (id, container): (&ContainerId, &mut Container),
-    after: Option<&Place>,
+/// Removes unlocked revisions, then aborts uploads. The caller writes the changed container.
+pub(crate) fn empty(
+    cx: &mut ApplyContext,
+    (id, container): (&ContainerId, &mut ContainerRecord),
+    after: Option<&RevisionCursor>,
     limit: u32,
     grace: u64,
-) -> Result<Step, Failure> {
-    let after = after.map(|(name, version)| head::key(id, name.as_str(), *version));
-    let (mut batch, mut last, mut next) = (Batch::default(), None, None);
-    for (steps, revision) in oldest_first(cx, &head::all(id), after).enumerate() {
-        let (object, (version, head)) = revision?;
-        if steps >= STEPS_AT_ONCE || batch.is_full(limit_of(limit)) {
+) -> Result<EmptyStep, ApplyError> {
+    let after = after.map(|(name, version)| version::key(id, name.as_str(), *version));
+    let (mut batch, mut last, mut next) = (RemovalBatch::default(), None, None);
+    for (steps, revision) in oldest_first(cx, &version::all(id), after).enumerate() {
+        let (object, (version, record)) = revision?;
+        if steps >= MAX_VISITED || batch.is_full(limit_of(limit)) {
             next = last;
             break;
         }
-        if !head.is_locked(cx.passed()) {
-            batch.push(&object, (version, head));
+        if !record.is_locked(cx.expiry_clock()) {
+            batch.push(&object, (version, record));
         }
         last = Some((object, version));
     }
     let (versions, markers) = batch.remove(cx, (id, container), grace)?;
     if next.is_some() {
-        return Ok(Step { versions, markers, uploads: 0, next });
+        return Ok(EmptyStep { versions, markers, uploads: 0, next });
     }
-    // Any place will do to go on from, since all revisions were looked at.
-    let (uploads, left) = leftover::abort_some(cx, (id, container))?;
-    Ok(Step { versions, markers, uploads, next: left.map(|name| (name, Version(0))) })
+    // All revisions were visited, so any cursor will do.
+    let (uploads, left) = orphan_parts::abort_some(cx, (id, container))?;
+    Ok(EmptyStep { versions, markers, uploads, next: left.map(|name| (name, Version(0))) })
 }
 
-/// Removes a container in which a protocol shows no revision, and first those that it does not show.
-/// Delete markers do not count in a container without ids.
-pub(super) fn delete_empty(
-    cx: &mut Context,
+/// Removes a container that has no revision visible to the protocol, after removing the invisible ones. Delete markers
+/// do not count in a container without version ids.
+pub(crate) fn delete_empty(
+    cx: &mut ApplyContext,
     id: &ContainerId,
     rules: Rules,
-) -> Result<Answer, Failure> {
+) -> Result<CommandResponse, ApplyError> {
     let mut container = container::writable(cx, id)?;
-    for revision in oldest_first(cx, &head::all(id), None).take(MAX_REMOVED as usize) {
-        let (_, (_, head)) = revision?;
-        if head.is_shown(Some(rules)) && (container.versioning.has_ids() || !head.is_marker()) {
+    for revision in oldest_first(cx, &version::all(id), None).take(MAX_REMOVED as usize) {
+        let (_, (_, record)) = revision?;
+        if record.is_visible(Some(rules)) && (container.versioning.has_ids() || !record.is_marker())
+        {
             let name = &container.name;
-            let message =
-                format!("container {name} is not empty: versions or delete markers are in it");
-            return Err(Error::new(ErrorKind::Conflict, Subject::Container, message).into());
+            return Err(Reason::ContainerNotEmpty { container: name.clone() }.into());
         }
     }
-    // Only the revisions that were just looked at go; none has chunks or a lock.
+    // This removes only the revisions that were just checked, and none of them has chunks or a lock.
     let step = empty(cx, (id, &mut container), None, MAX_REMOVED, 0)?;
     container::save(cx, id, &container)?;
     match step.next {
-        Some(_) => Ok(Answer::ContainerDeleted { complete: false }),
+        Some(_) => Ok(CommandResponse::ContainerDeleted { complete: false }),
         None => container::delete(cx, id),
     }
 }

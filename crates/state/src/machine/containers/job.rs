@@ -1,34 +1,40 @@
-//! Jobs that gateways share, and the queue of events that belongs to a delivery.
+//! Jobs that gateways share, and the event queue of a notification job.
 
-use super::Context;
 use crate::{
-    Answer, Failure, Fatal, MAX_EVENTS_AT_ONCE, RecordJob, SeenJob,
+    CommandResponse, ExpectedJob, Fatal, MAX_EVENT_BATCH, RecordJob,
+    error::ApplyError,
     kv::{
-        self, Present,
-        container::Container,
-        document,
-        event::{self, Event},
-        job::{self, JobRecord},
+        self, IndexEntry,
+        containers::{
+            configuration,
+            container::ContainerRecord,
+            event::{self, EventRecord},
+            job::{self, JobRecord},
+        },
     },
+    machine::ApplyContext,
+    reason::Reason,
 };
-use model::{
-    ContainerId, DocumentKind, Error, ErrorKind, EventId, Job, JobCounts, JobKind, JobStep, Pass,
-    Subject,
-};
+use model::{ContainerId, DocumentKind, EventId, Job, JobCounts, JobKind, JobStep, Pass};
 
-/// The longest lease, in microseconds.
-const LONGEST_LEASE: u64 = 5 * 60 * 1_000_000;
+/// The maximum duration of a lease, in microseconds.
+const MAX_JOB_LEASE: u64 = 5 * 60 * 1_000_000;
 
 const MAX_CURSOR_BYTES: usize = 4096;
 
-/// Most events that wait in one container. Tests reach the bound with fewer.
-pub(crate) const MAX_WAITING: u64 = if cfg!(test) { 1100 } else { 100_000 };
+/// Maximum number of pending events in one container. It is lower in tests, so that they can reach it.
+pub(crate) const MAX_PENDING_EVENTS: u64 = if cfg!(test) { 1100 } else { 100_000 };
 
-/// Makes the job of a new document due. A pass under way loses its lease; waiting events stay.
-pub(super) fn start(
-    cx: &mut Context,
+/// The cursors of a notification job whose container was touched, before and after a gateway acquires the job. A touch
+/// cannot be queued as an event, because gateways read every event as one about an object.
+const TOUCHED: &[u8] = b"touched";
+const SENDING: &[u8] = b"sending";
+
+/// Makes the job of a new bucket configuration due. A running pass loses its lease; pending events stay.
+pub(crate) fn start(
+    cx: &mut ApplyContext,
     id: &ContainerId,
-    container: &Container,
+    container: &ContainerRecord,
     kind: JobKind,
 ) -> Result<(), Fatal> {
     let job = Job {
@@ -47,47 +53,53 @@ pub(super) fn start(
     let mut record = match job::read(&cx.txn, id, kind)? {
         None => JobRecord { job, added: None, removed: None },
         Some(before) => {
+            let cursor = if is_touched(cx, &before.job) { TOUCHED.to_vec() } else { Vec::new() };
             let Job { due, last, waiting, dropped, .. } = before.job;
-            JobRecord { job: Job { due, last, waiting, dropped, ..job }, ..before }
+            JobRecord { job: Job { due, cursor, last, waiting, dropped, ..job }, ..before }
         }
     };
     save(cx, id, &mut record, cx.now())
 }
 
-pub(super) fn record(cx: &mut Context, command: &RecordJob) -> Result<Answer, Failure> {
+pub(crate) fn record(
+    cx: &mut ApplyContext,
+    command: &RecordJob,
+) -> Result<CommandResponse, ApplyError> {
     let (id, now) = (&command.container, cx.now());
-    let may_go_on = |JobRecord { job, .. }: &JobRecord| {
-        SeenJob::from(job) == command.seen
+    let can_proceed = |JobRecord { job, .. }: &JobRecord| {
+        ExpectedJob::from(job) == command.expected
             && (job.holder == Some(command.holder) || job.due.is_some_and(|due| due <= now))
     };
-    let mut record = job::read(&cx.txn, id, command.kind)?.filter(may_go_on).ok_or_else(|| {
-        let message = "the job is not due, another gateway has taken it, or its document changed";
-        Error::new(ErrorKind::Conflict, Subject::Request, message)
-    })?;
+    let mut record =
+        job::read(&cx.txn, id, command.kind)?.filter(can_proceed).ok_or(Reason::JobNotAvailable)?;
     let job = &mut record.job;
+    let touched = is_touched(cx, job);
     let wait = match command.step.clone() {
         JobStep::Hold { lease, cursor, counts } => {
-            if lease > LONGEST_LEASE || cursor.len() > MAX_CURSOR_BYTES {
-                let message = "a job has a lease of five minutes and a cursor of 4 KiB at most";
-                return Err(Error::invalid(message).into());
+            if lease > MAX_JOB_LEASE || cursor.len() > MAX_CURSOR_BYTES {
+                return Err(Reason::InvalidJobStep.into());
             }
+            let cursor = if touched { SENDING.to_vec() } else { cursor };
             (job.holder, job.cursor, job.counts) = (Some(command.holder), cursor, counts);
             lease
         }
         JobStep::End { counts, pause } => {
-            (job.holder, job.cursor, job.counts) = Default::default();
+            // A notification job pauses only after a failure.
+            let unsent = touched && (job.cursor == TOUCHED || pause > 0);
+            (job.holder, job.counts) = Default::default();
+            job.cursor = if unsent { TOUCHED.to_vec() } else { Vec::new() };
             job.last = Some(Pass { ended: now, counts });
             pause
         }
     };
     save(cx, id, &mut record, now.saturating_add(wait))?;
-    Ok(Answer::Job(Box::new(record.job)))
+    Ok(CommandResponse::Job(Box::new(record.job)))
 }
 
-/// Removes documents with their jobs and events. If there are more events than one command removes,
-/// everything else stays, and the result is false.
-pub(super) fn remove_documents(
-    cx: &mut Context,
+/// Removes bucket configurations with their jobs and events. If there are more events than one command can remove, it
+/// removes only events and returns false.
+pub(crate) fn remove_configurations(
+    cx: &mut ApplyContext,
     id: &ContainerId,
     kinds: &[DocumentKind],
 ) -> Result<bool, Fatal> {
@@ -96,7 +108,7 @@ pub(super) fn remove_documents(
         return Ok(false);
     }
     for kind in kinds {
-        cx.txn.delete(document::key(id, *kind).into_bytes());
+        cx.txn.delete(configuration::key(id, *kind).into_bytes());
         let Some(kind) = kind.job() else { continue };
         if let Some(mut record) = job::read(&cx.txn, id, kind)? {
             schedule(cx, id, &mut record.job, None)?;
@@ -106,17 +118,39 @@ pub(super) fn remove_documents(
     Ok(true)
 }
 
-/// Queues an event. A full queue drops its oldest: no write is refused for a dead webhook.
-pub(super) fn enqueue(cx: &mut Context, id: &ContainerId, event: &Event) -> Result<(), Fatal> {
+/// Schedules sending the container's state to its webhooks, once for all pending touches.
+pub(crate) fn touch(cx: &mut ApplyContext, id: &ContainerId) -> Result<(), Fatal> {
+    if !cx.has_touch_events() {
+        return Ok(());
+    }
     let Some(mut record) = job::read(&cx.txn, id, JobKind::Notifications)? else { return Ok(()) };
-    if record.job.waiting >= MAX_WAITING {
+    record.job.cursor = TOUCHED.to_vec();
+    let due = record.job.due.unwrap_or(cx.now());
+    save(cx, id, &mut record, due)
+}
+
+fn is_touched(cx: &ApplyContext, job: &Job) -> bool {
+    cx.has_touch_events()
+        && job.kind == JobKind::Notifications
+        && (job.cursor == TOUCHED || job.cursor == SENDING)
+}
+
+/// Queues an event. A full queue drops its oldest event, so a dead webhook never blocks writes.
+pub(crate) fn enqueue(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+    event: &EventRecord,
+) -> Result<(), Fatal> {
+    let Some(mut record) = job::read(&cx.txn, id, JobKind::Notifications)? else { return Ok(()) };
+    if record.job.waiting >= MAX_PENDING_EVENTS {
         let oldest = oldest(cx, id, &record, 1)?;
         remove_events(cx, id, &mut record, &oldest);
         record.job.dropped += 1;
     }
     // A command changes a few thousand revisions at most.
-    let earlier = record.added.filter(|added| added.sequence == cx.index);
-    let added = EventId { sequence: cx.index, number: earlier.map_or(0, |it| it.number + 1) };
+    let previous = record.added.filter(|added| added.sequence == cx.index);
+    let added =
+        EventId { sequence: cx.index, number: previous.map_or(0, |event_id| event_id.number + 1) };
     kv::put(&mut cx.txn, event::key(id, added), event)?;
     record.added = Some(added);
     record.job.waiting += 1;
@@ -124,24 +158,24 @@ pub(super) fn enqueue(cx: &mut Context, id: &ContainerId, event: &Event) -> Resu
     save(cx, id, &mut record, due)
 }
 
-pub(super) fn events_done(
-    cx: &mut Context,
+pub(crate) fn events_done(
+    cx: &mut ApplyContext,
     id: &ContainerId,
     through: EventId,
-) -> Result<Answer, Failure> {
+) -> Result<CommandResponse, ApplyError> {
     if dequeue(cx, id, through)? {
-        return Ok(Answer::Done);
+        return Ok(CommandResponse::Done);
     }
-    Err(Error::invalid(format!("at most {MAX_EVENTS_AT_ONCE} events are done at once")).into())
+    Err(Reason::TooManyEvents.into())
 }
 
-/// Removes the events up to and including one, as far as one command may. Whether all are gone.
-fn dequeue(cx: &mut Context, id: &ContainerId, through: EventId) -> Result<bool, Fatal> {
+/// Removes the events up to and including `through`, within the limit of one command. Returns whether all were removed.
+fn dequeue(cx: &mut ApplyContext, id: &ContainerId, through: EventId) -> Result<bool, Fatal> {
     let Some(mut record) = job::read(&cx.txn, id, JobKind::Notifications)? else { return Ok(true) };
-    let mut events = oldest(cx, id, &record, MAX_EVENTS_AT_ONCE + 1)?;
+    let mut events = oldest(cx, id, &record, MAX_EVENT_BATCH + 1)?;
     events.retain(|event| *event <= through);
-    let complete = events.len() <= MAX_EVENTS_AT_ONCE;
-    events.truncate(MAX_EVENTS_AT_ONCE);
+    let complete = events.len() <= MAX_EVENT_BATCH;
+    events.truncate(MAX_EVENT_BATCH);
     remove_events(cx, id, &mut record, &events);
     let due = record.job.due.unwrap_or(cx.now());
     save(cx, id, &mut record, due)?;
@@ -149,15 +183,20 @@ fn dequeue(cx: &mut Context, id: &ContainerId, through: EventId) -> Result<bool,
 }
 
 fn oldest(
-    cx: &Context,
+    cx: &ApplyContext,
     id: &ContainerId,
     record: &JobRecord,
     limit: usize,
 ) -> Result<Vec<EventId>, Fatal> {
-    event::waiting(&cx.txn, id, record).take(limit).map(|pair| event::id(&pair?.0)).collect()
+    event::pending(&cx.txn, id, record).take(limit).map(|pair| event::id(&pair?.0)).collect()
 }
 
-fn remove_events(cx: &mut Context, id: &ContainerId, record: &mut JobRecord, oldest: &[EventId]) {
+fn remove_events(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+    record: &mut JobRecord,
+    oldest: &[EventId],
+) {
     for removed in oldest {
         cx.txn.delete(event::key(id, *removed).into_bytes());
         record.removed = Some(*removed);
@@ -165,17 +204,23 @@ fn remove_events(cx: &mut Context, id: &ContainerId, record: &mut JobRecord, old
     }
 }
 
-/// Writes a job. A delivery without holder and events is never due.
-fn save(cx: &mut Context, id: &ContainerId, record: &mut JobRecord, due: u64) -> Result<(), Fatal> {
+/// Writes a job. A notification job without a holder, events or a touch is never due.
+fn save(
+    cx: &mut ApplyContext,
+    id: &ContainerId,
+    record: &mut JobRecord,
+    due: u64,
+) -> Result<(), Fatal> {
     let job = &mut record.job;
-    let rests = job.kind == JobKind::Notifications && job.holder.is_none() && job.waiting == 0;
-    schedule(cx, id, job, (!rests).then_some(due))?;
+    let is_empty = job.waiting == 0 && job.cursor.is_empty();
+    let is_idle = job.kind == JobKind::Notifications && job.holder.is_none() && is_empty;
+    schedule(cx, id, job, (!is_idle).then_some(due))?;
     kv::put(&mut cx.txn, job::key(id, record.job.kind), record)
 }
 
-/// Moves the entry of a job in the index. Readers rely on no new entry being before log time.
+/// Moves a job's entry in the index of due times. Readers rely on new entries never being earlier than log time.
 fn schedule(
-    cx: &mut Context,
+    cx: &mut ApplyContext,
     id: &ContainerId,
     job: &mut Job,
     due: Option<u64>,
@@ -183,5 +228,5 @@ fn schedule(
     if let Some(before) = std::mem::replace(&mut job.due, due) {
         cx.txn.delete(job::due_key(before, id, job.kind).into_bytes());
     }
-    due.map_or(Ok(()), |due| kv::put(&mut cx.txn, job::due_key(due, id, job.kind), &Present))
+    due.map_or(Ok(()), |due| kv::put(&mut cx.txn, job::due_key(due, id, job.kind), &IndexEntry))
 }

@@ -1,76 +1,83 @@
-//! Removing many versions of a container, some with each command.
+//! Removes old versions of a container in bounded steps.
 //!
-//! Between two commands no overwritten or deleted version may become visible. So if all versions of
-//! an object are removed, the oldest goes first.
+//! No overwritten or deleted version may become visible between two steps. So when all versions of an object are
+//! removed, the oldest is removed first.
 
-use super::{
-    Context, container, event, remove,
-    revisions::{Next, Object, Revisions},
-};
+use super::container;
 use crate::{
-    Answer, Failure, Fatal, MAX_REMOVED, Purge, PurgeCursor,
+    CommandResponse, Fatal, MAX_REMOVED, Purge, PurgeCursor,
+    error::ApplyError,
     kv::{
         self,
-        container::Container,
-        head::{self, Head, Versioned},
-        key::Key,
+        containers::container::ContainerRecord,
+        key::RecordKey,
+        objects::version::{self, StoredRevision, VersionRecord},
     },
-    read::missing_object,
+    machine::{
+        ApplyContext,
+        chunks::remove,
+        objects::{
+            event,
+            revisions::{NextCurrent, ObjectAddress, ObjectRevisions},
+        },
+    },
+    reason::Reason,
 };
+use kvstore::Read;
 use model::{ContainerId, ObjectName, Version, Which};
 use std::ops::Bound;
-use store::Read;
 
-/// Versions that one purge or flush looks at, at most.
-pub(super) const STEPS_AT_ONCE: usize = 10_000;
+/// Maximum number of revisions that one purge or flush command visits.
+pub(crate) const MAX_VISITED: usize = 10_000;
 
 /// The revisions that one command removes.
 #[derive(Default)]
-pub(super) struct Batch {
-    doomed: Vec<(ObjectName, Version)>,
+pub(crate) struct RemovalBatch {
+    revisions: Vec<(ObjectName, Version)>,
     markers: u32,
-    rows: u64,
+    cost: u64,
 }
 
-impl Batch {
-    pub(super) fn push(&mut self, object: &ObjectName, (version, head): Versioned) {
-        self.rows += remove::rows_of(&head);
-        self.markers += u32::from(head.is_marker());
-        self.doomed.push((object.clone(), version));
+impl RemovalBatch {
+    pub(crate) fn push(&mut self, object: &ObjectName, (version, record): StoredRevision) {
+        self.cost += remove::removal_cost(&record);
+        self.markers += u32::from(record.is_marker());
+        self.revisions.push((object.clone(), version));
     }
 
-    pub(super) fn is_full(&self, limit: usize) -> bool {
-        self.doomed.len() >= limit || self.rows > remove::ROWS_AT_ONCE
+    pub(crate) fn is_full(&self, limit: usize) -> bool {
+        self.revisions.len() >= limit || self.cost > remove::MAX_REMOVED_METACHUNKS
     }
 
-    /// Removes them, and tells how many versions and how many markers they were. The container is
-    /// changed, not written.
-    pub(super) fn remove(
+    /// Removes the revisions, and returns the numbers of versions and of delete markers. The caller writes the changed
+    /// container.
+    pub(crate) fn remove(
         self,
-        cx: &mut Context,
-        (id, container): (&ContainerId, &mut Container),
+        cx: &mut ApplyContext,
+        (id, container): (&ContainerId, &mut ContainerRecord),
         grace: u64,
-    ) -> Result<(u32, u32), Failure> {
-        for (name, version) in &self.doomed {
-            let mut revisions = Revisions::open(cx, container, Object { container: id, name })?;
-            // A pointer of the first release is gone as soon as it is on top.
-            if let Some(found) = revisions.find(cx, *version)? {
-                event::removed(cx, &revisions, &found, None)?;
-                revisions.take(cx, found, Next::None, grace)?;
+    ) -> Result<(u32, u32), ApplyError> {
+        for (name, version) in &self.revisions {
+            let mut revisions =
+                ObjectRevisions::open(cx, container, ObjectAddress { container: id, name })?;
+            // A release 0.1 pointer may be gone already: it is removed as soon as it becomes the newest revision.
+            if let Some(revision) = revisions.find(cx, *version)? {
+                event::record_removal(cx, &revisions, &revision, None)?;
+                revisions.remove(cx, revision, NextCurrent::None, grace)?;
             }
         }
-        Ok((self.doomed.len() as u32 - self.markers, self.markers))
+        Ok((self.revisions.len() as u32 - self.markers, self.markers))
     }
 }
 
-/// Removes versions beyond so many of each object.
-pub(super) fn purge(cx: &mut Context, command: &Purge) -> Result<Answer, Failure> {
+/// Removes all but the newest `keep` versions of each object.
+pub(crate) fn purge(cx: &mut ApplyContext, command: &Purge) -> Result<CommandResponse, ApplyError> {
     let id = &command.container;
     let mut container = container::writable(cx, id)?;
     if let (Some(object), None) = (&command.object, &command.after)
-        && head::latest(&cx.txn, id, object)?.is_none()
+        && version::latest(&cx.txn, id, object)?.is_none()
     {
-        return Err(missing_object(object, Which::Current).into());
+        return Err(Reason::missing_object(object, Which::Current).into());
     }
     let (batch, next) = pick(cx, command)?;
     let (versions, markers) = batch.remove(cx, (id, &mut container), command.delete_grace)?;
@@ -78,70 +85,78 @@ pub(super) fn purge(cx: &mut Context, command: &Purge) -> Result<Answer, Failure
         container.modified = cx.now();
         container::save(cx, id, &container)?;
     }
-    Ok(Answer::Purged { versions, markers, next })
+    Ok(CommandResponse::Purged { versions, markers, next })
 }
 
-/// The versions to remove, and where to go on.
-fn pick(cx: &Context, command: &Purge) -> Result<(Batch, Option<PurgeCursor>), Failure> {
+/// Selects the revisions to remove, and returns the cursor for the next command.
+fn pick(
+    cx: &ApplyContext,
+    command: &Purge,
+) -> Result<(RemovalBatch, Option<PurgeCursor>), ApplyError> {
     let (id, limit) = (&command.container, limit_of(command.limit));
     let base = match &command.object {
-        Some(object) => head::versions(id, object.as_str()),
-        None => head::all(id),
+        Some(object) => version::versions(id, object.as_str()),
+        None => version::all(id),
     };
-    let from = base.clone().into_bytes().max(first_behind(id, command.after.as_ref()));
+    let from = base.clone().into_bytes().max(resume_key(id, command.after.as_ref()));
     let end = base.successor();
-    let mut batch = Batch::default();
-    let mut at = command.after.clone();
-    // The object that was picked whole, whose rows are still ahead.
-    let mut whole: Option<ObjectName> = None;
+    let mut batch = RemovalBatch::default();
+    let mut cursor = command.after.clone();
+    // An object that was selected entirely, and whose remaining records must be skipped.
+    let mut selected: Option<ObjectName> = None;
     let pairs = cx.txn.range(Bound::Included(&from), Bound::Excluded(&end), false);
     for (step, pair) in pairs.enumerate() {
-        if step >= STEPS_AT_ONCE || batch.is_full(limit) {
-            return Ok((batch, at));
+        if step >= MAX_VISITED || batch.is_full(limit) {
+            return Ok((batch, cursor));
         }
         let (key, value) = pair?;
-        let object: ObjectName = head::name(&key)?.parse().map_err(|_| kv::misshapen(&key))?;
-        if whole.as_ref() == Some(&object) {
+        let object: ObjectName =
+            version::name(&key)?.parse().map_err(|_| kv::malformed_key(&key))?;
+        if selected.as_ref() == Some(&object) {
             continue;
         }
-        let (version, head) = (head::split(&key)?.1, kv::decode::<Head>(&key, &value)?);
-        let before = at.take().filter(|at| at.object == object && at.version.is_some());
-        let deleted = match head.current() {
+        let (version, record) =
+            (version::split(&key)?.1, kv::decode::<VersionRecord>(&key, &value)?);
+        let before =
+            cursor.take().filter(|cursor| cursor.object == object && cursor.version.is_some());
+        let deleted = match record.current() {
             Some(current) => current.version.is_none().then_some(current.since),
-            None => head.is_marker().then_some(head.created),
+            None => record.is_marker().then_some(record.created),
         };
-        if before.is_none() && deleted.zip(command.markers_before).is_some_and(|(at, end)| at < end)
+        if before.is_none()
+            && deleted.zip(command.markers_before).is_some_and(|(since, end)| since < end)
         {
             if !pick_all(cx, id, &object, limit, &mut batch)? {
                 return Ok((batch, Some(PurgeCursor { object, version: None, kept: 0 })));
             }
-            // Behind all its versions.
-            at = Some(PurgeCursor { object: object.clone(), version: Some(Version(0)), kept: 0 });
-            whole = Some(object);
+            // Resume after all versions of the object.
+            cursor =
+                Some(PurgeCursor { object: object.clone(), version: Some(Version(0)), kept: 0 });
+            selected = Some(object);
             continue;
         }
-        let mut kept = before.map_or(0, |at| at.kept);
-        if cx.has_links() && head.pointer().is_some() {
-            // It is no version; the one that it names stays current without it.
-            batch.push(&object, (version, head));
-        } else if !head.is_marker() {
+        let mut kept = before.map_or(0, |cursor| cursor.kept);
+        if cx.has_links() && record.pointer().is_some() {
+            // A pointer is not a version, and the version that it references stays current without it.
+            batch.push(&object, (version, record));
+        } else if !record.is_marker() {
             if kept < command.keep.max(1)
-                || head.is_locked(cx.passed())
+                || record.is_locked(cx.expiry_clock())
                 || is_current(cx, id, &object, version)?
             {
                 kept = kept.saturating_add(1);
             } else {
-                batch.push(&object, (version, head));
+                batch.push(&object, (version, record));
             }
         }
-        at = Some(PurgeCursor { object, version: Some(version), kept });
+        cursor = Some(PurgeCursor { object, version: Some(version), kept });
     }
     Ok((batch, None))
 }
 
-/// Whether the newest revision names this version as current.
+/// Whether the newest revision marks this version as current.
 fn is_current(
-    cx: &Context,
+    cx: &ApplyContext,
     id: &ContainerId,
     object: &ObjectName,
     version: Version,
@@ -149,36 +164,36 @@ fn is_current(
     if !cx.has_links() {
         return Ok(false);
     }
-    let newest = head::latest(&cx.txn, id, object)?;
+    let newest = version::latest(&cx.txn, id, object)?;
     let current = newest.and_then(|(_, newest)| newest.current().or(newest.pointer()));
     Ok(current.is_some_and(|current| current.version == Some(version)))
 }
 
-/// The first key that a purge has not looked at.
-fn first_behind(id: &ContainerId, after: Option<&PurgeCursor>) -> Vec<u8> {
+/// The first key that a purge has not visited.
+fn resume_key(id: &ContainerId, after: Option<&PurgeCursor>) -> Vec<u8> {
     match after {
         None => Vec::new(),
         Some(PurgeCursor { object, version: None, .. }) => {
-            head::versions(id, object.as_str()).into_bytes()
+            version::versions(id, object.as_str()).into_bytes()
         }
         Some(PurgeCursor { object, version: Some(version), .. }) => {
-            head::key(id, object.as_str(), *version).u8(0).into_bytes()
+            version::key(id, object.as_str(), *version).u8(0).into_bytes()
         }
     }
 }
 
-/// Picks all versions of an object, the oldest first. False if some are left. A version that is
-/// locked stays, and so do the newer ones.
+/// Selects all revisions of an object, oldest first. Returns false if the batch filled up. A locked version is kept,
+/// and so are the newer ones.
 fn pick_all(
-    cx: &Context,
+    cx: &ApplyContext,
     id: &ContainerId,
     object: &ObjectName,
     limit: usize,
-    batch: &mut Batch,
+    batch: &mut RemovalBatch,
 ) -> Result<bool, Fatal> {
-    for versioned in oldest_first(cx, &head::versions(id, object.as_str()), None) {
+    for versioned in oldest_first(cx, &version::versions(id, object.as_str()), None) {
         let (object, versioned) = versioned?;
-        if versioned.1.is_locked(cx.passed()) {
+        if versioned.1.is_locked(cx.expiry_clock()) {
             return Ok(true);
         }
         if batch.is_full(limit) {
@@ -189,23 +204,23 @@ fn pick_all(
     Ok(true)
 }
 
-/// Versions under some prefix of keys, from the last one to the first: of each object the oldest
-/// first. With `after`, only those that follow this key in that order.
-pub(super) fn oldest_first<'a>(
-    cx: &'a Context,
-    base: &Key,
-    after: Option<Key>,
-) -> impl Iterator<Item = Result<(ObjectName, Versioned), Fatal>> + use<'a> {
-    let end = after.map_or_else(|| base.clone().successor(), Key::into_bytes);
+/// The revisions under a key prefix in reverse key order, so each object's oldest comes first. With `after`, starts
+/// after that key.
+pub(crate) fn oldest_first<'a>(
+    cx: &'a ApplyContext,
+    base: &RecordKey,
+    after: Option<RecordKey>,
+) -> impl Iterator<Item = Result<(ObjectName, StoredRevision), Fatal>> + use<'a> {
+    let end = after.map_or_else(|| base.clone().successor(), RecordKey::into_bytes);
     let range = (Bound::Included(base.as_bytes()), Bound::Excluded(&end[..]));
     cx.txn.range(range.0, range.1, true).map(|pair| {
         let (key, value) = pair?;
-        let object = head::name(&key)?.parse().map_err(|_| kv::misshapen(&key))?;
-        Ok((object, (head::split(&key)?.1, kv::decode(&key, &value)?)))
+        let object = version::name(&key)?.parse().map_err(|_| kv::malformed_key(&key))?;
+        Ok((object, (version::split(&key)?.1, kv::decode(&key, &value)?)))
     })
 }
 
 /// How many versions a command may remove.
-pub(super) fn limit_of(asked: u32) -> usize {
-    asked.clamp(1, MAX_REMOVED) as usize
+pub(crate) fn limit_of(requested: u32) -> usize {
+    requested.clamp(1, MAX_REMOVED) as usize
 }

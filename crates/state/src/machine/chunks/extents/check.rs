@@ -1,88 +1,81 @@
-//! What chunk tables must be, whatever the state.
+//! Checks of chunk maps that do not depend on the state.
 
-use crate::kv::staged::Summary;
-use model::{
-    BLOCK_BYTES, BlobId, ContainerId, Error, ErrorKind, MAX_CHUNK_BLOCKS, Metachunk, Method,
-    Subject, VolumeId,
-};
+use crate::{kv::chunks::staged::ChunkMapSummary, machine::validate, reason::Reason};
+use model::{BLOCK_BYTES, BlobId, ContainerId, MAX_CHUNK_BLOCKS, Metachunk, Method, VolumeId};
 
-/// Routed by its slot, an abort finds the partition that a commit goes to.
-pub(in crate::machine) fn prepared_for(
-    container: &ContainerId,
-    blob: &BlobId,
-) -> Result<(), Error> {
+/// A blob must have its container's slot, so that its abort and its commit are routed to the same partition.
+pub(crate) fn prepared_for(container: &ContainerId, blob: &BlobId) -> Result<(), Reason> {
     match blob.slot() == container.slot() {
         true => Ok(()),
-        false => Err(Error::invalid(format!("blob {blob} was not prepared for this container"))),
+        false => Err(Reason::BlobOfOtherContainer { blob: *blob }),
     }
 }
 
 /// Checks how stripes are encoded.
-pub(super) fn shape(method: Method, chunk_blocks: u32) -> Result<(), Error> {
-    method.checked()?;
+pub(super) fn shape(method: Method, chunk_blocks: u32) -> Result<(), Reason> {
+    validate::method(method)?;
     if !(1..=MAX_CHUNK_BLOCKS).contains(&chunk_blocks) {
-        let message = format!("a chunk has 1 to {MAX_CHUNK_BLOCKS} blocks, not {chunk_blocks}");
-        return Err(Error::invalid(message));
+        return Err(Reason::InvalidChunkBlocks { blocks: chunk_blocks });
     }
     Ok(())
 }
 
-/// Checks rows, of which there must be one at least.
-pub(in crate::machine) fn table(
+/// Checks the metachunks of a chunk map. There must be at least one.
+pub(crate) fn chunk_map(
     method: Method,
     chunk_blocks: u32,
-    rows: &[Metachunk],
-) -> Result<Summary, Error> {
+    metachunks: &[Metachunk],
+) -> Result<ChunkMapSummary, Reason> {
     shape(method, chunk_blocks)?;
-    if rows.is_empty() {
-        return Err(Error::invalid("a chunk table has one metachunk at least"));
+    if metachunks.is_empty() {
+        return Err(Reason::EmptyChunkMap);
     }
-    let mut summary = Summary::EMPTY;
-    for (number, row) in rows.iter().enumerate() {
-        metachunk(method, chunk_blocks, row).map_err(|e| {
-            Error::new(e.kind, e.subject, format!("metachunk {number} {}", e.message))
-        })?;
-        summary.add(row);
+    let mut summary = ChunkMapSummary::EMPTY;
+    for (number, locations) in metachunks.iter().enumerate() {
+        metachunk(method, chunk_blocks, number, locations)?;
+        summary.add(locations);
     }
     Ok(summary)
 }
 
-fn metachunk(method: Method, chunk_blocks: u32, row: &Metachunk) -> Result<(), Error> {
-    let most = method.data() as u64 * u64::from(chunk_blocks) * BLOCK_BYTES;
-    if !(1..=most).contains(&row.length) {
-        let length = row.length;
-        return Err(Error::invalid(format!("has {length} bytes; it must have 1 to {most}")));
+fn metachunk(
+    method: Method,
+    chunk_blocks: u32,
+    number: usize,
+    metachunk: &Metachunk,
+) -> Result<(), Reason> {
+    let max = method.data() as u64 * u64::from(chunk_blocks) * BLOCK_BYTES;
+    if !(1..=max).contains(&metachunk.length) {
+        return Err(Reason::InvalidMetachunkLength { number, length: metachunk.length, max });
     }
-    if row.volumes.len() != method.width() || !row.rewritten.is_empty() {
-        let (places, width) = (row.volumes.len(), method.width());
-        return Err(Error::invalid(format!("has {places} places; {method} has {width}")));
+    if metachunk.volumes.len() != method.width() || !metachunk.rewritten.is_empty() {
+        return Err(Reason::InvalidMetachunkWidth {
+            number,
+            positions: metachunk.volumes.len(),
+            method,
+        });
     }
-    let mut volumes: Vec<VolumeId> = row.volumes.iter().flatten().copied().collect();
+    let mut volumes: Vec<VolumeId> = metachunk.volumes.iter().flatten().copied().collect();
     volumes.sort_unstable();
-    let twice = volumes.windows(2).find(|pair| pair[0] == pair[1]).map(|pair| pair[0]);
-    if let Some(volume) = twice {
-        return Err(Error::invalid(format!("has two chunks on volume {volume}")));
+    let duplicate = volumes.windows(2).find(|pair| pair[0] == pair[1]).map(|pair| pair[0]);
+    if let Some(volume) = duplicate {
+        return Err(Reason::MetachunkRepeatsVolume { number, volume });
     }
-    // Volumes are numbered from 1: 0 is how messages write that there is none.
+    // Volumes are numbered from 1. In messages, 0 stands for no volume.
     if volumes.first() == Some(&VolumeId(0)) {
-        return Err(Error::invalid("names volume 0"));
+        return Err(Reason::MetachunkOnVolumeZero { number });
     }
-    if row.durable() < method.quorum() {
-        let (durable, quorum) = (row.durable(), method.quorum());
-        let message = format!("has {durable} durable chunks; {method} needs {quorum}");
-        return Err(Error::new(ErrorKind::Unavailable, Subject::Chunk, message));
+    if metachunk.durable() < method.quorum() {
+        return Err(Reason::TooFewDurableChunks { number, durable: metachunk.durable(), method });
     }
     Ok(())
 }
 
-/// Refuses chunks that garbage collection may have taken already.
-pub(in crate::machine) fn fence(rows: &Summary, fence: u64) -> Result<(), Error> {
-    if rows.oldest >= fence {
+/// Rejects chunks that garbage collection may already have deleted.
+pub(crate) fn above_watermark(summary: &ChunkMapSummary, watermark: u64) -> Result<(), Reason> {
+    if summary.oldest_write >= watermark {
         return Ok(());
     }
-    let oldest = rows.oldest;
-    let message = format!(
-        "the upload began too long ago: its chunks of {oldest} are older than the fence at {fence}"
-    );
-    Err(Error::new(ErrorKind::Conflict, Subject::Chunk, message))
+    let oldest = summary.oldest_write;
+    Err(Reason::UploadTooOld { oldest, watermark })
 }

@@ -1,0 +1,10 @@
+//! Commands that administer the cluster: nodes, volumes, policies, workers, restores, users and access keys.
+
+pub(crate) mod access_key;
+pub(crate) mod class;
+pub(crate) mod cluster;
+pub(crate) mod members;
+pub(crate) mod recovery;
+pub(crate) mod user;
+pub(crate) mod volume;
+pub(crate) mod worker;

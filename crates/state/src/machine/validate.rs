@@ -1,0 +1,56 @@
+//! Runs the checks of `model` on the arguments of commands. `model` decides what is valid; the functions here only
+//! pick the [`Reason`], so that the wording of its errors never enters the state.
+
+use crate::reason::Reason;
+use model::{Checksum, Description, MAX_GRANTS, Method, Policy, Properties, Protection};
+
+pub(crate) fn properties(properties: &Properties) -> Result<(), Reason> {
+    model::check_properties(properties).map_err(|_| {
+        if properties.contains_key("") {
+            return Reason::EmptyPropertyKey;
+        }
+        let bytes = properties.iter().map(|(key, value)| key.len() + value.len()).sum();
+        Reason::PropertiesTooLarge { bytes }
+    })
+}
+
+pub(crate) fn description(description: &Description) -> Result<(), Reason> {
+    if description.check().is_ok() {
+        return Ok(());
+    }
+    // Find the first invalid field, in the order in which `Description::check` visits them.
+    properties(&description.flat_properties())?;
+    let Description { media_type, notes, .. } = description.clone();
+    let media = Description { media_type, notes, ..Description::default() };
+    media
+        .check()
+        .map_err(|_| Reason::MediaTypeTooLong { length: media.flat_media_type().len() })?;
+    checksum(description.checksum.as_ref())?;
+    Err(Reason::InvalidTags)
+}
+
+pub(crate) fn checksum(checksum: Option<&Checksum>) -> Result<(), Reason> {
+    let description = Description { checksum: checksum.cloned(), ..Description::default() };
+    description.check().map_err(|_| Reason::InvalidChecksum)
+}
+
+pub(crate) fn protection(protection: &Protection) -> Result<(), Reason> {
+    protection.check().map_err(|_| match &protection.grants {
+        Some(grants) if grants.len() > MAX_GRANTS => Reason::TooManyGrants,
+        _ => Reason::InvalidDataKey,
+    })
+}
+
+pub(crate) fn method(method: Method) -> Result<(), Reason> {
+    let invalid = |_| Reason::InvalidMethod { data: method.data(), parity: method.parity() };
+    method.checked().map(drop).map_err(invalid)
+}
+
+pub(crate) fn policy(policy: &Policy) -> Result<(), Reason> {
+    method(policy.method)?;
+    let invalid = |_| Reason::InvalidPolicyBlocks {
+        policy: policy.name.clone(),
+        blocks: policy.chunk_blocks,
+    };
+    policy.clone().checked().map(drop).map_err(invalid)
+}
