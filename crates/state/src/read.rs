@@ -1,84 +1,88 @@
-//! Queries of a partition's state. Every answer is bounded, in entries and in bytes; a page that is
-//! not the last says where the next one starts.
+//! Queries of a partition's state. Every response is limited in entries and in bytes; every page but the
+//! last has a cursor for the next.
 
 mod access_key;
 mod account;
 mod audit;
 mod bucket;
+mod chunk_maps;
 mod cluster;
-mod compare;
 mod container;
 mod cursor;
 mod expiry;
+mod inline;
 mod job;
 mod list;
-mod lost;
 mod members;
-mod named;
 mod object;
 mod pack;
 mod parts;
 mod queue;
+mod reconcile;
 mod recount;
 mod recovery;
+mod referenced;
+mod repair;
 mod revisions;
 mod scan;
-mod small;
 mod status;
-mod tables;
 mod upload;
 mod user;
 mod worker;
 
 pub use crate::kv::{
-    owner::Owner, pack::PackUse, partition::SmallCounters, repair::Repair, scan::VolumeScan,
+    chunks::{owner::BlobOwner, repair::RepairRecord, scan::VolumeScan},
+    packs::pack::PackUse,
+    partition::SmallCounters,
 };
 pub use access_key::{find_access_key, list_access_keys, master_key};
 pub(crate) use account::existing as existing_account;
-pub use account::{list_accounts, list_containers, show_account};
-pub use audit::{audit_small, small_contents};
-pub use bucket::{claim, document};
-pub use cluster::{cluster_map, volume_by_identity};
-pub use compare::{Comparison, Held, Stray, Verdict, compare, judge, judge_queued};
+pub use account::{account_quota, account_usage, list_accounts, list_containers, show_account};
+pub use audit::{audit_small, small_objects};
+pub use bucket::{bucket_configuration, claim};
+pub use cluster::{cluster_map, volume_by_identity, volume_starts};
 pub use container::{
-    find_container, find_containers, list_objects, list_snapshot_target, named_policies,
+    find_container, find_containers, list_objects, list_snapshot_target, policies_in_use,
     show_container, show_snapshot_target,
 };
 pub use expiry::{ExpiryCursor, ExpiryPage, expired, expiry_entries};
 pub use job::{due_jobs, events, jobs, jobs_of};
-pub use lost::{
-    RepairRow, entry_for, least_survivable, lost_volumes, queued_chunks, queued_positions,
-    queued_repair, rebuilds, repair_row, repaired_version,
-};
-pub use members::{bad_token, members, token};
-pub use named::named_chunks;
+pub use members::{invalid_token, members, token};
 pub use object::{
-    ExtentOutline, Outline, blob_owner, find_chunk, is_barred, locate, locate_any, locate_plain,
-    outline, resolve_content, rows, show_object,
+    ExtentOutline, VersionOutline, blob_owner, find_chunk, has_tombstone, list_extents, locate,
+    locate_any, locate_without_parts, metachunks, resolve_content, show_object,
 };
-pub(crate) use object::{drained as drained_object, missing as missing_object};
-pub use pack::{StoredPack, find_pack, pack_contents, packs, worn_packs};
-pub use parts::{LocatedPart, WantedParts, locate_parts};
+pub use reconcile::{
+    ChunkVerdict, ListedChunks, ReconcileResult, StrayChunk, judge, judge_queued, reconcile_chunks,
+};
+pub use referenced::referenced_chunks;
+pub use repair::{
+    RepairMetachunk, entry_for, least_tolerance, lost_volumes, metachunk_of_repair, queued_chunks,
+    queued_positions, queued_repair, rebuilds, repaired_version,
+};
+
+pub use chunk_maps::{ChunkMapCursor, ChunkMapPage, chunk_maps};
+pub use inline::{
+    SmallObjectInfo, SmallSource, UnpackedObject, oldest_unpacked, small_object, small_source,
+    unpacked_object, unpacked_objects,
+};
+pub use pack::{StoredPack, find_pack, fragmented_packs, pack_objects, packs};
+pub use parts::{LocatedPart, PartRange, locate_parts};
 pub use queue::{
-    DueDeletion, OutboxBatch, QueuedRepair, due_deletions, first_leftover, inbound_mark, outbox,
-    repairs, undelivered,
+    DueDeletion, OutboxBatch, QueuedRepair, due_deletions, earliest_orphan_due,
+    inbound_applied_index, orphan_parts, outbox, repairs, undelivered,
 };
-pub use recount::Recount;
-pub use recovery::{Inventory, adoptions, is_unclaimed, listed_containers, recovery};
+pub use recount::ContainerRecount;
+pub use recovery::{RecordInventory, adoptions, is_unclaimed, listed_containers, recovery};
 pub use revisions::replaced_bytes;
 pub use scan::{ScanPage, scan_packs, scan_parts, scan_volume, volume_scan, volume_scans};
-pub use small::{
-    SmallContent, SmallSource, WaitingContent, oldest_waiting, small_content, small_source,
-    waiting, waiting_content,
-};
-pub use status::{Status, compute_state_hash, recorded_reply, state_hash, status};
-pub use tables::{TableCursor, TablePage, tables};
+pub use status::{PartitionSummary, compute_state_hash, recorded_reply, state_hash, status};
 pub use upload::{list_parts, list_uploads, replaced_part_bytes};
 pub use user::{find_user, list_users};
 pub use worker::{passes, worker_settings};
 
-/// Most entries of a page.
+/// Maximum number of entries of a page.
 pub const MAX_PAGE_ENTRIES: u32 = 10_000;
 
-/// Most bytes of a page, as entries are counted.
+/// Maximum size of a page in bytes, by the estimated sizes of its entries.
 pub const MAX_PAGE_BYTES: usize = 8 << 20;

@@ -2,45 +2,69 @@
 
 use super::{
     MAX_PAGE_ENTRIES,
-    list::{self, Look, Rest, Rows},
+    list::{self, ListDecision, ListSource, RemainingRecords},
 };
 use crate::{
     Failure, Fatal,
-    kv::{self, account, key::Key, key::Parts, listed, properties},
+    error::ApplyError,
+    kv::{
+        self,
+        accounts::{account, listing, usage},
+        key::{KeyParser, RecordKey},
+        properties,
+    },
+    reason::Reason,
 };
-use model::{Account, AccountName, ContainerEntry, Error, ListQuery, Listing, Subject, Version};
+use kvstore::Read;
+use model::{Account, AccountName, ContainerEntry, ListQuery, Listing, Quota, Usage, Version};
 use std::ops::Bound;
-use store::Read;
 
 /// An account with its properties.
 pub fn show_account(view: &dyn Read, name: &AccountName) -> Result<Account, Failure> {
     let record = existing(view, name)?;
     Ok(Account {
         name: name.clone(),
-        containers: record.sums.containers,
-        objects: record.sums.objects,
-        bytes: record.sums.bytes,
-        live_objects: record.sums.live_objects,
-        live_bytes: record.sums.live_bytes,
+        containers: record.totals.containers,
+        objects: record.totals.objects,
+        bytes: record.totals.bytes,
+        live_objects: record.totals.live_objects,
+        live_bytes: record.totals.live_bytes,
         created: record.created,
-        properties: properties::read(view, &properties::of_account(name))?,
+        properties: properties::read(view, &properties::account_key(name))?,
     })
 }
 
+/// The quota of an account in this partition, if it has one.
+pub fn account_quota(view: &dyn Read, name: &AccountName) -> Result<Option<Quota>, Failure> {
+    Ok(Quota::of(
+        &properties::read(view, &properties::account_key(name))?,
+        Quota::ACCOUNT_PROPERTIES,
+    ))
+}
+
+/// The usage of the containers that an account has in this partition, unfinished snapshots included. Zero below feature
+/// level 12.
+pub fn account_usage(view: &dyn Read, name: &AccountName) -> Result<Usage, Failure> {
+    Ok(usage::read(view, name)?)
+}
+
 /// The account, or *not found*.
-pub(crate) fn existing(view: &dyn Read, name: &AccountName) -> Result<account::Account, Failure> {
-    let missing = || Error::not_found(Subject::Account, format!("there is no account {name}"));
+pub(crate) fn existing(
+    view: &dyn Read,
+    name: &AccountName,
+) -> Result<account::AccountRecord, ApplyError> {
+    let missing = || Reason::NoSuchAccount { account: name.clone() };
     Ok(kv::get(view, account::key(name).as_bytes())?.ok_or_else(missing)?)
 }
 
-/// The accounts of this partition behind `marker`, at most `limit` (and at most 10,000), in
-/// byte order; and whether there are more.
+/// The accounts of this partition after `marker` in byte order, at most `limit` (and at most 10,000), and whether there
+/// are more.
 pub fn list_accounts(
     view: &dyn Read,
     marker: &str,
     limit: u32,
 ) -> Result<(Vec<AccountName>, bool), Failure> {
-    let all = Key::new(kv::Kind::Account);
+    let all = RecordKey::new(kv::RecordKind::Account);
     let end = all.clone().successor();
     let from = if marker.is_empty() { all.into_bytes() } else { all.name(marker).successor() };
     let mut accounts = Vec::new();
@@ -49,8 +73,8 @@ pub fn list_accounts(
         if accounts.len() as u32 >= limit.min(MAX_PAGE_ENTRIES) {
             return Ok((accounts, true));
         }
-        let name = Parts::of(&key).name().ok_or_else(|| kv::misshapen(&key))?;
-        accounts.push(name.parse().map_err(|_| kv::misshapen(&key))?);
+        let name = KeyParser::of(&key).name().ok_or_else(|| kv::malformed_key(&key))?;
+        accounts.push(name.parse().map_err(|_| kv::malformed_key(&key))?);
     }
     Ok((accounts, false))
 }
@@ -62,25 +86,30 @@ pub fn list_containers(
     query: &ListQuery,
 ) -> Result<Listing<ContainerEntry>, Failure> {
     existing(view, account)?;
-    list::page(view, query, Containers(listed::all(account)))
+    list::page(view, query, ContainerListSource(listing::all(account)))
 }
 
-struct Containers(Key);
+struct ContainerListSource(RecordKey);
 
-impl Rows for Containers {
+impl ListSource for ContainerListSource {
     type Entry = ContainerEntry;
 
-    fn base(&self) -> &Key {
+    fn base(&self) -> &RecordKey {
         &self.0
     }
 
     fn name(&self, key: &[u8]) -> Result<String, Fatal> {
-        listed::name(key)
+        listing::name(key)
     }
 
-    fn look(&mut self, key: &[u8], value: &[u8], _: bool) -> Result<Look<ContainerEntry>, Fatal> {
-        let listed::Listed { counters, created } = kv::decode(key, value)?;
-        let name = listed::name(key)?.parse().map_err(|_| kv::misshapen(key))?;
+    fn decide(
+        &mut self,
+        key: &[u8],
+        value: &[u8],
+        _: bool,
+    ) -> Result<ListDecision<ContainerEntry>, Fatal> {
+        let listing::ListedContainer { counters, created } = kv::decode(key, value)?;
+        let name = listing::name(key)?.parse().map_err(|_| kv::malformed_key(key))?;
         let entry = ContainerEntry {
             name,
             objects: counters.objects,
@@ -90,11 +119,11 @@ impl Rows for Containers {
             modified: counters.modified,
             created,
         };
-        Ok(Look {
+        Ok(ListDecision {
             bytes: key.len(),
             entry: Some(entry),
             version: None::<Version>,
-            rest: Rest::Skip,
+            rest: RemainingRecords::Skip,
         })
     }
 }

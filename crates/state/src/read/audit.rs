@@ -1,88 +1,102 @@
-//! Checks of all records about small contents. Not bounded: for verifying a store.
+//! Consistency checks of all records about small objects. They read the whole partition, so they are only for
+//! verification.
 
 use super::{
-    SmallContent, SmallCounters, StoredPack, blob_owner, find_pack, pack_contents, small::Describer,
+    SmallCounters, SmallObjectInfo, StoredPack, blob_owner, find_pack, inline::SmallObjectReader,
+    pack_objects,
 };
 use crate::{
     Failure, SmallVersion,
     kv::{
-        self, Kind,
-        head::{self, Head},
-        key::Key,
-        pack,
-        partition::Partition,
-        roster,
-        waiting::{self, MIN_WEIGHT},
+        self, RecordKind,
+        key::RecordKey,
+        objects::version::{self, VersionRecord},
+        packs::{
+            inline::{self, MIN_WEIGHT},
+            pack, pack_index,
+        },
+        partition::PartitionRecord,
     },
 };
+use kvstore::Read;
 use model::{BlobId, SmallPlace};
 use std::collections::BTreeMap;
-use store::Read;
 
-/// The small contents of all versions, those of hidden containers too.
-pub fn small_contents(view: &dyn Read) -> Result<Vec<SmallContent>, Failure> {
-    let (mut contents, mut describer) = (Vec::new(), Describer::new(view));
-    for pair in kv::scan(view, &Key::new(Kind::Head)) {
+/// All versions with inline or packed data, including those in hidden containers.
+pub fn small_objects(view: &dyn Read) -> Result<Vec<SmallObjectInfo>, Failure> {
+    let (mut contents, mut reader) = (Vec::new(), SmallObjectReader::new(view));
+    for pair in kv::scan(view, &RecordKey::new(RecordKind::Head)) {
         let (key, value) = pair?;
-        let head: Head = kv::decode(&key, &value)?;
-        let Some(place) = head.small_place() else { continue };
-        let (container, object, version) = head::parse(&key)?;
-        contents
-            .push(describer.describe(SmallVersion { container, object, version, place }, head)?);
+        let record: VersionRecord = kv::decode(&key, &value)?;
+        let Some(place) = record.small_location() else { continue };
+        let (container, object, version) = version::parse(&key)?;
+        contents.push(
+            reader
+                .describe(SmallVersion { container, object, version, location: place }, record)?,
+        );
     }
     Ok(contents)
 }
 
-/// One sentence for each record or counter about small contents that does not fit the heads.
+/// Returns one message for each record or counter about small objects that does not match the version records.
 pub fn audit_small(view: &dyn Read) -> Result<Vec<String>, Failure> {
-    let kept = Partition::read(view)?.small;
-    let SmallCounters { moved_bytes, lowest_waiting, .. } = kept;
-    let counted = SmallCounters { moved_bytes, lowest_waiting, ..SmallCounters::default() };
-    let mut audit = Audit { view, counted, worn: 0, pages: 0, faults: Vec::new() };
+    let stored = PartitionRecord::read(view)?.small;
+    let SmallCounters { moved_bytes, lowest_unpacked: lowest_waiting, .. } = stored;
+    let counted =
+        SmallCounters { moved_bytes, lowest_unpacked: lowest_waiting, ..SmallCounters::default() };
+    let mut audit = SmallObjectAudit { view, counted, fragmented: 0, pages: 0, faults: Vec::new() };
     let mut packs = BTreeMap::<_, Vec<_>>::new();
-    for content in small_contents(view)? {
-        match content.at.place {
-            SmallPlace::Waiting { number } => audit.waiting(number, &content)?,
+    for content in small_objects(view)? {
+        match content.at.location {
+            SmallPlace::Waiting { number } => audit.check_inline(number, &content)?,
             SmallPlace::Packed { pack, offset } => {
                 packs.entry(pack).or_default().push((offset, content))
             }
         }
     }
     for (id, contents) in packs {
-        audit.pack(&id, contents)?;
+        audit.check_pack(&id, contents)?;
     }
-    audit.totals(kept)
+    audit.check_totals(stored)
 }
 
-struct Audit<'a> {
+struct SmallObjectAudit<'a> {
     view: &'a dyn Read,
     counted: SmallCounters,
-    worn: u64,
+    fragmented: u64,
     pages: u64,
     faults: Vec<String>,
 }
 
-impl Audit<'_> {
-    fn waiting(&mut self, number: u64, content: &SmallContent) -> Result<(), Failure> {
-        self.counted.waiting += 1;
-        self.counted.waiting_bytes += content.size;
-        self.counted.waiting_weight += content.size.max(MIN_WEIGHT);
-        self.counted.lowest_waiting = self.counted.lowest_waiting.min(number);
+impl SmallObjectAudit<'_> {
+    fn check_inline(&mut self, number: u64, content: &SmallObjectInfo) -> Result<(), Failure> {
+        self.counted.unpacked += 1;
+        self.counted.unpacked_bytes += content.size;
+        self.counted.unpacked_weight += content.size.max(MIN_WEIGHT);
+        self.counted.lowest_unpacked = self.counted.lowest_unpacked.min(number);
         let at = &content.at;
-        let fits = waiting::read(self.view, number)?.is_some_and(|it| {
-            (it.container, &it.object, it.version) == (at.container, &at.object, at.version)
-                && it.size as u64 == content.size
-                && blake3::hash(&it.bytes) == content.hash.0
+        let matches = inline::read(self.view, number)?.is_some_and(|record| {
+            (record.container, &record.object, record.version)
+                == (at.container, &at.object, at.version)
+                && record.size as u64 == content.size
+                && blake3::hash(&record.bytes) == content.hash.0
         });
-        if !fits {
+        if !matches {
             self.faults.push(format!("the bytes of {at:?} are missing or wrong"));
         }
         Ok(())
     }
 
-    fn pack(&mut self, id: &BlobId, mut contents: Vec<(u64, SmallContent)>) -> Result<(), Failure> {
-        let Some(StoredPack { extent, used, .. }) = find_pack(self.view, id)? else {
-            self.faults.push(format!("pack {id} is gone, and {} heads name it", contents.len()));
+    fn check_pack(
+        &mut self,
+        id: &BlobId,
+        mut contents: Vec<(u64, SmallObjectInfo)>,
+    ) -> Result<(), Failure> {
+        let Some(StoredPack { extent, usage: used, .. }) = find_pack(self.view, id)? else {
+            self.faults.push(format!(
+                "pack {id} is missing, but the number of versions that reference it is {}",
+                contents.len()
+            ));
             return Ok(());
         };
         contents.sort_by_key(|(offset, _)| *offset);
@@ -91,18 +105,18 @@ impl Audit<'_> {
         self.counted.pack_bytes += extent.length();
         self.counted.packed += contents.len() as u64;
         self.counted.packed_bytes += bytes;
-        self.worn += u64::from(used.is_worn());
-        self.pages += self.count(&roster::all(id))?;
+        self.fragmented += u64::from(used.is_fragmented());
+        self.pages += self.count(&pack_index::all(id))?;
         let ends = contents.iter().map(|(offset, content)| offset + content.size);
         let starts = contents.iter().skip(1).map(|(offset, _)| *offset).chain([extent.length()]);
-        let listed = pack_contents(self.view, id, usize::MAX)?;
-        let is_indexed = self.view.get(pack::worn_key(id).as_bytes())?.is_some();
+        let listed = pack_objects(self.view, id, usize::MAX)?;
+        let is_indexed = self.view.get(pack::fragmented_key(id).as_bytes())?.is_some();
         let checks = [
-            ("use", (used.contents as usize, used.bytes) == (contents.len(), bytes)),
-            ("age of the use", used == used.dated(0)),
+            ("use", (used.objects as usize, used.bytes) == (contents.len(), bytes)),
+            ("utilization timestamp", used == used.with_timestamps(0)),
             ("layout", ends.zip(starts).all(|(end, next)| end <= next)),
             ("roster", listed.iter().eq(contents.iter().map(|(_, content)| content))),
-            ("entry among the worn packs", is_indexed == used.is_worn()),
+            ("entry in the compaction index", is_indexed == used.is_fragmented()),
             ("owner", blob_owner(self.view, id)?.is_some_and(|owner| owner.is_pack())),
         ];
         let failed = checks.iter().filter(|(_, holds)| !holds);
@@ -110,28 +124,31 @@ impl Audit<'_> {
         Ok(())
     }
 
-    fn totals(mut self, kept: SmallCounters) -> Result<Vec<String>, Failure> {
+    fn check_totals(mut self, stored: SmallCounters) -> Result<Vec<String>, Failure> {
         let counted = self.counted;
-        if counted != kept {
-            self.faults.push(format!("the partition has {kept:?}; its heads make {counted:?}"));
+        if counted != stored {
+            self.faults.push(format!(
+                "the partition has {stored:?}, but its version records add up to {counted:?}"
+            ));
         }
         for (kind, needed) in [
-            (Kind::Waiting, counted.waiting),
-            (Kind::Pack, counted.packs),
-            (Kind::PackUse, counted.packs),
-            (Kind::Roster, self.pages),
-            (Kind::Worn, self.worn),
+            (RecordKind::Waiting, counted.unpacked),
+            (RecordKind::Pack, counted.packs),
+            (RecordKind::PackUse, counted.packs),
+            (RecordKind::Roster, self.pages),
+            (RecordKind::Worn, self.fragmented),
         ] {
-            let found = self.count(&Key::new(kind))?;
+            let found = self.count(&RecordKey::new(kind))?;
             if found != needed {
-                self.faults
-                    .push(format!("there are {found} {kind:?} records; heads need {needed}"));
+                self.faults.push(format!(
+                    "the number of {kind:?} records is {found}, but should be {needed}"
+                ));
             }
         }
         Ok(self.faults)
     }
 
-    fn count(&self, prefix: &Key) -> Result<u64, store::Error> {
+    fn count(&self, prefix: &RecordKey) -> Result<u64, kvstore::Error> {
         kv::scan(self.view, prefix).map(|pair| pair.map(|_| 1u64)).sum()
     }
 }

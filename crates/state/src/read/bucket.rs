@@ -1,24 +1,29 @@
-//! Claims of bucket names, and documents of containers.
+//! Reservations of bucket names, and bucket configurations.
 
 use crate::{
     Failure,
-    kv::{self, bucket, container, document::Document},
+    kv::{
+        self,
+        accounts::bucket_name,
+        containers::{configuration::ConfigurationRecord, container},
+    },
 };
+use kvstore::Read;
 use model::{Claim, ContainerId, ContainerName, DocumentKind};
-use store::Read;
 
-/// The claim of a bucket name.
+/// The reservation of a bucket name.
 pub fn claim(view: &dyn Read, name: &ContainerName) -> Result<Option<Claim>, Failure> {
-    Ok(kv::get(view, bucket::key(name).as_bytes())?)
+    Ok(kv::get(view, bucket_name::key(name).as_bytes())?)
 }
 
-/// Revision and bytes of a document. A missing container is *not found*.
-pub fn document(
+/// The revision number and the bytes of a bucket configuration. A missing container is *not found*.
+pub fn bucket_configuration(
     view: &dyn Read,
     id: &ContainerId,
     kind: DocumentKind,
 ) -> Result<Option<(u64, Vec<u8>)>, Failure> {
-    let revision = container::existing(view, id)?.documents.get(&kind).copied();
-    let found: Option<Document> = kv::get(view, kv::document::key(id, kind).as_bytes())?;
-    Ok(revision.zip(found.map(|document| document.0)))
+    let revision = container::existing(view, id)?.configurations.get(&kind).copied();
+    let record: Option<ConfigurationRecord> =
+        kv::get(view, kv::containers::configuration::key(id, kind).as_bytes())?;
+    Ok(revision.zip(record.map(|configuration| configuration.0)))
 }

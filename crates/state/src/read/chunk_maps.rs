@@ -1,40 +1,45 @@
-//! A walk over all chunk tables in the order of their records, which reads no record twice.
+//! A scan of all chunk maps in the order of their records, which reads no record twice.
 
 use crate::{
     Failure, Fatal,
     kv::{
-        self, Kind, chunks,
-        head::{self, Body, Head},
-        key::Key,
-        pack::Pack,
-        part::Part,
+        self, RecordKind,
+        chunks::chunk_map,
+        key::RecordKey,
+        multipart::part::PartRecord,
+        objects::version::{self, VersionBody, VersionRecord},
+        packs::pack::PackRecord,
     },
 };
+use kvstore::Read;
 use model::Extent;
 use std::ops::Bound;
-use store::Read;
 
-/// The kinds of records that have chunk tables, in the order of their keys.
-const KINDS: [Kind; 3] = [Kind::Head, Kind::Part, Kind::Pack];
+/// The kinds of records that have chunk maps, in the order of their keys.
+const KINDS: [RecordKind; 3] = [RecordKind::Head, RecordKind::Part, RecordKind::Pack];
 
-/// The last record that a walk has seen. The default is the start.
+/// The last record that a scan has visited. The default is the start.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct TableCursor(Vec<u8>);
+pub struct ChunkMapCursor(Vec<u8>);
 
-/// A piece of a walk.
+/// A page of chunk maps.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct TablePage {
-    /// Whole tables of versions, parts and packs.
+pub struct ChunkMapPage {
+    /// Complete chunk maps of versions, parts and packs.
     pub extents: Vec<Extent>,
-    /// Where the walk goes on; `None` at its end.
-    pub next: Option<TableCursor>,
+    /// Where the next page starts; `None` at the end.
+    pub next: Option<ChunkMapCursor>,
 }
 
-/// The tables behind a cursor. A page ends with the record that brings records and rows to `limit`.
-pub fn tables(view: &dyn Read, after: &TableCursor, limit: usize) -> Result<TablePage, Failure> {
-    let (mut page, mut seen) = (TablePage::default(), 0);
+/// The chunk maps after a cursor. A page ends with the record at which records plus metachunks reach `limit`.
+pub fn chunk_maps(
+    view: &dyn Read,
+    after: &ChunkMapCursor,
+    limit: usize,
+) -> Result<ChunkMapPage, Failure> {
+    let (mut page, mut seen) = (ChunkMapPage::default(), 0);
     for kind in KINDS {
-        let (first, end) = (Key::new(kind).into_bytes(), Key::new(kind).successor());
+        let (first, end) = (RecordKey::new(kind).into_bytes(), RecordKey::new(kind).successor());
         if after.0 >= end {
             continue;
         }
@@ -43,23 +48,27 @@ pub fn tables(view: &dyn Read, after: &TableCursor, limit: usize) -> Result<Tabl
             let (key, value) = pair?;
             seen += 1;
             for extent in extents(kind, &key, &value)? {
-                seen += extent.rows as usize;
-                page.extents.push(chunks::read(view, &extent)?);
+                seen += extent.metachunk_count as usize;
+                page.extents.push(chunk_map::read(view, &extent)?);
             }
             if seen >= limit {
-                return Ok(TablePage { next: Some(TableCursor(key)), ..page });
+                return Ok(ChunkMapPage { next: Some(ChunkMapCursor(key)), ..page });
             }
         }
     }
     Ok(page)
 }
 
-fn extents(kind: Kind, key: &[u8], value: &[u8]) -> Result<Vec<head::Extent>, Fatal> {
+fn extents(
+    kind: RecordKind,
+    key: &[u8],
+    value: &[u8],
+) -> Result<Vec<version::ExtentRecord>, Fatal> {
     Ok(match kind {
-        Kind::Part => Vec::from_iter(kv::decode::<Part>(key, value)?.extent),
-        Kind::Pack => vec![kv::decode::<Pack>(key, value)?.extent],
-        _ => match kv::decode::<Head>(key, value)?.body {
-            Body::Extents(extents) => extents,
+        RecordKind::Part => Vec::from_iter(kv::decode::<PartRecord>(key, value)?.extent),
+        RecordKind::Pack => vec![kv::decode::<PackRecord>(key, value)?.extent],
+        _ => match kv::decode::<VersionRecord>(key, value)?.body {
+            VersionBody::Extents(extents) => extents,
             _ => Vec::new(),
         },
     })

@@ -2,37 +2,41 @@
 
 use crate::{
     Failure, Fatal,
-    kv::{self, Record, cluster, key::Key, volume},
+    kv::{
+        self, Record,
+        admin::{cluster, volume},
+        key::RecordKey,
+    },
 };
+use kvstore::Read;
 use model::{ClusterMap, Node, Partition, PartitionTable, VolumeId};
-use store::Read;
 
-/// The cluster map, once there is a cluster. Scores are not part of the state: every volume's
-/// is 100 here.
+/// The cluster map; `None` before the bootstrap. Scores are not part of the state, so every volume has 100 here.
 pub fn cluster_map(view: &dyn Read) -> Result<Option<ClusterMap>, Failure> {
-    let Some(record) = kv::get::<cluster::Cluster>(view, cluster::key().as_bytes())? else {
+    let Some(record) = kv::get::<cluster::ClusterRecord>(view, cluster::key().as_bytes())? else {
         return Ok(None);
     };
     let nodes: Vec<cluster::NodeRecord> = all(view, &cluster::nodes())?;
     let volumes: Vec<volume::VolumeRecord> = all(view, &volume::all())?;
     let policies: Vec<cluster::PolicyRecord> = all(view, &cluster::policies())?;
-    let members: Vec<cluster::Members> = all(view, &cluster::all_members())?;
+    let members: Vec<cluster::PartitionReplicas> = all(view, &cluster::all_members())?;
     let mut volumes: Vec<model::Volume> = volumes.into_iter().map(Into::into).collect();
-    for kv::class::OfVolume(id, kind) in all(view, &kv::class::volumes())? {
-        if let Ok(at) = volumes.binary_search_by_key(&id, |it| it.id) {
+    for kv::admin::class::VolumeClassRecord(id, kind) in all(view, &kv::admin::class::volumes())? {
+        if let Ok(at) = volumes.binary_search_by_key(&id, |volume| volume.id) {
             volumes[at].standing.kind = kind;
         }
     }
-    let classes: Vec<kv::class::OfPolicy> = all(view, &kv::class::policies())?;
+    let classes: Vec<kv::admin::class::PolicyClassRecord> =
+        all(view, &kv::admin::class::policies())?;
     let key = cluster::slots_key();
-    let slots: Option<cluster::Slots> = kv::get(view, key.as_bytes())?;
+    let slots: Option<cluster::SlotTable> = kv::get(view, key.as_bytes())?;
     let ranges = slots.ok_or_else(|| kv::unreadable(key.as_bytes(), "it is missing".into()))?.0;
     Ok(Some(ClusterMap {
         epoch: record.epoch,
         cluster: record.id,
         nodes: nodes.into_iter().map(|n| Node { id: n.id, address: n.address }).collect(),
         volumes,
-        classes: classes.into_iter().map(|it| (it.0, it.1)).collect(),
+        classes: classes.into_iter().map(|class| (class.0, class.1)).collect(),
         policies: policies.into_iter().map(Into::into).collect(),
         default_policy: record.default_policy,
         partitions: members.into_iter().map(|m| Partition { id: m.id, members: m.nodes }).collect(),
@@ -41,14 +45,21 @@ pub fn cluster_map(view: &dyn Read) -> Result<Option<ClusterMap>, Failure> {
     }))
 }
 
+/// The random number of each volume's last start. Servers of older releases register without one.
+pub fn volume_starts(view: &dyn Read) -> Result<Vec<(VolumeId, u64)>, Failure> {
+    let volumes: Vec<volume::VolumeRecord> = all(view, &volume::all())?;
+    Ok(volumes.iter().filter_map(|record| Some((record.id, record.history.last_start?))).collect())
+}
+
 /// The number of the volume with an identity, if one is registered.
 pub fn volume_by_identity(view: &dyn Read, identity: &str) -> Result<Option<VolumeId>, Failure> {
-    let number: Option<volume::Number> = kv::get(view, volume::identity_key(identity).as_bytes())?;
+    let number: Option<volume::VolumeNumber> =
+        kv::get(view, volume::identity_key(identity).as_bytes())?;
     Ok(number.map(|n| n.0))
 }
 
-pub(super) fn all<R: Record>(view: &dyn Read, prefix: &Key) -> Result<Vec<R>, Fatal> {
-    let decode = |pair: Result<store::Pair, store::Error>| {
+pub(super) fn all<R: Record>(view: &dyn Read, prefix: &RecordKey) -> Result<Vec<R>, Fatal> {
+    let decode = |pair: Result<kvstore::Pair, kvstore::Error>| {
         let (key, value) = pair?;
         kv::decode(&key, &value)
     };

@@ -1,12 +1,12 @@
-//! A place in a range of keys that moves forward, or backward.
+//! A cursor that moves forward or backward through a range of keys.
 
+use kvstore::{Error, Pair, Pairs, Read};
 use std::ops::Bound;
-use store::{Error, Pair, Pairs, Read};
 
-/// Pairs that are stepped over before a seek is cheaper.
+/// The number of pairs to step over before a seek becomes cheaper.
 const STEPS_BEFORE_SEEK: usize = 16;
 
-pub(super) struct Cursor<'a> {
+pub(super) struct KeyCursor<'a> {
     view: &'a dyn Read,
     pairs: Pairs<'a>,
     from: Vec<u8>,
@@ -17,7 +17,7 @@ pub(super) struct Cursor<'a> {
     pub(super) steps: usize,
 }
 
-impl<'a> Cursor<'a> {
+impl<'a> KeyCursor<'a> {
     pub(super) fn new(
         view: &'a dyn Read,
         from: Vec<u8>,
@@ -30,20 +30,19 @@ impl<'a> Cursor<'a> {
         Ok(cursor)
     }
 
-    /// The pair at this place, unless this is the end.
-    pub(super) fn here(&self) -> Option<&Pair> {
+    /// The pair at the cursor; `None` at the end.
+    pub(super) fn current(&self) -> Option<&Pair> {
         self.here.as_ref()
     }
 
-    /// To the next pair.
+    /// Moves to the next pair.
     pub(super) fn advance(&mut self) -> Result<(), Error> {
         self.steps += 1;
         self.here = self.pairs.next().transpose()?;
         Ok(())
     }
 
-    /// To the first pair at or behind a key, which is ahead; descending to the last pair before
-    /// it.
+    /// Moves to the first pair at or after `key`, or, when descending, to the last pair before it. Never moves back.
     pub(super) fn seek(&mut self, key: &[u8]) -> Result<(), Error> {
         for _ in 0..STEPS_BEFORE_SEEK {
             let arrived = |here: &Pair| (here.0.as_slice() < key) == self.descending;

@@ -1,34 +1,33 @@
-//! Versions whose time has come.
+//! Expired versions.
 
 use crate::{
     Failure,
-    kv::{self, container, expiry},
+    kv::{self, containers::container, objects::expiry},
 };
+use kvstore::Read;
 use model::{ContainerId, ObjectName, Version};
 use std::{collections::BTreeMap, ops::Bound};
-use store::Read;
 
-/// Versions that one page looks at, at most.
+/// Maximum number of index entries that one page visits.
 const MAX_STEPS: usize = 4096;
 
-/// How far a walk through the versions that are due is.
+/// A position in the expiry index.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExpiryCursor(Vec<u8>);
 
-/// Versions whose time has come.
+/// A page of expired versions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExpiryPage {
-    /// Those that may go; there may be none before the end.
+    /// The versions that can be removed. May be empty even if more pages follow.
     pub versions: Vec<(ContainerId, ObjectName, Version)>,
-    /// Where the next page goes on; none if there was nothing to look at.
+    /// Where the next page starts; `None` if no entry was visited.
     pub upto: Option<ExpiryCursor>,
-    /// Whether there may be more behind it.
+    /// Whether more pages may follow.
     pub more: bool,
 }
 
-/// The versions behind `after` that have expired by `clock`, at most `limit`: those that expired
-/// first first. Versions in containers that are frozen at `log_time` wait, and are left out. Both
-/// times are in microseconds since 1970.
+/// Up to `limit` versions after `after` that have expired by `clock`, earliest first. Skips versions in containers that
+/// are frozen at `log_time`. Both times are in microseconds since 1970.
 pub fn expired(
     view: &dyn Read,
     after: Option<&ExpiryCursor>,
@@ -69,7 +68,7 @@ pub fn expired(
 }
 
 /// The whole expiry index, each entry with its time in seconds since 1970. Unbounded: for comparing
-/// the index with the heads.
+/// the index with the version records.
 pub fn expiry_entries(
     view: &dyn Read,
 ) -> Result<Vec<(u64, ContainerId, ObjectName, Version)>, Failure> {

@@ -1,79 +1,84 @@
-//! Small contents: their places, and the bytes of those that wait.
+//! Small objects: the location of their data, and inline data that is not packed yet.
 
 use super::{MAX_PAGE_ENTRIES, object::existing};
 use crate::{
     Failure, Fatal, SmallVersion,
     kv::{
-        self, chunks,
-        container::{self, Container},
-        head::{self, Head},
-        pack,
-        partition::Partition,
-        waiting::{self, Waiting},
+        self,
+        chunks::chunk_map,
+        containers::container::{self, ContainerRecord},
+        objects::version::{self, VersionRecord},
+        packs::{
+            inline::{self, InlineRecord},
+            pack,
+        },
+        partition::PartitionRecord,
     },
 };
+use kvstore::Read;
 use model::{
     AccountName, ContainerId, ContainerName, Extent, Hash, Lookup, ObjectName, PolicyName,
     SmallBytes, SmallPlace,
 };
 use std::collections::{BTreeMap, btree_map::Entry};
-use store::Read;
 
-/// A small content, with the facts that the directory of a pack holds.
+/// A small object, with the attributes that a pack's table of contents holds.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SmallContent {
-    /// Its version and place.
+pub struct SmallObjectInfo {
+    /// Its version and location.
     pub at: SmallVersion,
     /// The account.
     pub account: AccountName,
     /// The container's name.
     pub container: ContainerName,
-    /// Bytes of content; never 0.
+    /// Its size in bytes; never 0.
     pub size: u64,
-    /// Their BLAKE3.
+    /// The BLAKE3 of its data.
     pub hash: Hash,
     /// The media type.
     pub media_type: String,
     /// The policy it was written with.
     pub policy: PolicyName,
+    /// Whether a gateway encrypted it.
+    pub encrypted: bool,
 }
 
-/// A content that waits for a pack.
+/// A small object whose inline data is not packed yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct WaitingContent {
-    /// Its number. Later contents have higher ones.
+pub struct UnpackedObject {
+    /// Its sequence number. Later objects have higher numbers.
     pub number: u64,
-    /// Log time at which it began to wait, in microseconds.
+    /// Log time at which it was written, in microseconds.
     pub since: u64,
-    /// The content.
-    pub content: SmallContent,
+    /// The object.
+    pub object: SmallObjectInfo,
     /// Its bytes.
     pub bytes: SmallBytes,
 }
 
-/// The bytes of a small content, or the chunks that hold them.
+/// The data of a small object, or the chunks that hold it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SmallSource {
-    /// It waits.
+    /// The data is inline.
     Waiting {
-        /// Its number.
+        /// Its sequence number.
         number: u64,
-        /// Log time at which it began to wait, in microseconds.
+        /// Log time at which it was written, in microseconds.
         since: u64,
         /// Its bytes.
         bytes: SmallBytes,
     },
-    /// It is in a pack.
+    /// The data is in a pack.
     Packed {
         /// The chunks of the whole pack.
         extent: Extent,
-        /// The content's first byte in the pack.
+        /// The offset of the data in the pack.
         offset: u64,
     },
 }
 
 impl SmallSource {
-    /// The place.
+    /// The location.
     pub fn place(&self) -> SmallPlace {
         match *self {
             Self::Waiting { number, .. } => SmallPlace::Waiting { number },
@@ -82,45 +87,49 @@ impl SmallSource {
     }
 }
 
-/// The source for a place; `None` if the content waits no longer, or the pack is gone.
+/// The source at a location; `None` if the inline data or the pack is gone.
 pub fn small_source(view: &dyn Read, place: SmallPlace) -> Result<Option<SmallSource>, Failure> {
     Ok(match place {
-        SmallPlace::Waiting { number } => waiting::read(view, number)?
-            .map(|Waiting { since, bytes, .. }| SmallSource::Waiting { number, since, bytes }),
+        SmallPlace::Waiting { number } => inline::read(view, number)?
+            .map(|InlineRecord { since, bytes, .. }| SmallSource::Waiting { number, since, bytes }),
         SmallPlace::Packed { pack, offset } => {
-            let extent = pack::read(view, &pack)?.map(|pack| chunks::read(view, &pack.extent));
+            let extent = pack::read(view, &pack)?.map(|pack| chunk_map::read(view, &pack.extent));
             extent.transpose()?.map(|extent| SmallSource::Packed { extent, offset })
         }
     })
 }
 
-/// The content of the version that [`show_object`](super::show_object) finds, if that content is small.
-pub fn small_content(
+/// The version that [`show_object`](super::show_object) finds, if it is a small object.
+pub fn small_object(
     view: &dyn Read,
     container: &ContainerId,
     name: &ObjectName,
     lookup: impl Into<Lookup>,
-) -> Result<Option<SmallContent>, Failure> {
-    let (entry, head) = existing(view, container, name, lookup.into())?;
-    let Some(place) = head.small_place() else { return Ok(None) };
-    let at =
-        SmallVersion { container: *container, object: entry.name, version: entry.version, place };
-    Ok(Some(Describer::new(view).describe(at, head)?))
+) -> Result<Option<SmallObjectInfo>, Failure> {
+    let (entry, record) = existing(view, container, name, lookup.into())?;
+    let Some(place) = record.small_location() else { return Ok(None) };
+    let at = SmallVersion {
+        container: *container,
+        object: entry.name,
+        version: entry.version,
+        location: place,
+    };
+    Ok(Some(SmallObjectReader::new(view).describe(at, record)?))
 }
 
-/// The waiting contents with numbers above `after`, in order. The page ends with `limit` contents, or with
-/// the one that brings it to `max_bytes`.
-pub fn waiting(
+/// The unpacked objects with numbers above `after`, in order. The page ends after `limit` objects, or with the one that
+/// reaches `max_bytes`.
+pub fn unpacked_objects(
     view: &dyn Read,
     after: u64,
     limit: usize,
     max_bytes: u64,
-) -> Result<Vec<WaitingContent>, Failure> {
-    let (mut page, mut bytes, mut describer) = (Vec::new(), 0, Describer::new(view));
-    let records = waiting::after(view, &Partition::read(view)?.small, after);
-    for found in records.take(limit.min(MAX_PAGE_ENTRIES as usize)) {
-        let next = describer.waiting(found?)?;
-        bytes += next.content.size;
+) -> Result<Vec<UnpackedObject>, Failure> {
+    let (mut page, mut bytes, mut reader) = (Vec::new(), 0, SmallObjectReader::new(view));
+    let records = inline::after(view, &PartitionRecord::read(view)?.small, after);
+    for entry in records.take(limit.min(MAX_PAGE_ENTRIES as usize)) {
+        let next = reader.describe_unpacked(entry?)?;
+        bytes += next.object.size;
         page.push(next);
         if bytes >= max_bytes {
             break;
@@ -129,57 +138,72 @@ pub fn waiting(
     Ok(page)
 }
 
-/// The content with a number, while it waits.
-pub fn waiting_content(view: &dyn Read, number: u64) -> Result<Option<WaitingContent>, Failure> {
-    let record = waiting::read(view, number)?;
-    Ok(record.map(|record| Describer::new(view).waiting((number, record))).transpose()?)
+/// The object with a sequence number, if it is still unpacked.
+pub fn unpacked_object(view: &dyn Read, number: u64) -> Result<Option<UnpackedObject>, Failure> {
+    let record = inline::read(view, number)?;
+    Ok(record
+        .map(|record| SmallObjectReader::new(view).describe_unpacked((number, record)))
+        .transpose()?)
 }
 
-/// The log time since which the oldest waiting content waits, in microseconds.
-pub fn oldest_waiting(view: &dyn Read) -> Result<Option<u64>, Failure> {
-    let first = waiting::after(view, &Partition::read(view)?.small, 0).next().transpose()?;
+/// The log time at which the oldest unpacked object was written, in microseconds.
+pub fn oldest_unpacked(view: &dyn Read) -> Result<Option<u64>, Failure> {
+    let first = inline::after(view, &PartitionRecord::read(view)?.small, 0).next().transpose()?;
     Ok(first.map(|(_, record)| record.since))
 }
 
-/// Describes small contents, and reads each of their containers once.
-pub(super) struct Describer<'a> {
+/// Describes small objects, reading each of their containers only once.
+pub(super) struct SmallObjectReader<'a> {
     view: &'a dyn Read,
-    containers: BTreeMap<ContainerId, Container>,
+    containers: BTreeMap<ContainerId, ContainerRecord>,
 }
 
-impl<'a> Describer<'a> {
+impl<'a> SmallObjectReader<'a> {
     pub(super) fn new(view: &'a dyn Read) -> Self {
         Self { view, containers: BTreeMap::new() }
     }
 
-    pub(super) fn describe(&mut self, at: SmallVersion, head: Head) -> Result<SmallContent, Fatal> {
+    pub(super) fn describe(
+        &mut self,
+        at: SmallVersion,
+        record: VersionRecord,
+    ) -> Result<SmallObjectInfo, Fatal> {
         let lacks = |part: &str| {
-            let key = head::key(&at.container, at.object.as_str(), at.version);
+            let key = version::key(&at.container, at.object.as_str(), at.version);
             kv::unreadable(key.as_bytes(), format!("it has no {part}"))
         };
         let container = match self.containers.entry(at.container) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(new) => {
-                let found = container::any(self.view, &at.container)?;
-                new.insert(found.ok_or_else(|| lacks("container"))?)
+                let stored = container::read_including_hidden(self.view, &at.container)?;
+                new.insert(stored.ok_or_else(|| lacks("container"))?)
             }
         };
-        Ok(SmallContent {
+        let key = kv::properties::object_key(&at.container, &at.object, at.version);
+        let (_, access) = kv::objects::metadata::read_all(self.view, &key, &record)?;
+        Ok(SmallObjectInfo {
+            encrypted: access.encryption.is_some(),
             account: container.account.clone(),
             container: container.name.clone(),
-            size: head.size,
-            hash: head.hash.ok_or_else(|| lacks("hash"))?,
-            media_type: head.media_type,
-            policy: head.policy,
+            size: record.size,
+            hash: record.hash.ok_or_else(|| lacks("hash"))?,
+            media_type: record.media_type,
+            policy: record.policy,
             at,
         })
     }
 
-    fn waiting(&mut self, (number, record): (u64, Waiting)) -> Result<WaitingContent, Fatal> {
-        let Waiting { container, object, version, since, bytes, .. } = record;
-        let at = SmallVersion { container, object, version, place: SmallPlace::Waiting { number } };
-        let orphan = || kv::unreadable(waiting::key(number).as_bytes(), "no head names it".into());
-        let head = head::at_place(self.view, &at)?.ok_or_else(orphan)?;
-        Ok(WaitingContent { number, since, content: self.describe(at, head)?, bytes })
+    fn describe_unpacked(
+        &mut self,
+        (number, record): (u64, InlineRecord),
+    ) -> Result<UnpackedObject, Fatal> {
+        let InlineRecord { container, object, version, since, bytes, .. } = record;
+        let at =
+            SmallVersion { container, object, version, location: SmallPlace::Waiting { number } };
+        let orphan = || {
+            kv::unreadable(inline::key(number).as_bytes(), "no version record references it".into())
+        };
+        let version_record = version::read_if_unmoved(self.view, &at)?.ok_or_else(orphan)?;
+        Ok(UnpackedObject { number, since, object: self.describe(at, version_record)?, bytes })
     }
 }

@@ -1,16 +1,19 @@
-//! Jobs and the events that wait for them.
+//! Jobs and their pending events.
 
 use crate::{
-    Failure, MAX_EVENTS_AT_ONCE,
+    Failure, MAX_EVENT_BATCH,
     kv::{
-        self, event,
-        job::{self, JobRecord},
-        partition::Partition,
+        self,
+        containers::{
+            event,
+            job::{self, JobRecord},
+        },
+        partition::PartitionRecord,
     },
 };
+use kvstore::Read;
 use model::{ContainerId, Event, Job, JobKind};
 use std::ops::Bound;
-use store::Read;
 
 /// The jobs of a container.
 pub fn jobs_of(view: &dyn Read, id: &ContainerId) -> Result<Vec<Job>, Failure> {
@@ -21,7 +24,7 @@ pub fn jobs_of(view: &dyn Read, id: &ContainerId) -> Result<Vec<Job>, Failure> {
     Ok(jobs)
 }
 
-/// The jobs behind `after`, at most `limit`, in the order of [`Job::place`].
+/// Up to `limit` jobs after `after`, ordered by container and kind.
 pub fn jobs(
     view: &dyn Read,
     after: Option<(ContainerId, JobKind)>,
@@ -37,8 +40,8 @@ pub fn jobs(
         .collect()
 }
 
-/// The first jobs that are due between `from` and `now`, in microseconds of log time; and the `from`
-/// for this view and all later ones, which spares the store stepping over removed entries.
+/// The first jobs that are due between `from` and `now`, in microseconds of log time. Also returns the `from` to use
+/// with this view and all later ones, which lets the key-value store skip the tombstones of removed entries.
 pub fn due_jobs(
     view: &dyn Read,
     from: u64,
@@ -52,21 +55,21 @@ pub fn due_jobs(
     let pairs = view.range(Bound::Included(from.as_bytes()), Bound::Excluded(&end), false);
     let mut jobs: Vec<Job> = Vec::new();
     for pair in pairs.take(limit) {
-        let found: Option<JobRecord> = kv::get(view, job::indexed(&pair?.0)?.as_bytes())?;
-        jobs.extend(found.map(|record| record.job));
+        let stored: Option<JobRecord> = kv::get(view, job::indexed(&pair?.0)?.as_bytes())?;
+        jobs.extend(stored.map(|record| record.job));
     }
     let first = jobs.first().and_then(|job| job.due).unwrap_or(now);
-    Ok((jobs, first.min(Partition::read(view)?.log_time)))
+    Ok((jobs, first.min(PartitionRecord::read(view)?.log_time)))
 }
 
-/// The oldest events of a container: at most `limit`, and at most [`MAX_EVENTS_AT_ONCE`].
+/// The oldest events of a container: at most `limit`, and at most [`MAX_EVENT_BATCH`].
 pub fn events(view: &dyn Read, id: &ContainerId, limit: usize) -> Result<Vec<Event>, Failure> {
     let Some(job) = job::read(view, id, JobKind::Notifications)? else { return Ok(Vec::new()) };
-    let pairs = event::waiting(view, id, &job).take(limit.min(MAX_EVENTS_AT_ONCE));
+    let pairs = event::pending(view, id, &job).take(limit.min(MAX_EVENT_BATCH));
     pairs
         .map(|pair| {
             let (key, value) = pair?;
-            let event::Event { kind, time, object, version, size, etag, cause } =
+            let event::EventRecord { kind, time, object, version, size, etag, cause } =
                 kv::decode(&key, &value)?;
             Ok(Event { id: event::id(&key)?, kind, time, object, version, size, etag, cause })
         })

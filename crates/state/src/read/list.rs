@@ -1,141 +1,144 @@
-//! Pages of names: prefix, delimiter, markers and bounds, for containers and objects alike.
+//! Paged listings with prefix, delimiter and markers, shared by containers, objects and uploads.
 
-use super::{MAX_PAGE_BYTES, MAX_PAGE_ENTRIES, cursor::Cursor};
-use crate::{Failure, Fatal, kv::key::Key};
+use super::{MAX_PAGE_BYTES, MAX_PAGE_ENTRIES, cursor::KeyCursor};
+use crate::{Failure, Fatal, kv::key::RecordKey};
+use kvstore::{Pair, Read};
 use model::{Error, ListQuery, ListedName, Listing, Version};
-use store::{Pair, Read};
 
-/// Pairs that a page reads before it ends early, with what it has: nothing, where a run of deleted
-/// names is longer than this.
+/// Maximum number of pairs that a page reads. It then ends early, and is empty if all of them were deleted names.
 const MAX_PAGE_STEPS: usize = 100_000;
 
-/// Rows with names in their keys.
-pub(super) trait Rows {
+/// The records to list, whose keys contain a name.
+pub(super) trait ListSource {
     type Entry;
 
-    /// What all keys begin with, before the name.
-    fn base(&self) -> &Key;
+    /// The key prefix before the name.
+    fn base(&self) -> &RecordKey;
 
     /// The name in a key.
     fn name(&self, key: &[u8]) -> Result<String, Fatal>;
 
-    /// The key of the row that the page before ended with, if that page ended within the marker's name.
-    fn marked_row(&self, name: Key, query: &ListQuery) -> Option<Key> {
+    /// The key of the previous page's last record, if that page ended within the marker's name.
+    fn marker_key(&self, name: RecordKey, query: &ListQuery) -> Option<RecordKey> {
         query.marker_version.filter(|_| query.versions).map(|version| name.u64(!version.0))
     }
 
-    /// Rows of a name come with the newest last in reverse: takes notice of the newest, and gives
-    /// it where it is the one to look at instead.
+    /// In a reverse listing, the newest record of a name comes last. Reads it ahead, and returns it if it must be
+    /// visited instead of the record at `key`.
     fn newest(&mut self, _key: &[u8]) -> Result<Option<Pair>, Fatal> {
         Ok(None)
     }
 
-    /// What to do with a row. Rows come in order; some may have been skipped. Of one that is
-    /// folded only a prefix is shown.
-    fn look(&mut self, key: &[u8], value: &[u8], folded: bool) -> Result<Look<Self::Entry>, Fatal>;
+    /// Decides how to list a record. Records arrive in order, but some may have been skipped. For a `folded` record,
+    /// only its common prefix is listed.
+    fn decide(
+        &mut self,
+        key: &[u8],
+        value: &[u8],
+        folded: bool,
+    ) -> Result<ListDecision<Self::Entry>, Fatal>;
 }
 
-/// What to do with a row.
-pub(super) struct Look<E> {
-    /// What to list, if anything.
+/// How to list a record.
+pub(super) struct ListDecision<E> {
+    /// The entry to list, if any.
     pub(super) entry: Option<E>,
-    /// The version that tells it from other entries of the same name.
+    /// The version that distinguishes it from other entries of the same name.
     pub(super) version: Option<Version>,
-    /// Its size in an answer, roughly.
+    /// Its approximate size in a response.
     pub(super) bytes: usize,
-    pub(super) rest: Rest,
+    pub(super) rest: RemainingRecords,
 }
 
-/// What to do with further rows of the same name.
-pub(super) enum Rest {
-    Look,
+/// Whether to visit the remaining records of the same name.
+pub(super) enum RemainingRecords {
+    Visit,
     Skip,
 }
 
-/// A page of the rows that a query asks for.
-pub(super) fn page<R: Rows>(
+/// A page of the records that match a query.
+pub(super) fn page<R: ListSource>(
     view: &dyn Read,
     query: &ListQuery,
-    mut rows: R,
+    mut source: R,
 ) -> Result<Listing<R::Entry>, Failure> {
     if query.limit == 0 {
         return Err(Error::invalid("the limit of a listing must be at least 1").into());
     }
-    let (from, end) = bounds(&rows, query);
+    let (from, end) = bounds(&source, query);
     let mut listing = Listing { items: Vec::new(), next: None };
     if from >= end {
         return Ok(listing);
     }
-    let mut cursor = Cursor::new(view, from, end, query.reverse)?;
+    let mut cursor = KeyCursor::new(view, from, end, query.reverse)?;
     let mut last = None;
     let mut bytes = 0;
-    while let Some(here) = cursor.here() {
-        let newest = if query.reverse { rows.newest(&here.0)? } else { None };
-        let (key, value) = newest.as_ref().unwrap_or(here);
-        let name = rows.name(key)?;
+    while let Some(current) = cursor.current() {
+        let newest = if query.reverse { source.newest(&current.0)? } else { None };
+        let (key, value) = newest.as_ref().unwrap_or(current);
+        let name = source.name(key)?;
         let folded = fold(query, &name);
-        let past = |rows: Key| match query.reverse {
-            false => rows.successor(),
-            true => rows.into_bytes(),
+        let past = |prefix: RecordKey| match query.reverse {
+            false => prefix.successor(),
+            true => prefix.into_bytes(),
         };
-        let behind = past(match folded {
-            Some(folded) => rows.base().clone().partial(folded),
-            None => rows.base().clone().name(&name),
+        let next_key = past(match folded {
+            Some(folded) => source.base().clone().partial(folded),
+            None => source.base().clone().name(&name),
         });
-        // It was the last of the page before, or, in reverse, it is where the listing is to end.
+        // The prefix ended the previous page or, in reverse, is where the listing must end.
         if folded.is_some_and(|prefix| prefix == query.marker || prefix == query.end_marker) {
-            cursor.seek(&behind)?;
+            cursor.seek(&next_key)?;
             continue;
         }
-        let look = rows.look(key, value, folded.is_some())?;
-        let Some(entry) = look.entry else {
-            let goes_on = matches!(look.rest, Rest::Look);
+        let decision = source.decide(key, value, folded.is_some())?;
+        let Some(entry) = decision.entry else {
+            let visits_rest = matches!(decision.rest, RemainingRecords::Visit);
             if cursor.steps > MAX_PAGE_STEPS {
-                listing.next = Some((name, look.version.filter(|_| goes_on)));
+                listing.next = Some((name, decision.version.filter(|_| visits_rest)));
                 break;
             }
             // Other names under the same prefix may be listed, so the prefix is not skipped.
-            match goes_on {
+            match visits_rest {
                 true => cursor.advance()?,
-                false => cursor.seek(&past(rows.base().clone().name(&name)))?,
+                false => cursor.seek(&past(source.base().clone().name(&name)))?,
             }
             continue;
         };
         let full = listing.items.len() >= query.limit.min(MAX_PAGE_ENTRIES) as usize
-            || (last.is_some() && bytes + look.bytes > MAX_PAGE_BYTES);
+            || (last.is_some() && bytes + decision.bytes > MAX_PAGE_BYTES);
         if full {
             listing.next = last;
             break;
         }
-        bytes += look.bytes;
+        bytes += decision.bytes;
         if let Some(folded) = folded {
             last = Some((folded.to_owned(), None));
             listing.items.push(ListedName::Prefix(folded.to_owned()));
         } else {
-            last = Some((name.clone(), look.version));
+            last = Some((name.clone(), decision.version));
             listing.items.push(ListedName::Entry(entry));
         }
-        match (folded, look.rest) {
-            (None, Rest::Look) => cursor.advance()?,
-            _ => cursor.seek(&behind)?,
+        match (folded, decision.rest) {
+            (None, RemainingRecords::Visit) => cursor.advance()?,
+            _ => cursor.seek(&next_key)?,
         }
     }
     Ok(listing)
 }
 
-/// The first key of a page, and the first behind all pages; in reverse the first of all pages, and
-/// the first behind the page.
-fn bounds(rows: &impl Rows, query: &ListQuery) -> (Vec<u8>, Vec<u8>) {
-    let base = rows.base();
+/// The key range that remains to be listed: its first key, and the first key after it.
+fn bounds(source: &impl ListSource, query: &ListQuery) -> (Vec<u8>, Vec<u8>) {
+    let base = source.base();
     let prefix = base.clone().partial(&query.prefix);
     let (mut from, mut end) = (prefix.clone().into_bytes(), prefix.successor());
     if !query.marker.is_empty() {
         let marker = base.clone().name(&query.marker);
-        match (query.reverse, rows.marked_row(marker.clone(), query)) {
-            // The key of that row, and the first one behind it.
-            (false, Some(row)) => from = from.max(row.u8(0).into_bytes()),
+        match (query.reverse, source.marker_key(marker.clone(), query)) {
+            // The first key after that record.
+            (false, Some(marker_record)) => from = from.max(marker_record.u8(0).into_bytes()),
             (false, None) => from = from.max(marker.successor()),
-            (true, Some(row)) => end = end.min(row.into_bytes()),
+            (true, Some(marker_record)) => end = end.min(marker_record.into_bytes()),
             (true, None) => end = end.min(marker.into_bytes()),
         }
     }
@@ -148,7 +151,7 @@ fn bounds(rows: &impl Rows, query: &ListQuery) -> (Vec<u8>, Vec<u8>) {
     (from, end)
 }
 
-/// The part of a name up to the first delimiter behind the prefix.
+/// The common prefix of a name: up to and including the first delimiter after the query's prefix.
 fn fold<'a>(query: &ListQuery, name: &'a str) -> Option<&'a str> {
     if query.delimiter.is_empty() {
         return None;

@@ -5,19 +5,22 @@ use crate::{
     Failure,
     kv::{
         self,
-        cluster::{self, NodeRecord},
-        members::{self, Token, Voters},
+        admin::{
+            cluster::{self, NodeRecord},
+            members::{self, VotersRecord},
+        },
     },
+    reason::Reason,
 };
-use model::{Error, ErrorKind, Hash, Member, Members, Subject, TokenKind};
-use store::Read;
+use kvstore::Read;
+use model::{Error, Hash, Member, Members, TokenKind};
 
-/// The nodes that the directory wants.
+/// The desired set of metadata nodes, as the directory records it.
 pub fn members(view: &dyn Read) -> Result<Members, Failure> {
     let nodes: Vec<NodeRecord> = all(view, &cluster::nodes())?;
-    let Voters { voters, leaving, size } = kv::get(view, members::voters_key().as_bytes())?
-        .unwrap_or_else(|| Voters {
-            voters: nodes.iter().map(|it| it.id).collect(),
+    let VotersRecord { voters, leaving, size } = kv::get(view, members::voters_key().as_bytes())?
+        .unwrap_or_else(|| VotersRecord {
+            voters: nodes.iter().map(|node| node.id).collect(),
             leaving: Default::default(),
             size: nodes.len() as u32,
         });
@@ -26,14 +29,12 @@ pub fn members(view: &dyn Read) -> Result<Members, Failure> {
     Ok(Members { nodes: nodes.into_iter().map(member).collect(), voters, size })
 }
 
-/// The purpose of a token that is good at a log time.
+/// The purpose of a token that is valid at log time `now`.
 pub fn token(view: &dyn Read, hash: &Hash, now: u64) -> Result<TokenKind, Failure> {
-    let found: Option<Token> = kv::get(view, members::token_key(hash).as_bytes())?;
-    Ok(found.filter(|token| now < token.expires).ok_or_else(bad_token)?.kind)
+    Ok(members::valid_token(view, hash, now)?.ok_or_else(invalid_token)?)
 }
 
-/// The one refusal of all tokens that are no good.
-pub fn bad_token() -> Error {
-    let why = "the token is wrong, used or expired: `cairn token` makes a new one";
-    Error::new(ErrorKind::Denied, Subject::Request, why)
+/// The error for every invalid token. It does not reveal whether the token was wrong, used or expired.
+pub fn invalid_token() -> Error {
+    Reason::InvalidToken.to_error()
 }

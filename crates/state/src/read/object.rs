@@ -1,72 +1,78 @@
 //! Objects and blobs.
 
-use super::{SmallSource, revisions::Reader, small_source};
+use super::{SmallSource, revisions::RevisionReader, small_source};
 use crate::{
-    Failure, Fatal, MAX_EXTENTS, MAX_ROWS,
+    Failure, Fatal, MAX_EXTENTS, MAX_METACHUNKS,
     kv::{
-        self, barred, chunks, container, content, description, head, layout, owner, pack, part,
+        self,
+        chunks::{chunk_map, owner, tombstone},
+        containers::container,
+        multipart::{layout, part},
+        objects::{content, metadata, version},
+        packs::pack,
         properties,
     },
+    reason::Reason,
 };
+use kvstore::Read;
 use model::{
     BlobId, Body, ChunkName, ContainerId, ContentId, Error, ErrorKind, Lookup, Metachunk, Method,
     Object, ObjectEntry, ObjectName, PolicyName, Properties, Subject, Version, VolumeId, Which,
 };
 use std::borrow::Cow;
-use store::Read;
 
-/// Most rows that one call for them gives: about 400 KB.
-pub(super) const MAX_ROWS_AT_ONCE: u32 = 4096;
+/// Maximum number of metachunks that one call returns: about 400 KB.
+pub(super) const MAX_METACHUNKS_PER_CALL: u32 = 4096;
 
-/// A version with its properties and its chunk table: the one asked for, which may be a delete
-/// marker, or the latest, which is *not found* if it is one. *Drained* if its content was, and
-/// *exhausted* if it has more parts or rows than a version of extents can have. *Unavailable* while
-/// its content is small: [`locate_any`] finds that.
+/// A version with its properties and its chunk map. A requested version may be a delete marker; the latest version is
+/// *not found* if it is one. Fails with *drained* if the data was discarded, *exhausted* if a multipart object exceeds
+/// the limits on extents or metachunks, and *unavailable* while the data is inline or packed (use [`locate_any`]).
 pub fn locate(
     view: &dyn Read,
     container: &ContainerId,
     name: &ObjectName,
     lookup: impl Into<Lookup>,
 ) -> Result<Object, Failure> {
-    let (entry, head) = existing(view, container, name, lookup.into())?;
-    if head.parts().is_some_and(|parts| parts.count as usize > MAX_EXTENTS) {
+    let (entry, record) = existing(view, container, name, lookup.into())?;
+    if record.parts().is_some_and(|parts| parts.count as usize > MAX_EXTENTS) {
         return Err(too_large(name).into());
     }
-    let extents = extents_of(view, &head)?;
-    if extents.iter().map(|extent| u64::from(extent.rows)).sum::<u64>() > MAX_ROWS.into() {
+    let extents = extents_of(view, &record)?;
+    if extents.iter().map(|extent| u64::from(extent.metachunk_count)).sum::<u64>()
+        > MAX_METACHUNKS.into()
+    {
         return Err(too_large(name).into());
     }
-    located(view, container, entry, &head, &extents)
+    with_chunk_maps(view, container, entry, &record, &extents)
 }
 
-/// As [`locate`], but a version made of parts comes without extents:
-/// [`locate_parts`](super::locate_parts) has them.
-pub fn locate_plain(
+/// As [`locate`], but returns a multipart object without extents. [`locate_parts`](super::locate_parts) returns those.
+pub fn locate_without_parts(
     view: &dyn Read,
     container: &ContainerId,
     name: &ObjectName,
     lookup: impl Into<Lookup>,
 ) -> Result<Object, Failure> {
-    let (entry, head) = existing(view, container, name, lookup.into())?;
-    located(view, container, entry, &head, head.extents())
+    let (entry, record) = existing(view, container, name, lookup.into())?;
+    with_chunk_maps(view, container, entry, &record, record.extents())
 }
 
-/// As [`locate_plain`], but a small content is found too: it has a source in place of extents.
+/// As [`locate_without_parts`], but also finds a small object, which has a source instead of extents.
 pub fn locate_any(
     view: &dyn Read,
     container: &ContainerId,
     name: &ObjectName,
     lookup: impl Into<Lookup>,
 ) -> Result<(Object, Option<SmallSource>), Failure> {
-    let (entry, head) = existing(view, container, name, lookup.into())?;
-    let Some(place) = head.small_place() else {
-        return Ok((located(view, container, entry, &head, head.extents())?, None));
+    let (entry, record) = existing(view, container, name, lookup.into())?;
+    let Some(place) = record.small_location() else {
+        return Ok((with_chunk_maps(view, container, entry, &record, record.extents())?, None));
     };
     let source = small_source(view, place)?.ok_or_else(|| {
-        let key = head::key(container, name.as_str(), entry.version);
-        kv::unreadable(key.as_bytes(), format!("its content is not at {place:?}"))
+        let key = version::key(container, name.as_str(), entry.version);
+        kv::unreadable(key.as_bytes(), format!("its data is not at {place:?}"))
     })?;
-    let mut object = described(view, container, entry, &head, Body::Extents(Vec::new()))?;
+    let mut object = with_metadata(view, container, entry, &record, Body::Extents(Vec::new()))?;
     if let SmallSource::Packed { extent, .. } = &source {
         object.method = Some(extent.method);
     }
@@ -75,58 +81,61 @@ pub fn locate_any(
 
 fn too_large(name: &ObjectName) -> Error {
     let message = format!(
-        "object {name} has more than {MAX_EXTENTS} parts or {MAX_ROWS} metachunks, too many to be \
-         located at once: read it with a client of the cluster's release"
+        "object {name} has more than {MAX_EXTENTS} parts or {MAX_METACHUNKS} metachunks, too many \
+         for this client: read it with a client of the cluster's release"
     );
     Error::new(ErrorKind::Exhausted, Subject::Object, message)
 }
 
 /// The extents of a version, or those of its parts.
-fn extents_of<'a>(view: &dyn Read, head: &'a head::Head) -> Result<Cow<'a, [head::Extent]>, Fatal> {
-    let Some(parts) = head.parts() else { return Ok(head.extents().into()) };
-    let layout = layout::named(view, &parts.upload)?;
+fn extents_of<'a>(
+    view: &dyn Read,
+    record: &'a version::VersionRecord,
+) -> Result<Cow<'a, [version::ExtentRecord]>, Fatal> {
+    let Some(parts) = record.parts() else { return Ok(record.extents().into()) };
+    let layout = layout::referenced(view, &parts.upload)?;
     let mut extents = Vec::new();
-    for found in part::from(view, parts.upload, 0) {
-        let (number, part) = found?;
+    for entry in part::from(view, parts.upload, 0) {
+        let (number, part) = entry?;
         extents.extend(part.extent.filter(|_| layout.has(number)));
     }
     Ok(extents.into())
 }
 
-fn located(
+fn with_chunk_maps(
     view: &dyn Read,
     container: &ContainerId,
     entry: ObjectEntry,
-    head: &head::Head,
-    extents: &[head::Extent],
+    record: &version::VersionRecord,
+    extents: &[version::ExtentRecord],
 ) -> Result<Object, Failure> {
-    check_body(&entry.name, head)?;
-    let body = if head.is_marker() {
+    check_body(&entry.name, record)?;
+    let body = if record.is_marker() {
         Body::Marker
     } else {
-        let extents = extents.iter().map(|extent| chunks::read(view, extent));
+        let extents = extents.iter().map(|extent| chunk_map::read(view, extent));
         Body::Extents(extents.collect::<Result<_, _>>()?)
     };
-    described(view, container, entry, head, body)
+    with_metadata(view, container, entry, record, body)
 }
 
-fn described(
+fn with_metadata(
     view: &dyn Read,
     container: &ContainerId,
     entry: ObjectEntry,
-    head: &head::Head,
+    record: &version::VersionRecord,
     body: Body,
 ) -> Result<Object, Failure> {
-    let key = properties::of_object(container, &entry.name, entry.version);
-    let (description, description::Access { grants, encryption }) =
-        description::read_all(view, &key, head)?;
-    let (properties, method) = (description.flat_properties(), head.method());
+    let key = properties::object_key(container, &entry.name, entry.version);
+    let (description, metadata::VersionAccess { grants, encryption }) =
+        metadata::read_all(view, &key, record)?;
+    let (properties, method) = (description.flat_properties(), record.method());
     Ok(Object { entry, properties, description, grants, encryption, method, body })
 }
 
-/// As [`locate`], without the chunk table. It finds drained versions and small contents too; a content
-/// that waits has no method. Nor has a packed one for a gateway, which would not use it: reading the
-/// pack makes the look-up a fifth slower.
+/// As [`locate`], without the chunk map. Also finds versions whose data was discarded and small objects. Inline data
+/// has no method. For a gateway, packed data has none either: the gateway would not use it, and reading the pack makes
+/// the lookup 20% slower.
 pub fn show_object(
     view: &dyn Read,
     container: &ContainerId,
@@ -135,30 +144,30 @@ pub fn show_object(
 ) -> Result<Object, Failure> {
     let lookup = lookup.into();
     let wants_method = lookup.rules.is_none();
-    let (entry, head) = existing(view, container, name, lookup)?;
-    let body = if head.is_marker() { Body::Marker } else { Body::Extents(Vec::new()) };
-    let mut object = described(view, container, entry, &head, body)?;
-    if wants_method && let head::Body::Packed { pack, .. } = &head.body {
+    let (entry, record) = existing(view, container, name, lookup)?;
+    let body = if record.is_marker() { Body::Marker } else { Body::Extents(Vec::new()) };
+    let mut object = with_metadata(view, container, entry, &record, body)?;
+    if wants_method && let version::VersionBody::Packed { pack, .. } = &record.body {
         object.method = pack::read(view, pack)?.map(|pack| pack.extent.method);
     }
     Ok(object)
 }
 
-/// A version with its properties and its extents, but not their rows.
+/// A version with its properties and its extents, but not their metachunks.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Outline {
-    /// What listings show of it.
+pub struct VersionOutline {
+    /// Its listing entry.
     pub entry: ObjectEntry,
     /// User properties.
     pub properties: Properties,
-    /// In the order of the content; none for a delete marker.
+    /// In the order of the data; empty for a delete marker.
     pub extents: Vec<ExtentOutline>,
 }
 
-/// An extent without its rows.
+/// An extent without its metachunks.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExtentOutline {
-    /// Names its chunks.
+    /// The prefix of its chunks' names.
     pub blob: BlobId,
     /// The blob under which its bytes were first written.
     pub origin: BlobId,
@@ -168,43 +177,43 @@ pub struct ExtentOutline {
     pub method: Method,
     /// Blocks of a full chunk.
     pub chunk_blocks: u32,
-    /// How many rows it has.
-    pub rows: u32,
-    /// Bytes of content in it.
+    /// How many metachunks it has.
+    pub metachunk_count: u32,
+    /// Bytes of data in it.
     pub bytes: u64,
 }
 
-/// What [`locate`] finds, without the rows of its chunk table: those come with [`rows`].
-pub fn outline(
+/// As [`locate`], without the metachunks of the chunk map. [`metachunks`] returns those.
+pub fn list_extents(
     view: &dyn Read,
     container: &ContainerId,
     name: &ObjectName,
     lookup: impl Into<Lookup>,
-) -> Result<Outline, Failure> {
-    let (entry, head) = existing(view, container, name, lookup.into())?;
-    check_body(name, &head)?;
-    let extents = extents_of(view, &head)?;
+) -> Result<VersionOutline, Failure> {
+    let (entry, record) = existing(view, container, name, lookup.into())?;
+    check_body(name, &record)?;
+    let extents = extents_of(view, &record)?;
     let extents = extents.iter().map(|extent| ExtentOutline {
         blob: extent.blob,
         origin: extent.origin,
         policy: extent.policy.clone(),
         method: extent.method,
         chunk_blocks: extent.chunk_blocks,
-        rows: extent.rows,
+        metachunk_count: extent.metachunk_count,
         bytes: extent.bytes,
     });
     let extents = extents.collect();
-    let key = properties::of_object(container, name, entry.version);
-    Ok(Outline {
-        properties: description::read(view, &key, &head)?.flat_properties(),
+    let key = properties::object_key(container, name, entry.version);
+    Ok(VersionOutline {
+        properties: metadata::read(view, &key, &record)?.flat_properties(),
         entry,
         extents,
     })
 }
 
-/// Rows of an extent of a version, from `first` on, at most `limit` (and at most 4,096). *Not
-/// found* if the version or the extent is gone; fewer rows if it was cut short meanwhile.
-pub fn rows(
+/// Up to `limit` (and at most 4,096) metachunks of an extent of a version, from `first` on. *Not found* if the version
+/// or the extent is gone. Returns fewer metachunks if the version was truncated in the meantime.
+pub fn metachunks(
     view: &dyn Read,
     container: &ContainerId,
     name: &ObjectName,
@@ -213,53 +222,52 @@ pub fn rows(
     first: u32,
     limit: u32,
 ) -> Result<Vec<Metachunk>, Failure> {
-    let (_, head) = existing(view, container, name, Some(version).into())?;
-    check_body(name, &head)?;
-    let gone = || {
-        let message = format!("version {version} of object {name} has no extent {blob} any more");
+    let (_, record) = existing(view, container, name, Some(version).into())?;
+    check_body(name, &record)?;
+    let missing = || {
+        let message = format!("version {version} of object {name} no longer has the extent {blob}");
         Error::not_found(Subject::Object, message)
     };
-    let owner = owner::meant(view, (container, name, version), blob)?;
-    let extent = owner.extent(view, blob)?.filter(|_| !owner.is_pack()).ok_or_else(gone)?;
-    let mut rows = Vec::new();
-    let wanted = limit.min(MAX_ROWS_AT_ONCE) as usize;
-    for run in chunks::runs_from(view, &extent, first) {
-        if rows.len() >= wanted {
+    let owner = owner::resolve(view, (container, name, version), blob)?;
+    let extent = owner.extent(view, blob)?.filter(|_| !owner.is_pack()).ok_or_else(missing)?;
+    let mut metachunks = Vec::new();
+    let max_metachunks = limit.min(MAX_METACHUNKS_PER_CALL) as usize;
+    for run in chunk_map::runs_from(view, &extent, first) {
+        if metachunks.len() >= max_metachunks {
             break;
         }
         let (start, run) = run?;
         let skipped = first.saturating_sub(start) as usize;
-        rows.extend(run.into_iter().skip(skipped).take(wanted - rows.len()));
+        metachunks.extend(run.into_iter().skip(skipped).take(max_metachunks - metachunks.len()));
     }
-    Ok(rows)
+    Ok(metachunks)
 }
 
-/// The version that has a content id, which may be drained. *Not found* if none has.
+/// The version that has a content id; its data may have been discarded. *Not found* if no version has the id.
 pub fn resolve_content(
     view: &dyn Read,
     container: &ContainerId,
     id: &ContentId,
 ) -> Result<(ObjectName, Version), Failure> {
     container::existing(view, container)?;
-    let found: Option<content::Content> = kv::get(view, content::key(container, id).as_bytes())?;
-    let message = || format!("no object of the container has the content id {id}");
-    let found = found.ok_or_else(|| Error::not_found(Subject::Object, message()))?;
-    Ok((found.object, found.version))
+    let entry: Option<content::ContentIndexEntry> =
+        kv::get(view, content::key(container, id).as_bytes())?;
+    let message = || format!("no object in the container has the content id {id}");
+    let entry = entry.ok_or_else(|| Error::not_found(Subject::Object, message()))?;
+    Ok((entry.object, entry.version))
 }
 
-fn check_body(name: &ObjectName, head: &head::Head) -> Result<(), Error> {
-    // Without extents it would pass for an empty content.
-    if head.small_place().is_some() {
+fn check_body(name: &ObjectName, record: &version::VersionRecord) -> Result<(), Error> {
+    // Without extents, a small object would look empty.
+    if record.small_location().is_some() {
         let message = format!("object {name} has no chunks of its own yet: try again");
         return Err(Error::new(ErrorKind::Unavailable, Subject::Object, message));
     }
-    if head.is_drained() { Err(drained(name)) } else { Ok(()) }
-}
-
-/// The refusal of what needs the content of a drained object.
-pub(crate) fn drained(name: &ObjectName) -> Error {
-    let message = format!("the content of object {name} was drained");
-    Error::new(ErrorKind::Drained, Subject::Object, message)
+    if record.is_drained() {
+        Err(Reason::ObjectDrained { object: name.clone() }.to_error())
+    } else {
+        Ok(())
+    }
 }
 
 pub(super) fn existing(
@@ -267,40 +275,33 @@ pub(super) fn existing(
     id: &ContainerId,
     name: &ObjectName,
     Lookup { which, rules, markers }: Lookup,
-) -> Result<(ObjectEntry, head::Head), Failure> {
-    let reader = Reader::new(view, id, container::existing(view, id)?, rules)?;
+) -> Result<(ObjectEntry, version::VersionRecord), Failure> {
+    let reader = RevisionReader::new(view, id, container::existing(view, id)?, rules)?;
     let markers = markers || which != Which::Current;
-    let found = reader.find(name, which)?.filter(|(_, (_, head))| markers || !head.is_marker());
-    let (top, (version, head)) = found.ok_or_else(|| missing(name, which))?;
-    Ok((reader.entry(name.clone(), top, version, &head)?, head))
+    let revision =
+        reader.find(name, which)?.filter(|(_, (_, record))| markers || !record.is_marker());
+    let (top, (version, record)) = revision.ok_or_else(|| Reason::missing_object(name, which))?;
+    Ok((reader.entry(name.clone(), top, version, &record)?, record))
 }
 
-/// The object, or the revision of it, is *not found*.
-pub(crate) fn missing(name: &ObjectName, which: Which) -> Error {
-    let message = match which {
-        Which::Number(version) => format!("there is no version {version} of object {name}"),
-        Which::Null => format!("object {name} has no null version"),
-        Which::Current => format!("there is no object {name}"),
-    };
-    Error::not_found(Subject::Object, message)
-}
-
-/// The version, part or pack that a blob became, if it was committed and is there still.
-pub fn blob_owner(view: &dyn Read, blob: &BlobId) -> Result<Option<owner::Owner>, Failure> {
+/// The version, part or pack that a blob became, if it was committed and still exists.
+pub fn blob_owner(view: &dyn Read, blob: &BlobId) -> Result<Option<owner::BlobOwner>, Failure> {
     Ok(kv::get(view, owner::key(blob).as_bytes())?)
 }
 
-/// Whether a blob is barred from being committed.
-pub fn is_barred(view: &dyn Read, blob: &BlobId) -> Result<bool, Failure> {
-    Ok(view.get(barred::key(blob).as_bytes())?.is_some())
+/// Whether a blob has a tombstone, which prevents its commit.
+pub fn has_tombstone(view: &dyn Read, blob: &BlobId) -> Result<bool, Failure> {
+    Ok(view.get(tombstone::key(blob).as_bytes())?.is_some())
 }
 
-/// The volume on which a chunk is, if the chunk table of a version, part or pack names exactly this
-/// chunk. Any other chunk may be garbage, once the fence is behind its write id.
+/// The volume of a chunk, if the chunk map of a version, part or pack references exactly this chunk. Any other chunk
+/// may be garbage once the GC watermark has passed its write id.
 pub fn find_chunk(view: &dyn Read, chunk: &ChunkName) -> Result<Option<VolumeId>, Failure> {
     let Some(owner) = blob_owner(view, &chunk.blob)? else { return Ok(None) };
     let Some(extent) = owner.extent(view, &chunk.blob)? else { return Ok(None) };
-    let row = chunks::row(view, &extent, chunk.metachunk)?;
-    let row = row.filter(|row| row.write_of(chunk.position) == chunk.write);
-    Ok(row.and_then(|row| row.volumes.get(usize::from(chunk.position)).copied().flatten()))
+    let metachunk = chunk_map::read_metachunk(view, &extent, chunk.metachunk)?;
+    let metachunk = metachunk.filter(|metachunk| metachunk.write_of(chunk.position) == chunk.write);
+    Ok(metachunk.and_then(|metachunk| {
+        metachunk.volumes.get(usize::from(chunk.position)).copied().flatten()
+    }))
 }

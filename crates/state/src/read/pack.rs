@@ -1,31 +1,35 @@
-//! Packs, their use and their contents.
+//! Packs, their utilization and their objects.
 
 use super::{
     MAX_PAGE_ENTRIES,
-    small::{Describer, SmallContent},
+    inline::{SmallObjectInfo, SmallObjectReader},
 };
 use crate::{
     Failure,
     kv::{
-        self, Kind, chunks, head,
-        key::Key,
-        pack::{self, PackUse},
-        roster,
+        self, RecordKind,
+        chunks::chunk_map,
+        key::RecordKey,
+        objects::version,
+        packs::{
+            pack::{self, PackUse},
+            pack_index,
+        },
     },
 };
+use kvstore::Read;
 use model::{BlobId, Extent};
 use std::ops::Bound;
-use store::Read;
 
-/// A pack that holds the content of at least one version.
+/// A pack that holds the data of at least one version.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredPack {
     /// Its id, policy and chunks.
     pub extent: Extent,
     /// Log time at which it was stored, in microseconds.
     pub created: u64,
-    /// Its use.
-    pub used: PackUse,
+    /// Its utilization.
+    pub usage: PackUse,
 }
 
 /// A pack, unless it was never stored or is gone.
@@ -33,38 +37,38 @@ pub fn find_pack(view: &dyn Read, id: &BlobId) -> Result<Option<StoredPack>, Fai
     let Some(record) = pack::read(view, id)? else { return Ok(None) };
     let used = kv::required(view, &pack::use_key(id))?;
     Ok(Some(StoredPack {
-        extent: chunks::read(view, &record.extent)?,
+        extent: chunk_map::read(view, &record.extent)?,
         created: record.created,
-        used,
+        usage: used,
     }))
 }
 
-/// The packs behind `after` in the order of their ids, at most `limit`.
+/// Up to `limit` packs after `after`, in the order of their ids.
 pub fn packs(
     view: &dyn Read,
     after: Option<BlobId>,
     limit: usize,
 ) -> Result<Vec<StoredPack>, Failure> {
-    page(view, Kind::Pack, after, limit)
+    page(view, RecordKind::Pack, after, limit)
 }
 
-/// As [`packs`], but only those that may be worth emptying ([`PackUse::is_worn`]).
-pub fn worn_packs(
+/// As [`packs`], but only those that may be worth compacting ([`PackUse::is_fragmented`]).
+pub fn fragmented_packs(
     view: &dyn Read,
     after: Option<BlobId>,
     limit: usize,
 ) -> Result<Vec<StoredPack>, Failure> {
-    page(view, Kind::Worn, after, limit)
+    page(view, RecordKind::Worn, after, limit)
 }
 
 fn page(
     view: &dyn Read,
-    kind: Kind,
+    kind: RecordKind,
     after: Option<BlobId>,
     limit: usize,
 ) -> Result<Vec<StoredPack>, Failure> {
-    let from = Key::new(kind).bytes(after.as_ref().map_or(&[], |id| &id.0));
-    let end = Key::new(kind).successor();
+    let from = RecordKey::new(kind).bytes(after.as_ref().map_or(&[], |id| &id.0));
+    let end = RecordKey::new(kind).successor();
     let pairs = view.range(Bound::Excluded(from.as_bytes()), Bound::Excluded(&end), false);
     let mut page = Vec::new();
     for pair in pairs.take(limit.min(MAX_PAGE_ENTRIES as usize)) {
@@ -74,21 +78,21 @@ fn page(
     Ok(page)
 }
 
-/// The contents that versions have in a pack, at most `limit`, by rising offset. The metadata alone
-/// knows them, so a pack beyond repair has them too.
-pub fn pack_contents(
+/// Up to `limit` objects whose data is in a pack, by ascending offset. Reads only metadata, so it also works for a pack
+/// that is beyond repair.
+pub fn pack_objects(
     view: &dyn Read,
     id: &BlobId,
     limit: usize,
-) -> Result<Vec<SmallContent>, Failure> {
-    let (mut contents, mut describer) = (Vec::new(), Describer::new(view));
-    for page in roster::pages(view, id) {
+) -> Result<Vec<SmallObjectInfo>, Failure> {
+    let (mut contents, mut reader) = (Vec::new(), SmallObjectReader::new(view));
+    for page in pack_index::pages(view, id) {
         for at in page? {
             if contents.len() >= limit {
                 return Ok(contents);
             }
-            if let Some(head) = head::at_place(view, &at)? {
-                contents.push(describer.describe(at, head)?);
+            if let Some(record) = version::read_if_unmoved(view, &at)? {
+                contents.push(reader.describe(at, record)?);
             }
         }
     }

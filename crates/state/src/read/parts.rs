@@ -1,40 +1,43 @@
-//! The chunks of versions that are made of parts.
+//! The chunks of multipart objects.
 
-use super::object::MAX_ROWS_AT_ONCE;
+use super::object::MAX_METACHUNKS_PER_CALL;
 use crate::{
     Failure, PartId,
-    kv::{chunks, layout, part},
+    kv::{
+        chunks::chunk_map,
+        multipart::{layout, part},
+    },
 };
+use kvstore::Read;
 use model::{ContainerId, Error, Extent, Part, Subject, UploadId};
 use std::ops::Range;
-use store::Read;
 
-/// Most parts that are located at once.
+/// Maximum number of parts that one call locates.
 const MAX_LOCATED: usize = 1000;
 
-/// The parts of a version that a reader asks for.
+/// The parts of a version that a reader requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum WantedParts {
-    /// Those that have some of these bytes.
+pub enum PartRange {
+    /// The parts that overlap this byte range.
     Bytes(Range<u64>),
-    /// Those at these places in the version, counted from 1.
-    Places(Range<u32>),
+    /// The parts with these ordinals: the version's first part has ordinal 1, whatever its part number.
+    Ordinals(Range<u32>),
 }
 
-impl WantedParts {
-    fn include(&self, place: u32, bytes: Range<u64>) -> bool {
+impl PartRange {
+    fn includes(&self, ordinal: u32, bytes: Range<u64>) -> bool {
         match self {
-            Self::Bytes(wanted) => wanted.start.max(bytes.start) < wanted.end.min(bytes.end),
-            Self::Places(wanted) => wanted.contains(&place),
+            Self::Bytes(range) => range.start.max(bytes.start) < range.end.min(bytes.end),
+            Self::Ordinals(range) => range.contains(&ordinal),
         }
     }
 }
 
-/// A part of a version, with its whole chunk table.
+/// A part of a version, with its whole chunk map.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LocatedPart {
-    /// Its place in the version, counted from 1.
-    pub place: u32,
+    /// Its ordinal among the version's parts, counted from 1.
+    pub ordinal: u32,
     /// The offset of its first byte in the version.
     pub offset: u64,
     /// The part.
@@ -43,33 +46,36 @@ pub struct LocatedPart {
     pub extent: Option<Extent>,
 }
 
-/// The first of the wanted parts of the version that an upload became: at most 1,000, and with at most
-/// 4,096 rows unless it is a single one. They are found for the deletion grace after the version is gone.
+/// The first requested parts of a completed upload: at most 1,000, with at most 4,096 metachunks unless it is a single
+/// part. Parts remain readable for the deletion grace period after their version is removed.
 pub fn locate_parts(
     view: &dyn Read,
     container: &ContainerId,
     upload: &UploadId,
-    wanted: WantedParts,
+    range: PartRange,
 ) -> Result<Vec<LocatedPart>, Failure> {
-    let gone =
+    let missing =
         || Error::not_found(Subject::Object, format!("no version has the parts of {upload}"));
     let layout = layout::read(view, upload)?;
-    let layout = layout.filter(|it| it.container == *container && !it.runs.is_empty());
-    let layout = layout.ok_or_else(gone)?;
-    let (mut located, mut end, mut rows) = (Vec::new(), 0u64, 0);
-    for (place, (number, size)) in (1..).zip(layout.sizes()) {
+    let layout = layout.filter(|layout| layout.container == *container && !layout.runs.is_empty());
+    let layout = layout.ok_or_else(missing)?;
+    let (mut located, mut end, mut metachunks) = (Vec::new(), 0u64, 0);
+    for (ordinal, (number, size)) in (1..).zip(layout.sizes()) {
         let offset = end;
         end = offset.saturating_add(size);
-        if !wanted.include(place, offset..end) {
+        if !range.includes(ordinal, offset..end) {
             continue;
         }
-        let part = part::read(view, PartId { upload: *upload, number })?.ok_or_else(gone)?;
-        rows += part.rows();
-        if located.len() >= MAX_LOCATED || rows > MAX_ROWS_AT_ONCE && !located.is_empty() {
+        let part = part::read(view, PartId { upload: *upload, number })?.ok_or_else(missing)?;
+        metachunks += part.rows();
+        if located.len() >= MAX_LOCATED
+            || metachunks > MAX_METACHUNKS_PER_CALL && !located.is_empty()
+        {
             break;
         }
-        let extent = part.extent.as_ref().map(|extent| chunks::read(view, extent)).transpose()?;
-        located.push(LocatedPart { place, offset, part: part.into_model(number), extent });
+        let extent =
+            part.extent.as_ref().map(|extent| chunk_map::read(view, extent)).transpose()?;
+        located.push(LocatedPart { ordinal, offset, part: part.into_model(number), extent });
     }
     Ok(located)
 }

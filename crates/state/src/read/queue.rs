@@ -1,30 +1,34 @@
-//! What workers take from the queues.
+//! Queries of the queues that workers process.
 
 use crate::{
     ContainerState, DatedState, DeletionKey, Failure, RepairKey,
-    kv::{self, deletion, inbound, key::Parts, outbox as kv_outbox, repair},
+    kv::{
+        self,
+        accounts::{inbound, outbox as kv_outbox},
+        chunks::{deletion, repair},
+        key::KeyParser,
+    },
 };
-use model::{ChunkName, ContainerId, PartitionId, VolumeId};
+use kvstore::Read;
+use model::{ChunkName, ContainerId, PartitionId, UploadId, VolumeId};
 use std::ops::Bound;
-use store::Read;
 
-/// Chunks of one batch of deletions.
+/// The approximate maximum number of chunks in one batch of deletions.
 const MAX_DUE_CHUNKS: usize = 16_384;
 
-/// States of containers for their accounts.
+/// Container states to deliver to their accounts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OutboxBatch {
-    /// In order of their indexes, none left out up to the last.
+    /// In order of their indexes, without gaps.
     pub states: Vec<DatedState>,
-    /// Where to go on: everything up to this index is in it or before it.
+    /// The cursor: every state up to this index is in this batch or an earlier one.
     pub upto: u64,
-    /// Whether there is more behind it.
+    /// Whether more states follow.
     pub more: bool,
 }
 
-/// The states behind index `after`, at most `limit`. What is to come later has higher indexes,
-/// so a worker may go on from where it was; and should, as what was delivered before may take
-/// the store long to step over.
+/// Up to `limit` states after index `after`. Future states get higher indexes, so a worker can resume where it stopped.
+/// It should, because the key-value store can be slow to step over the tombstones of delivered entries.
 pub fn outbox(view: &dyn Read, after: u64, limit: usize) -> Result<OutboxBatch, Failure> {
     let (from, end) = (kv_outbox::key(after), kv_outbox::all().successor());
     let pairs = view.range(Bound::Excluded(from.as_bytes()), Bound::Excluded(&end), false);
@@ -35,8 +39,9 @@ pub fn outbox(view: &dyn Read, after: u64, limit: usize) -> Result<OutboxBatch, 
             batch.more = true;
             break;
         }
-        let index = Parts::of(&key).u64().ok_or_else(|| kv::misshapen(&key))?;
-        let kv_outbox::State { account, container, counters, created } = kv::decode(&key, &value)?;
+        let index = KeyParser::of(&key).u64().ok_or_else(|| kv::malformed_key(&key))?;
+        let kv_outbox::OutboxEntry { account, container, counters, created } =
+            kv::decode(&key, &value)?;
         batch.upto = index;
         let state = ContainerState { index, account, container, counters };
         batch.states.push(DatedState { state, created });
@@ -44,34 +49,34 @@ pub fn outbox(view: &dyn Read, after: u64, limit: usize) -> Result<OutboxBatch, 
     Ok(batch)
 }
 
-/// The log index of a container's state that waits in the outbox, if one does. A call that
-/// should be seen in the account waits until this is none, or past its own index.
+/// The log index of a container's undelivered state, if there is one. A call whose effect must be visible in the
+/// account waits until this is `None`, or greater than its own index.
 pub fn undelivered(view: &dyn Read, container: &ContainerId) -> Result<Option<u64>, Failure> {
     let key = kv_outbox::pointer_key(container);
-    let pointer: Option<kv_outbox::Pointer> = kv::get(view, key.as_bytes())?;
+    let pointer: Option<kv_outbox::OutboxPointer> = kv::get(view, key.as_bytes())?;
     Ok(pointer.map(|pointer| pointer.0))
 }
 
-/// The log index up to which the states of another partition's containers were taken over.
-pub fn inbound_mark(view: &dyn Read, source: PartitionId) -> Result<u64, Failure> {
-    let mark: Option<inbound::Mark> = kv::get(view, inbound::key(source).as_bytes())?;
+/// The log index up to which the container states of another partition were applied.
+pub fn inbound_applied_index(view: &dyn Read, source: PartitionId) -> Result<u64, Failure> {
+    let mark: Option<inbound::AppliedIndex> = kv::get(view, inbound::key(source).as_bytes())?;
     Ok(mark.unwrap_or_default().0)
 }
 
 /// An entry of the deletion queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DueDeletion {
-    /// Names it.
+    /// Its key.
     pub key: DeletionKey,
     /// The chunks to delete.
     pub chunks: Vec<(VolumeId, ChunkName)>,
 }
 
-/// The first entries of the deletion queue that are due between `from` and `now`, in
-/// microseconds of log time: at most `limit`, and not many more than 16,384 chunks.
+/// The first entries of the deletion queue that are due between `from` and `now`, in microseconds of log time: at most
+/// `limit`, and not many more than 16,384 chunks.
 ///
-/// A worker that knows that nothing earlier is left says so with `from`: what was deleted before
-/// may take the store long to step over.
+/// A worker that knows that no earlier entries remain should pass `from`, because stepping over removed entries can be
+/// slow in the key-value store.
 pub fn due_deletions(
     view: &dyn Read,
     from: u64,
@@ -84,7 +89,7 @@ pub fn due_deletions(
     let range = (Bound::Included(from.as_bytes()), Bound::Excluded(end.as_bytes()));
     for pair in view.range(range.0, range.1, false).take(limit) {
         let (key, value) = pair?;
-        let record: deletion::Deletion = kv::decode(&key, &value)?;
+        let record: deletion::DeletionRecord = kv::decode(&key, &value)?;
         due.push(DueDeletion { key: deletion::parse(&key)?, chunks: record.chunks().collect() });
         chunks += due.last().map_or(0, |d| d.chunks.len());
         if chunks >= MAX_DUE_CHUNKS {
@@ -94,22 +99,29 @@ pub fn due_deletions(
     Ok(due)
 }
 
-/// The earliest log time, from `from` on, at which parts that are left over may be removed.
-pub fn first_leftover(view: &dyn Read, from: u64) -> Result<Option<u64>, Failure> {
-    Ok(kv::leftover::from(view, from).next().transpose()?.map(|(due, _)| due))
+/// The earliest log time, from `from` on, at which orphan parts may be removed.
+pub fn earliest_orphan_due(view: &dyn Read, from: u64) -> Result<Option<u64>, Failure> {
+    Ok(kv::multipart::orphan_parts::from(view, from).next().transpose()?.map(|(due, _)| due))
+}
+
+/// The uploads that have parts to remove at log time `from` or later, each with its time, in order.
+pub fn orphan_parts(
+    view: &dyn Read,
+    from: u64,
+) -> impl Iterator<Item = Result<(u64, UploadId), Failure>> {
+    kv::multipart::orphan_parts::from(view, from).map(|entry| Ok(entry?))
 }
 
 /// An entry of the repair queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct QueuedRepair {
-    /// Names it.
+    /// Its key.
     pub key: RepairKey,
-    /// What to repair.
-    pub repair: repair::Repair,
+    /// The metachunk to repair.
+    pub repair: repair::RepairRecord,
 }
 
-/// Entries of the repair queue behind `after`, at most `limit`, those at the greatest risk
-/// first.
+/// Up to `limit` entries of the repair queue after `after`, the most endangered first.
 pub fn repairs(
     view: &dyn Read,
     after: Option<RepairKey>,

@@ -1,144 +1,164 @@
-//! The comparison of the chunks on disks with those that a partition names.
+//! Reconciliation: compares the chunks on disks with those that a partition references.
 //!
-//! A chunk is garbage when *one* view shows that no row names it and that its write id is older than
-//! the fence. Every command that names chunks refuses such ids, and the fence never sinks, so a verdict
-//! stays right however late it is carried out.
+//! A chunk is garbage if, in a *single* view, no metachunk references it and its write id is older than the GC
+//! watermark. Every command that references chunks rejects such ids, and the watermark never decreases, so a verdict
+//! stays correct however late it is acted on.
 
-use super::{blob_owner, is_barred, queued_repair};
+use super::{blob_owner, has_tombstone, queued_repair};
 use crate::{
     Failure,
     kv::{
-        self, chunks,
-        owner::{self, Owner},
-        partition::Partition,
+        self,
+        chunks::{
+            chunk_map,
+            owner::{self, BlobOwner},
+        },
+        partition::PartitionRecord,
     },
 };
+use kvstore::Read;
 use model::{BlobId, ChunkName, Extent, Metachunk, VolumeId};
 use std::collections::{BTreeMap, BTreeSet};
-use store::Read;
 
-/// The chunks that some volumes have of a range of blobs. They must be listed before the view is taken.
+/// The chunks that some volumes listed for a range of blobs. They must be listed before the view is taken.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Held {
+pub struct ListedChunks {
     /// The first blob.
     pub from: BlobId,
-    /// The first blob behind the range; `None` if there is none.
+    /// The first blob after the range; `None` if the range is open-ended.
     pub to: Option<BlobId>,
-    /// The volumes that answered.
+    /// The volumes that responded.
     pub volumes: BTreeSet<VolumeId>,
-    /// Their chunks. Those behind the range are passed over.
+    /// Their chunks. Those after the range are ignored.
     pub chunks: BTreeSet<(ChunkName, VolumeId)>,
 }
 
-/// The reason for which a chunk goes or stays.
+/// Why a chunk is kept or deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
-    /// A row names it at its volume.
-    Named,
-    /// It may still be committed, or its deletion is under way.
+pub enum ChunkVerdict {
+    /// A metachunk references the chunk on this volume.
+    Referenced,
+    /// The chunk may still be committed, or its deletion is in progress.
     Pending,
-    /// Its place names this other chunk, which is there. It goes.
+    /// Its position references this other chunk, which exists. Delete it.
     Replaced(ChunkName, VolumeId),
-    /// Its place names no chunk that is known to be there. It stays.
+    /// Its position references no chunk that is known to exist. Keep it.
     LastCopy,
-    /// It has no place. It goes, within the brake.
+    /// No chunk map has a position for it. Delete it, subject to the circuit breaker.
     Orphan,
 }
 
-/// A chunk that no row names at its volume.
+/// A chunk on a volume where no metachunk references it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Stray {
+pub struct StrayChunk {
     /// Its name.
     pub chunk: ChunkName,
     /// Its volume.
     pub volume: VolumeId,
-    /// Whether it goes.
-    pub verdict: Verdict,
+    /// Whether to delete it.
+    pub verdict: ChunkVerdict,
 }
 
 /// The differences between disks and metadata in a range of blobs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Comparison {
+pub struct ReconcileResult {
     /// The first blob that was not compared; `None` if there is none.
     pub next: Option<BlobId>,
     /// The number of each volume's chunks that were compared.
     pub seen: BTreeMap<VolumeId, u64>,
-    /// Named chunks that a volume which answered did not list. Some were written since.
+    /// Referenced chunks that a responding volume did not list. Some of them were written after the listing.
     pub unlisted: Vec<(ChunkName, VolumeId)>,
-    /// Chunks that are held and not named.
-    pub strays: Vec<Stray>,
+    /// Listed chunks that are not referenced.
+    pub strays: Vec<StrayChunk>,
 }
 
-/// Compares held chunks with the tables of a view. It stops early at the first blob behind `limit` rows.
-pub fn compare(view: &dyn Read, held: &Held, limit: usize) -> Result<Comparison, Failure> {
-    let fence = Partition::read(view)?.fence;
-    let (tables, next) = tables_of(view, held, limit)?;
-    let mut found = Comparison { next, ..Comparison::default() };
-    let named = tables.values().flat_map(Extent::chunks).map(|(volume, chunk)| (chunk, volume));
-    found
+/// Compares listed chunks with the chunk maps of a view. Stops at the first blob after `limit` metachunks.
+pub fn reconcile_chunks(
+    view: &dyn Read,
+    listed: &ListedChunks,
+    limit: usize,
+) -> Result<ReconcileResult, Failure> {
+    let watermark = PartitionRecord::read(view)?.gc_watermark;
+    let (maps, next) = chunk_maps_of(view, listed, limit)?;
+    let mut result = ReconcileResult { next, ..ReconcileResult::default() };
+    let referenced = maps.values().flat_map(Extent::chunks).map(|(volume, chunk)| (chunk, volume));
+    result
         .unlisted
-        .extend(named.filter(|it| held.volumes.contains(&it.1) && !held.chunks.contains(it)));
-    let in_range = held.chunks.iter().skip_while(|(chunk, _)| chunk.blob < held.from);
-    for &(chunk, volume) in in_range.take_while(|(it, _)| next.is_none_or(|end| it.blob < end)) {
-        let rows = tables.get(&chunk.blob).map_or(&[][..], |extent| &extent.metachunks);
-        let row = rows.get(chunk.metachunk as usize);
-        *found.seen.entry(volume).or_default() += 1;
-        let verdict = match decide(view, fence, row, (chunk, volume))? {
-            Verdict::Named => continue,
-            Verdict::Replaced(by, on) if !held.chunks.contains(&(by, on)) => Verdict::LastCopy,
+        .extend(referenced.filter(|placed| {
+            listed.volumes.contains(&placed.1) && !listed.chunks.contains(placed)
+        }));
+    let in_range = listed.chunks.iter().skip_while(|(chunk, _)| chunk.blob < listed.from);
+    for &(chunk, volume) in
+        in_range.take_while(|(chunk, _)| next.is_none_or(|end| chunk.blob < end))
+    {
+        let metachunks = maps.get(&chunk.blob).map_or(&[][..], |extent| &extent.metachunks);
+        let metachunk = metachunks.get(chunk.metachunk as usize);
+        *result.seen.entry(volume).or_default() += 1;
+        let verdict = match decide(view, watermark, metachunk, (chunk, volume))? {
+            ChunkVerdict::Referenced => continue,
+            ChunkVerdict::Replaced(replacement, holder)
+                if !listed.chunks.contains(&(replacement, holder)) =>
+            {
+                ChunkVerdict::LastCopy
+            }
             verdict => verdict,
         };
-        found.strays.push(Stray { chunk, volume, verdict });
+        result.strays.push(StrayChunk { chunk, volume, verdict });
     }
-    Ok(found)
+    Ok(result)
 }
 
-/// The verdict on one chunk. The caller has to see that a replacement is there.
-pub fn judge(view: &dyn Read, chunk: ChunkName, volume: VolumeId) -> Result<Verdict, Failure> {
-    judge_behind(view, Partition::read(view)?.fence, chunk, volume)
+/// The verdict on one chunk. The caller must verify that a replacement exists.
+pub fn judge(view: &dyn Read, chunk: ChunkName, volume: VolumeId) -> Result<ChunkVerdict, Failure> {
+    judge_with_watermark(view, PartitionRecord::read(view)?.gc_watermark, chunk, volume)
 }
 
-/// The same for a chunk in the deletion queue, which cannot be named any more however young it is.
+/// As [`judge`], for a chunk in the deletion queue, which can never be referenced again, whatever its age.
 pub fn judge_queued(
     view: &dyn Read,
     chunk: ChunkName,
     volume: VolumeId,
-) -> Result<Verdict, Failure> {
-    judge_behind(view, u64::MAX, chunk, volume)
+) -> Result<ChunkVerdict, Failure> {
+    judge_with_watermark(view, u64::MAX, chunk, volume)
 }
 
-fn judge_behind(
+fn judge_with_watermark(
     view: &dyn Read,
-    fence: u64,
+    watermark: u64,
     chunk: ChunkName,
     volume: VolumeId,
-) -> Result<Verdict, Failure> {
+) -> Result<ChunkVerdict, Failure> {
     let owner = blob_owner(view, &chunk.blob)?;
     let extent = owner.map(|owner| owner.extent(view, &chunk.blob)).transpose()?.flatten();
-    let row = extent.map(|it| chunks::row(view, &it, chunk.metachunk)).transpose()?.flatten();
-    decide(view, fence, row.as_ref(), (chunk, volume))
+    let metachunk = extent
+        .map(|extent| chunk_map::read_metachunk(view, &extent, chunk.metachunk))
+        .transpose()?
+        .flatten();
+    decide(view, watermark, metachunk.as_ref(), (chunk, volume))
 }
 
 fn decide(
     view: &dyn Read,
-    fence: u64,
-    row: Option<&Metachunk>,
+    watermark: u64,
+    metachunk: Option<&Metachunk>,
     (chunk, volume): (ChunkName, VolumeId),
-) -> Result<Verdict, Failure> {
-    let is_young = chunk.write.millis() >= fence;
-    let place = row.and_then(|row| {
-        let on = *row.volumes.get(usize::from(chunk.position))?;
-        Some(on.map(|on| (ChunkName { write: row.write_of(chunk.position), ..chunk }, on)))
+) -> Result<ChunkVerdict, Failure> {
+    let is_young = chunk.write.millis() >= watermark;
+    let referenced_at = metachunk.and_then(|metachunk| {
+        let holder = *metachunk.volumes.get(usize::from(chunk.position))?;
+        Some(holder.map(|holder| {
+            (ChunkName { write: metachunk.write_of(chunk.position), ..chunk }, holder)
+        }))
     });
-    Ok(match place {
-        Some(Some(named)) if named == (chunk, volume) => Verdict::Named,
-        Some(Some((by, on))) if !is_queued(view, &chunk)? => match is_young {
-            true => Verdict::Pending,
-            false => Verdict::Replaced(by, on),
+    Ok(match referenced_at {
+        Some(Some(referenced)) if referenced == (chunk, volume) => ChunkVerdict::Referenced,
+        Some(Some((replacement, holder))) if !is_queued(view, &chunk)? => match is_young {
+            true => ChunkVerdict::Pending,
+            false => ChunkVerdict::Replaced(replacement, holder),
         },
-        Some(_) => Verdict::LastCopy,
-        None if is_young || is_barred(view, &chunk.blob)? => Verdict::Pending,
-        None => Verdict::Orphan,
+        Some(_) => ChunkVerdict::LastCopy,
+        None if is_young || has_tombstone(view, &chunk.blob)? => ChunkVerdict::Pending,
+        None => ChunkVerdict::Orphan,
     })
 }
 
@@ -147,30 +167,30 @@ fn is_queued(view: &dyn Read, chunk: &ChunkName) -> Result<bool, Failure> {
     Ok(entry.is_some_and(|entry| entry.positions >> chunk.position & 1 == 1))
 }
 
-type Tables = BTreeMap<BlobId, Extent>;
+type ChunkMaps = BTreeMap<BlobId, Extent>;
 
-/// The tables of the range's blobs, and the end of those that were read.
-fn tables_of(
+/// The chunk maps of the blobs in the range, and the first blob that was not read.
+fn chunk_maps_of(
     view: &dyn Read,
-    held: &Held,
+    listed: &ListedChunks,
     limit: usize,
-) -> Result<(Tables, Option<BlobId>), Failure> {
-    let (mut tables, mut rows) = (Tables::new(), 0);
-    for pair in kv::between(view, &owner::key(&held.from), &owner::all()) {
+) -> Result<(ChunkMaps, Option<BlobId>), Failure> {
+    let (mut maps, mut metachunks) = (ChunkMaps::new(), 0);
+    for pair in kv::between(view, &owner::key(&listed.from), &owner::all()) {
         let (key, value) = pair?;
         let blob = owner::parse(&key)?;
-        if held.to.is_some_and(|to| blob >= to) {
+        if listed.to.is_some_and(|to| blob >= to) {
             break;
         }
-        if rows >= limit.max(1) {
-            return Ok((tables, Some(blob)));
+        if metachunks >= limit.max(1) {
+            return Ok((maps, Some(blob)));
         }
-        let owner: Owner = kv::decode(&key, &value)?;
-        rows += 1;
+        let owner: BlobOwner = kv::decode(&key, &value)?;
+        metachunks += 1;
         if let Some(extent) = owner.extent(view, &blob)? {
-            rows += extent.rows as usize;
-            tables.insert(blob, chunks::read(view, &extent)?);
+            metachunks += extent.metachunk_count as usize;
+            maps.insert(blob, chunk_map::read(view, &extent)?);
         }
     }
-    Ok((tables, held.to))
+    Ok((maps, listed.to))
 }

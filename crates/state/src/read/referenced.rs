@@ -1,13 +1,13 @@
-//! Which chunks the metadata counts on.
+//! The chunks that the metadata references.
 
-use super::{TableCursor, tables};
+use super::{ChunkMapCursor, chunk_maps};
 use crate::Failure;
+use kvstore::Read;
 use model::{ChunkName, Extent, VolumeId};
-use store::Read;
 
-/// Every chunk that a version, a part or a pack names, with its volume. Not bounded: for verifying a
-/// store.
-pub fn named_chunks(view: &dyn Read) -> Result<Vec<(VolumeId, ChunkName)>, Failure> {
-    let all = tables(view, &TableCursor::default(), usize::MAX)?;
+/// Every chunk that a version, a part or a pack references, with its volume. Reads the whole partition, so it is only
+/// for verification.
+pub fn referenced_chunks(view: &dyn Read) -> Result<Vec<(VolumeId, ChunkName)>, Failure> {
+    let all = chunk_maps(view, &ChunkMapCursor::default(), usize::MAX)?;
     Ok(all.extents.iter().flat_map(Extent::chunks).collect())
 }

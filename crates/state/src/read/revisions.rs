@@ -2,126 +2,138 @@
 
 use crate::{
     Failure, Fatal,
+    compat::format1,
     kv::{
-        container::{self, Container, OldHeads},
-        first_release,
-        head::{self, Current, Head, Versioned},
+        containers::container::{self, ContainerRecord, Format1Ids},
+        objects::version::{self, CurrentLink, StoredRevision, VersionRecord},
     },
 };
+use kvstore::Read;
 use model::{ContainerId, ObjectEntry, ObjectName, Rules, Version, Versioning, Which};
-use store::Read;
 
 /// Reads the revisions of a container's objects.
-pub(super) struct Reader<'a> {
+pub(super) struct RevisionReader<'a> {
     pub(super) view: &'a dyn Read,
     pub(super) id: &'a ContainerId,
     pub(super) rules: Option<Rules>,
-    container: Container,
+    container: ContainerRecord,
 }
 
-/// The facts that the newest revision holds about its object.
+/// What the newest revision records about its object.
 #[derive(Clone, Copy)]
-pub(super) struct Top {
+pub(super) struct NewestRevision {
     pub(super) newest: Version,
-    named: Option<Current>,
+    marked: Option<CurrentLink>,
 }
 
-impl Top {
+impl NewestRevision {
     /// The current version, or the delete marker in its place.
     pub(super) fn current(self) -> Option<Version> {
-        self.named.map_or(Some(self.newest), |current| current.version)
+        self.marked.map_or(Some(self.newest), |current| current.version)
     }
 }
 
-impl<'a> Reader<'a> {
+impl<'a> RevisionReader<'a> {
     pub(super) fn new(
         view: &'a dyn Read,
         id: &'a ContainerId,
-        mut container: Container,
+        mut container: ContainerRecord,
         rules: Option<Rules>,
     ) -> Result<Self, Fatal> {
-        first_release::settle(view, id, &mut container)?;
+        format1::upgrade_container(view, id, &mut container)?;
         Ok(Self { view, id, rules, container })
     }
 
-    pub(super) fn top(&self, newest: Version, head: &Head) -> Top {
-        Top { newest, named: head.current().or_else(|| self.rules.and_then(|_| head.pointer())) }
+    pub(super) fn newest_revision(
+        &self,
+        newest: Version,
+        record: &VersionRecord,
+    ) -> NewestRevision {
+        NewestRevision {
+            newest,
+            marked: record.current().or_else(|| self.rules.and_then(|_| record.pointer())),
+        }
     }
 
-    /// A revision that the reader's protocol shows.
+    /// A revision, if it is visible to the reader's protocol.
     pub(super) fn find(
         &self,
         name: &ObjectName,
         which: Which,
-    ) -> Result<Option<(Top, Versioned)>, Fatal> {
-        let Some((newest, head)) = head::latest(self.view, self.id, name)? else { return Ok(None) };
-        let top = self.top(newest, &head);
-        let wanted = match which {
+    ) -> Result<Option<(NewestRevision, StoredRevision)>, Fatal> {
+        let Some((newest, record)) = version::latest(self.view, self.id, name)? else {
+            return Ok(None);
+        };
+        let top = self.newest_revision(newest, &record);
+        let requested = match which {
             Which::Current => top.current(),
-            Which::Null => head.links.map_or(Some(newest), |links| links.null_revision),
+            Which::Null => record.links.map_or(Some(newest), |links| links.null_revision),
             Which::Number(version) => Some(version),
         };
-        let Some(version) = wanted else { return Ok(None) };
-        let found = match version == newest {
-            true => Some(head),
-            false => head::exact(self.view, self.id, name, version)?,
+        let Some(version) = requested else { return Ok(None) };
+        let candidate = match version == newest {
+            true => Some(record),
+            false => version::exact(self.view, self.id, name, version)?,
         };
-        let Some(head) = found.filter(|head| head.is_shown(self.rules)) else { return Ok(None) };
-        let fits = which != Which::Null || self.is_null(name, top, version, &head)?;
-        Ok(fits.then_some((top, (version, head))))
+        let Some(record) = candidate.filter(|record| record.is_visible(self.rules)) else {
+            return Ok(None);
+        };
+        let matches = which != Which::Null || self.is_null(name, top, version, &record)?;
+        Ok(matches.then_some((top, (version, record))))
     }
 
     fn is_null(
         &self,
         name: &ObjectName,
-        top: Top,
+        top: NewestRevision,
         version: Version,
-        head: &Head,
+        record: &VersionRecord,
     ) -> Result<bool, Fatal> {
-        if head.links.is_some() || version != top.newest {
-            return Ok(head.is_null(version));
+        if record.links.is_some() || version != top.newest {
+            return Ok(record.is_null(version));
         }
         // The next write replaces it in any case, so listings need not read its properties.
-        if !self.container.versioning.has_ids() && self.container.old_heads == Some(OldHeads::Null)
+        if !self.container.versioning.has_ids()
+            && self.container.format1_ids == Some(Format1Ids::Null)
         {
-            return Ok(!head.is_marker());
+            return Ok(!record.is_marker());
         }
-        first_release::is_null(self.view, (self.id, &self.container), name, (version, head))
+        format1::is_null(self.view, (self.id, &self.container), name, (version, record))
     }
 
     /// The entry of a revision, without properties and tags.
     pub(super) fn entry(
         &self,
         name: ObjectName,
-        top: Top,
+        top: NewestRevision,
         version: Version,
-        head: &Head,
+        record: &VersionRecord,
     ) -> Result<ObjectEntry, Fatal> {
         let latest = top.current() == Some(version);
-        let named = top.named.filter(|_| latest);
+        let marked = top.marked.filter(|_| latest);
         Ok(ObjectEntry {
-            id: self.container.id_of(version, self.is_null(&name, top, version, head)?),
+            id: self.container.id_of(version, self.is_null(&name, top, version, record)?),
             name,
             version,
             latest,
-            current_since: named.map(|current| current.since),
-            current_until: named.and_then(|current| current.until),
-            marker: head.is_marker(),
-            drained: head.is_drained(),
-            content: head.content,
-            size: head.size,
-            hash: head.hash,
-            md5: head.md5,
-            mime_type: head.flat_media_type(),
-            notes: head.notes.clone(),
-            checksum: head.checksum.clone(),
-            lock: head.lock,
-            owner: head.owner.clone(),
-            parts: head.parts(),
-            policy: head.policy.clone(),
-            created: head.created,
-            modified: head.modified,
-            delete_at: head.delete_at,
+            current_since: marked.map(|current| current.since),
+            current_until: marked.and_then(|current| current.until),
+            marker: record.is_marker(),
+            drained: record.is_drained(),
+            content: record.content,
+            size: record.size,
+            hash: record.hash,
+            md5: record.md5,
+            mime_type: record.flat_media_type(),
+            notes: record.notes.clone(),
+            checksum: record.checksum.clone(),
+            lock: record.lock,
+            owner: record.owner.clone(),
+            parts: record.parts(),
+            policy: record.policy.clone(),
+            created: record.created,
+            modified: record.modified,
+            delete_at: record.delete_at,
             properties: None,
             tags: None,
         })
@@ -136,15 +148,17 @@ pub fn replaced_bytes(
     name: &ObjectName,
     now: u64,
 ) -> Result<u64, Failure> {
-    let reader = Reader::new(view, id, container::existing(view, id)?, None)?;
+    let reader = RevisionReader::new(view, id, container::existing(view, id)?, None)?;
     let replaced = match reader.container.versioning {
         Versioning::Suspended | Versioning::Disabled => {
-            let newest = head::latest(view, id, name)?;
-            Vec::from_iter(newest.filter(|(version, head)| head.is_replaceable(*version)))
+            let newest = version::latest(view, id, name)?;
+            Vec::from_iter(newest.filter(|(version, record)| record.is_replaceable(*version)))
         }
-        Versioning::Paused => Vec::from_iter(reader.find(name, Which::Null)?.map(|found| found.1)),
-        Versioning::Newest(kept) => head::surplus(view, id, name, kept.saturating_sub(1), now)?,
+        Versioning::Paused => {
+            Vec::from_iter(reader.find(name, Which::Null)?.map(|candidate| candidate.1))
+        }
+        Versioning::Newest(kept) => version::surplus(view, id, name, kept.saturating_sub(1), now)?,
         Versioning::Unlimited | Versioning::Keep(_) => Vec::new(),
     };
-    Ok(replaced.iter().fold(0, |sum, (_, head)| sum.saturating_add(head.size)))
+    Ok(replaced.iter().fold(0, |sum, (_, record)| sum.saturating_add(record.size)))
 }

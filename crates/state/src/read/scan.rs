@@ -1,41 +1,43 @@
-//! Scans of all chunk tables for the chunks of a volume.
+//! Scans of all chunk maps for the chunks of a volume.
 
 use crate::{
-    Damage, Failure, Fatal, PAGE_ROWS, PackCursor, PartCursor, ScanCursor,
+    DamagedChunk, Failure, Fatal, METACHUNKS_PER_PAGE, PackCursor, PartCursor, ScanCursor,
     kv::{
-        self, Record, chunks,
-        head::{self, Body, Head},
-        key::Key,
-        owner::{self, Owner},
-        pack::{self, Pack},
-        part::{self, Part},
-        scan::{self, VolumeScan},
+        self, Record,
+        chunks::{
+            chunk_map,
+            owner::{self, BlobOwner},
+            scan::{self, VolumeScan},
+        },
+        key::RecordKey,
+        multipart::part::{self, PartRecord},
+        objects::version::{self, VersionBody, VersionRecord},
+        packs::pack::{self, PackRecord},
     },
 };
+use kvstore::Read;
 use model::{ContainerId, Metachunk, ObjectName, Version, VolumeId};
 use std::ops::Bound;
-use store::Read;
 
-/// Versions that one page looks at, at most.
+/// Maximum number of versions that one page visits.
 const MAX_VERSIONS: u64 = 2000;
 
-/// Rows that one page looks at, roughly at most.
-const MAX_ROWS: u64 = 16_384;
+/// The approximate maximum number of metachunks that one page visits.
+const MAX_VISITED_METACHUNKS: u64 = 16_384;
 
-/// A part of a scan.
+/// A page of a scan.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ScanPage {
-    /// Every chunk of the volume in this part.
-    pub found: Vec<Damage>,
-    /// Versions whose tables this part has come to the end of.
+    /// Every chunk of the volume in this page.
+    pub found: Vec<DamagedChunk>,
+    /// The number of versions whose chunk maps this page finished.
     pub versions: u64,
-    /// Where the next part begins; none at the end.
+    /// Where the next page starts; `None` at the end.
     pub next: Option<ScanCursor>,
 }
 
-/// The chunks of a volume in the chunk tables of this partition's versions, those of hidden
-/// containers too, from a place on: at most `limit` of them
-/// (0 counts as 1). The page may have none and yet not be the last.
+/// Up to `limit` chunks (0 counts as 1) of a volume in the chunk maps of this partition's versions, starting at `from`.
+/// Includes hidden containers. A page may be empty without being the last.
 pub fn scan_volume(
     view: &dyn Read,
     volume: VolumeId,
@@ -43,24 +45,29 @@ pub fn scan_volume(
     limit: usize,
 ) -> Result<ScanPage, Failure> {
     let limit = limit.max(1);
-    let all = Key::new(kv::Kind::Head);
+    let all = RecordKey::new(kv::RecordKind::Head);
     let start = from.map_or_else(
         || all.clone().into_bytes(),
-        |from| head::key(&from.container, from.object.as_str(), from.version).into_bytes(),
+        |from| version::key(&from.container, from.object.as_str(), from.version).into_bytes(),
     );
     let end = all.successor();
     let mut page = ScanPage { found: Vec::new(), versions: 0, next: None };
-    let mut rows = 0;
+    let mut visited_metachunks = 0;
     for pair in view.range(Bound::Included(&start), Bound::Excluded(&end), false) {
         let (key, value) = pair?;
-        let version = Scanned::decode(&key, &value)?;
-        let first = from.filter(|from| version.is_at(from)).map_or((0, 0), |f| (f.extent, f.row));
-        let full = page.found.len() >= limit || page.versions >= MAX_VERSIONS || rows >= MAX_ROWS;
+        let version = ScanTarget::decode(&key, &value)?;
+        let first =
+            from.filter(|from| version.is_at(from)).map_or((0, 0), |f| (f.extent, f.metachunk));
+        let full = page.found.len() >= limit
+            || page.versions >= MAX_VERSIONS
+            || visited_metachunks >= MAX_VISITED_METACHUNKS;
         if full {
             page.next = Some(version.cursor(first));
             return Ok(page);
         }
-        if let Some(rest) = version.scan(view, volume, first, limit, &mut rows, &mut page.found)? {
+        if let Some(rest) =
+            version.scan(view, volume, first, limit, &mut visited_metachunks, &mut page.found)?
+        {
             page.next = Some(version.cursor(rest));
             return Ok(page);
         }
@@ -69,16 +76,16 @@ pub fn scan_volume(
     Ok(page)
 }
 
-/// As [`scan_volume`], among the parts of uploads. Returns the chunks, and where to go on.
+/// As [`scan_volume`], among the parts of uploads. Returns the chunks and the next cursor.
 pub fn scan_parts(
     view: &dyn Read,
     volume: VolumeId,
     from: PartCursor,
     limit: usize,
-) -> Result<(Vec<Damage>, Option<PartCursor>), Failure> {
-    let first = (part::key(from.part), from.row);
-    let cursor = |key: &[u8], row| Ok(PartCursor { part: part::parse(key)?, row });
-    scan_blobs(view, (volume, limit), (part::all(), first), |part: Part| part.extent, cursor)
+) -> Result<(Vec<DamagedChunk>, Option<PartCursor>), Failure> {
+    let first = (part::key(from.part), from.metachunk);
+    let cursor = |key: &[u8], metachunk| Ok(PartCursor { part: part::parse(key)?, metachunk });
+    scan_blobs(view, (volume, limit), (part::all(), first), |part: PartRecord| part.extent, cursor)
 }
 
 /// As [`scan_parts`], among the packs.
@@ -87,61 +94,68 @@ pub fn scan_packs(
     volume: VolumeId,
     from: PackCursor,
     limit: usize,
-) -> Result<(Vec<Damage>, Option<PackCursor>), Failure> {
-    let first = (pack::key(&from.pack), from.row);
-    let cursor = |key: &[u8], row| Ok(PackCursor { pack: pack::parse(key)?, row });
-    scan_blobs(view, (volume, limit), (pack::all(), first), |pack: Pack| Some(pack.extent), cursor)
+) -> Result<(Vec<DamagedChunk>, Option<PackCursor>), Failure> {
+    let first = (pack::key(&from.pack), from.metachunk);
+    let cursor = |key: &[u8], metachunk| Ok(PackCursor { pack: pack::parse(key)?, metachunk });
+    scan_blobs(
+        view,
+        (volume, limit),
+        (pack::all(), first),
+        |pack: PackRecord| Some(pack.extent),
+        cursor,
+    )
 }
 
-/// Scans records of one extent each under the prefix `all`, from a key and a row on.
+/// Scans records of one extent each under the prefix `all`, from a key and a metachunk on.
 fn scan_blobs<R: Record, C>(
     view: &dyn Read,
     (volume, limit): (VolumeId, usize),
-    (all, (from, from_row)): (Key, (Key, u32)),
-    extent_of: impl Fn(R) -> Option<head::Extent>,
+    (all, (from, from_row)): (RecordKey, (RecordKey, u32)),
+    extent_of: impl Fn(R) -> Option<version::ExtentRecord>,
     cursor: impl Fn(&[u8], u32) -> Result<C, Fatal>,
-) -> Result<(Vec<Damage>, Option<C>), Failure> {
-    let (mut found, mut rows) = (Vec::new(), 0);
-    for (looked_at, pair) in (0..).zip(kv::between(view, &from, &all)) {
+) -> Result<(Vec<DamagedChunk>, Option<C>), Failure> {
+    let (mut found, mut visited_metachunks) = (Vec::new(), 0);
+    for (visited, pair) in (0..).zip(kv::between(view, &from, &all)) {
         let (key, value) = pair?;
         let first = if key == from.as_bytes() { from_row } else { 0 };
-        if looked_at >= MAX_VERSIONS {
+        if visited >= MAX_VERSIONS {
             return Ok((found, Some(cursor(&key, first)?)));
         }
         let Some(extent) = extent_of(kv::decode(&key, &value)?) else { continue };
-        let blob = Scanned::of_extent(view, extent)?;
-        let rest = blob.scan(view, volume, (0, first), limit.max(1), &mut rows, &mut found)?;
-        if let Some((_, row)) = rest {
-            return Ok((found, Some(cursor(&key, row)?)));
+        let blob = ScanTarget::of_extent(view, extent)?;
+        let rest =
+            blob.scan(view, volume, (0, first), limit.max(1), &mut visited_metachunks, &mut found)?;
+        if let Some((_, metachunk)) = rest {
+            return Ok((found, Some(cursor(&key, metachunk)?)));
         }
     }
     Ok((found, None))
 }
 
-/// A version, a part or a pack under the scan.
-struct Scanned {
+/// A version, a part or a pack that is being scanned.
+struct ScanTarget {
     container: ContainerId,
     object: ObjectName,
     version: Version,
-    extents: Vec<head::Extent>,
+    extents: Vec<version::ExtentRecord>,
 }
 
-impl Scanned {
+impl ScanTarget {
     fn decode(key: &[u8], value: &[u8]) -> Result<Self, Fatal> {
-        let (container, object, version) = head::parse(key)?;
+        let (container, object, version) = version::parse(key)?;
         Ok(Self {
             container,
             object,
             version,
-            extents: match kv::decode::<Head>(key, value)?.body {
-                Body::Extents(extents) => extents,
+            extents: match kv::decode::<VersionRecord>(key, value)?.body {
+                VersionBody::Extents(extents) => extents,
                 _ => Vec::new(),
             },
         })
     }
 
-    fn of_extent(view: &dyn Read, extent: head::Extent) -> Result<Self, Fatal> {
-        let Owner { container, object, version, .. } =
+    fn of_extent(view: &dyn Read, extent: version::ExtentRecord) -> Result<Self, Fatal> {
+        let BlobOwner { container, object, version, .. } =
             kv::required(view, &owner::key(&extent.blob))?;
         Ok(Self { container, object, version, extents: vec![extent] })
     }
@@ -150,52 +164,52 @@ impl Scanned {
         (self.container, &self.object, self.version) == (at.container, &at.object, at.version)
     }
 
-    fn cursor(self, (extent, row): (u32, u32)) -> ScanCursor {
+    fn cursor(self, (extent, metachunk): (u32, u32)) -> ScanCursor {
         let Self { container, object, version, .. } = self;
-        ScanCursor { container, object, version, extent, row }
+        ScanCursor { container, object, version, extent, metachunk }
     }
 
-    /// Scans the rows from one on, a run at a time. Where to go on if that was enough for now.
+    /// Scans the metachunks from the given one on, a run at a time. Returns where to resume if a limit was reached.
     fn scan(
         &self,
         view: &dyn Read,
         volume: VolumeId,
-        (extent, row): (u32, u32),
+        (extent, first_metachunk): (u32, u32),
         limit: usize,
-        rows: &mut u64,
-        found: &mut Vec<Damage>,
+        visited_metachunks: &mut u64,
+        found: &mut Vec<DamagedChunk>,
     ) -> Result<Option<(u32, u32)>, Fatal> {
-        for (number, table) in (0..).zip(&self.extents).skip(extent as usize) {
-            let mut at = if number == extent { row } else { 0 };
-            while at < table.rows {
-                if found.len() >= limit || *rows >= MAX_ROWS {
+        for (number, record) in (0..).zip(&self.extents).skip(extent as usize) {
+            let mut at = if number == extent { first_metachunk } else { 0 };
+            while at < record.metachunk_count {
+                if found.len() >= limit || *visited_metachunks >= MAX_VISITED_METACHUNKS {
                     return Ok(Some((number, at)));
                 }
-                let Some(run) = chunks::runs_from(view, table, at).next() else { break };
+                let Some(run) = chunk_map::runs_from(view, record, at).next() else { break };
                 let (first, run) = run?;
-                for (metachunk, row) in (first..).zip(&run).skip((at - first) as usize) {
+                for (metachunk, locations) in (first..).zip(&run).skip((at - first) as usize) {
                     if found.len() >= limit {
                         return Ok(Some((number, metachunk)));
                     }
-                    *rows += 1;
-                    found.extend(self.damage(table, metachunk, row, volume));
+                    *visited_metachunks += 1;
+                    found.extend(self.damage(record, metachunk, locations, volume));
                 }
-                at = first + (run.len() as u32).max(PAGE_ROWS as u32);
+                at = first + (run.len() as u32).max(METACHUNKS_PER_PAGE as u32);
             }
         }
         Ok(None)
     }
 
-    /// The chunk of a row that is on the volume: there is never more than one.
+    /// The chunk of a metachunk that is on the volume: there is never more than one.
     fn damage(
         &self,
-        extent: &head::Extent,
+        extent: &version::ExtentRecord,
         metachunk: u32,
-        row: &Metachunk,
+        locations: &Metachunk,
         volume: VolumeId,
-    ) -> Option<Damage> {
-        let position = row.volumes.iter().position(|place| *place == Some(volume))? as u8;
-        Some(Damage {
+    ) -> Option<DamagedChunk> {
+        let position = locations.volumes.iter().position(|place| *place == Some(volume))? as u8;
+        Some(DamagedChunk {
             container: self.container,
             object: self.object.clone(),
             version: self.version,
@@ -203,7 +217,7 @@ impl Scanned {
             metachunk,
             position,
             volume,
-            write: row.write_of(position),
+            write: locations.write_of(position),
         })
     }
 }
@@ -215,7 +229,7 @@ pub fn volume_scan(view: &dyn Read, volume: VolumeId) -> Result<Option<VolumeSca
 
 /// All scans, in the order of their volumes.
 pub fn volume_scans(view: &dyn Read) -> Result<Vec<VolumeScan>, Failure> {
-    let decode = |pair: Result<store::Pair, store::Error>| {
+    let decode = |pair: Result<kvstore::Pair, kvstore::Error>| {
         let (key, value) = pair?;
         Ok(kv::decode(&key, &value)?)
     };

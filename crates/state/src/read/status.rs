@@ -1,22 +1,26 @@
-//! The partition itself.
+//! The status of the partition, its recorded replies and its state hash.
 
 use super::SmallCounters;
 use crate::{
     DRIVER_PREFIX, Failure, Reply, StateHash,
-    kv::{self, partition, partition::Partition, request},
+    kv::{
+        self,
+        partition::{self, PartitionRecord},
+        request,
+    },
 };
+use kvstore::Read;
 use model::RequestId;
 use std::ops::Bound;
-use store::Read;
 
-/// What a partition knows of itself.
+/// The status of a partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Status {
+pub struct PartitionSummary {
     /// Log time, in microseconds since 1970.
     pub log_time: u64,
-    /// Write ids minted before it, in milliseconds since 1970, are refused.
-    pub fence: u64,
-    /// What apply may use.
+    /// The GC watermark, in milliseconds since 1970. Write ids minted before it are rejected.
+    pub gc_watermark: u64,
+    /// The feature level, which limits the commands and formats in use.
     pub feature_level: u32,
     /// Entries of the deletion queue.
     pub deletions: u64,
@@ -24,20 +28,20 @@ pub struct Status {
     pub repairs: u64,
     /// States in the outbox.
     pub outbox: u64,
-    /// Answers kept under request ids.
+    /// Recorded replies.
     pub requests: u64,
-    /// Blobs that rows are staged for.
+    /// Blobs with a staged chunk map.
     pub staged: u64,
-    /// Small contents and packs.
+    /// The counters of small objects and packs.
     pub small: SmallCounters,
 }
 
-/// Log time, fence and the lengths of the queues: a single read.
-pub fn status(view: &dyn Read) -> Result<Status, Failure> {
-    let partition = Partition::read(view)?;
-    Ok(Status {
+/// Log time, the GC watermark and the lengths of the queues. Needs a single read.
+pub fn status(view: &dyn Read) -> Result<PartitionSummary, Failure> {
+    let partition = PartitionRecord::read(view)?;
+    Ok(PartitionSummary {
         log_time: partition.log_time,
-        fence: partition.fence,
+        gc_watermark: partition.gc_watermark,
         feature_level: partition.feature_level,
         deletions: partition.deletions,
         repairs: partition.repairs,
@@ -48,18 +52,18 @@ pub fn status(view: &dyn Read) -> Result<Status, Failure> {
     })
 }
 
-/// The answer that was given to a request, while it is kept.
+/// The recorded reply to a request, until it expires.
 pub fn recorded_reply(view: &dyn Read, request: &RequestId) -> Result<Option<Reply>, Failure> {
-    let answered: Option<request::Answered> = kv::get(view, request::key(request).as_bytes())?;
-    Ok(answered.map(|a| a.reply))
+    let recorded: Option<request::RequestRecord> = kv::get(view, request::key(request).as_bytes())?;
+    Ok(recorded.map(|record| record.outcome.into_reply()))
 }
 
-/// The hash over the state, as it is kept up to date.
+/// The stored state hash, which every batch updates.
 pub fn state_hash(view: &dyn Read) -> Result<StateHash, Failure> {
     Ok(kv::get(view, partition::digest_key().as_bytes())?.unwrap_or_default())
 }
 
-/// The hash over the state, from every record there is. Not bounded: for verifying a store.
+/// Computes the state hash from all records. Reads the whole partition, so it is only for verification.
 pub fn compute_state_hash(view: &dyn Read) -> Result<StateHash, Failure> {
     let digest = partition::digest_key();
     let mut hash = StateHash::default();

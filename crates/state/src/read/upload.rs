@@ -1,26 +1,29 @@
 //! Listings of uploads and of their parts.
 
 use super::{
-    list::{self, Look, Rest, Rows},
+    list::{self, ListDecision, ListSource, RemainingRecords},
     show_object,
 };
 use crate::{
     Failure, Fatal, PartId,
     kv::{
-        self, container,
-        key::Key,
-        layout::{self, Layout, Stage},
-        part, upload,
+        self,
+        containers::container,
+        key::RecordKey,
+        multipart::{
+            layout::{self, UploadLayout, UploadStage},
+            part, upload,
+        },
     },
 };
+use kvstore::Read;
 use model::{
     ContainerId, ListQuery, ListedName, Object, ObjectName, PartsPage, Protection, Upload,
     UploadId, UploadsPage, UploadsQuery,
 };
-use store::Read;
 
-/// An upload with at most `limit` of its parts behind the number `after`. *Not found* unless the upload
-/// is open, or is a version that exists.
+/// An upload with up to `limit` of its parts after the number `after`. *Not found* unless the upload is open, or was
+/// completed into a version that still exists.
 pub fn list_parts(
     view: &dyn Read,
     container: &ContainerId,
@@ -33,16 +36,16 @@ pub fn list_parts(
     let missing = || upload::missing(name, id);
     let layout = layout::of_object(view, container, name, id)?.ok_or_else(missing)?;
     let record = match layout.stage {
-        Stage::Open => kv::get(view, upload::key(container, name.as_str(), id).as_bytes())?,
-        Stage::Completed { version, .. } => {
+        UploadStage::Open => kv::get(view, upload::key(container, name.as_str(), id).as_bytes())?,
+        UploadStage::Completed { version, .. } => {
             Some(of_version(show_object(view, container, name, Some(version))?))
         }
-        Stage::Dropped { .. } => None,
+        UploadStage::Dropped { .. } => None,
     };
     let upload = to_model(*id, record.ok_or_else(missing)?, &layout);
     let mut page = PartsPage { upload, parts: Vec::new(), truncated: false };
-    for found in part::from(view, *id, after.saturating_add(1)) {
-        let (number, part) = found?;
+    for entry in part::from(view, *id, after.saturating_add(1)) {
+        let (number, part) = entry?;
         if page.upload.completed && !layout.has(number) {
             continue;
         }
@@ -55,8 +58,10 @@ pub fn list_parts(
     Ok(page)
 }
 
-fn of_version(Object { entry, description, grants, encryption, .. }: Object) -> upload::Upload {
-    upload::Upload {
+fn of_version(
+    Object { entry, description, grants, encryption, .. }: Object,
+) -> upload::UploadRecord {
+    upload::UploadRecord {
         created: entry.created,
         initiator: None,
         policy: entry.policy,
@@ -67,7 +72,7 @@ fn of_version(Object { entry, description, grants, encryption, .. }: Object) -> 
     }
 }
 
-fn to_model(id: UploadId, record: upload::Upload, layout: &Layout) -> Upload {
+fn to_model(id: UploadId, record: upload::UploadRecord, layout: &UploadLayout) -> Upload {
     Upload {
         id,
         object: layout.object.clone(),
@@ -79,7 +84,7 @@ fn to_model(id: UploadId, record: upload::Upload, layout: &Layout) -> Upload {
         lock: record.lock,
         parts: layout.parts,
         bytes: layout.bytes,
-        completed: layout.stage != Stage::Open,
+        completed: layout.stage != UploadStage::Open,
     }
 }
 
@@ -101,8 +106,11 @@ pub fn list_uploads(
     container::existing(view, container)?;
     let UploadsQuery { prefix, delimiter, marker, marker_upload, limit } = query.clone();
     let query = ListQuery { prefix, delimiter, marker, limit, ..ListQuery::default() };
-    let page =
-        list::page(view, &query, Uploads { view, base: upload::all(container), marker_upload })?;
+    let page = list::page(
+        view,
+        &query,
+        UploadListSource { view, base: upload::all(container), marker_upload },
+    )?;
     let last = match page.items.last() {
         Some(ListedName::Entry(upload)) => Some(upload.id),
         Some(ListedName::Prefix(_)) | None => None,
@@ -110,16 +118,16 @@ pub fn list_uploads(
     Ok(UploadsPage { items: page.items, next: page.next.map(|(name, _)| (name, last)) })
 }
 
-struct Uploads<'a> {
+struct UploadListSource<'a> {
     view: &'a dyn Read,
-    base: Key,
+    base: RecordKey,
     marker_upload: Option<UploadId>,
 }
 
-impl Rows for Uploads<'_> {
+impl ListSource for UploadListSource<'_> {
     type Entry = Upload;
 
-    fn base(&self) -> &Key {
+    fn base(&self) -> &RecordKey {
         &self.base
     }
 
@@ -127,15 +135,15 @@ impl Rows for Uploads<'_> {
         Ok(upload::parse(key)?.0.to_string())
     }
 
-    fn marked_row(&self, name: Key, _: &ListQuery) -> Option<Key> {
+    fn marker_key(&self, name: RecordKey, _: &ListQuery) -> Option<RecordKey> {
         self.marker_upload.map(|id| name.bytes(&id.0))
     }
 
-    fn look(&mut self, key: &[u8], value: &[u8], _: bool) -> Result<Look<Upload>, Fatal> {
+    fn decide(&mut self, key: &[u8], value: &[u8], _: bool) -> Result<ListDecision<Upload>, Fatal> {
         let (_, id) = upload::parse(key)?;
-        let entry = to_model(id, kv::decode(key, value)?, &layout::named(self.view, &id)?);
-        // Messages take more bytes for a property than records do.
+        let entry = to_model(id, kv::decode(key, value)?, &layout::referenced(self.view, &id)?);
+        // A property needs more bytes in a message than in a record.
         let bytes = key.len() + value.len() + 8 * entry.description.properties.len() + 128;
-        Ok(Look { entry: Some(entry), version: None, bytes, rest: Rest::Look })
+        Ok(ListDecision { entry: Some(entry), version: None, bytes, rest: RemainingRecords::Visit })
     }
 }

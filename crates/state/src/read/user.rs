@@ -3,20 +3,23 @@
 use super::MAX_PAGE_ENTRIES;
 use crate::{
     Failure,
-    kv::{self, user, user::UserRecord},
+    kv::{
+        self,
+        admin::user::{self, UserRecord},
+    },
 };
+use kvstore::Read;
 use model::{AccountName, KeyHash, User, UserName};
 use std::ops::Bound;
-use store::Read;
 
 /// A user and the hash of its key, if there is such a user.
 pub fn find_user(view: &dyn Read, name: &UserName) -> Result<Option<(User, KeyHash)>, Failure> {
     let record: Option<UserRecord> = kv::get(view, user::key(name).as_bytes())?;
-    Ok(record.map(|record| (shown(name.clone(), &record), record.key)))
+    Ok(record.map(|record| (to_model(name.clone(), &record), record.key_hash)))
 }
 
-/// The users of an account, or all of them, behind `after`: at most `limit` (and at most
-/// 10,000), those of no account first, then by account and name; and whether there are more.
+/// Up to `limit` (and at most 10,000) users after `after`, of one account or of all, and whether there are more. Users
+/// without an account come first, then the others by account and name.
 pub fn list_users(
     view: &dyn Read,
     account: Option<&AccountName>,
@@ -24,7 +27,7 @@ pub fn list_users(
     limit: u32,
 ) -> Result<(Vec<User>, bool), Failure> {
     let within = match account {
-        Some(account) => user::of_account(Some(account)),
+        Some(account) => user::account_prefix(Some(account)),
         None => user::all(),
     };
     let from = match after {
@@ -40,12 +43,12 @@ pub fn list_users(
             return Ok((users, true));
         }
         let record: UserRecord = kv::decode(&key, &value)?;
-        users.push(shown(user::name(&key)?, &record));
+        users.push(to_model(user::name(&key)?, &record));
     }
     Ok((users, false))
 }
 
-fn shown(name: UserName, record: &UserRecord) -> User {
+fn to_model(name: UserName, record: &UserRecord) -> User {
     let UserRecord { role, revision, created, changed, .. } = *record;
     User { name, role, revision, created, changed }
 }

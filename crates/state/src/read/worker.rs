@@ -4,15 +4,15 @@ use crate::{
     Failure,
     kv::{
         self,
-        worker::{self, Progress, Setting},
+        admin::worker::{self, ProgressRecord, SettingRecord},
     },
 };
+use kvstore::Read;
 use model::{Passes, Worker, WorkerSettings};
-use store::Read;
 
 /// The record of a worker's passes in this partition.
 pub fn passes(view: &dyn Read, worker: Worker) -> Result<Passes, Failure> {
-    let found: Option<Progress> = kv::get(view, worker::key(worker).as_bytes())?;
+    let found: Option<ProgressRecord> = kv::get(view, worker::key(worker).as_bytes())?;
     Ok(found.map(|record| record.passes).unwrap_or_default())
 }
 
@@ -21,7 +21,7 @@ pub fn worker_settings(view: &dyn Read) -> Result<WorkerSettings, Failure> {
     let mut settings = WorkerSettings::default();
     for pair in kv::scan(view, &worker::settings()) {
         let (key, value) = pair?;
-        let Setting { worker, setting, .. } = kv::decode(&key, &value)?;
+        let SettingRecord { worker, setting, .. } = kv::decode(&key, &value)?;
         settings.0.insert(worker, setting);
     }
     Ok(settings)
