@@ -1,5 +1,5 @@
-//! The encoding of a field that has taken the place of an `Option<Reserved>`: its default is still one
-//! zero byte, and every other value ends in a reserved option again. For `#[serde(with = ...)]`.
+//! Encodes a field that replaced an `Option<Reserved>`, for `#[serde(with = ...)]`. The default is still one
+//! zero byte, and every other value is followed by a new reserved option.
 
 use crate::Reserved;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 /// A value in this encoding, for records that are written as tuples.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(bound(serialize = "T: Serialize", deserialize = "T: Deserialize<'de>"))]
-pub(crate) struct Added<T: Default + PartialEq>(#[serde(with = "crate::added")] pub(crate) T);
+pub(crate) struct AddedField<T: Default + PartialEq>(#[serde(with = "crate::added")] pub(crate) T);
 
 pub(crate) fn serialize<T, S>(value: &T, serializer: S) -> Result<S::Ok, S::Error>
 where
@@ -22,22 +22,22 @@ where
     T: Deserialize<'de> + Default,
     D: Deserializer<'de>,
 {
-    let found = Option::<(T, Option<Reserved>)>::deserialize(deserializer)?;
-    Ok(found.map(|(value, _)| value).unwrap_or_default())
+    let field = Option::<(T, Option<Reserved>)>::deserialize(deserializer)?;
+    Ok(field.map(|(value, _)| value).unwrap_or_default())
 }
 
-/// The value of a record that had no reserved option: it stays in format 1 without the new field.
+/// Encodes a record that had no reserved option. It stays in format 1 while the new field is the default.
 pub(crate) fn encode<T: Serialize + Default + PartialEq>(
     record: &impl Serialize,
     field: T,
 ) -> postcard::Result<Vec<u8>> {
     match field == T::default() {
-        false => postcard::to_extend(&(record, Added(field)), vec![2]),
+        false => postcard::to_extend(&(record, AddedField(field)), vec![2]),
         true => postcard::to_extend(record, vec![1]),
     }
 }
 
-/// Reads the field that [`encode`] wrote, and gives the bytes behind it.
+/// Reads the field that [`encode`] wrote, and returns the remaining bytes.
 pub(crate) fn read_rest<'a, T: Deserialize<'a> + Default + PartialEq>(
     field: &mut T,
     format: u8,
@@ -46,7 +46,7 @@ pub(crate) fn read_rest<'a, T: Deserialize<'a> + Default + PartialEq>(
     if format == 1 {
         return Ok(bytes);
     }
-    let (Added(value), rest) = postcard::take_from_bytes(bytes)?;
+    let (AddedField(value), rest) = postcard::take_from_bytes(bytes)?;
     *field = value;
     Ok(rest)
 }

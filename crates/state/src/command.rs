@@ -4,15 +4,17 @@ mod access_key;
 mod bucket;
 mod container;
 mod directory;
+mod growth;
 mod level;
 mod lock;
+mod maintenance;
 mod members;
 mod object;
 mod pack;
 mod queue;
+mod quota;
 mod revision;
 mod snapshot;
-mod upkeep;
 mod upload;
 
 use model::{
@@ -22,239 +24,239 @@ use model::{
 };
 use serde::{Deserialize, Serialize};
 
-pub use access_key::{NamedKey, PutAccessKey, PutMasterKey};
-pub use bucket::{ClaimBucket, DatedState, MAX_EVENTS_AT_ONCE, PutDocument, RecordJob, SeenJob};
+pub use access_key::{AccessKeyRef, PutAccessKey, PutMasterKey};
+pub use bucket::{ClaimBucket, DatedState, ExpectedJob, MAX_EVENT_BATCH, PutDocument, RecordJob};
 pub use container::{CorrectCounters, Flush, MAX_REMOVED, Purge, PurgeCursor, SetFrozen};
 pub use directory::{InitCluster, PutUser, RegisterVolume};
 pub use lock::{FlushUnlocked, LockContainer, LockObject};
+pub use maintenance::{AdvanceWorker, OpenVolume, SetWorker, VolumeMark};
 pub use members::{Adoption, BeginRecovery, SetMembers};
 pub use object::{
-    Commit, CommitExtent, CommitMode, DeleteObject, Drain, Expire, MAX_EXPIRED, MAX_EXTENTS,
-    MAX_INLINE_ROWS, MAX_ROWS, PAGE_ROWS, Rows, StagePage, Truncate, UpdateObject,
+    ChunkMapSource, Commit, CommitExtent, CommitMode, DeleteObject, Drain, Expire, MAX_EXPIRED,
+    MAX_EXTENTS, MAX_INLINE_METACHUNKS, MAX_METACHUNKS, METACHUNKS_PER_PAGE, StagePage, Truncate,
+    UpdateObject,
 };
 pub use pack::{
-    MAX_MOVES, MAX_PACK_CONTENTS, MAX_PACK_ROWS, Move, SmallVersion, StorePack, Unpack,
+    MAX_MOVES, MAX_PACK_CONTENTS, MAX_PACK_METACHUNKS, PackMove, SmallVersion, StorePack, Unpack,
 };
 pub use queue::{
-    Damage, DeletionKey, MAX_LOST, PackCursor, PartCursor, PartId, Postponed, Rebuilding,
-    RecordScan, RepairKey, ScanCursor, ScanStep, Swap, Whole,
+    AnnouncedChunk, DamagedChunk, DeletionKey, IntactPositions, MAX_LOST, PackCursor, PartCursor,
+    PartId, PostponedDeletion, RecordScan, RepairKey, ScanCursor, ScanStep, SwapChunk,
 };
+pub use quota::WithinQuota;
 pub use revision::{
-    Content, DescribeObject, Extras, ImportObject, MakeCurrent, RemoveObject, Reserved, StoreObject,
+    DescribeObject, ImportObject, MakeCurrent, RemoveObject, Reserved, StoreExtras, StoreObject,
+    VersionPayload,
 };
 pub use snapshot::{
     CreateSnapshot, DiscardSnapshot, DropImported, ImportBody, ImportVersion, PublishSnapshot,
 };
-pub use upkeep::{AdvanceWorker, Mark, OpenVolume, SetWorker};
-pub use upload::{AbortUpload, CompleteUpload, CreateUpload, RemoveParts, Selection, StorePart};
+pub use upload::{
+    AbortUpload, CompleteUpload, CreateUpload, RemoveParts, SelectedParts, StorePart,
+};
 
-/// A mutation of a partition's state. New commands are added at the end: the log knows them by
-/// their number.
+/// A mutation of a partition's state. Add new commands at the end: the log stores the variant index.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
-    /// Makes an account, unless it exists. Answers `Created`.
+    /// Creates an account, unless it exists. Returns `Created`.
     CreateAccount {
         /// Its name.
         account: AccountName,
-        /// Its first properties.
+        /// Its initial properties.
         properties: Properties,
     },
-    /// Changes an account's properties. Answers `Done`.
+    /// Changes an account's properties. Returns `Done`.
     UpdateAccount {
         /// Its name.
         account: AccountName,
         /// The changes.
         properties: PropertyChanges,
     },
-    /// Removes an account; refused while containers are listed in it. Answers `Done`.
+    /// Removes an account; rejected while it lists containers. Returns `Done`.
     DeleteAccount {
         /// Its name.
         account: AccountName,
     },
-    /// Takes over what another partition says of its containers. Answers `Done`.
+    /// Applies container states from another partition to their accounts. Returns `Done`.
     ApplyContainerStates {
-        /// The partition that says so.
+        /// The partition of the containers.
         source: PartitionId,
         /// In order of their indexes.
         states: Vec<ContainerState>,
     },
-    /// Makes a container, unless it exists. Answers `Created`.
+    /// Creates a container, unless it exists. Returns `Created`.
     CreateContainer(CreateContainer),
-    /// Changes a container, and in any case tells its account of its state again. Answers
-    /// `Done`.
+    /// Changes a container, and always reports its state to its account again. Returns `Done`.
     UpdateContainer(UpdateContainer),
-    /// Removes a container; refused while it has versions that are no delete markers. Answers
+    /// Removes a container; rejected while it has versions other than delete markers. Returns
     /// `ContainerDeleted`.
     DeleteContainer {
         /// Its id.
         container: ContainerId,
     },
-    /// Makes a version of what was written. Answers `Committed`.
+    /// Commits uploaded chunks as a version. Returns `Committed`.
     Commit(Box<Commit>),
-    /// Removes an object or a version, or covers it with a delete marker. Answers
+    /// Removes an object or a version, or covers it with a delete marker. Returns
     /// `ObjectDeleted`.
     DeleteObject(DeleteObject),
-    /// Changes what is said of a version. Answers `Done`.
+    /// Changes the metadata of a version. Returns `Done`.
     UpdateObject(UpdateObject),
-    /// Bars a blob from being committed. Refused (conflict) if it was. Answers `Done`.
+    /// Prevents a blob from being committed. Rejected (conflict) if it already was. Returns `Done`.
     Abort {
         /// The blob.
         blob: BlobId,
     },
-    /// Refuses write ids minted before `millis` from now on. A lower fence than there is
-    /// changes nothing. Answers `Fence`.
+    /// Advances the GC watermark (*fence*): write ids minted before `millis` are rejected from now on. A value below
+    /// the current one changes nothing. Returns `Fence`.
     RaiseFence {
         /// In milliseconds since 1970; not after log time.
         millis: u64,
     },
-    /// Removes what was delivered from the outbox. Answers `Done`.
+    /// Removes delivered states from the outbox. Returns `Done`.
     OutboxDelivered {
         /// Log indexes of the states.
         indexes: Vec<u64>,
     },
-    /// Removes or postpones entries of the deletion queue. Answers `Done`.
+    /// Removes or postpones entries of the deletion queue. Returns `Done`.
     DeletionsDone {
         /// Entries whose chunks are all gone.
         done: Vec<DeletionKey>,
         /// Entries to try again later.
-        postponed: Vec<Postponed>,
+        postponed: Vec<PostponedDeletion>,
     },
-    /// Queues verified damage for repair. Chunks that the chunk table does not name any more are
-    /// skipped. Answers `Done`.
+    /// Queues verified damage for repair. Skips chunks that the chunk map no longer references.
+    /// Returns `Done`.
     QueueRepair {
         /// The chunks that are missing or damaged.
-        damages: Vec<Damage>,
+        damages: Vec<DamagedChunk>,
     },
-    /// Takes positions that need no repair out of the repair queue. Answers `Done`.
+    /// Removes positions that need no repair from the repair queue. Returns `Done`.
     RepairsDone {
-        /// The positions of some entries.
-        whole: Vec<Whole>,
+        /// The positions that were found intact, for each queue entry.
+        whole: Vec<IntactPositions>,
     },
-    /// Names a rebuilt or moved chunk in place of another, by compare-and-set. The chunk must
-    /// have been announced by `BeginRebuilds`. Answers `Done`.
-    Swap(Swap),
-    /// Lets apply use what a newer build can do. Answers `Done`.
+    /// Replaces a chunk reference with a rebuilt or moved chunk, by compare-and-set. The new chunk must
+    /// have been announced by `BeginRebuilds`. Returns `Done`.
+    Swap(SwapChunk),
+    /// Upgrades the partition's feature level. Returns `Done`.
     RaiseFeatureLevel {
-        /// The level; lower ones change nothing.
+        /// The new feature level; a lower one than the current changes nothing.
         level: u32,
     },
-    /// Makes the cluster, unless it exists. Answers `Created`.
+    /// Bootstraps the cluster, unless it exists. Returns `Created`.
     InitCluster(InitCluster),
-    /// Makes a volume known, or tells that it moved. Answers `Volume`.
+    /// Registers a volume, or records that it moved. Returns `Volume`.
     RegisterVolume(RegisterVolume),
-    /// Says whether a volume answers. Answers `Done`.
+    /// Marks a volume up or down. Returns `Done`.
     SetLiveness {
         /// The volume.
         volume: VolumeId,
-        /// Whether it does.
+        /// Up or down.
         liveness: Liveness,
     },
-    /// Says what the operator wants of a volume. Answers `Done`.
+    /// Sets the administrative state of a volume. Returns `Done`.
     SetAdministrative {
         /// The volume.
         volume: VolumeId,
         /// The state that the operator wants.
         administrative: Administrative,
     },
-    /// Makes or changes a policy. Answers `Done`.
+    /// Creates or changes a policy. Returns `Done`.
     SetPolicy {
         /// The policy.
         policy: Policy,
         /// Also make it the cluster's default.
         make_default: bool,
     },
-    /// Tells where a metadata node listens. Answers `Done`.
+    /// Sets the address of a metadata node. Returns `Done`.
     UpdateNode {
         /// The node.
         id: NodeId,
         /// `host:port`.
         address: String,
     },
-    /// Writes a page of a chunk table that is to be committed. Answers `Done`.
+    /// Writes a page of a chunk map that is to be committed. Returns `Done`.
     StagePage(Box<StagePage>),
-    /// Cuts a version short. Answers `Committed`.
+    /// Truncates a version. Returns `Committed`.
     Truncate(Box<Truncate>),
-    /// Drops the content of a version and keeps its metadata. Done already is fine. Answers
-    /// `Done`.
+    /// Deletes the data of a version and keeps its metadata. Idempotent. Returns `Done`.
     Drain(Drain),
-    /// Removes versions of objects beyond so many of each. Answers `Purged`.
+    /// Removes all but the newest N versions of each object. Returns `Purged`.
     Purge(Purge),
-    /// Removes all that is in a container. Answers `Flushed`.
+    /// Empties a container. Returns `Flushed`.
     Flush(Flush),
-    /// Freezes or thaws a container. Answers `Done`.
+    /// Freezes or thaws a container. Returns `Done`.
     SetFrozen(SetFrozen),
-    /// Tells the account of a container's state again, or that there is no such container.
-    /// Answers `ContainerRefreshed`.
+    /// Reports a container's state, or its absence, to the account again. Returns `ContainerRefreshed`.
     RefreshContainer {
         /// The account it is in.
         account: AccountName,
         /// Its name.
         container: ContainerName,
     },
-    /// Sums the counters of an account up anew, as far as one command may go. Answers
-    /// `AccountRefreshed`.
+    /// Runs one bounded step of recomputing an account's totals. Returns `AccountRefreshed`.
     RefreshAccount {
         /// Its name.
         account: AccountName,
     },
     /// Empties the list of an account's containers, and its counters with it; containers and
-    /// objects stay. Answers `AccountFlushed`.
+    /// objects stay. Returns `AccountFlushed`.
     FlushAccount {
         /// Its name.
         account: AccountName,
     },
-    /// Keeps account of a scan for the chunks of a volume. Answers `Done`.
+    /// Records the progress of a scan for the chunks of a volume. Returns `Done`.
     RecordScan(RecordScan),
-    /// Makes the hidden target of a snapshot. Answers `SnapshotTarget`.
+    /// Creates the hidden target of a snapshot. Returns `SnapshotTarget`.
     CreateSnapshot(CreateSnapshot),
-    /// Writes a version into the hidden target of a snapshot. Answers `Done`.
+    /// Writes a version into the hidden target of a snapshot. Returns `Done`.
     ImportVersion(Box<ImportVersion>),
-    /// Removes versions from the hidden target of a snapshot again. Answers `Done`.
+    /// Removes versions from the hidden target of a snapshot again. Returns `Done`.
     DropImported(DropImported),
-    /// Shows the target of a snapshot, frozen for good. Answers `Done`.
+    /// Makes the target of a snapshot visible and permanently frozen. Returns `Done`.
     PublishSnapshot(PublishSnapshot),
-    /// Removes the hidden target of a snapshot. Answers `Flushed`.
+    /// Removes the hidden target of a snapshot. Returns `Flushed`.
     DiscardSnapshot(DiscardSnapshot),
-    /// Makes a user, or changes one. Answers `Done`.
+    /// Creates or changes a user. Returns `Done`.
     PutUser(PutUser),
-    /// Removes a user; refused for the last operator. Answers `Done`.
+    /// Removes a user; rejected for the last operator. Returns `Done`.
     DeleteUser {
         /// Its name.
         name: UserName,
     },
-    /// Announces chunks that will be made, so that none is forgotten whatever happens to whoever
-    /// makes them. Answers `Done`.
+    /// Announces chunks before they are written, so that none is orphaned if the writer fails.
+    /// Returns `Done`.
     BeginRebuilds {
         /// The chunks.
-        rebuilds: Vec<Rebuilding>,
+        rebuilds: Vec<AnnouncedChunk>,
     },
-    /// Gives up chunks that were announced and not named since: they cannot be named any more,
-    /// and are queued for deletion. Answers `Done`.
+    /// Abandons announced chunks that are still unreferenced: they can no longer be swapped in, and are
+    /// queued for deletion. Returns `Done`.
     EndRebuilds {
         /// The chunks.
         chunks: Vec<ChunkName>,
         /// How long until they are deleted, in microseconds.
         delete_grace: u64,
     },
-    /// Says which volumes are lost from now on: commits that name them are queued for repair, and
-    /// no chunk is moved to them. Answers `Done`.
+    /// Sets the list of lost volumes: commits that reference them are queued for repair, and no chunk
+    /// is moved to them. Returns `Done`.
     SetLost {
         /// The volumes.
         volumes: Vec<VolumeId>,
     },
-    /// Removes versions of a container whose time has come. Answers `Expired`.
+    /// Removes expired versions of a container. Returns `Expired`.
     Expire(Expire),
-    /// Puts the counters of a container right. Answers `Done`.
+    /// Corrects the counters of a container. Returns `Done`.
     CorrectCounters(CorrectCounters),
-    /// Makes a version of an uploaded content by the rules of S3 or Swift. Answers `Stored`.
+    /// Commits uploaded data as a version, by the rules of S3 or Swift. Returns `Stored`.
     StoreObject(Box<StoreObject>),
-    /// Removes a revision, or leaves an object without a current version. Answers `Removed`.
+    /// Removes a revision, or leaves an object without a current version. Returns `Removed`.
     RemoveObject(RemoveObject),
-    /// Makes a version current. Answers `Stored`.
+    /// Makes a version current. Returns `Stored`.
     MakeCurrent(MakeCurrent),
-    /// Changes the description of a version. Answers `Stored`.
+    /// Changes the metadata of a version. Returns `Stored`.
     DescribeObject(Box<DescribeObject>),
-    /// Removes a container; refused while it has a revision that the protocol shows. Answers
+    /// Removes a container; rejected while it has a revision that is visible to the protocol. Returns
     /// `ContainerDeleted`.
     DeleteEmptyContainer {
         /// Its id.
@@ -262,107 +264,107 @@ pub enum Command {
         /// The protocol.
         rules: Rules,
     },
-    /// Writes a revision into the hidden target of a snapshot. Answers `Done`.
+    /// Writes a revision into the hidden target of a snapshot. Returns `Done`.
     ImportObject(Box<ImportObject>),
-    /// Sets the object lock of a container. Answers `Created`.
+    /// Sets the object lock of a container. Returns `Created`.
     LockContainer(LockContainer),
-    /// Changes the lock of a version. Answers `Stored`.
+    /// Changes the lock of a version. Returns `Stored`.
     LockObject(LockObject),
-    /// Removes all revisions of a container that are not locked. Answers `Purged`.
+    /// Removes all revisions of a container that are not locked. Returns `Purged`.
     FlushUnlocked(FlushUnlocked),
-    /// Replaces the seals of the master key. Answers `Done`.
+    /// Replaces the encrypted copies of the master key. Returns `Done`.
     PutMasterKey(PutMasterKey),
-    /// Makes or changes an access key. Answers `AccessKey`.
+    /// Creates or changes an access key. Returns `AccessKey`.
     PutAccessKey(PutAccessKey),
-    /// Removes an access key. Answers `Done`.
-    DeleteAccessKey(NamedKey),
-    /// Claims a bucket name for an account. Answers `Claim`.
+    /// Removes an access key. Returns `Done`.
+    DeleteAccessKey(AccessKeyRef),
+    /// Reserves a bucket name for an account. Returns `Claim`.
     ClaimBucket(ClaimBucket),
-    /// Frees a bucket name, unless its claim was renewed or replaced. Answers `Done`.
+    /// Frees a bucket name, unless its reservation was renewed or replaced. Returns `Done`.
     ReleaseBucket {
         /// The name.
         bucket: ContainerName,
-        /// The claim that the proposer read.
+        /// The reservation that the proposer read.
         claim: Claim,
     },
-    /// `ApplyContainerStates` with times of creation. Answers `Done`.
+    /// Applies container states like `ApplyContainerStates`, with their creation times. Returns `Done`.
     TakeOverContainers {
         /// The partition of the containers.
         source: PartitionId,
         /// In order of their indexes.
         states: Vec<DatedState>,
     },
-    /// Begins an upload made of parts. Answers `UploadCreated`.
+    /// Starts a multipart upload. Returns `UploadCreated`.
     CreateUpload(Box<CreateUpload>),
-    /// Adds a part to an upload. Answers `PartStored`.
+    /// Adds a part to an upload. Returns `PartStored`.
     StorePart(Box<StorePart>),
-    /// Makes a version of an upload. Answers `Stored`.
+    /// Completes a multipart upload into a version. Returns `Stored`.
     CompleteUpload(Box<CompleteUpload>),
-    /// Ends an upload without a version. Answers `Done`.
+    /// Aborts a multipart upload. Returns `Done`.
     AbortUpload(AbortUpload),
-    /// Removes parts that are left over. Answers `Done`.
+    /// Removes orphan parts. Returns `Done`.
     RemoveParts(RemoveParts),
-    /// Writes or removes a document of a container. Answers `DocumentPut`.
+    /// Writes or removes a bucket configuration. Returns `DocumentPut`.
     PutDocument(PutDocument),
-    /// Removes the oldest events of a container, which were delivered. Answers `Done`.
+    /// Removes the oldest events of a container, which were delivered. Returns `Done`.
     EventsDone {
         /// The container.
         container: ContainerId,
-        /// The last of them.
+        /// The last delivered event.
         through: EventId,
     },
-    /// Takes a job, or records its progress or its end. Answers `Job`.
+    /// Acquires a job, or records its progress or completion. Returns `Job`.
     RecordJob(Box<RecordJob>),
-    /// Moves small contents into a pack. Answers `Moved`.
+    /// Moves the data of small objects into a pack. Returns `Moved`.
     StorePack(Box<StorePack>),
-    /// Gives a small content chunks of its own. Answers `Done`.
+    /// Moves the data of a small object into chunks of its own. Returns `Done`.
     Unpack(Box<Unpack>),
-    /// Records a step of a worker. Answers `Done`.
+    /// Records a step of a worker. Returns `Done`.
     AdvanceWorker(Box<AdvanceWorker>),
-    /// Changes the settings of a worker. Answers `Done`.
+    /// Changes the settings of a worker. Returns `Done`.
     SetWorker(SetWorker),
-    /// `RegisterVolume` with the numbers of the volume's starts. Answers `Volume`.
+    /// Registers a volume like `RegisterVolume`, with the ids of its recent starts. Returns `Volume`.
     OpenVolume(Box<OpenVolume>),
-    /// Changes the standing of a volume. Answers `Done`.
+    /// Changes the status of a volume. Returns `Done`.
     MarkVolume {
         /// The volume.
         volume: VolumeId,
         /// The change.
-        mark: Mark,
+        mark: VolumeMark,
     },
-    /// Changes the metadata nodes. Answers `Done`.
+    /// Changes the metadata nodes. Returns `Done`.
     SetMembers(Box<SetMembers>),
-    /// Keeps a token that is good once. Answers `Done`.
+    /// Stores a single-use token. Returns `Done`.
     PutToken {
         /// The hash of its secret.
         hash: model::Hash,
         /// Its purpose.
         kind: model::TokenKind,
-        /// How long it is good, in log time.
+        /// Its lifetime, in log time.
         seconds: u64,
     },
-    /// Uses a token up. Answers `Token`.
+    /// Consumes a token. Returns `Token`.
     UseToken {
         /// The hash of its secret.
         hash: model::Hash,
     },
-    /// Begins a new era. Answers `Done`.
+    /// Starts a new cluster generation after a restore. Returns `Done`.
     BeginRecovery(BeginRecovery),
-    /// Names chunks whatever the fence says. Refused (conflict) outside a recovery, because only then no
-    /// garbage is taken. Answers `Done`.
+    /// References chunks regardless of the GC watermark. Rejected (conflict) outside a recovery, because
+    /// only a recovery suspends garbage collection. Returns `Done`.
     Adopt(Vec<Adoption>),
-    /// Records a look at the volumes. Answers `Done`.
+    /// Records a recovery pass over the volumes. Returns `Done`.
     RecordRecovery(model::RecoveryPass),
-    /// Ends a recovery, if there is one. Answers `Done`.
+    /// Ends a recovery, if there is one. Returns `Done`.
     FinishRecovery,
-    /// Registers a volume, and sets its class. Answers `Volume`.
+    /// Registers a volume, and sets its class. Returns `Volume`.
     OpenKind {
         /// The volume.
         volume: Box<OpenVolume>,
-        /// Its class, and whether it is a bucket.
+        /// Its class, and whether it is a remote volume.
         kind: model::VolumeKind,
     },
-    /// Sets a policy and its class. Answers `Done`.
+    /// Sets a policy and its class. Returns `Done`.
     SetPolicyClass {
         /// The policy.
         policy: model::Policy,
@@ -371,14 +373,16 @@ pub enum Command {
         /// Whether it becomes the default.
         make_default: bool,
     },
+    /// A write under the quota of its account. Returns the write's response.
+    WithinQuota(Box<WithinQuota>),
 }
 
-/// Changes of properties: first cleared if asked, then removed, then set.
+/// Changes of properties, applied in this order: `clear`, `remove`, `set`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PropertyChanges {
-    /// Remove all that there are.
+    /// Removes all existing properties.
     pub clear: bool,
-    /// Keys to remove; those that are absent are fine.
+    /// Keys to remove; missing ones are ignored.
     pub remove: Vec<String>,
     /// Properties to add or replace.
     pub set: Properties,
@@ -423,7 +427,7 @@ pub struct ContainerCounters {
     pub objects: u64,
     /// Bytes of all versions.
     pub bytes: u64,
-    /// Names whose newest version is no delete marker.
+    /// Objects that have a current version.
     pub live_objects: u64,
     /// Bytes of those versions.
     pub live_bytes: u64,
@@ -431,7 +435,7 @@ pub struct ContainerCounters {
     pub modified: u64,
 }
 
-/// Makes a container.
+/// Creates a container.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateContainer {
     /// The account it is in; it need not exist.
@@ -442,9 +446,9 @@ pub struct CreateContainer {
     pub policy: Option<PolicyName>,
     /// How many versions it keeps.
     pub versioning: Versioning,
-    /// Most bytes it may hold.
+    /// Maximum number of bytes it may hold.
     pub quota: Option<u64>,
-    /// Its first properties.
+    /// Its initial properties.
     pub properties: Properties,
 }
 

@@ -1,13 +1,12 @@
-//! A hash of a partition's state that is kept up to date change by change.
+//! An incrementally updated hash of a partition's state.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The sum, modulo 2^128, of a keyed hash of every pair. Sums do not depend on the order and
-/// can be taken back, so a batch costs two hashes for each key it changes.
+/// The sum, modulo 2^128, of a keyed hash of every pair. A sum is order-independent and reversible, so
+/// a batch costs two hashes for each key it changes.
 ///
-/// It tells replicas apart that diverged by mistake. It is no defence against somebody who can
-/// choose records in order to collide.
+/// It detects replicas that diverged by accident. It is no defence against deliberate collisions.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StateHash(pub [u8; 16]);
 
@@ -18,7 +17,7 @@ impl StateHash {
         self.0 = sum.to_le_bytes();
     }
 
-    /// Takes a pair away that was added.
+    /// Removes a pair that was added.
     pub(crate) fn remove(&mut self, key: &[u8], value: &[u8]) {
         let sum = u128::from_le_bytes(self.0).wrapping_sub(pair(key, value));
         self.0 = sum.to_le_bytes();

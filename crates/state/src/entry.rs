@@ -1,61 +1,60 @@
 //! Log entries and their encoding.
 
-use crate::{Command, Content, FEATURE_LEVEL, Fatal, ImportBody, VERSIONS_LEVEL};
-use model::{Error, ErrorKind, RequestId, Subject};
+use crate::{Command, Fatal, ImportBody, VersionPayload};
+use model::{Error, ErrorKind, RequestId, Subject, level};
 use serde::{Deserialize, Serialize};
 
 /// The largest encoded entry.
 pub const MAX_ENTRY_BYTES: usize = 256 * 1024;
 
-/// Most entries have fewer bytes beside their content, and are encoded without a second allocation.
-const USUAL_BYTES: usize = 768;
+/// Most entries have fewer bytes than this apart from inline data, and are encoded without a second allocation.
+const TYPICAL_ENTRY_BYTES: usize = 768;
 
-/// A command with what was decided when it was proposed.
+/// A command with the time and the request id that its proposer gave it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
     /// The log index: given by the log, not encoded.
     pub index: u64,
     /// The proposer's clock, in microseconds since 1970, or more where log time is ahead of it.
-    /// Log time follows it, but never back.
+    /// Log time follows it, but never decreases.
     pub time: u64,
-    /// By how many microseconds `time` is ahead of the proposer's clock. Entries below level 2 do
-    /// not carry it.
+    /// By how many microseconds `time` is ahead of the proposer's clock. Entries below feature level 2 do not carry it.
     pub ahead: u64,
-    /// The client's name for the mutation, under which its answer is kept.
+    /// The client's idempotency key, under which the reply is stored.
     pub request: Option<RequestId>,
     /// The command.
     pub command: Command,
 }
 
 #[derive(Serialize, Deserialize)]
-struct Encoded<C> {
+struct EntryBody<C> {
     time: u64,
     request: Option<RequestId>,
     command: C,
 }
 
 impl Command {
-    /// The bytes of the small content that it carries, or 0.
-    pub fn content_bytes(&self) -> usize {
+    /// The size of the command's inline data, or 0.
+    pub fn inline_data_bytes(&self) -> usize {
         match self {
             Self::StoreObject(command) => match &command.content {
-                Content::Bytes { bytes, .. } => bytes.len(),
-                Content::Chunks { .. } => 0,
+                VersionPayload::Bytes { bytes, .. } => bytes.len(),
+                VersionPayload::Chunks { .. } => 0,
             },
             Self::ImportObject(command) => match &command.body {
                 ImportBody::Bytes { bytes, .. } => bytes.len(),
                 _ => 0,
             },
+            Self::WithinQuota(within) => within.command.inline_data_bytes(),
             _ => 0,
         }
     }
 }
 
 impl Entry {
-    /// The bytes that go to the log of a partition at a feature level; the index is not among
-    /// them. *Unavailable* if the command belongs to a higher level, *exhausted* if the bytes are
-    /// too many, *invalid* if they could not be read back or applied: such an entry would halt
-    /// every replica.
+    /// Encodes the entry, without its index, for the log of a partition at `level`. Fails with
+    /// *unavailable* if the command needs a higher level, *exhausted* if the entry is too large, and
+    /// *invalid* if it could not be decoded or applied: such an entry would halt every replica.
     pub fn encode(&self, level: u32) -> Result<Vec<u8>, Error> {
         let needed = self.command.level();
         if needed > level {
@@ -66,14 +65,14 @@ impl Entry {
             return Err(Error::unavailable(message));
         }
         if let Command::RaiseFeatureLevel { level } = self.command
-            && level > FEATURE_LEVEL
+            && level > level::HIGHEST
         {
-            let message = format!("this build knows feature levels up to {FEATURE_LEVEL}");
+            let message = format!("this build knows feature levels up to {}", level::HIGHEST);
             return Err(Error::invalid(message));
         }
-        let encoded = Encoded { time: self.time, request: self.request, command: &self.command };
-        let buffer = Vec::with_capacity(USUAL_BYTES + self.command.content_bytes());
-        let bytes = match level >= VERSIONS_LEVEL {
+        let encoded = EntryBody { time: self.time, request: self.request, command: &self.command };
+        let buffer = Vec::with_capacity(TYPICAL_ENTRY_BYTES + self.command.inline_data_bytes());
+        let bytes = match level >= level::VERSIONS {
             true => postcard::to_io(&(2u8, self.ahead, encoded), buffer),
             false => postcard::to_io(&(1u8, encoded), buffer),
         };
@@ -103,8 +102,9 @@ impl Entry {
             2 => postcard::take_from_bytes(body).map_err(|e| fail(e.to_string()))?,
             _ => return Err(fail(format!("its format {format} is unknown"))),
         };
-        let (Encoded { time, request, command }, rest) =
-            postcard::take_from_bytes::<Encoded<Command>>(body).map_err(|e| fail(e.to_string()))?;
+        let (EntryBody { time, request, command }, rest) =
+            postcard::take_from_bytes::<EntryBody<Command>>(body)
+                .map_err(|e| fail(e.to_string()))?;
         if !rest.is_empty() {
             return Err(fail(format!("{} bytes follow it", rest.len())));
         }

@@ -1,24 +1,29 @@
 //! The metadata state machine: records, commands, listings.
 //!
-//! A partition of the metadata is what a sequence of [`Entry`]s makes of an empty store.
-//! [`apply`] turns one entry and a view of the state into the changes to write and the reply to
-//! give; the functions in [`read`] answer questions from a view. Both are pure: no clock, no
-//! randomness, no I/O but the view, no unordered map. Time, ids and placement are decided by
-//! whoever proposes a command and travel inside it, so replicas that applied the same entries
-//! hold the same bytes, which [`read::state_hash`] lets them compare.
+//! A metadata partition is the result of applying a sequence of [`Entry`]s to an empty store.
+//! [`apply`] turns one entry and a view of the state into the changes to write and a reply; the
+//! functions in [`read`] run queries on a view. Both are pure: no clock, no randomness, no I/O but
+//! the view, no unordered map. The proposer decides time, ids and placement and puts them in the
+//! command, so replicas that applied the same entries hold the same bytes, which they can compare
+//! with [`read::state_hash`].
 //!
-//! What a refused command must not do it does not do: it leaves no change behind but log time
-//! and its recorded answer. What the state machine does not understand (an unknown command, a
-//! damaged record) is [`Fatal`]: the replica halts, and never skips.
+//! A rejected command changes nothing but log time and its recorded reply. An unknown command or a
+//! corrupt record is [`Fatal`]: the replica halts, and never skips it.
 //!
-//! The keys and values are documented byte by byte in [`mod@format`], each kind of record has
-//! its file in `kv`, each family of commands one in `machine`.
+//! [`mod@format`] documents the keys and values byte by byte. Each kind of record has a file in
+//! `kv`, and each family of commands a file in `machine`. `reason` lists the rejections and their messages, and
+//! `compat` has the code that only older releases need.
+//!
+//! Terms: a *revision* is a version or a delete marker, and has a *version record*. A *chunk map*
+//! holds the chunk locations of each metachunk of an extent. *Log time* is the partition's monotonic
+//! clock, taken from its entries. The *directory* is partition 0, with the cluster map and the users.
 #![forbid(unsafe_code)]
 
 mod added;
 mod answer;
 mod batch;
 mod command;
+mod compat;
 mod digest;
 mod entry;
 mod error;
@@ -27,37 +32,33 @@ pub mod format {}
 mod kv;
 mod machine;
 pub mod read;
+mod reason;
 #[cfg(test)]
 mod tests;
 mod txn;
 
-pub use answer::{Answer, Reply, Stored};
-pub use batch::Batch;
+pub use answer::{CommandResponse, Reply, StoredVersion};
+pub use batch::EntryBatch;
 pub use command::{
-    AbortUpload, Adoption, AdvanceWorker, BeginRecovery, ClaimBucket, Command, Commit,
-    CommitExtent, CommitMode, CompleteUpload, ContainerCounters, ContainerState, Content,
-    CorrectCounters, CreateContainer, CreateSnapshot, CreateUpload, Damage, DatedState,
-    DeleteObject, DeletionKey, DescribeObject, DiscardSnapshot, Drain, DropImported, Expire,
-    Extras, Flush, FlushUnlocked, ImportBody, ImportObject, ImportVersion, InitCluster,
-    LockContainer, LockObject, MAX_EVENTS_AT_ONCE, MAX_EXPIRED, MAX_EXTENTS, MAX_INLINE_ROWS,
-    MAX_LOST, MAX_MOVES, MAX_PACK_CONTENTS, MAX_PACK_ROWS, MAX_REMOVED, MAX_ROWS, MakeCurrent,
-    Mark, Move, NamedKey, OpenVolume, PAGE_ROWS, PackCursor, PartCursor, PartId, Postponed,
+    AbortUpload, AccessKeyRef, Adoption, AdvanceWorker, AnnouncedChunk, BeginRecovery,
+    ChunkMapSource, ClaimBucket, Command, Commit, CommitExtent, CommitMode, CompleteUpload,
+    ContainerCounters, ContainerState, CorrectCounters, CreateContainer, CreateSnapshot,
+    CreateUpload, DamagedChunk, DatedState, DeleteObject, DeletionKey, DescribeObject,
+    DiscardSnapshot, Drain, DropImported, ExpectedJob, Expire, Flush, FlushUnlocked, ImportBody,
+    ImportObject, ImportVersion, InitCluster, IntactPositions, LockContainer, LockObject,
+    MAX_EVENT_BATCH, MAX_EXPIRED, MAX_EXTENTS, MAX_INLINE_METACHUNKS, MAX_LOST, MAX_METACHUNKS,
+    MAX_MOVES, MAX_PACK_CONTENTS, MAX_PACK_METACHUNKS, MAX_REMOVED, METACHUNKS_PER_PAGE,
+    MakeCurrent, OpenVolume, PackCursor, PackMove, PartCursor, PartId, PostponedDeletion,
     PropertyChanges, PublishSnapshot, Purge, PurgeCursor, PutAccessKey, PutDocument, PutMasterKey,
-    PutUser, Rebuilding, RecordJob, RecordScan, RegisterVolume, RemoveObject, RemoveParts,
-    RepairKey, Reserved, Rows, ScanCursor, ScanStep, SeenJob, Selection, SetFrozen, SetMembers,
-    SetWorker, SmallVersion, StagePage, StoreObject, StorePack, StorePart, Swap, Truncate, Unpack,
-    UpdateContainer, UpdateObject, Whole,
+    PutUser, RecordJob, RecordScan, RegisterVolume, RemoveObject, RemoveParts, RepairKey, Reserved,
+    ScanCursor, ScanStep, SelectedParts, SetFrozen, SetMembers, SetWorker, SmallVersion, StagePage,
+    StoreExtras, StoreObject, StorePack, StorePart, SwapChunk, Truncate, Unpack, UpdateContainer,
+    UpdateObject, VersionPayload, VolumeMark, WithinQuota,
 };
+pub use compat::format1::{VERSIONS_ENABLED, pointed_version};
 pub use digest::StateHash;
 pub use entry::{Entry, MAX_ENTRY_BYTES};
 pub use error::{Failure, Fatal};
-pub use kv::{
-    DRIVER_PREFIX, FEATURE_LEVEL, VERSIONS_LEVEL,
-    first_release::{VERSIONS_ENABLED, pointed_version},
-    partition::{
-        DOCUMENTS_LEVEL, EVENTS_LEVEL, KEYS_LEVEL, MEMBERS_LEVEL, SMALL_LEVEL, UPKEEP_LEVEL,
-        UPLOADS_LEVEL,
-    },
-};
-pub use machine::{Applied, apply};
+pub use kv::DRIVER_PREFIX;
+pub use machine::{AppliedEntry, apply};
 pub use txn::overlaid;

@@ -1,28 +1,27 @@
-//! Commands about access keys and the master key, from feature level 5 on. Secrets are sealed before
-//! they get here.
+//! Commands for access keys and the master key, from feature level 5 on. Secrets arrive encrypted.
 
 use model::{AccessKeyId, Sealed, UserName};
 use serde::{Deserialize, Serialize};
 
-/// Replaces the seals of the master key, by compare-and-set.
+/// Replaces the encrypted copies of the master key, by compare-and-set.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutMasterKey {
-    /// The seals that the proposer read; none before the key is made.
+    /// The copies that the proposer read; empty before the key is created.
     pub expected: Vec<Sealed>,
-    /// The key under each secret that opens it: one or two, the newest secret last.
+    /// The key encrypted under each of one or two secrets, the newest secret last.
     pub seals: Vec<Sealed>,
 }
 
-/// Makes or changes an access key.
+/// Creates or changes an access key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PutAccessKey {
-    /// Makes a key; refused if its id is taken.
+    /// Creates a key; rejected if its id is taken.
     New {
         /// Its id.
         id: AccessKeyId,
         /// Its user.
         user: UserName,
-        /// Its secret, under the master key.
+        /// Its secret key, encrypted under the master key.
         secret: Sealed,
         /// Its policy.
         policy: Option<String>,
@@ -30,19 +29,31 @@ pub enum PutAccessKey {
     /// Changes a key.
     Existing {
         /// The key.
-        key: NamedKey,
+        key: AccessKeyRef,
         /// `None`: unchanged.
         enabled: Option<bool>,
         /// `None`: unchanged; `Some(None)`: none.
         policy: Option<Option<String>>,
     },
+    /// Creates a key like `New`, on behalf of its own user, who may change the policy later. From feature level 12 on.
+    Own {
+        /// Its id.
+        id: AccessKeyId,
+        /// Its user.
+        user: UserName,
+        /// Its secret key, encrypted under the master key.
+        secret: Sealed,
+        /// Its policy.
+        policy: Option<String>,
+    },
 }
 
-/// The access key that a command is about.
+/// The access key that a command addresses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NamedKey {
+pub struct AccessKeyRef {
     /// Its id.
     pub id: AccessKeyId,
-    /// With a user, the keys of all other users are *not found*.
-    pub of: Option<UserName>,
+    /// The user who makes the request; `None` for an operator. The keys of all other users are then *not found*, and
+    /// from feature level 12 on an operator's restrictions hold.
+    pub acting_user: Option<UserName>,
 }

@@ -1,52 +1,51 @@
-//! Commands about all that is in a container.
+//! Commands that affect a whole container.
 
 use model::{ContainerId, Frozen, JobId, ObjectName, Version};
 use serde::{Deserialize, Serialize};
 
-/// Most versions that one purge or flush removes.
+/// Maximum number of versions that one [`Purge`] or [`Flush`] removes.
 pub const MAX_REMOVED: u32 = 1000;
 
-/// Removes versions of objects beyond so many of each. One command goes as far as its bounds
-/// let it; its answer says where the next one goes on.
+/// Removes all but the newest `keep` versions of each object. One command does a bounded amount of
+/// work and returns a cursor for the next.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Purge {
     /// The container.
     pub container: ContainerId,
     /// Only this object.
     pub object: Option<ObjectName>,
-    /// How many versions of each object are kept, the newest; delete markers do not count. 0 is
-    /// taken for 1.
+    /// How many of each object's newest versions to keep, not counting delete markers. 0 means 1.
     pub keep: u32,
     /// Removes whole objects that have had no current version since before this log time.
     pub markers_before: Option<u64>,
-    /// Where the command before it ended.
+    /// The cursor that the previous command returned.
     pub after: Option<PurgeCursor>,
-    /// Most versions and markers to remove; at most [`MAX_REMOVED`].
+    /// Maximum number of versions and markers to remove; at most [`MAX_REMOVED`].
     pub limit: u32,
     /// How long the chunks are kept, in microseconds.
     pub delete_grace: u64,
 }
 
-/// Where a purge ended.
+/// Where a purge resumes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PurgeCursor {
-    /// The object it was at.
+    /// The object at which it stopped.
     pub object: ObjectName,
-    /// The version it looked at last; none if it is to look at the object again.
+    /// The last version checked; `None` to check the object again.
     pub version: Option<Version>,
     /// Versions of the object that it has kept.
     pub kept: u32,
 }
 
-/// Removes all that is in a container, delete markers and every version, as far as the bounds
-/// of one command let it. What is left never shows what was overwritten or deleted.
+/// One bounded step of emptying a container, including delete markers and all versions. No
+/// intermediate state exposes overwritten or deleted data.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Flush {
     /// The container.
     pub container: ContainerId,
-    /// Its incarnation, so that a late command empties no new container.
+    /// Its incarnation, so that a delayed command cannot empty a re-created container.
     pub incarnation: u64,
-    /// Most versions and markers to remove; at most [`MAX_REMOVED`].
+    /// Maximum number of versions and markers to remove; at most [`MAX_REMOVED`].
     pub limit: u32,
     /// How long the chunks are kept, in microseconds.
     pub delete_grace: u64,
@@ -57,35 +56,34 @@ pub struct Flush {
 pub struct SetFrozen {
     /// The container.
     pub container: ContainerId,
-    /// What it is to be. A lease is taken or renewed unless another job holds one, for an hour
-    /// at most.
+    /// The new state. A lease is acquired or renewed for at most an hour, unless another job holds one.
     pub frozen: Frozen,
-    /// The job that gives its lease back; none for an operator, who may thaw whatever is frozen.
+    /// The job that releases its lease; `None` for an operator, who may thaw any container.
     pub job: Option<JobId>,
 }
 
-/// Puts the counters of a container right, by what they were found to be off by. Of two that were
-/// found at the same time only the first does.
+/// Corrects the counters of a container by the differences that a recount found. Of two concurrent
+/// recounts, only the first correction applies.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CorrectCounters {
     /// The container.
     pub container: ContainerId,
     /// Its incarnation.
     pub incarnation: u64,
-    /// How often its counters had been put right when it was counted.
+    /// The container's number of corrections at the time of the recount.
     pub corrections: u64,
-    /// What is missing of its versions; less than nothing if it has less.
+    /// The amount to add to the number of versions; may be negative.
     pub objects: i128,
-    /// Of their bytes.
+    /// The amount to add to their bytes.
     pub bytes: i128,
-    /// Of the names that are seen.
+    /// The amount to add to the number of objects with a current version.
     pub live_objects: i128,
-    /// Of their bytes.
+    /// The amount to add to their bytes.
     pub live_bytes: i128,
 }
 
 impl CorrectCounters {
-    /// Whether there is nothing to put right.
+    /// Whether all differences are zero.
     pub fn is_empty(&self) -> bool {
         [self.objects, self.bytes, self.live_objects, self.live_bytes] == [0; 4]
     }

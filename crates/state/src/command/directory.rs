@@ -1,12 +1,12 @@
-//! Commands of the directory.
+//! Commands of the directory, the partition that holds the cluster map and the users.
 
 use model::{ClusterId, KeyHash, Location, Node, Policy, PolicyName, Role, UserName};
 use serde::{Deserialize, Serialize};
 
-/// Makes the cluster.
+/// Bootstraps the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InitCluster {
-    /// Drawn by the proposer.
+    /// Its id, which the proposer generates randomly.
     pub cluster: ClusterId,
     /// The metadata nodes.
     pub nodes: Vec<Node>,
@@ -14,37 +14,36 @@ pub struct InitCluster {
     pub partitions: u32,
     /// The policies.
     pub policies: Vec<Policy>,
-    /// The policy of containers that name none.
+    /// The policy of containers that have none of their own.
     pub default_policy: PolicyName,
 }
 
-/// Makes a volume known, or tells that it moved.
+/// Registers a volume, or records that it moved.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RegisterVolume {
     /// The identity written on it.
     pub identity: String,
     /// Its server's address, `host:port`.
     pub address: String,
-    /// Where it is.
+    /// Its location.
     pub location: Location,
-    /// Bytes it can hold.
+    /// Its capacity in bytes.
     pub capacity: u64,
-    /// Bytes free.
+    /// Its free space in bytes.
     pub free: u64,
-    /// Whether it may take over from another address at which it is up: the leader says so when
-    /// it has not heard of the volume from there lately. Otherwise a second volume with the same
-    /// identity, a copied disk, is refused.
+    /// Whether it may replace a registration that is up at another address. The leader sets this after
+    /// no recent heartbeat from there. Otherwise a duplicate identity (a copied disk) is rejected.
     pub take_over: bool,
 }
 
-/// Makes a user, or changes one.
+/// Creates or changes a user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutUser {
     /// Its name.
     pub name: UserName,
-    /// What it may do; a change without one keeps the role it has.
+    /// The role; `None` keeps the current one.
     pub role: Option<Role>,
-    /// The hash of its key; a change without one keeps the key it has.
+    /// The hash of the user's key; `None` keeps the current one.
     pub key: Option<KeyHash>,
     /// Whether it must be new (and then needs a role and a key), or must exist.
     pub create: bool,

@@ -1,27 +1,23 @@
-//! The feature level that a command belongs to.
+//! The feature level that each command requires.
 //!
-//! A replica that does not know a command stops when it meets it in the log. So a command enters
-//! the log only once the partition is at its level, which every replica then knows. No arm here
-//! stands for all the rest, so that the compiler asks for the level of every new command, variant
-//! or field.
+//! A replica halts on an unknown command in the log. So a command is logged only once the partition
+//! is at its level, which every replica then supports. The matches here have no wildcard arms, so that
+//! the compiler demands a level for every new command, variant or field.
 
 use super::{
-    Command, Commit, CommitExtent, CommitMode, Content, ImportBody, LockContainer, Mark,
-    PutAccessKey, Reserved, Rows, ScanStep, StoreObject,
-};
-use crate::kv::partition::{
-    DOCUMENTS_LEVEL, EVENTS_LEVEL, KEYS_LEVEL, LOCKS_LEVEL, MEMBERS_LEVEL, NEWEST_LEVEL,
-    SMALL_LEVEL, UPKEEP_LEVEL, UPLOADS_LEVEL, VERSIONS_LEVEL,
+    ChunkMapSource, Command, Commit, CommitExtent, CommitMode, ImportBody, LockContainer,
+    PutAccessKey, Reserved, ScanStep, StoreObject, VersionPayload, VolumeMark,
 };
 use model::{
     Administrative, Cause, Checksum, ChecksumAlgorithm, Condition, ContainerLock, Description,
     DocumentKind, Frozen, Grant, Grantee, Header, Headers, JobKind, JobStep, KeyHolder, Liveness,
     LockMode, Method, Period, Permission, Precondition, Protection, Retention, Role, Rules,
-    TokenKind, Versioning, Via, Which, Worker,
+    TokenKind, Versioning, Via, Which, Worker, level,
 };
 
 impl Command {
-    /// The lowest feature level of a partition whose log may hold the command.
+    /// The lowest feature level of a partition whose log may hold the command. Each helper below returns the level that
+    /// its argument needs.
     pub fn level(&self) -> u32 {
         match self {
             Self::CreateAccount { .. }
@@ -81,27 +77,27 @@ impl Command {
             },
             Self::RecordScan(command) => match &command.step {
                 ScanStep::Start | ScanStep::Advance { .. } | ScanStep::Forget => 0,
-                ScanStep::AdvanceParts { .. } => UPLOADS_LEVEL,
-                ScanStep::AdvancePacks { .. } => SMALL_LEVEL,
+                ScanStep::AdvanceParts { .. } => level::UPLOADS,
+                ScanStep::AdvancePacks { .. } => level::SMALL_OBJECTS,
             },
             Self::PutUser(command) => command.role.map_or(0, role),
             Self::StoreObject(command) => store(command),
             Self::RemoveObject(command) => {
-                let bypass = if command.bypass { LOCKS_LEVEL } else { 0 };
-                named(command.which, &command.conditions)
+                let bypass = if command.bypass { level::LOCKS } else { 0 };
+                addressing(command.which, &command.conditions)
                     .max(rules(command.rules))
                     .max(bypass)
                     .max(cause(command.cause.as_ref()))
             }
-            Self::MakeCurrent(command) => named(Which::Current, &command.conditions),
+            Self::MakeCurrent(command) => addressing(Which::Current, &command.conditions),
             Self::DescribeObject(command) => {
                 let changes = command.changes.headers.as_ref().map_or(0, headers);
-                named(command.which, &command.conditions)
+                addressing(command.which, &command.conditions)
                     .max(rules(command.rules))
                     .max(changes)
                     .max(command.grants.as_ref().map_or(0, |new| grants(new.as_deref())))
             }
-            Self::DeleteEmptyContainer { rules: of, .. } => rules(*of),
+            Self::DeleteEmptyContainer { rules: protocol, .. } => rules(*protocol),
             Self::ImportObject(command) => body(&command.body)
                 .max(description(&command.description))
                 .max(protection(&command.protection)),
@@ -109,48 +105,48 @@ impl Command {
             Self::LockContainer(LockContainer::New(new, lock)) => {
                 container_lock(*lock).max(versioning(new.versioning))
             }
-            Self::LockObject(command) => named(command.which, &command.conditions)
+            Self::LockObject(command) => addressing(command.which, &command.conditions)
                 .max(retention(command.retention.flatten())),
-            Self::FlushUnlocked(_) => LOCKS_LEVEL,
-            Self::CreateUpload(command) => UPLOADS_LEVEL
+            Self::FlushUnlocked(_) => level::LOCKS,
+            Self::CreateUpload(command) => level::UPLOADS
                 .max(description(&command.description))
                 .max(protection(&command.protection))
                 .max(retention(command.lock.retention))
                 .max(reserved(command.reserved)),
-            Self::StorePart(command) => UPLOADS_LEVEL
+            Self::StorePart(command) => level::UPLOADS
                 .max(extents(command.extent.as_slice()))
                 .max(checksum(command.checksum.as_ref()))
                 .max(reserved(command.reserved)),
-            Self::CompleteUpload(command) => UPLOADS_LEVEL
-                .max(named(Which::Current, &command.conditions))
+            Self::CompleteUpload(command) => level::UPLOADS
+                .max(addressing(Which::Current, &command.conditions))
                 .max(rules(command.rules))
                 .max(mode(command.mode))
                 .max(checksum(command.checksum.as_ref()))
                 .max(cause(command.cause.as_ref()))
                 .max(reserved(command.reserved)),
-            Self::AbortUpload(command) => UPLOADS_LEVEL.max(reserved(command.reserved)),
-            Self::RemoveParts(_) => UPLOADS_LEVEL,
+            Self::AbortUpload(command) => level::UPLOADS.max(reserved(command.reserved)),
+            Self::RemoveParts(_) => level::UPLOADS,
             Self::PutMasterKey(_)
             | Self::PutAccessKey(PutAccessKey::New { .. } | PutAccessKey::Existing { .. })
             | Self::DeleteAccessKey(_)
             | Self::ClaimBucket(_)
             | Self::ReleaseBucket { .. }
-            | Self::TakeOverContainers { .. } => KEYS_LEVEL,
-            Self::PutDocument(command) => document(command.kind),
-            Self::EventsDone { .. } => EVENTS_LEVEL,
-            Self::StorePack(command) => {
-                SMALL_LEVEL.max(method(command.extent.method)).max(reserved(command.reserved))
-            }
-            Self::Unpack(command) => {
-                SMALL_LEVEL.max(method(command.extent.method)).max(reserved(command.reserved))
-            }
+            | Self::TakeOverContainers { .. } => level::ACCESS_KEYS,
+            Self::PutDocument(command) => configuration(command.kind),
+            Self::EventsDone { .. } => level::EVENTS,
+            Self::StorePack(command) => level::SMALL_OBJECTS
+                .max(method(command.extent.method))
+                .max(reserved(command.reserved)),
+            Self::Unpack(command) => level::SMALL_OBJECTS
+                .max(method(command.extent.method))
+                .max(reserved(command.reserved)),
             Self::AdvanceWorker(command) => worker(command.worker),
             Self::SetWorker(command) => worker(command.worker),
             Self::OpenVolume(_)
             | Self::MarkVolume {
-                mark: Mark::Pause(_) | Mark::AllowGarbage | Mark::Remove { .. },
+                mark: VolumeMark::Pause(_) | VolumeMark::AllowGarbage | VolumeMark::Remove { .. },
                 ..
-            } => UPKEEP_LEVEL,
+            } => level::MAINTENANCE,
             Self::SetMembers(_)
             | Self::PutToken { kind: TokenKind::Machine | TokenKind::Console(_), .. }
             | Self::UseToken { .. }
@@ -159,11 +155,13 @@ impl Command {
             | Self::RecordRecovery(_)
             | Self::FinishRecovery
             | Self::OpenKind { .. }
-            | Self::SetPolicyClass { .. } => MEMBERS_LEVEL,
+            | Self::SetPolicyClass { .. } => level::MEMBERS,
+            Self::PutAccessKey(PutAccessKey::Own { .. }) => level::QUOTAS,
+            Self::WithinQuota(within) => level::QUOTAS.max(within.command.level()),
             Self::RecordJob(command) => {
                 let (JobKind::Lifecycle | JobKind::Notifications) = command.kind;
                 let (JobStep::Hold { .. } | JobStep::End { .. }) = command.step;
-                EVENTS_LEVEL
+                level::EVENTS
             }
         }
     }
@@ -175,11 +173,11 @@ fn commit(command: &Commit) -> u32 {
 
 fn store(command: &StoreObject) -> u32 {
     let content = match &command.content {
-        Content::Chunks { extents: chunks, .. } => extents(chunks),
-        Content::Bytes { .. } => SMALL_LEVEL,
+        VersionPayload::Chunks { extents: chunks, .. } => extents(chunks),
+        VersionPayload::Bytes { .. } => level::SMALL_OBJECTS,
     };
     let lock = if command.lock.is_empty() { 0 } else { retention(command.lock.retention) };
-    named(Which::Current, &command.conditions)
+    addressing(Which::Current, &command.conditions)
         .max(rules(command.rules))
         .max(mode(command.mode))
         .max(content)
@@ -193,13 +191,13 @@ fn reserved(fields: Option<Reserved>) -> u32 {
     fields.map_or(0, |fields| match fields {})
 }
 
-fn document(kind: DocumentKind) -> u32 {
+fn configuration(kind: DocumentKind) -> u32 {
     use DocumentKind::*;
     match kind {
         Acl | Policy | PublicAccess | Ownership | Cors | Website | Encryption | Tags => {
-            DOCUMENTS_LEVEL
+            level::BUCKET_CONFIGS
         }
-        Lifecycle | Notifications => EVENTS_LEVEL,
+        Lifecycle | Notifications => level::EVENTS,
     }
 }
 
@@ -212,21 +210,23 @@ fn mode(mode: CommitMode) -> u32 {
 fn body(body: &ImportBody) -> u32 {
     match body {
         ImportBody::Marker => 0,
-        ImportBody::Bytes { .. } => SMALL_LEVEL,
-        ImportBody::Parts { .. } => UPLOADS_LEVEL,
-        ImportBody::Content { extents: found, .. } => extents(found.as_deref().unwrap_or_default()),
+        ImportBody::Bytes { .. } => level::SMALL_OBJECTS,
+        ImportBody::Parts { .. } => level::UPLOADS,
+        ImportBody::Content { extents: chunks, .. } => {
+            extents(chunks.as_deref().unwrap_or_default())
+        }
     }
 }
 
 fn rules(rules: Rules) -> u32 {
     match rules {
-        Rules::S3 | Rules::Swift => VERSIONS_LEVEL,
+        Rules::S3 | Rules::Swift => level::VERSIONS,
     }
 }
 
-fn named(which: Which, conditions: &[Condition]) -> u32 {
+fn addressing(which: Which, conditions: &[Condition]) -> u32 {
     let (Which::Current | Which::Null | Which::Number(_)) = which;
-    let level = |one: &Condition| match one {
+    let level = |entry: &Condition| match entry {
         Condition::Absent
         | Condition::Present
         | Condition::Version(_)
@@ -235,10 +235,10 @@ fn named(which: Which, conditions: &[Condition]) -> u32 {
         | Condition::Modified(_)
         | Condition::Size(_)
         | Condition::EndsAt(_)
-        | Condition::Covered => VERSIONS_LEVEL,
+        | Condition::Covered => level::VERSIONS,
         Condition::Latest(latest) => condition(latest),
     };
-    conditions.iter().map(level).fold(VERSIONS_LEVEL, u32::max)
+    conditions.iter().map(level).fold(level::VERSIONS, u32::max)
 }
 
 fn description(description: &Description) -> u32 {
@@ -249,14 +249,14 @@ fn checksum(checksum: Option<&Checksum>) -> u32 {
     use ChecksumAlgorithm::*;
     checksum.map_or(0, |checksum| match checksum.algorithm {
         Crc32 | Crc32c | Crc64Nvme | Sha1 | Sha256 | Sha512 | Md5 | XxHash64 | XxHash3
-        | XxHash128 => VERSIONS_LEVEL,
+        | XxHash128 => level::VERSIONS,
     })
 }
 
 fn protection(protection: &Protection) -> u32 {
     let Protection { owner: _, grants: list, encryption } = protection;
     let (None | Some(KeyHolder::Customer | KeyHolder::Cluster)) =
-        encryption.as_ref().map(|it| it.by);
+        encryption.as_ref().map(|settings| settings.by);
     if protection.is_empty() { 0 } else { grants(list.as_deref()) }
 }
 
@@ -266,12 +266,12 @@ fn grants(grants: Option<&[Grant]>) -> u32 {
         let (Account(_) | AllUsers | AuthenticatedUsers | LogDelivery) = grantee;
         let (Read | Write | ReadAcp | WriteAcp | FullControl) = permission;
     }
-    UPLOADS_LEVEL
+    level::UPLOADS
 }
 
 fn cause(cause: Option<&Cause>) -> u32 {
     cause.map_or(0, |cause| match cause.via {
-        Via::Request | Via::Form | Via::Copy | Via::Lifecycle => EVENTS_LEVEL,
+        Via::Request | Via::Form | Via::Copy | Via::Lifecycle => level::EVENTS,
     })
 }
 
@@ -279,25 +279,25 @@ fn headers(headers: &Headers) -> u32 {
     use Header::*;
     let level = |header: &Header| match header {
         Encoding | Disposition | Language | CacheControl | Expires | Robots | Redirect => {
-            VERSIONS_LEVEL
+            level::VERSIONS
         }
     };
-    headers.keys().map(level).fold(VERSIONS_LEVEL, u32::max)
+    headers.keys().map(level).fold(level::VERSIONS, u32::max)
 }
 
 fn retention(retention: Option<Retention>) -> u32 {
-    retention.map_or(LOCKS_LEVEL, |retention| lock_mode(retention.mode))
+    retention.map_or(level::LOCKS, |retention| lock_mode(retention.mode))
 }
 
 fn container_lock(lock: ContainerLock) -> u32 {
-    lock.default.map_or(LOCKS_LEVEL, |default| match default.period {
+    lock.default.map_or(level::LOCKS, |default| match default.period {
         Period::Days(_) | Period::Years(_) => lock_mode(default.mode),
     })
 }
 
 fn lock_mode(mode: LockMode) -> u32 {
     match mode {
-        LockMode::Governance | LockMode::Compliance => LOCKS_LEVEL,
+        LockMode::Governance | LockMode::Compliance => level::LOCKS,
     }
 }
 
@@ -307,8 +307,8 @@ fn versioning(versioning: Versioning) -> u32 {
         | Versioning::Suspended
         | Versioning::Unlimited
         | Versioning::Keep(_) => 0,
-        Versioning::Paused => VERSIONS_LEVEL,
-        Versioning::Newest(_) => NEWEST_LEVEL,
+        Versioning::Paused => level::VERSIONS,
+        Versioning::Newest(_) => level::KEEP_NEWEST,
     }
 }
 
@@ -322,8 +322,8 @@ fn condition(condition: &Precondition) -> u32 {
 }
 
 fn extents(extents: &[CommitExtent]) -> u32 {
-    let level = |extent: &CommitExtent| match extent.rows {
-        Rows::Inline(_) | Rows::Staged(_) => method(extent.method),
+    let level = |extent: &CommitExtent| match extent.chunk_map {
+        ChunkMapSource::Inline(_) | ChunkMapSource::Staged(_) => method(extent.method),
     };
     extents.iter().map(level).max().unwrap_or(0)
 }
@@ -350,7 +350,7 @@ fn worker(worker: Worker) -> u32 {
     use Worker::*;
     match worker {
         Repair | Moves | Census | Comparison | Scrub | Removal | Deletions | Expiry | Parts
-        | Packs | Outbox | Liveness | Keeper => UPKEEP_LEVEL,
-        Members | Backup | Recovery => MEMBERS_LEVEL,
+        | Packs | Outbox | Liveness | Keeper => level::MAINTENANCE,
+        Members | Backup | Recovery => level::MEMBERS,
     }
 }

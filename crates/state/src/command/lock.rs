@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 /// Turns object lock on for a container that keeps versions, or changes its default retention.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LockContainer {
-    /// Of a container that exists.
+    /// Changes an existing container.
     Existing(ContainerId, ContainerLock),
-    /// Makes the container with its lock. One that exists stays as it is.
+    /// Creates the container with its lock. An existing container is left unchanged.
     New(CreateContainer, ContainerLock),
 }
 
@@ -28,15 +28,15 @@ pub struct LockObject {
     pub retention: Option<Option<Retention>>,
     /// `None`: unchanged.
     pub hold: Option<bool>,
-    /// Allows every change of a governance retention, which can only be prolonged otherwise.
+    /// Allows any change of a governance retention, which can otherwise only be extended.
     pub bypass: bool,
 }
 
-/// A flush that goes on behind the locked versions that earlier steps have passed.
+/// One step of emptying a container. It resumes after the locked versions that earlier steps skipped.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FlushUnlocked {
     /// The container and the bounds of the step.
     pub flush: Flush,
-    /// The last revision that the step before looked at.
+    /// The last revision that the previous step visited.
     pub after: Option<(ObjectName, Version)>,
 }

@@ -1,11 +1,10 @@
-//! Commands about workers and the standing of volumes (level 10).
+//! Commands for workers and volume status (feature level 10).
 
 use super::RegisterVolume;
 use model::{Drive, Passes, Worker, WorkerChange};
 use serde::{Deserialize, Serialize};
 
-/// Writes the record of a worker's passes. Refused (conflict) unless the record still has as many
-/// steps as `passes` says.
+/// Writes a worker's progress. Rejected (conflict) unless the stored step count equals that in `passes`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AdvanceWorker {
     /// The worker.
@@ -23,7 +22,7 @@ pub struct SetWorker {
     pub change: WorkerChange,
 }
 
-/// Registers a volume, and notices an older copy of it.
+/// Registers a volume, and detects whether it is an outdated copy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenVolume {
     /// The registration.
@@ -34,14 +33,14 @@ pub struct OpenVolume {
     pub drive: Option<Drive>,
 }
 
-/// A change of a volume's standing.
+/// A change of a volume's status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Mark {
-    /// It may be off without repair for so many seconds; 0 ends that.
+pub enum VolumeMark {
+    /// Lets the volume be down without repair for this many seconds; 0 ends the pause.
     Pause(u64),
-    /// The next pass of the comparison takes its garbage without a brake.
+    /// Lets the next reconciliation pass collect the volume's garbage without the circuit breaker.
     AllowGarbage,
-    /// It is removed. Refused (conflict) unless it is still down since this time.
+    /// Removes the volume. Rejected (conflict) unless it is still down since this time.
     Remove {
         /// Log time, in microseconds.
         down_since: u64,

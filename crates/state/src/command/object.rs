@@ -7,78 +7,75 @@ use model::{
 };
 use serde::{Deserialize, Serialize};
 
-/// Most rows that the extents of one command bring themselves, all together; longer tables are
-/// staged before.
-pub const MAX_INLINE_ROWS: usize = 32;
+/// Maximum number of metachunks that one command carries in all its extents. Longer chunk maps are staged first.
+pub const MAX_INLINE_METACHUNKS: usize = 32;
 
-/// Rows of a full page of a staged chunk table.
-pub const PAGE_ROWS: usize = 256;
+/// Metachunks of a full page of a staged chunk map.
+pub const METACHUNKS_PER_PAGE: usize = 256;
 
-/// Most rows of all the extents of a version.
-pub const MAX_ROWS: u32 = 65_536;
+/// Maximum number of metachunks of all the extents of a version.
+pub const MAX_METACHUNKS: u32 = 65_536;
 
-/// Most extents of a version: each append adds one.
+/// Maximum number of extents of a version: each append adds one.
 pub const MAX_EXTENTS: usize = 1024;
 
-/// Makes a version of what was written, or adds it to one.
+/// Commits uploaded chunks as a new version, or appends them to a version.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Commit {
     /// The container.
     pub container: ContainerId,
-    /// Its incarnation as prepare gave it.
+    /// Its incarnation as returned by prepare.
     pub incarnation: u64,
     /// The object's name.
     pub object: ObjectName,
-    /// What it does with a live latest version.
+    /// How to treat an existing current version.
     pub mode: CommitMode,
-    /// The content id that the writer chose. It must be new in the container; of an append to a
-    /// version that is there, it must be that version's.
+    /// The content id that the writer chose. It must be new in the container, except in an append to an existing
+    /// version, where it must be that version's.
     pub content: Option<ContentId>,
     /// The blob that was prepared: that of the first extent, if there is one.
     pub blob: BlobId,
-    /// Where the bytes are, each extent under a blob of its own; none for an empty content.
+    /// The data, each extent under its own blob; none for an empty object.
     pub extents: Vec<CommitExtent>,
     /// Bytes in the extents.
     pub size: u64,
-    /// BLAKE3 of the content.
+    /// BLAKE3 of the data.
     pub hash: Option<Hash>,
-    /// MD5 of the content.
+    /// MD5 of the data.
     pub md5: Option<[u8; 16]>,
     /// The media type; at most 512 bytes.
     pub mime_type: String,
     /// The policy it was written with.
     pub policy: PolicyName,
-    /// User properties; an append adds them to those there are.
+    /// User properties. An append adds them to the existing ones.
     pub properties: Properties,
-    /// When the version goes by itself, in seconds since 1970; an append leaves it as it is unless
-    /// this says when.
+    /// When the version expires, in seconds since 1970. In an append, `None` keeps the existing time.
     pub delete_at: Option<u64>,
-    /// What must hold.
+    /// The condition on the current version.
     pub precondition: Precondition,
     /// How long the chunks of versions it replaces are kept, in microseconds.
     pub delete_grace: u64,
 }
 
-/// What a commit does with a live latest version.
+/// How a commit treats an existing current version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CommitMode {
-    /// Makes a new version in its place or above it, as the container's versioning has it.
+    /// Replaces it or adds a newer version, according to the container's versioning.
     Create,
-    /// Adds the extents to it. Without one, it makes a version.
+    /// Appends the extents to it, or creates a version if there is none.
     Append,
-    /// Makes a new version above it, and nothing where versions are not kept.
+    /// Adds a newer version. Rejected in a container that keeps no versions.
     Version,
-    /// Makes a new version above it, which stays also where versions are not kept, until it is
-    /// deleted by its version.
+    /// Adds a newer version and keeps the old one, even without versioning, until it is deleted by version.
     Keep,
 }
 
 /// An extent of a commit.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CommitExtent {
-    /// Names its chunks; prepared for the container.
+    /// The prefix of its chunks' names; prepared for the container.
     pub blob: BlobId,
-    /// The blob under which its bytes were first written; another one in a link.
+    /// The blob under which its bytes were first written. Differs from `blob` in a hard link.
     pub origin: BlobId,
     /// The policy it was written with.
     pub policy: PolicyName,
@@ -86,16 +83,16 @@ pub struct CommitExtent {
     pub method: Method,
     /// Blocks of a full chunk.
     pub chunk_blocks: u32,
-    /// Its chunk table.
-    pub rows: Rows,
+    /// Its chunk map.
+    pub chunk_map: ChunkMapSource,
 }
 
-/// The chunk table of a new extent.
+/// The chunk map of a new extent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Rows {
-    /// All of it; at most [`MAX_INLINE_ROWS`] in a command.
+pub enum ChunkMapSource {
+    /// The whole chunk map; at most [`MAX_INLINE_METACHUNKS`] in a command.
     Inline(Vec<Metachunk>),
-    /// As many rows, staged before under the blob.
+    /// The number of metachunks that were staged under the blob.
     Staged(u32),
 }
 
@@ -107,19 +104,18 @@ impl From<Extent> for CommitExtent {
             policy: extent.policy,
             method: extent.method,
             chunk_blocks: extent.chunk_blocks,
-            rows: Rows::Inline(extent.metachunks),
+            chunk_map: ChunkMapSource::Inline(extent.metachunks),
         }
     }
 }
 
-/// Writes a page of a chunk table that is to be committed. Pages come in order; all but the last
-/// are full. One that was staged already may be repeated. Staged rows that are not committed
-/// within three days are dropped.
+/// Writes a page of a chunk map that is to be committed. Pages come in order; all but the last are full. One that was
+/// staged already may be repeated. Staged metachunks that are not committed within three days are dropped.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StagePage {
     /// The container, which may be the hidden target of a snapshot.
     pub container: ContainerId,
-    /// Its incarnation as prepare gave it.
+    /// Its incarnation as returned by prepare.
     pub incarnation: u64,
     /// The blob of the extent.
     pub blob: BlobId,
@@ -129,16 +125,16 @@ pub struct StagePage {
     pub chunk_blocks: u32,
     /// Number of the page, from 0.
     pub page: u32,
-    /// Its rows, at most [`PAGE_ROWS`].
-    pub rows: Vec<Metachunk>,
+    /// Its metachunks, at most [`METACHUNKS_PER_PAGE`].
+    pub metachunks: Vec<Metachunk>,
 }
 
-/// Cuts a version short.
+/// Truncates a version.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Truncate {
     /// The container.
     pub container: ContainerId,
-    /// Its incarnation as prepare gave it.
+    /// Its incarnation as returned by prepare.
     pub incarnation: u64,
     /// The object's name.
     pub object: ObjectName,
@@ -150,17 +146,17 @@ pub struct Truncate {
     pub expected_blobs: Vec<BlobId>,
     /// How many extents are kept.
     pub keep_extents: u32,
-    /// How many rows of the last one kept; 0 if none is.
-    pub keep_rows: u32,
-    /// What was in the metachunk that is cut, up to the cut, written anew.
+    /// How many metachunks of the last kept extent are kept; 0 if no extent is.
+    pub keep_metachunks: u32,
+    /// The kept bytes of the metachunk that the cut falls in, uploaded again.
     pub tail: Option<CommitExtent>,
-    /// Bytes of content afterwards.
+    /// The size after the truncation.
     pub size: u64,
-    /// How long the chunks that go are kept, in microseconds.
+    /// How long the removed chunks are kept, in microseconds.
     pub delete_grace: u64,
 }
 
-/// Drops the content of a version and keeps its metadata, its size among it.
+/// Deletes the data of a version and keeps its metadata, including its size.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Drain {
     /// The container.
@@ -169,7 +165,7 @@ pub struct Drain {
     pub object: ObjectName,
     /// The version, otherwise the latest.
     pub version: Option<Version>,
-    /// What must hold of the latest version.
+    /// The condition on the latest version.
     pub precondition: Precondition,
     /// How long the chunks are kept, in microseconds.
     pub delete_grace: u64,
@@ -182,21 +178,20 @@ pub struct DeleteObject {
     pub container: ContainerId,
     /// The object's name.
     pub object: ObjectName,
-    /// Exactly this version; otherwise the object, as the container's versioning has it.
+    /// Exactly this version; otherwise the object, according to the container's versioning.
     pub version: Option<Version>,
-    /// Whether a delete marker that it writes says that the object is over, as that of one that
-    /// expired does, and not that it was deleted.
-    pub silent: bool,
-    /// Where versions are kept, a delete marker is written even if there is nothing to cover: of
-    /// this policy, unless the container has one.
-    pub missing: Option<PolicyName>,
-    /// What must hold of the latest version.
+    /// Whether a new delete marker records an expiry instead of a deletion.
+    pub is_expiry: bool,
+    /// With versioning, writes a delete marker even if there is nothing to cover. The marker gets this
+    /// policy unless the container has one.
+    pub marker_policy_if_missing: Option<PolicyName>,
+    /// The condition on the latest version.
     pub precondition: Precondition,
     /// How long the chunks are kept, in microseconds.
     pub delete_grace: u64,
 }
 
-/// Changes what is said of a version: its properties, its media type, when it goes.
+/// Changes the metadata of a version: properties, media type and expiry time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateObject {
     /// The container.
@@ -205,30 +200,28 @@ pub struct UpdateObject {
     pub object: ObjectName,
     /// The version, otherwise the latest.
     pub version: Option<Version>,
-    /// What must hold of the latest version.
+    /// The condition on the latest version.
     pub precondition: Precondition,
     /// Changes of its properties.
     pub properties: PropertyChanges,
     /// The media type; `None`: unchanged.
     pub mime_type: Option<String>,
-    /// When it goes by itself, in seconds since 1970. `None`: unchanged; `Some(None)`: it does
-    /// not.
+    /// When it expires, in seconds since 1970. `None`: unchanged; `Some(None)`: never.
     pub delete_at: Option<Option<u64>>,
 }
 
 impl UpdateObject {
-    /// Whether it changes nothing, so that the version is touched.
+    /// Whether the command requests no change, which makes it a touch of the version.
     pub fn is_empty(&self) -> bool {
         self.properties.is_empty() && self.mime_type.is_none() && self.delete_at.is_none()
     }
 }
 
-/// Most versions that one command removes because their time has come: as many as it has room
-/// for, however long their names are.
+/// Maximum number of versions in one `Expire`. This many fit in a log entry even with the longest names.
 pub const MAX_EXPIRED: usize = 200;
 
-/// Removes versions of a container whose time has come. Each is looked at again: what is to go
-/// later now, is held or is gone stays as it is, and so does all if the container is frozen.
+/// Removes expired versions of a container. Each is checked again, and skipped if its expiry was
+/// postponed, it is locked or it is gone. Nothing is removed from a frozen container.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Expire {
     /// The container.

@@ -1,24 +1,24 @@
-//! Commands that move small contents (level 9). They change nothing that a user sees of a version, so
-//! neither locks nor frozen containers stop them.
+//! Commands that move the data of small objects (feature level 9). Users see no change, so neither object locks nor
+//! frozen containers block them.
 
-use super::{PAGE_ROWS, Reserved};
+use super::{METACHUNKS_PER_PAGE, Reserved};
 use model::{ContainerId, Extent, ObjectName, SmallPlace, Version};
 use serde::{Deserialize, Serialize};
 
-/// Most contents that one [`StorePack`] moves.
+/// Maximum number of objects that one [`StorePack`] moves.
 pub const MAX_MOVES: usize = 512;
 
-/// Most rows of the chunk table of a pack.
-pub const MAX_PACK_ROWS: usize = PAGE_ROWS;
+/// Maximum number of metachunks of the chunk map of a pack.
+pub const MAX_PACK_METACHUNKS: usize = METACHUNKS_PER_PAGE;
 
-/// Most contents of a pack.
+/// Maximum number of objects in a pack.
 pub const MAX_PACK_CONTENTS: u32 = 65_536;
 
-/// Most bytes of names in one [`StorePack`]. The other fields and the longest chunk table fit into the
+/// Maximum number of bytes of names in one [`StorePack`]. The other fields and the longest chunk map fit into the
 /// rest of an entry.
 const MAX_NAME_BYTES: usize = 128 << 10;
 
-/// A version with a small content, and the place at which that content was read.
+/// A version of a small object, and the location from which its data was read.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SmallVersion {
     /// The container.
@@ -27,36 +27,36 @@ pub struct SmallVersion {
     pub object: ObjectName,
     /// Its version.
     pub version: Version,
-    /// The place. A command moves the content only while it is there.
-    pub place: SmallPlace,
+    /// The location. A command moves the data only if it is still there.
+    pub location: SmallPlace,
 }
 
-/// A content that was written into a pack.
+/// A small object whose data was written into a pack.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Move {
-    /// The content.
+pub struct PackMove {
+    /// The object.
     pub from: SmallVersion,
-    /// Its first byte in the pack.
+    /// The offset of its data in the pack.
     pub offset: u64,
 }
 
-/// Moves contents into a pack whose chunks are durable. Contents that have left their places are skipped.
+/// Moves small objects into a pack whose chunks are durable. Skips those whose location has changed.
 ///
-/// The commands of a pack may come in any order, and more than once. The first that moves a content
-/// stores the pack; until then they are refused (conflict). So are those of a pack that was aborted or is
-/// gone again. The proposer may delete the chunks only after an [`Abort`](crate::Command::Abort) is granted.
+/// A pack's commands may arrive in any order, and more than once. The first that moves an object stores the
+/// pack; until then they are rejected (conflict), as are those of an aborted or removed pack. The proposer
+/// may delete the chunks only after an [`Abort`](crate::Command::Abort) succeeds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StorePack {
-    /// The chunks of the pack, in at most [`MAX_PACK_ROWS`] rows. The slot of its blob must belong to
-    /// the partition.
+    /// The chunks of the pack, in at most [`MAX_PACK_METACHUNKS`] metachunks. The slot of its blob must belong to the
+    /// partition.
     pub extent: Extent,
-    /// Bytes of all contents in the pack, without padding and directory.
+    /// Bytes of all objects in the pack, without padding and the table of contents.
     pub content_bytes: u64,
-    /// At most [`MAX_MOVES`], by rising offset.
-    pub moves: Vec<Move>,
-    /// How long the chunks of the packs that contents leave are kept at least, in microseconds.
+    /// At most [`MAX_MOVES`], by ascending offset.
+    pub moves: Vec<PackMove>,
+    /// The minimum time for which the packs that the objects leave keep their chunks, in microseconds.
     pub delete_grace: u64,
-    /// The fields of later levels.
+    /// Fields of later feature levels.
     pub reserved: Option<Reserved>,
 }
 
@@ -65,7 +65,7 @@ impl StorePack {
     pub fn split(
         extent: &Extent,
         content_bytes: u64,
-        moves: impl IntoIterator<Item = Move>,
+        moves: impl IntoIterator<Item = PackMove>,
         delete_grace: u64,
     ) -> Vec<Self> {
         let (mut commands, mut name_bytes) = (Vec::<Self>::new(), 0);
@@ -93,15 +93,15 @@ impl StorePack {
     }
 }
 
-/// Gives a small content chunks of its own. Refused (conflict) if it has left its place.
+/// Moves the data of a small object into chunks of its own. Rejected (conflict) if its location has changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unpack {
-    /// The content.
+    /// The object.
     pub from: SmallVersion,
     /// Its chunks, under a blob of the container's slot.
     pub extent: Extent,
-    /// How long the chunks of the pack that it leaves are kept at least, in microseconds.
+    /// The minimum time for which the pack that the object leaves keeps its chunks, in microseconds.
     pub delete_grace: u64,
-    /// The fields of later levels.
+    /// Fields of later feature levels.
     pub reserved: Option<Reserved>,
 }

@@ -3,59 +3,59 @@
 use model::{BlobId, ChunkName, ContainerId, ObjectName, UploadId, Version, VolumeId, WriteId};
 use serde::{Deserialize, Serialize};
 
-/// Names an entry of the deletion queue; the order is that of the queue.
+/// The key of an entry in the deletion queue. Sorts in queue order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct DeletionKey {
-    /// Log time from which its chunks may go, in microseconds.
+    /// Log time from which its chunks may be deleted, in microseconds.
     pub due: u64,
-    /// Tells entries with the same due time apart.
+    /// Distinguishes entries with the same due time.
     pub sequence: u64,
 }
 
 /// An entry of the deletion queue to try again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Postponed {
+pub struct PostponedDeletion {
     /// The entry.
     pub key: DeletionKey,
     /// When, in microseconds of log time.
     pub due: u64,
-    /// The volumes whose chunks are left; the others' are gone.
+    /// The volumes whose chunks remain to be deleted.
     pub volumes: Vec<VolumeId>,
 }
 
-/// Names an entry of the repair queue; the order is that of the queue.
+/// The key of an entry in the repair queue. Sorts in queue order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct RepairKey {
-    /// Losses still survivable; 255 where too few chunks are left to rebuild from.
-    pub survivable: u8,
-    /// Tells entries of the same risk apart.
+    /// The tolerance: further losses that the metachunk survives; 255 if too few chunks are left to rebuild from.
+    pub tolerance: u8,
+    /// Distinguishes entries with the same priority.
     pub sequence: u64,
 }
 
 /// Positions of an entry of the repair queue that need no repair.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Whole {
+pub struct IntactPositions {
     /// The entry.
     pub key: RepairKey,
     /// The positions, as bits; all of them remove the entry.
     pub positions: u32,
 }
 
-/// Most volumes that are lost at once: all of them are in a record that every command reads.
+/// Maximum number of volumes that can be marked lost. The list is in a record that every command reads.
 pub const MAX_LOST: usize = 1024;
 
-/// A chunk that is to be made.
+/// A chunk that is about to be written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Rebuilding {
+pub struct AnnouncedChunk {
     /// Its name.
     pub chunk: ChunkName,
-    /// Where it will be.
+    /// The volume that it will be written to.
     pub volume: VolumeId,
 }
 
-/// A chunk that was found missing or damaged, by its server.
+/// A chunk that its server found missing or damaged.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Damage {
+pub struct DamagedChunk {
     /// The container.
     pub container: ContainerId,
     /// The object's name.
@@ -74,9 +74,9 @@ pub struct Damage {
     pub write: WriteId,
 }
 
-/// Names a chunk in place of another, if the table still says what the worker read.
+/// Replaces a chunk reference, if the chunk map still matches what the worker read.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Swap {
+pub struct SwapChunk {
     /// The container.
     pub container: ContainerId,
     /// The object's name.
@@ -89,10 +89,9 @@ pub struct Swap {
     pub metachunk: u32,
     /// Position within the metachunk.
     pub position: u8,
-    /// Where the table must say that the chunk is, and under which write id; `None` if it must
-    /// say that there is none.
+    /// The expected volume and write id in the chunk map; `None` if the position must be empty.
     pub old: Option<(VolumeId, WriteId)>,
-    /// Where the new chunk is, durably.
+    /// The volume on which the new chunk is durable.
     pub volume: VolumeId,
     /// Its write id.
     pub write: WriteId,
@@ -100,7 +99,7 @@ pub struct Swap {
     pub delete_grace: u64,
 }
 
-/// Where a scan of the chunk tables of a partition goes on: at this row, or the first behind it.
+/// Where a scan of a partition's chunk maps resumes: at this metachunk, or the first after it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScanCursor {
     /// The container.
@@ -111,8 +110,8 @@ pub struct ScanCursor {
     pub version: Version,
     /// Number of the extent within the version.
     pub extent: u32,
-    /// Number of the row within the extent.
-    pub row: u32,
+    /// Number of the metachunk within the extent.
+    pub metachunk: u32,
 }
 
 /// A part of an upload. The order is that of the records.
@@ -124,69 +123,69 @@ pub struct PartId {
     pub number: u32,
 }
 
-/// Where a scan goes on among the parts: at this row, or the first behind it.
+/// Where a scan of the parts resumes: at this metachunk, or the first after it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct PartCursor {
     /// The part.
     pub part: PartId,
-    /// Number of the row within its extent.
-    pub row: u32,
+    /// Number of the metachunk within its extent.
+    pub metachunk: u32,
 }
 
-/// Where a scan goes on among the packs: at this row, or the first behind it.
+/// Where a scan of the packs resumes: at this metachunk, or the first after it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct PackCursor {
     /// The pack.
     pub pack: BlobId,
-    /// Number of the row within its extent.
-    pub row: u32,
+    /// Number of the metachunk within its extent.
+    pub metachunk: u32,
 }
 
-/// Keeps account of a scan for the chunks of a volume, so that the next leader goes on with it.
+/// Records the progress of a scan for the chunks of a volume, so that the next leader can resume it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordScan {
     /// The volume.
     pub volume: VolumeId,
-    /// What happened.
+    /// The step.
     pub step: ScanStep,
 }
 
 /// A step of a scan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ScanStep {
-    /// It begins, at the first row. One that is under way goes on where it is.
+    /// Starts the scan at the first metachunk. A running scan keeps its position.
     Start,
-    /// It came from one place to another. Refused (conflict) unless it is at the first, so that
-    /// two leaders do not count the same rows twice.
+    /// Advances the cursor. Rejected (conflict) unless the scan is at `from`, so that two leaders do not count the same
+    /// metachunks twice.
     Advance {
-        /// Where it was; none at the first row.
+        /// The previous cursor; `None` at the first metachunk.
         from: Option<ScanCursor>,
-        /// Where it is; none behind the last version. That finishes it, unless parts or packs follow.
+        /// The new cursor; `None` after the last version, which ends the scan unless parts or packs follow.
         to: Option<ScanCursor>,
-        /// Versions looked at on the way.
+        /// The number of versions visited in this step.
         versions: u64,
-        /// The volume's chunks on the way, to be queued for repair as by
+        /// The volume's chunks found in this step, to be queued for repair as by
         /// [`QueueRepair`](crate::Command::QueueRepair).
-        found: Vec<Damage>,
+        found: Vec<DamagedChunk>,
     },
-    /// It is forgotten.
+    /// Removes the scan's record.
     Forget,
-    /// As `Advance`, among the parts of uploads, which follow the versions (level 6).
+    /// As `Advance`, among the parts of uploads, which follow the versions (feature level 6).
     AdvanceParts {
-        /// Where it was.
+        /// The previous cursor.
         from: PartCursor,
-        /// Where it is; none behind the last part. That finishes it, unless packs follow.
+        /// The new cursor; `None` after the last part, which ends the scan unless packs follow.
         to: Option<PartCursor>,
-        /// The volume's chunks on the way.
-        found: Vec<Damage>,
+        /// The volume's chunks found in this step.
+        found: Vec<DamagedChunk>,
     },
-    /// As `Advance`, among the packs, which follow the parts (level 9).
+    /// As `Advance`, among the packs, which follow the parts (feature level 9).
     AdvancePacks {
-        /// Where it was.
+        /// The previous cursor.
         from: PackCursor,
-        /// Where it is; none at the end, which finishes it.
+        /// The new cursor; `None` after the last pack, which ends the scan.
         to: Option<PackCursor>,
-        /// The volume's chunks on the way.
-        found: Vec<Damage>,
+        /// The volume's chunks found in this step.
+        found: Vec<DamagedChunk>,
     },
 }

@@ -1,5 +1,5 @@
-//! Commands on the revisions of an object, from feature level 2 on. Each does the whole of a request
-//! to a gateway, by the rules of S3 or of Swift.
+//! Commands on the revisions (versions and delete markers) of an object, from feature level 2 on. Each
+//! performs a whole gateway request, by the rules of S3 or Swift.
 
 use super::{Commit, CommitExtent, CommitMode, ImportBody};
 use model::{
@@ -8,12 +8,12 @@ use model::{
 };
 use serde::{Deserialize, Serialize};
 
-/// The place of fields that a later level may add to a command or a record. It has no values, so an
-/// option of it is one zero byte, which stays readable when a struct takes its place.
+/// A placeholder for fields that a later feature level may add to a command or record. It has no values, so an `Option`
+/// of it is one zero byte, which stays readable when a struct replaces it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reserved {}
 
-/// Makes a version of a content.
+/// Creates a version from uploaded chunks or inline data.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoreObject {
     /// The container.
@@ -22,57 +22,57 @@ pub struct StoreObject {
     pub object: ObjectName,
     /// Conditions on the current version.
     pub conditions: Vec<Condition>,
-    /// Whose rules it follows.
+    /// The protocol whose rules apply.
     pub rules: Rules,
     /// Any mode but `Append`.
     pub mode: CommitMode,
-    /// Where the bytes are.
-    pub content: Content,
+    /// The location of the data.
+    pub content: VersionPayload,
     /// The content id that the writer chose. It must be new in the container.
     pub content_id: Option<ContentId>,
-    /// Bytes of content.
+    /// The size of the data in bytes.
     pub size: u64,
-    /// BLAKE3 of the content.
+    /// BLAKE3 of the data.
     pub hash: Option<Hash>,
-    /// MD5 of the content.
+    /// MD5 of the data.
     pub md5: Option<[u8; 16]>,
     /// The policy it was written with.
     pub policy: PolicyName,
-    /// Its description.
+    /// Its metadata.
     pub description: Description,
     /// When it expires or, by Swift's rules, ceases to be current; in seconds since 1970.
     pub delete_at: Option<u64>,
-    /// Its lock (level 4). Without a retention it gets the container's default.
+    /// Its lock (feature level 4). Without a retention it gets the container's default.
     pub lock: Lock,
     /// How long the chunks of versions it replaces are kept, in microseconds.
     pub delete_grace: u64,
-    /// The fields of later levels.
+    /// Fields of later feature levels.
     #[serde(with = "crate::added")]
-    pub extras: Extras,
+    pub extras: StoreExtras,
 }
 
-/// The fields of [`StoreObject`] that came with later levels.
+/// The fields of [`StoreObject`] that came with later feature levels.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Extras {
-    /// Owner, access list and encryption (level 6).
+pub struct StoreExtras {
+    /// Owner, ACL and encryption (feature level 6).
     pub protection: Protection,
-    /// The request, for the event (level 8).
+    /// The request, for the event (feature level 8).
     pub cause: Option<Cause>,
 }
 
-/// Where the bytes of a new version are.
+/// The location of a new version's data.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Content {
+pub enum VersionPayload {
     /// In chunks that are durable.
     Chunks {
-        /// The container's incarnation as prepare gave it.
+        /// The container's incarnation as returned by prepare.
         incarnation: u64,
         /// The blob that was prepared: that of the first extent, if there is one.
         blob: BlobId,
-        /// None for an empty content.
+        /// Empty for an empty object.
         extents: Vec<CommitExtent>,
     },
-    /// In the command (level 9), which must have a content id, and a hash that the proposer has checked.
+    /// In the command (feature level 9), which must have a content id, and a hash that the proposer has checked.
     Bytes {
         /// The container's incarnation as the proposer read it.
         incarnation: u64,
@@ -91,7 +91,7 @@ impl From<Commit> for StoreObject {
             conditions: vec![Condition::Latest(commit.precondition)],
             rules: Rules::S3,
             mode: commit.mode,
-            content: Content::Chunks { incarnation, blob, extents },
+            content: VersionPayload::Chunks { incarnation, blob, extents },
             content_id: commit.content,
             size: commit.size,
             hash: commit.hash,
@@ -101,7 +101,7 @@ impl From<Commit> for StoreObject {
             delete_at: commit.delete_at,
             lock: Lock::default(),
             delete_grace: commit.delete_grace,
-            extras: Extras::default(),
+            extras: StoreExtras::default(),
         }
     }
 }
@@ -113,20 +113,20 @@ pub struct RemoveObject {
     pub container: ContainerId,
     /// The object's name.
     pub object: ObjectName,
-    /// Conditions on the revision that is named.
+    /// Conditions on the addressed revision.
     pub conditions: Vec<Condition>,
-    /// Whose rules it follows.
+    /// The protocol whose rules apply.
     pub rules: Rules,
-    /// The revision to remove. `Current`: the container's versioning says how the object is deleted.
+    /// The revision to remove. With `Current`, the container's versioning determines how the object is deleted.
     pub which: Which,
-    /// Writes a delete marker of the container's policy, or else of this one, even if the object has
-    /// no revision. Containers that never kept versions get none.
-    pub missing: Option<PolicyName>,
-    /// Removes a version under governance retention too (level 4).
+    /// If set, a delete marker is written even if the object has no revision. The marker gets the container's policy,
+    /// or else this one. Containers that never kept versions get no marker.
+    pub marker_policy_if_missing: Option<PolicyName>,
+    /// Removes a version under governance retention too (feature level 4).
     pub bypass: bool,
     /// How long the chunks are kept, in microseconds.
     pub delete_grace: u64,
-    /// The request, for the event (level 8).
+    /// The request, for the event (feature level 8).
     #[serde(with = "crate::added")]
     pub cause: Option<Cause>,
 }
@@ -146,7 +146,7 @@ pub struct MakeCurrent {
     pub until: Option<u64>,
 }
 
-/// Changes the description of a version, and when it expires.
+/// Changes the metadata and expiry time of a version.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DescribeObject {
     /// The container.
@@ -155,7 +155,7 @@ pub struct DescribeObject {
     pub object: ObjectName,
     /// Conditions on the version.
     pub conditions: Vec<Condition>,
-    /// Whose rules it follows.
+    /// The protocol whose rules apply.
     pub rules: Rules,
     /// The version.
     pub which: Which,
@@ -163,7 +163,7 @@ pub struct DescribeObject {
     pub changes: DescriptionChanges,
     /// As [`StoreObject::delete_at`]. `None`: unchanged; `Some(None)`: never.
     pub delete_at: Option<Option<u64>>,
-    /// The access list (level 6). `None`: unchanged; `Some(None)`: the default.
+    /// The ACL (feature level 6). `None`: unchanged; `Some(None)`: the default.
     #[serde(with = "crate::added")]
     pub grants: Option<Option<Vec<Grant>>>,
 }
@@ -188,7 +188,7 @@ pub struct ImportObject {
     pub current_since: Option<u64>,
     /// When it ceases to be current, in seconds since 1970.
     pub current_until: Option<u64>,
-    /// Its content.
+    /// Its data.
     pub body: ImportBody,
     /// Log time of its first commit, in microseconds.
     pub created: u64,
@@ -196,11 +196,11 @@ pub struct ImportObject {
     pub modified: u64,
     /// The policy it was written with.
     pub policy: PolicyName,
-    /// Its description.
+    /// Its metadata.
     pub description: Description,
     /// When it expires, in seconds since 1970, once the container is not frozen any more.
     pub delete_at: Option<u64>,
-    /// Owner, access list and encryption (level 6).
+    /// Owner, ACL and encryption (feature level 6).
     #[serde(with = "crate::added")]
     pub protection: Protection,
 }

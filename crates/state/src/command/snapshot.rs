@@ -1,25 +1,25 @@
-//! Commands that make a container the snapshot of another. Its target is hidden until it is
-//! whole: nothing but these commands finds it, and its account does not know it.
+//! Commands that make a container a snapshot of another. The target is hidden until it is complete:
+//! only these commands find it, and its account does not list it.
 
-use super::{CommitExtent, Selection};
+use super::{CommitExtent, SelectedParts};
 use model::{
     AccountName, BlobId, ContainerId, ContainerName, ContentId, Hash, JobId, ObjectName,
     PolicyName, Properties, SmallBytes, UploadId, Version, Versioning,
 };
 use serde::{Deserialize, Serialize};
 
-/// Makes the hidden target of a snapshot, or hands one that a job left behind to this job.
+/// Creates the hidden target of a snapshot, or transfers an abandoned one to this job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateSnapshot {
     /// The target's account.
     pub account: AccountName,
     /// The target's name.
     pub container: ContainerName,
-    /// The container it is made of.
+    /// The source container.
     pub source: ContainerId,
     /// The source's incarnation.
     pub source_incarnation: u64,
-    /// The job; commands of any other are refused from now on.
+    /// The job. Commands of any other job are rejected from now on.
     pub job: JobId,
     /// The source's policy.
     pub policy: Option<PolicyName>,
@@ -42,56 +42,55 @@ pub struct ImportVersion {
     pub object: ObjectName,
     /// The version it has in the source.
     pub version: Version,
-    /// What it is.
+    /// Its data.
     pub body: ImportBody,
     /// Log time of its first commit, in microseconds.
     pub created: u64,
-    /// Log time of its last change, in microseconds: a job that goes on tells by it whether
-    /// what it imported is what is there now.
+    /// Log time of its last change, in microseconds. A resumed job compares it with the source to
+    /// detect a stale import.
     pub modified: u64,
     /// The policy it was written with.
     pub policy: PolicyName,
     /// Its media type.
     pub mime_type: String,
-    /// When it goes by itself, in seconds since 1970, once the container is not frozen any more.
+    /// When it expires, in seconds since 1970, once the container is no longer frozen.
     pub delete_at: Option<u64>,
     /// Its user properties.
     pub properties: Properties,
 }
 
-/// What an imported version is.
+/// The data of an imported version.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ImportBody {
     /// A delete marker.
     Marker,
-    /// A content.
+    /// A version with extents, or one whose data was discarded.
     Content {
-        /// Its id in the source, which it keeps.
+        /// Its content id in the source, which it keeps.
         content: ContentId,
-        /// The first blob of its extents; of an empty or drained content, one that was prepared
-        /// for it.
+        /// The first blob of its extents. For a version without data, a blob that was prepared for it.
         blob: BlobId,
-        /// Bytes of content.
+        /// Its size in bytes.
         size: u64,
         /// Its BLAKE3.
         hash: Option<Hash>,
         /// Its MD5.
         md5: Option<[u8; 16]>,
-        /// Where its bytes are, or `None` if it was drained.
+        /// Its extents; `None` if its data was discarded.
         extents: Option<Vec<CommitExtent>>,
     },
-    /// The parts of an upload that the job made in the target (level 6).
+    /// The parts of an upload that the job made in the target (feature level 6).
     Parts {
-        /// The content's id in the source, which it keeps.
+        /// Its content id in the source, which it keeps.
         content: ContentId,
         /// The upload.
         upload: UploadId,
         /// Its parts.
-        parts: Selection,
+        parts: SelectedParts,
     },
-    /// A small content (level 9).
+    /// Inline data (feature level 9).
     Bytes {
-        /// Its id in the source, which it keeps.
+        /// Its content id in the source, which it keeps.
         content: ContentId,
         /// Its BLAKE3, which the proposer has checked.
         hash: Hash,
@@ -109,13 +108,13 @@ pub struct DropImported {
     pub container: ContainerId,
     /// The job that makes the snapshot.
     pub job: JobId,
-    /// The versions, at most 1,000; those that are not there are fine.
+    /// The versions, at most 1,000. Missing ones are ignored.
     pub versions: Vec<(ObjectName, Version)>,
     /// How long the chunks are kept, in microseconds.
     pub delete_grace: u64,
 }
 
-/// Shows the target of a snapshot, frozen for good.
+/// Makes the target of a snapshot visible and permanently frozen.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PublishSnapshot {
     /// The target.
@@ -128,8 +127,7 @@ pub struct PublishSnapshot {
     pub bytes: u64,
 }
 
-/// Removes the hidden target of a snapshot that is not to be finished, as far as the bounds of
-/// one command let it.
+/// One bounded step of removing the hidden target of an abandoned snapshot.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiscardSnapshot {
     /// The target.

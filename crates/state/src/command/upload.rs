@@ -1,4 +1,4 @@
-//! Commands on uploads made of parts, from feature level 6 on.
+//! Commands for multipart uploads, from feature level 6 on.
 
 use super::{Command, CommitExtent, CommitMode, ImportBody, Reserved};
 use model::{
@@ -7,7 +7,7 @@ use model::{
 };
 use serde::{Deserialize, Serialize};
 
-/// Begins an upload.
+/// Starts a multipart upload.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateUpload {
     /// The container.
@@ -16,15 +16,15 @@ pub struct CreateUpload {
     pub job: Option<JobId>,
     /// The object's name.
     pub object: ObjectName,
-    /// The end of the upload's id, behind the container's slot and log time.
+    /// The last bytes of the upload's id, after the container's slot and log time.
     pub random: [u8; 7],
-    /// The user who begins it.
+    /// The user who starts the upload.
     pub initiator: Option<UserName>,
     /// The policy that its parts are written with.
     pub policy: PolicyName,
-    /// The description of the object. Its checksum may have an empty value.
+    /// The object's metadata. Its checksum may have an empty value.
     pub description: Description,
-    /// Owner, access list and encryption of the object.
+    /// Owner, ACL and encryption of the object.
     pub protection: Protection,
     /// The lock of the object.
     pub lock: Lock,
@@ -63,7 +63,7 @@ pub struct StorePart {
     pub reserved: Option<Reserved>,
 }
 
-/// Makes a version of parts of an upload. Its other parts are removed.
+/// Creates a version from the selected parts of an upload, and removes the other parts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CompleteUpload {
     /// The container.
@@ -73,22 +73,22 @@ pub struct CompleteUpload {
     /// The upload.
     pub upload: UploadId,
     /// The parts of the version.
-    pub parts: Selection,
+    pub parts: SelectedParts,
     /// Conditions on the current version.
     pub conditions: Vec<Condition>,
-    /// Whose rules it follows.
+    /// The protocol whose rules apply.
     pub rules: Rules,
     /// Any mode but `Append`.
     pub mode: CommitMode,
     /// The content id that the writer chose. It must be new in the container.
     pub content_id: Option<ContentId>,
-    /// The entity tag of the version.
+    /// The ETag of the version.
     pub etag: String,
     /// The checksum of the version.
     pub checksum: Option<Checksum>,
     /// As [`StoreObject::delete_at`](crate::StoreObject::delete_at).
     pub delete_at: Option<u64>,
-    /// The request, for the event (level 8).
+    /// The request, for the event (feature level 8).
     pub cause: Option<Cause>,
     /// How long the chunks of versions it replaces are kept, in microseconds.
     pub delete_grace: u64,
@@ -98,15 +98,15 @@ pub struct CompleteUpload {
 
 /// Parts of an upload as a writer saw them, in a form that fits into a log entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Selection {
+pub struct SelectedParts {
     /// The first and the last of each run of consecutive numbers.
     pub(crate) runs: Vec<(u32, u32)>,
     /// BLAKE3 over number and blob of each part.
     pub(crate) digest: Hash,
 }
 
-impl Selection {
-    /// Selects parts by number and blob. Commands are refused unless the numbers rise.
+impl SelectedParts {
+    /// Selects parts by number and blob. Commands are rejected unless the numbers ascend.
     pub fn of(parts: impl IntoIterator<Item = (u32, BlobId)>) -> Self {
         let (mut runs, mut hasher) = (Vec::<(u32, u32)>::new(), blake3::Hasher::new());
         for (number, blob) in parts {
@@ -120,7 +120,7 @@ impl Selection {
     }
 }
 
-/// Ends an open upload and removes its parts.
+/// Aborts an open upload and removes its parts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AbortUpload {
     /// The container.
@@ -133,18 +133,18 @@ pub struct AbortUpload {
     pub reserved: Option<Reserved>,
 }
 
-/// Removes parts that belong to neither a version nor an open upload, and queues their chunks for
-/// deletion, as far as the bounds of one command let it.
+/// One bounded step of removing orphan parts, which belong to neither a version nor an open upload.
+/// Queues their chunks for deletion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RemoveParts {
-    /// Parts that were due before this log time are not looked for.
+    /// The scan skips parts that were due before this log time.
     pub from: u64,
-    /// Parts that are due after this log time stay. It is ahead while the store is full.
+    /// Parts that are due after this log time stay. Set in the future while storage is full.
     pub upto: u64,
 }
 
 impl Command {
-    /// How many parts the command makes a version of. It reads a record for each.
+    /// How many parts the command assembles into a version. It reads a record for each.
     pub fn assembled_parts(&self) -> u64 {
         let parts = match self {
             Self::CompleteUpload(command) => &command.parts,
@@ -154,6 +154,7 @@ impl Command {
                     return 0;
                 }
             },
+            Self::WithinQuota(within) => return within.command.assembled_parts(),
             _ => return 0,
         };
         parts.runs.iter().map(|(first, last)| u64::from(last.saturating_sub(*first)) + 1).sum()

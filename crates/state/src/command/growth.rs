@@ -1,0 +1,53 @@
+//! The commands that a node rejects while its disk is nearly full.
+
+use super::{Command, PutDocument};
+
+impl Command {
+    /// Whether the command adds to the data that users store. The other commands stay available on a nearly full
+    /// disk, so that operators can re-register, add and drain volumes, replace leaked keys and release legal holds.
+    pub fn grows(&self) -> bool {
+        !matches!(
+            self,
+            Self::DeleteAccount { .. }
+                | Self::DeleteContainer { .. }
+                | Self::DeleteObject(_)
+                | Self::RemoveObject(_)
+                | Self::DeleteEmptyContainer { .. }
+                | Self::FlushUnlocked(_)
+                | Self::LockObject(_)
+                | Self::Abort { .. }
+                | Self::AbortUpload(_)
+                | Self::Drain(_)
+                | Self::Purge(_)
+                | Self::Flush(_)
+                | Self::FlushAccount { .. }
+                | Self::DropImported(_)
+                | Self::DiscardSnapshot(_)
+                | Self::DeleteUser { .. }
+                | Self::PutUser(_)
+                | Self::PutMasterKey(_)
+                | Self::PutAccessKey(_)
+                | Self::DeleteAccessKey(_)
+                | Self::ReleaseBucket { .. }
+                | Self::PutDocument(PutDocument { bytes: None, .. })
+                | Self::EventsDone { .. }
+                | Self::RecordJob(_)
+                | Self::RaiseFeatureLevel { .. }
+                | Self::RegisterVolume(_)
+                | Self::OpenVolume(_)
+                | Self::OpenKind { .. }
+                | Self::SetPolicyClass { .. }
+                | Self::MarkVolume { .. }
+                | Self::SetWorker(_)
+                | Self::SetMembers(_)
+                | Self::PutToken { .. }
+                | Self::UseToken { .. }
+                | Self::FinishRecovery
+                | Self::SetAdministrative { .. }
+                | Self::SetPolicy { .. }
+                | Self::RefreshAccount { .. }
+                | Self::RefreshContainer { .. }
+                | Self::CorrectCounters(_)
+        )
+    }
+}
