@@ -1,4 +1,5 @@
-//! Tests of the crate as a whole.
+//! Tests of the state machine as a whole. `harness` has the in-memory partition, and `objects` the command builders.
+//! `naive` is the reference model for `random`; `histories` has a model of its own.
 
 mod harness;
 mod objects;
@@ -12,7 +13,6 @@ mod commits;
 mod conditions;
 mod containers;
 mod deletes;
-mod descriptions;
 mod encoding;
 mod expiry;
 mod garbage;
@@ -21,19 +21,22 @@ mod jobs;
 mod keys;
 mod listings;
 mod locks;
+mod metadata;
 mod naive;
 mod purges;
 mod queues;
+mod quotas;
 mod random;
 mod recovery;
+mod rejections;
 mod requests;
 mod revisions;
 mod samples;
 mod small;
 mod snapshots;
 mod staged;
-mod standing;
 mod truncates;
 mod uploads;
 mod users;
 mod versions;
+mod volume_status;

@@ -1,28 +1,34 @@
-//! Entries and records keep their bytes, and nothing else is read as one.
+//! The encoding of entries and records is stable, and invalid bytes never decode.
 
 use super::{
-    harness::{Machine, Memory, START},
+    harness::{MemoryView, START, TestPartition},
     samples,
 };
 use crate::{
-    Answer, Batch, Command, Entry, FEATURE_LEVEL, Fatal, MAX_ENTRY_BYTES, PurgeCursor, StateHash,
+    Command, CommandResponse, Entry, EntryBatch, Fatal, MAX_ENTRY_BYTES, PurgeCursor, StateHash,
     apply,
     kv::{
-        self, Kind, Present, account, barred, chunks, cluster, container, content, deletion, head,
-        inbound, outbox, owner, partition, rebuild, repair, request, scan, staged, user, volume,
+        self, IndexEntry, RecordKind,
+        accounts::{account, inbound, outbox},
+        admin::{cluster, user, volume},
+        chunks::{chunk_map, deletion, owner, rebuild, repair, scan, staged, tombstone},
+        containers::container,
+        objects::{content, version},
+        partition, request,
     },
     read,
 };
-use model::{ContentId, ErrorKind, Method, Policy, RequestId, Version, VolumeId};
+use model::{ContentId, ErrorKind, Method, Policy, RequestId, Version, VolumeId, level};
 use proptest::prelude::*;
 
-/// Of commands that every release knows.
+/// Entries for the commands of release 0.1, which every release supports.
 fn entries() -> Vec<Entry> {
     entries_of(samples::commands())
 }
 
 fn entries_of_all_levels() -> Vec<(u32, Entry)> {
-    let later = (2..=FEATURE_LEVEL).map(|level| (level, entries_of(samples::of_level(level))));
+    let later =
+        (2..=level::HIGHEST).map(|level| (level, entries_of(samples::commands_of_level(level))));
     let all = [(0, entries())].into_iter().chain(later);
     all.flat_map(|(level, entries)| entries.into_iter().map(move |entry| (level, entry))).collect()
 }
@@ -38,9 +44,9 @@ fn entries_of(commands: Vec<Command>) -> Vec<Entry> {
     (1..).zip(commands).map(entry).collect()
 }
 
-/// Every record there is, after every command there is.
-fn state() -> Memory {
-    let mut memory = Memory::default();
+/// All records after applying every sample command.
+fn sample_state() -> MemoryView {
+    let mut memory = MemoryView::default();
     for entry in entries() {
         let applied = apply(&memory, &entry).unwrap();
         memory.write(applied.changes);
@@ -68,31 +74,31 @@ fn every_command_reads_back() {
             let partition = samples::partition_at(below).memory;
             assert!(matches!(apply(&partition, &entry), Err(Fatal::Entry { .. })));
         }
-        // Format, clock, time, request: the command's number is behind them.
-        let at = 1 + usize::from(level >= 2) + 8 + if entry.request.is_some() { 17 } else { 1 };
-        numbers.push(bytes[at]);
+        // The command's number follows the format, the clock, the time and the request id.
+        let offset = 1 + usize::from(level >= 2) + 8 + if entry.request.is_some() { 17 } else { 1 };
+        numbers.push(bytes[offset]);
     }
     numbers.sort_unstable();
     numbers.dedup();
-    // A new command needs a sample: it is at the end, and this number grows.
-    assert_eq!(numbers, (0..84).collect::<Vec<u8>>());
+    // Every command needs a sample. When you add a command, add its sample and increase this count.
+    assert_eq!(numbers, (0..85).collect::<Vec<u8>>());
 }
 
 #[test]
 fn formats_stay_as_they_are() {
-    // Entries of earlier builds must be read and applied alike. A change here is a change of the
-    // format: it needs a new version, or a new feature level.
+    // Entries of earlier builds must decode and apply as they did then. A different digest means a different format,
+    // which needs a new format version or a new feature level.
     let entries = digest(entries().iter().map(|e| e.encode(0).unwrap()));
-    let state = digest(state().0.into_iter().flat_map(|(k, v)| [k, v]));
+    let state = digest(sample_state().0.into_iter().flat_map(|(k, v)| [k, v]));
     assert_eq!([entries.as_str(), &state], ["d85fa2ec694b4782", "668edbd55a0b4c48"]);
 }
 
 #[test]
 fn formats_of_later_levels_stay_as_they_are() {
-    let digests = (2..=FEATURE_LEVEL).map(|level| {
-        let Machine { mut memory, index, .. } = samples::partition_at(level);
+    let digests = (2..=level::HIGHEST).map(|level| {
+        let TestPartition { mut memory, index, .. } = samples::partition_at(level);
         let (mut entries, mut records) = (Vec::new(), Vec::new());
-        for (index, command) in (index + 1..).zip(samples::of_level(level)) {
+        for (index, command) in (index + 1..).zip(samples::commands_of_level(level)) {
             let request = Some(RequestId([index as u8; 16]));
             let entry = Entry { index, time: START + index, ahead: 3, request, command };
             entries.push(entry.encode(level).unwrap());
@@ -114,12 +120,13 @@ fn formats_of_later_levels_stay_as_they_are() {
         ["e56dca21dcf3468b", "fb8e99e86239a1c5"],
         ["cc2866196c815ad0", "46c676f5b41ac6dc"],
         ["f59ba2b0c7acd584", "7851980cdaf891b0"],
+        ["cd346fa9f1be59e5", "fa6ab15606206871"],
     ];
     assert_eq!(digests.collect::<Vec<_>>(), recorded);
 }
 
 #[test]
-fn what_is_no_entry_is_fatal() {
+fn an_undecodable_entry_is_fatal() {
     let bytes = entries()[0].encode(0).unwrap();
     let mut unknown_format = bytes.clone();
     unknown_format[0] = 3;
@@ -133,14 +140,14 @@ fn what_is_no_entry_is_fatal() {
 }
 
 #[test]
-fn an_entry_has_a_largest_size() {
-    let (machine, c) = Machine::with_container(model::Versioning::Suspended);
+fn an_oversized_entry_is_rejected() {
+    let (partition, c) = TestPartition::with_container(model::Versioning::Suspended);
     let entry = |pages: u64| {
         let blob = super::harness::blob(&c, 1);
-        let rows = pages * 256;
-        let extent = super::harness::extent(blob, rows, rows, START);
-        let mut page = super::harness::pages(&c, machine.incarnation(&c), &extent).remove(0);
-        page.rows = extent.metachunks;
+        let metachunks = pages * 256;
+        let extent = super::harness::extent(blob, metachunks, metachunks, START);
+        let mut page = super::harness::pages(&c, partition.incarnation(&c), &extent).remove(0);
+        page.metachunks = extent.metachunks;
         let command = Command::StagePage(Box::new(page));
         Entry { index: 1, time: START, ahead: 0, request: None, command }
     };
@@ -149,7 +156,7 @@ fn an_entry_has_a_largest_size() {
 }
 
 #[test]
-fn what_could_not_be_read_back_is_not_proposed() {
+fn an_entry_that_would_not_decode_is_not_proposed() {
     let mut policy = Policy::built_in().remove(0);
     policy.method = Method::Erasure { data: 30, parity: 3 };
     let command = Command::SetPolicy { policy, make_default: false };
@@ -159,46 +166,46 @@ fn what_could_not_be_read_back_is_not_proposed() {
 
 #[test]
 fn a_feature_level_that_is_unknown_halts() {
-    let command = Command::RaiseFeatureLevel { level: FEATURE_LEVEL + 1 };
+    let command = Command::RaiseFeatureLevel { level: level::HIGHEST + 1 };
     let entry = Entry { index: 1, time: START, ahead: 0, request: None, command };
     assert_eq!(entry.encode(0).unwrap_err().kind, ErrorKind::Invalid);
-    let halted = apply(&Memory::default(), &entry);
+    let halted = apply(&MemoryView::default(), &entry);
     assert!(matches!(halted, Err(Fatal::FeatureLevel { .. })));
 }
 
 #[test]
 fn damaged_records_halt() {
-    let (machine, c) = Machine::with_container(model::Versioning::Suspended);
+    let (partition, c) = TestPartition::with_container(model::Versioning::Suspended);
     let key = container::key(&c).into_bytes();
     let damages: [fn(&mut Vec<u8>); 4] =
         [|v| v[0] = 9, |v| v.clear(), |v| v.push(0), |v| v.truncate(v.len() - 1)];
     for damage in damages {
-        let mut machine = machine.clone();
-        damage(machine.memory.0.get_mut(&key).unwrap());
-        let halted = machine.try_run(None, Command::DeleteContainer { container: c });
+        let mut partition = partition.clone();
+        damage(partition.memory.0.get_mut(&key).unwrap());
+        let halted = partition.try_run(None, Command::DeleteContainer { container: c });
         assert!(matches!(halted, Err(Fatal::Record { kind: "Container", .. })));
         assert!(matches!(
-            read::show_container(&machine.memory, &c),
+            read::show_container(&partition.memory, &c),
             Err(crate::Failure::Fatal(Fatal::Record { .. }))
         ));
     }
 }
 
 #[test]
-fn the_same_entries_make_the_same_bytes() {
-    let (one, two) = (state(), state());
+fn the_same_entries_produce_the_same_bytes() {
+    let (one, two) = (sample_state(), sample_state());
     assert!(one == two);
     assert_eq!(read::state_hash(&one).unwrap(), read::compute_state_hash(&two).unwrap());
     assert_ne!(read::state_hash(&one).unwrap(), StateHash::default());
 }
 
 #[test]
-fn a_batch_is_its_entries_one_by_one() {
-    let one_by_one = state();
+fn a_batch_equals_its_entries_applied_one_by_one() {
+    let one_by_one = sample_state();
     for size in [1, 3, 7, 100] {
-        let mut memory = Memory::default();
+        let mut memory = MemoryView::default();
         for entries in entries().chunks(size) {
-            let mut batch = Batch::new(&memory);
+            let mut batch = EntryBatch::new(&memory);
             for entry in entries {
                 let _ = batch.apply(entry).unwrap();
             }
@@ -210,82 +217,83 @@ fn a_batch_is_its_entries_one_by_one() {
 }
 
 #[test]
-fn the_driver_has_keys_of_its_own() {
-    let mut memory = state();
+fn keys_of_the_raft_driver_are_not_hashed() {
+    let mut memory = sample_state();
     let hash = read::compute_state_hash(&memory).unwrap();
     memory.0.insert(vec![crate::DRIVER_PREFIX, 1], vec![1]);
     assert_eq!(read::compute_state_hash(&memory).unwrap(), hash);
 }
 
-/// Reads a value as every kind of record there is.
-fn read_as_all(key: &[u8], value: &[u8]) {
-    let _ = kv::decode::<partition::Partition>(key, value);
+/// Decodes a value as every kind of record.
+fn decode_as_every_record(key: &[u8], value: &[u8]) {
+    let _ = kv::decode::<partition::PartitionRecord>(key, value);
     let _ = kv::decode::<StateHash>(key, value);
-    let _ = kv::decode::<account::Account>(key, value);
-    let _ = kv::decode::<kv::listed::Listed>(key, value);
-    let _ = kv::decode::<kv::access_key::AccessKey>(key, value);
-    let _ = kv::decode::<kv::access_key::MasterKey>(key, value);
-    let _ = kv::decode::<kv::document::Document>(key, value);
-    let _ = kv::decode::<kv::event::Event>(key, value);
-    let _ = kv::decode::<kv::job::JobRecord>(key, value);
+    let _ = kv::decode::<account::AccountRecord>(key, value);
+    let _ = kv::decode::<kv::accounts::listing::ListedContainer>(key, value);
+    let _ = kv::decode::<kv::admin::access_key::AccessKeyRecord>(key, value);
+    let _ = kv::decode::<kv::admin::access_key::MasterKey>(key, value);
+    let _ = kv::decode::<kv::containers::configuration::ConfigurationRecord>(key, value);
+    let _ = kv::decode::<kv::containers::event::EventRecord>(key, value);
+    let _ = kv::decode::<kv::containers::job::JobRecord>(key, value);
     let _ = kv::decode::<model::Claim>(key, value);
-    let _ = kv::decode::<inbound::Mark>(key, value);
-    let _ = kv::decode::<container::Container>(key, value);
-    let _ = kv::decode::<head::Head>(key, value);
-    let _ = kv::decode::<chunks::Page>(key, value);
-    let _ = kv::decode::<owner::Owner>(key, value);
-    let _ = kv::decode::<content::Content>(key, value);
-    let _ = kv::decode::<staged::Staged>(key, value);
+    let _ = kv::decode::<inbound::AppliedIndex>(key, value);
+    let _ = kv::decode::<container::ContainerRecord>(key, value);
+    let _ = kv::decode::<version::VersionRecord>(key, value);
+    let _ = kv::decode::<chunk_map::StoredPage>(key, value);
+    let _ = kv::decode::<owner::BlobOwner>(key, value);
+    let _ = kv::decode::<content::ContentIndexEntry>(key, value);
+    let _ = kv::decode::<staged::StagedRecord>(key, value);
     let _ = kv::decode::<scan::VolumeScan>(key, value);
-    let _ = kv::decode::<rebuild::Rebuild>(key, value);
-    let _ = kv::decode::<barred::Barred>(key, value);
-    let _ = kv::decode::<outbox::State>(key, value);
-    let _ = kv::decode::<outbox::Pointer>(key, value);
-    let _ = kv::decode::<deletion::Deletion>(key, value);
-    let _ = kv::decode::<repair::Repair>(key, value);
-    let _ = kv::decode::<repair::Pointer>(key, value);
-    let _ = kv::decode::<request::Answered>(key, value);
-    let _ = kv::decode::<cluster::Cluster>(key, value);
+    let _ = kv::decode::<rebuild::RebuildRecord>(key, value);
+    let _ = kv::decode::<tombstone::BlobTombstone>(key, value);
+    let _ = kv::decode::<outbox::OutboxEntry>(key, value);
+    let _ = kv::decode::<outbox::OutboxPointer>(key, value);
+    let _ = kv::decode::<deletion::DeletionRecord>(key, value);
+    let _ = kv::decode::<repair::RepairRecord>(key, value);
+    let _ = kv::decode::<repair::RepairPointer>(key, value);
+    let _ = kv::decode::<request::RequestRecord>(key, value);
+    let _ = kv::decode::<cluster::ClusterRecord>(key, value);
     let _ = kv::decode::<cluster::NodeRecord>(key, value);
     let _ = kv::decode::<cluster::PolicyRecord>(key, value);
-    let _ = kv::decode::<cluster::Members>(key, value);
-    let _ = kv::decode::<cluster::Slots>(key, value);
+    let _ = kv::decode::<cluster::PartitionReplicas>(key, value);
+    let _ = kv::decode::<cluster::SlotTable>(key, value);
     let _ = kv::decode::<volume::VolumeRecord>(key, value);
-    let _ = kv::decode::<volume::Number>(key, value);
+    let _ = kv::decode::<volume::VolumeNumber>(key, value);
     let _ = kv::decode::<user::UserRecord>(key, value);
-    let _ = kv::decode::<kv::upload::Upload>(key, value);
-    let _ = kv::decode::<kv::part::Part>(key, value);
-    let _ = kv::decode::<kv::layout::Layout>(key, value);
-    let _ = kv::decode::<kv::waiting::Waiting>(key, value);
-    let _ = kv::decode::<kv::pack::Pack>(key, value);
-    let _ = kv::decode::<kv::pack::PackUse>(key, value);
-    let _ = kv::decode::<kv::roster::Page>(key, value);
-    let _ = kv::decode::<kv::worker::Progress>(key, value);
-    let _ = kv::decode::<kv::worker::Setting>(key, value);
-    let _ = kv::decode::<kv::members::Voters>(key, value);
-    let _ = kv::decode::<kv::members::Token>(key, value);
+    let _ = kv::decode::<kv::multipart::upload::UploadRecord>(key, value);
+    let _ = kv::decode::<kv::multipart::part::PartRecord>(key, value);
+    let _ = kv::decode::<kv::multipart::layout::UploadLayout>(key, value);
+    let _ = kv::decode::<kv::packs::inline::InlineRecord>(key, value);
+    let _ = kv::decode::<kv::packs::pack::PackRecord>(key, value);
+    let _ = kv::decode::<kv::packs::pack::PackUse>(key, value);
+    let _ = kv::decode::<kv::packs::pack_index::PackIndexPage>(key, value);
+    let _ = kv::decode::<kv::admin::worker::ProgressRecord>(key, value);
+    let _ = kv::decode::<kv::admin::worker::SettingRecord>(key, value);
+    let _ = kv::decode::<kv::admin::members::VotersRecord>(key, value);
+    let _ = kv::decode::<kv::admin::members::TokenRecord>(key, value);
     let _ = kv::decode::<model::Recovery>(key, value);
+    let _ = kv::decode::<model::Usage>(key, value);
     let _ = user::name(value);
-    let _ = kv::decode::<Present>(key, value);
+    let _ = kv::decode::<IndexEntry>(key, value);
 }
 
 #[test]
-fn the_samples_make_every_kind_of_record() {
+fn the_samples_write_every_kind_of_record() {
     let mut kinds = std::collections::BTreeSet::new();
-    let mut memory = Memory::default();
+    let mut memory = MemoryView::default();
     for entry in entries() {
         let applied = apply(&memory, &entry).unwrap();
         kinds.extend(applied.changes.iter().map(|(key, _)| key[0]));
         memory.write(applied.changes);
     }
-    for level in 2..=FEATURE_LEVEL {
-        let mut machine = samples::partition_at(level);
-        for command in samples::of_level(level) {
-            machine.ok(command);
-            kinds.extend(machine.memory.0.keys().map(|key| key[0]));
+    for level in 2..=level::HIGHEST {
+        let mut partition = samples::partition_at(level);
+        for command in samples::commands_of_level(level) {
+            partition.apply_ok(command);
+            kinds.extend(partition.memory.0.keys().map(|key| key[0]));
         }
     }
-    let all = Kind::ALL.iter().map(|k| *k as u8);
+    let all = RecordKind::ALL.iter().map(|k| *k as u8);
     assert_eq!(kinds.into_iter().collect::<Vec<_>>(), {
         let mut all: Vec<_> = all.collect();
         all.sort_unstable();
@@ -294,22 +302,22 @@ fn the_samples_make_every_kind_of_record() {
 }
 
 #[test]
-fn answers_read_back() {
-    let answers = [
-        Answer::Done,
-        Answer::Created { created: true },
-        Answer::ContainerDeleted { complete: false },
-        Answer::Committed {
+fn responses_round_trip() {
+    let responses = [
+        CommandResponse::Done,
+        CommandResponse::Created { created: true },
+        CommandResponse::ContainerDeleted { complete: false },
+        CommandResponse::Committed {
             version: Version(10),
             content: ContentId([4; 16]),
             size: 5,
             tolerance: 2,
             dropped: 1,
         },
-        Answer::ObjectDeleted { version: Version(10), marker: true },
-        Answer::Fence { millis: 7 },
-        Answer::Volume { id: VolumeId(3) },
-        Answer::Purged {
+        CommandResponse::ObjectDeleted { version: Version(10), marker: true },
+        CommandResponse::Fence { millis: 7 },
+        CommandResponse::Volume { id: VolumeId(3) },
+        CommandResponse::Purged {
             versions: 1,
             markers: 2,
             next: Some(PurgeCursor {
@@ -318,14 +326,14 @@ fn answers_read_back() {
                 kept: 3,
             }),
         },
-        Answer::Flushed { versions: 1, markers: 2, complete: false },
-        Answer::ContainerRefreshed { exists: true },
-        Answer::AccountRefreshed { complete: true },
-        Answer::AccountFlushed { complete: false },
-        Answer::SnapshotTarget { incarnation: 7, published: true },
-        Answer::Expired { versions: 1, looked_at: 2 },
-        Answer::Removed(model::Removal::default()),
-        Answer::Stored(crate::Stored {
+        CommandResponse::Flushed { versions: 1, markers: 2, complete: false },
+        CommandResponse::ContainerRefreshed { exists: true },
+        CommandResponse::AccountRefreshed { complete: true },
+        CommandResponse::AccountFlushed { complete: false },
+        CommandResponse::SnapshotTarget { incarnation: 7, published: true },
+        CommandResponse::Expired { versions: 1, looked_at: 2 },
+        CommandResponse::Removed(model::Removal::default()),
+        CommandResponse::Stored(crate::StoredVersion {
             id: Some(model::VersionId::Null),
             version: Version(10),
             time: 7,
@@ -337,10 +345,10 @@ fn answers_read_back() {
             dropped: 1,
         }),
     ];
-    for (number, answer) in (0..).zip(answers) {
-        let bytes = postcard::to_stdvec(&answer).unwrap();
+    for (number, response) in (0..).zip(responses) {
+        let bytes = postcard::to_stdvec(&response).unwrap();
         assert_eq!(bytes[0], number);
-        assert_eq!(postcard::from_bytes::<Answer>(&bytes).unwrap(), answer);
+        assert_eq!(postcard::from_bytes::<CommandResponse>(&bytes).unwrap(), response);
     }
 }
 
@@ -350,26 +358,26 @@ proptest! {
         mut bytes in prop::collection::vec(any::<u8>(), 0..200), format in 1..=2u8,
     ) {
         let _ = Entry::decode(1, &bytes);
-        read_as_all(b"k", &bytes);
+        decode_as_every_record(b"k", &bytes);
         if let Some(first) = bytes.first_mut() {
             *first = format;
         }
         let _ = Entry::decode(1, &bytes);
-        read_as_all(b"k", &bytes);
+        decode_as_every_record(b"k", &bytes);
     }
 
     #[test]
     fn damaged_entries_never_panic(
-        which in any::<prop::sample::Index>(), at in any::<prop::sample::Index>(), byte: u8,
+        which in any::<prop::sample::Index>(), offset in any::<prop::sample::Index>(), byte: u8,
     ) {
         let entries = entries_of_all_levels();
         let (level, entry) = which.get(&entries);
         let mut bytes = entry.encode(*level).unwrap();
-        let at = at.index(bytes.len());
-        bytes[at] = byte;
+        let offset = offset.index(bytes.len());
+        bytes[offset] = byte;
         if let Ok(entry) = Entry::decode(1, &bytes) {
-            // A damaged entry that can still be read is applied or refused.
-            let state = if *level == 0 { state() } else { samples::partition_at(*level).memory };
+            // A damaged entry that still decodes is either applied or rejected.
+            let state = if *level == 0 { sample_state() } else { samples::partition_at(*level).memory };
             let damaged = matches!(apply(&state, &entry), Err(Fatal::Record { .. }));
             prop_assert!(!damaged);
         }

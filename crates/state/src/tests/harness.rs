@@ -1,26 +1,26 @@
-//! A partition in memory, and commands with everything filled in.
+//! An in-memory partition, and builders for commands.
 
 use crate::{
-    Answer, Command, Commit, CommitExtent, CommitMode, ContainerState, CreateContainer,
-    DeleteObject, Entry, Fatal, Reply, Rows, StagePage, apply, kv::Kind, read,
+    ChunkMapSource, Command, CommandResponse, Commit, CommitExtent, CommitMode, ContainerState,
+    CreateContainer, DeleteObject, Entry, Fatal, Reply, StagePage, apply, kv::RecordKind, read,
 };
+use kvstore::{Change, Pairs, Read};
 use model::{
     BlobId, ChunkName, ContainerId, Error, ErrorKind, Extent, Metachunk, Method, Precondition,
     Properties, RequestId, Version, Versioning, VolumeId, WriteId,
 };
 use std::{collections::BTreeMap, ops::Bound};
-use store::{Change, Pairs, Read};
 
 /// A day of log time.
 pub(super) const DAY: u64 = 24 * 3600 * 1_000_000;
 
-/// When the tests begin.
+/// The log time at which tests start.
 pub(super) const START: u64 = 1_700_000_000_000_000;
 
 #[derive(Default, Clone, PartialEq, Eq)]
-pub(super) struct Memory(pub(super) BTreeMap<Vec<u8>, Vec<u8>>);
+pub(super) struct MemoryView(pub(super) BTreeMap<Vec<u8>, Vec<u8>>);
 
-impl Memory {
+impl MemoryView {
     pub(super) fn write(&mut self, changes: Vec<Change>) {
         for (key, value) in changes {
             match value {
@@ -31,8 +31,8 @@ impl Memory {
     }
 }
 
-impl Read for Memory {
-    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, store::Error> {
+impl Read for MemoryView {
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, kvstore::Error> {
         Ok(self.0.get(key).cloned())
     }
 
@@ -52,26 +52,28 @@ impl Read for Memory {
     }
 }
 
-/// A partition that applies commands, one entry each.
+/// A metadata partition in memory. Each command becomes one log entry, and advances `index` and `time` by one.
 #[derive(Default, Clone)]
-pub(super) struct Machine {
-    pub(super) memory: Memory,
+pub(super) struct TestPartition {
+    /// All records of the partition.
+    pub(super) memory: MemoryView,
     pub(super) index: u64,
+    /// The time of the last entry, in microseconds since 1970. Tests change it to let time pass.
     pub(super) time: u64,
     /// By how many microseconds `time` is ahead of the leader's clock.
     pub(super) ahead: u64,
 }
 
-impl Machine {
+impl TestPartition {
     pub(super) fn new() -> Self {
-        Self { memory: Memory::default(), index: 0, time: START, ahead: 0 }
+        Self { memory: MemoryView::default(), index: 0, time: START, ahead: 0 }
     }
 
-    /// With one container, `a/c`.
+    /// A partition at feature level 0 with the empty container `c` of account `a`, and that container's id.
     pub(super) fn with_container(versioning: Versioning) -> (Self, ContainerId) {
-        let mut machine = Self::new();
-        machine.ok(create_container("a", "c", versioning));
-        (machine, id("a", "c"))
+        let mut partition = Self::new();
+        partition.apply_ok(create_container("a", "c", versioning));
+        (partition, container_id("a", "c"))
     }
 
     pub(super) fn try_run(
@@ -83,7 +85,7 @@ impl Machine {
         self.time += 1;
         let entry =
             Entry { index: self.index, time: self.time, ahead: self.ahead, request, command };
-        // The log gives back the entry that was proposed.
+        // The entry round-trips through the log.
         let bytes = entry.encode(read::status(&self.memory).unwrap().feature_level).unwrap();
         assert_eq!(Entry::decode(entry.index, &bytes).unwrap(), entry);
         let applied = apply(&self.memory, &entry)?;
@@ -95,46 +97,52 @@ impl Machine {
         self.try_run(None, command.into()).unwrap()
     }
 
-    pub(super) fn ok(&mut self, command: impl Into<Command>) -> Answer {
+    /// Applies a command that must be accepted, and checks the state hash.
+    pub(super) fn apply_ok(&mut self, command: impl Into<Command>) -> CommandResponse {
         let reply = self.run(command);
         self.check_hash();
         reply.unwrap()
     }
 
-    /// A refused command changes nothing but log time.
-    pub(super) fn refused(&mut self, command: impl Into<Command>) -> Error {
-        let rest = |memory: &Memory| {
-            let others = memory.0.iter().filter(|(key, _)| key[0] > Kind::Digest as u8);
+    /// Runs a command that must be rejected, and checks that it changes nothing but log time.
+    pub(super) fn expect_error(&mut self, command: impl Into<Command>) -> Error {
+        let other_records = |memory: &MemoryView| {
+            let others = memory.0.iter().filter(|(key, _)| key[0] > RecordKind::Digest as u8);
             others.map(|(k, v)| (k.clone(), v.clone())).collect::<BTreeMap<_, _>>()
         };
-        let before = rest(&self.memory);
+        let before = other_records(&self.memory);
         let error = self.run(command).unwrap_err();
-        assert_eq!(before, rest(&self.memory));
+        assert_eq!(before, other_records(&self.memory));
         self.check_hash();
         error
     }
 
-    pub(super) fn refused_as(&mut self, command: impl Into<Command>) -> ErrorKind {
-        self.refused(command).kind
+    pub(super) fn expect_error_kind(&mut self, command: impl Into<Command>) -> ErrorKind {
+        self.expect_error(command).kind
     }
 
-    /// How a command would be refused, if it would. It is tried on a copy.
-    pub(super) fn refusal(&self, command: impl Into<Command>) -> Option<ErrorKind> {
+    /// Applies a command to a copy of the partition, and returns the kind of its error, if any.
+    pub(super) fn dry_run_error(&self, command: impl Into<Command>) -> Option<ErrorKind> {
         let command = command.into();
-        self.clone().run(command.clone()).is_err().then(|| self.clone().refused_as(command))
+        self.clone().run(command.clone()).is_err().then(|| self.clone().expect_error_kind(command))
+    }
+
+    /// The number of stored records of these kinds.
+    pub(super) fn count_records(&self, kinds: &[RecordKind]) -> usize {
+        self.memory.0.keys().filter(|key| kinds.iter().any(|kind| key[0] == *kind as u8)).count()
     }
 
     pub(super) fn check_hash(&self) {
-        let kept = read::state_hash(&self.memory).unwrap();
-        assert_eq!(kept, read::compute_state_hash(&self.memory).unwrap());
+        let stored_hash = read::state_hash(&self.memory).unwrap();
+        assert_eq!(stored_hash, read::compute_state_hash(&self.memory).unwrap());
     }
 
     pub(super) fn incarnation(&self, container: &ContainerId) -> u64 {
         read::find_container(&self.memory, container).unwrap().map_or(0, |c| c.incarnation)
     }
 
-    /// A commit of `size` bytes that lacks nothing.
-    pub(super) fn commit(&self, container: &ContainerId, object: &str, size: u64) -> Commit {
+    /// Builds a valid `Commit` of `size` bytes, without applying it.
+    pub(super) fn build_commit(&self, container: &ContainerId, object: &str, size: u64) -> Commit {
         let blob = blob(container, self.index as u32 + 1);
         Commit {
             container: *container,
@@ -159,42 +167,43 @@ impl Machine {
         }
     }
 
-    /// Makes an extent that of a commit, its rows staged if they are many.
-    pub(super) fn with_extent(&mut self, commit: &mut Commit, extent: &Extent) {
+    /// Sets the extent of a commit, and stages its metachunks if they do not fit in the command.
+    pub(super) fn set_extent(&mut self, commit: &mut Commit, extent: &Extent) {
         commit.size = extent.length();
-        commit.extents = vec![self.staged(&commit.container, commit.incarnation, extent)];
+        commit.extents = vec![self.stage_if_long(&commit.container, commit.incarnation, extent)];
     }
 
-    /// An extent as a command names it, its rows staged if they are many.
-    pub(super) fn staged(
+    /// Converts an extent for a command, and stages its metachunks if they do not fit in the command.
+    pub(super) fn stage_if_long(
         &mut self,
         container: &ContainerId,
         incarnation: u64,
         extent: &Extent,
     ) -> CommitExtent {
-        let mut named = CommitExtent::from(extent.clone());
-        if extent.metachunks.len() > crate::MAX_INLINE_ROWS {
+        let mut commit_extent = CommitExtent::from(extent.clone());
+        if extent.metachunks.len() > crate::MAX_INLINE_METACHUNKS {
             for page in pages(container, incarnation, extent) {
-                self.ok(Command::StagePage(Box::new(page)));
+                self.apply_ok(Command::StagePage(Box::new(page)));
             }
-            named.rows = Rows::Staged(extent.metachunks.len() as u32);
+            commit_extent.chunk_map = ChunkMapSource::Staged(extent.metachunks.len() as u32);
         }
-        named
+        commit_extent
     }
 
+    /// Commits a new version of `size` bytes.
     pub(super) fn put(&mut self, container: &ContainerId, object: &str, size: u64) -> Version {
-        let commit = self.commit(container, object, size);
+        let commit = self.build_commit(container, object, size);
         self.put_commit(commit)
     }
 
     pub(super) fn put_commit(&mut self, commit: Commit) -> Version {
-        match self.ok(Command::Commit(Box::new(commit))) {
-            Answer::Committed { version, .. } => version,
+        match self.apply_ok(Command::Commit(Box::new(commit))) {
+            CommandResponse::Committed { version, .. } => version,
             other => panic!("{other:?}"),
         }
     }
 
-    /// Versions of an object, newest first, with whether they are markers.
+    /// The revisions of an object, newest first, each with whether it is a delete marker.
     pub(super) fn versions(&self, container: &ContainerId, object: &str) -> Vec<(Version, bool)> {
         let query = model::ListQuery {
             prefix: object.into(),
@@ -211,11 +220,11 @@ impl Machine {
         entries.collect()
     }
 
-    /// Takes the whole outbox, and says it was delivered.
+    /// Returns the whole outbox, and marks it as delivered.
     pub(super) fn drain_outbox(&mut self) -> Vec<ContainerState> {
         let states = self.outbox();
         let indexes = states.iter().map(|s| s.index).collect();
-        self.ok(Command::OutboxDelivered { indexes });
+        self.apply_ok(Command::OutboxDelivered { indexes });
         states
     }
 
@@ -239,7 +248,7 @@ impl Machine {
     }
 }
 
-pub(super) fn id(account: &str, container: &str) -> ContainerId {
+pub(super) fn container_id(account: &str, container: &str) -> ContainerId {
     ContainerId::of(&account.parse().unwrap(), &container.parse().unwrap())
 }
 
@@ -251,10 +260,10 @@ pub(super) fn blob(container: &ContainerId, number: u32) -> BlobId {
 
 pub(super) const EC22: Method = Method::Erasure { data: 2, parity: 2 };
 
-/// `rows` metachunks of EC 2+2 on the volumes 1 to 4, `size` bytes in all.
-pub(super) fn extent(blob: BlobId, size: u64, rows: u64, time: u64) -> Extent {
-    let row = |number: u64| Metachunk {
-        length: size / rows + u64::from(number < size % rows),
+/// An extent of `size` bytes in `metachunks` metachunks, each EC 2+2 on the volumes 1 to 4.
+pub(super) fn extent(blob: BlobId, size: u64, metachunks: u64, time: u64) -> Extent {
+    let metachunk = |number: u64| Metachunk {
+        length: size / metachunks + u64::from(number < size % metachunks),
         write: WriteId::new(time / 1000, 5),
         volumes: (1..=4).map(|v| Some(VolumeId(v))).collect(),
         rewritten: Vec::new(),
@@ -265,7 +274,7 @@ pub(super) fn extent(blob: BlobId, size: u64, rows: u64, time: u64) -> Extent {
         policy: "EC22".parse().unwrap(),
         method: EC22,
         chunk_blocks: 16,
-        metachunks: (0..rows).map(row).collect(),
+        metachunks: (0..metachunks).map(metachunk).collect(),
     }
 }
 
@@ -285,8 +294,8 @@ pub(super) fn delete(container: &ContainerId, object: &str, version: Option<Vers
         container: *container,
         object: object.parse().unwrap(),
         version,
-        silent: false,
-        missing: None,
+        is_expiry: false,
+        marker_policy_if_missing: None,
         precondition: Precondition::None,
         delete_grace: 1000,
     })
@@ -296,20 +305,22 @@ pub(super) fn properties(pairs: &[(&str, &str)]) -> Properties {
     pairs.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect()
 }
 
-/// The extents of a commit, with the rows that it brings itself.
+/// The extents of a commit whose chunk maps are in the command, not staged.
 pub(super) fn extents_of(commit: &Commit) -> Vec<Extent> {
     commit.extents.iter().map(extent_of).collect()
 }
 
 pub(super) fn extent_of(extent: &CommitExtent) -> Extent {
-    let Rows::Inline(rows) = &extent.rows else { panic!("the rows are staged") };
+    let ChunkMapSource::Inline(metachunks) = &extent.chunk_map else {
+        panic!("the chunk map is staged")
+    };
     Extent {
         blob: extent.blob,
         origin: extent.origin,
         policy: extent.policy.clone(),
         method: extent.method,
         chunk_blocks: extent.chunk_blocks,
-        metachunks: rows.clone(),
+        metachunks: metachunks.clone(),
     }
 }
 
@@ -320,14 +331,14 @@ pub(super) fn chunks_of(extents: &[Extent]) -> Vec<(VolumeId, ChunkName)> {
 
 /// The pages of an extent, as they are staged.
 pub(super) fn pages(container: &ContainerId, incarnation: u64, extent: &Extent) -> Vec<StagePage> {
-    let page = |(page, rows): (u32, &[Metachunk])| StagePage {
+    let page = |(page, metachunks): (u32, &[Metachunk])| StagePage {
         container: *container,
         incarnation,
         blob: extent.blob,
         method: extent.method,
         chunk_blocks: extent.chunk_blocks,
         page,
-        rows: rows.to_vec(),
+        metachunks: metachunks.to_vec(),
     };
-    (0..).zip(extent.metachunks.chunks(crate::PAGE_ROWS)).map(page).collect()
+    (0..).zip(extent.metachunks.chunks(crate::METACHUNKS_PER_PAGE)).map(page).collect()
 }

@@ -1,6 +1,6 @@
-//! Random histories of a container, against a naive model of revisions. Each begins with the writes
-//! of the first release and its gateway, rises through the feature levels with old and new commands
-//! by both rules, and ends with a snapshot.
+//! Random histories of a container, compared with a naive model of revisions. Each starts with the writes of release
+//! 0.1 and its gateway, goes up through the feature levels with old and new commands under both protocols' rules, and
+//! ends with a snapshot.
 
 mod changes;
 mod choose;
@@ -10,16 +10,16 @@ mod object;
 mod sweeps;
 
 use super::{
-    harness::Machine,
+    harness::TestPartition,
     objects::{SECOND, container},
 };
-use crate::{Answer, Command};
+use crate::{Command, CommandResponse};
 use commands::Naive;
-use model::{ErrorKind, Versioning};
+use model::{ErrorKind, Versioning, level};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 
-/// The choices of one step, from one seed (SplitMix64). A history shrinks by losing steps.
+/// The random choices of one step, from one seed (SplitMix64). Proptest shrinks a history by removing steps.
 struct Dice(u64);
 
 impl Dice {
@@ -34,69 +34,69 @@ impl Dice {
         self.below(count) == 0
     }
 
-    fn pick<T: Clone>(&mut self, all: &[T]) -> T {
-        all[self.below(all.len() as u64) as usize].clone()
+    fn pick<T: Clone>(&mut self, choices: &[T]) -> T {
+        choices[self.below(choices.len() as u64) as usize].clone()
     }
 }
 
 struct Run {
-    machine: Machine,
+    partition: TestPartition,
     naive: Naive,
-    story: Vec<(Command, Result<Answer, ErrorKind>)>,
+    history: Vec<(Command, Result<CommandResponse, ErrorKind>)>,
 }
 
 impl Run {
-    fn of(old: &[u64], level: u32, new: &[u64]) -> Self {
-        let (machine, _) = Machine::with_container(Versioning::Suspended);
-        let mut run = Self { machine, naive: Naive::new(), story: Vec::new() };
-        for seed in old {
-            run.machine.time += SECOND / 8;
-            run.apply(run.old_command(&mut Dice(*seed)));
+    fn from_seeds(legacy_seeds: &[u64], level: u32, seeds: &[u64]) -> Self {
+        let (partition, _) = TestPartition::with_container(Versioning::Suspended);
+        let mut run = Self { partition, naive: Naive::new(), history: Vec::new() };
+        for seed in legacy_seeds {
+            run.partition.time += SECOND / 8;
+            run.apply(run.legacy_command(&mut Dice(*seed)));
         }
         run.apply(Command::RaiseFeatureLevel { level });
-        for seed in new {
+        for seed in seeds {
             let dice = &mut Dice(*seed);
             run.compare(&container(), dice);
-            run.machine.time += dice.pick(&[0, 0, SECOND / 3, SECOND]);
-            run.machine.ahead = if dice.one_in(8) { 3 * SECOND } else { 0 };
+            run.partition.time += dice.pick(&[0, 0, SECOND / 3, SECOND]);
+            run.partition.ahead = if dice.one_in(8) { 3 * SECOND } else { 0 };
             let command = run.command(dice);
             if command.level() > run.naive.level {
                 run.apply(Command::RaiseFeatureLevel { level: command.level() });
             }
             run.apply(command);
         }
-        let dice = &mut Dice(new.last().copied().unwrap_or_default());
+        let dice = &mut Dice(seeds.last().copied().unwrap_or_default());
         run.compare(&container(), dice);
         run.compare_snapshot(dice);
-        run.machine.check_hash();
+        run.partition.check_hash();
         run
     }
 
     fn apply(&mut self, command: Command) {
-        let time = self.machine.time + 1;
-        let expected = self.naive.run(time, time - self.machine.ahead, &command);
-        let reply = self.machine.run(command.clone()).map_err(|error| error.kind);
-        self.story.push((command, reply.clone()));
-        assert_eq!(reply, expected, "{}", self.told());
+        let time = self.partition.time + 1;
+        let expected = self.naive.run(time, time - self.partition.ahead, &command);
+        let reply = self.partition.run(command.clone()).map_err(|error| error.kind);
+        self.history.push((command, reply.clone()));
+        assert_eq!(reply, expected, "{}", self.transcript());
     }
 
-    fn told(&self) -> String {
-        self.story.iter().map(|(command, reply)| format!("\n{command:?}\n  {reply:?}")).collect()
+    fn transcript(&self) -> String {
+        self.history.iter().map(|(command, reply)| format!("\n{command:?}\n  {reply:?}")).collect()
     }
 }
 
 #[test]
-fn histories_reach_every_command_and_its_refusals() {
+fn histories_cover_every_command_and_its_rejections() {
     let (mut dice, mut seen) = (Dice(0), BTreeSet::new());
     for _ in 0..100 {
         let seeds: Vec<_> = (0..70).map(|_| dice.below(u64::MAX)).collect();
-        for (command, reply) in Run::of(&seeds[..10], 2, &seeds[10..]).story {
+        for (command, reply) in Run::from_seeds(&seeds[..10], 2, &seeds[10..]).history {
             let name = format!("{command:?}").split(['(', ' ']).next().unwrap().to_owned();
             seen.insert(format!("{name} {:?}", reply.err()));
         }
     }
     use ErrorKind::*;
-    let wanted: [(&str, &[ErrorKind]); 14] = [
+    let expected: [(&str, &[ErrorKind]); 14] = [
         ("Commit", &[Denied, Precondition]),
         ("DeleteObject", &[Denied, NotFound, Precondition]),
         ("DescribeObject", &[Denied, Invalid, NotFound, Precondition]),
@@ -112,9 +112,12 @@ fn histories_reach_every_command_and_its_refusals() {
         ("UpdateContainer", &[Conflict]),
         ("UpdateObject", &[Denied, NotFound]),
     ];
-    for (name, refusals) in wanted {
-        for refusal in refusals.iter().map(Some).chain([None]) {
-            assert!(seen.contains(&format!("{name} {refusal:?}")), "no {name} ends as {refusal:?}");
+    for (name, rejections) in expected {
+        for rejection in rejections.iter().map(Some).chain([None]) {
+            assert!(
+                seen.contains(&format!("{name} {rejection:?}")),
+                "no {name} had the outcome {rejection:?}"
+            );
         }
     }
 }
@@ -122,10 +125,10 @@ fn histories_reach_every_command_and_its_refusals() {
 proptest! {
     #[test]
     fn histories_agree_with_the_naive_model(
-        old in prop::collection::vec(any::<u64>().no_shrink(), 0..20),
-        level in 2..=crate::FEATURE_LEVEL,
-        new in prop::collection::vec(any::<u64>().no_shrink(), 0..60),
+        legacy_seeds in prop::collection::vec(any::<u64>().no_shrink(), 0..20),
+        level in 2..=level::HIGHEST,
+        seeds in prop::collection::vec(any::<u64>().no_shrink(), 0..60),
     ) {
-        Run::of(&old, level, &new);
+        Run::from_seeds(&legacy_seeds, level, &seeds);
     }
 }

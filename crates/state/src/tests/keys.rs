@@ -1,26 +1,26 @@
-//! Keys sort as their parts do, and can be taken apart.
+//! Keys sort as their parts do, and can be parsed.
 
-use super::harness::Memory;
+use super::harness::MemoryView;
 use crate::{
-    kv::{Kind, head, key::Key, listed},
+    kv::{RecordKind, accounts::listing, key::RecordKey, objects::version},
     txn::Txn,
 };
+use kvstore::Read;
 use model::{ContainerId, Version};
 use proptest::prelude::*;
 use std::{collections::BTreeMap, ops::Bound};
-use store::Read;
 
 #[test]
-fn kinds_have_numbers_of_their_own() {
-    let mut bytes: Vec<_> = Kind::ALL.iter().map(|kind| *kind as u8).collect();
+fn kinds_have_unique_numbers() {
+    let mut bytes: Vec<_> = RecordKind::ALL.iter().map(|kind| *kind as u8).collect();
     let count = bytes.len();
     bytes.sort_unstable();
     bytes.dedup();
     assert_eq!(bytes.len(), count);
     assert!(!bytes.contains(&crate::DRIVER_PREFIX) && !bytes.contains(&0xFF));
-    // The document beside the crate lists every one of them.
+    // `FORMAT.md` lists every kind.
     let document = include_str!("../../FORMAT.md");
-    for kind in Kind::ALL {
+    for kind in RecordKind::ALL {
         let line = format!("| {:#04x} | {kind:?} |", *kind as u8);
         assert!(document.contains(&line), "FORMAT.md lacks {line}");
     }
@@ -37,19 +37,19 @@ proptest! {
         a in names(), b in names(), v in any::<u64>(), w in any::<u64>(),
     ) {
         let container = ContainerId([9; 32]);
-        let key = |name: &str, version| head::key(&container, name, Version(version)).into_bytes();
+        let key = |name: &str, version| version::key(&container, name, Version(version)).into_bytes();
         let order = a.as_bytes().cmp(b.as_bytes()).then(w.cmp(&v));
         prop_assert_eq!(key(&a, v).cmp(&key(&b, w)), order);
         let bytes = key(&a, v);
-        prop_assert_eq!(head::name(&bytes).unwrap(), a.clone());
-        prop_assert_eq!(head::split(&bytes).unwrap().1, Version(v));
-        let whole = listed::key(&"x\0y".parse().unwrap(), &a.parse().unwrap()).into_bytes();
-        prop_assert_eq!(listed::name(&whole).unwrap(), a);
+        prop_assert_eq!(version::name(&bytes).unwrap(), a.clone());
+        prop_assert_eq!(version::split(&bytes).unwrap().1, Version(v));
+        let listing_key = listing::key(&"x\0y".parse().unwrap(), &a.parse().unwrap()).into_bytes();
+        prop_assert_eq!(listing::name(&listing_key).unwrap(), a);
     }
 
     #[test]
-    fn a_successor_is_behind_all_that_begin_so(prefix in names(), name in names()) {
-        let base = Key::new(Kind::Account);
+    fn a_successor_sorts_after_all_keys_with_the_prefix(prefix in names(), name in names()) {
+        let base = RecordKey::new(RecordKind::Account);
         let end = base.clone().partial(&prefix).successor();
         let key = base.clone().name(&name).into_bytes();
         let within = key >= base.clone().partial(&prefix).into_bytes() && key < end;
@@ -58,23 +58,23 @@ proptest! {
     }
 
     #[test]
-    fn keys_of_any_bytes_are_refused_or_read(bytes in prop::collection::vec(any::<u8>(), 0..60)) {
-        let _ = (head::name(&bytes), head::split(&bytes), listed::name(&bytes));
-        let _ = (crate::kv::repair::parse(&bytes), crate::kv::deletion::parse(&bytes));
-        let _ = crate::kv::expiry::parse(&bytes);
-        let _ = (crate::kv::request::parse_expiry(&bytes), crate::kv::barred::parse_expiry(&bytes));
+    fn parsing_arbitrary_keys_never_panics(bytes in prop::collection::vec(any::<u8>(), 0..60)) {
+        let _ = (version::name(&bytes), version::split(&bytes), listing::name(&bytes));
+        let _ = (crate::kv::chunks::repair::parse(&bytes), crate::kv::chunks::deletion::parse(&bytes));
+        let _ = crate::kv::objects::expiry::parse(&bytes);
+        let _ = (crate::kv::request::parse_expiry(&bytes), crate::kv::chunks::tombstone::parse_expiry(&bytes));
     }
 
     #[test]
     fn a_transaction_reads_its_own_writes(
-        below in prop::collection::btree_map(0..20u8, any::<u8>(), 0..12),
-        above in prop::collection::btree_map(0..20u8, any::<Option<u8>>(), 0..12),
+        stored in prop::collection::btree_map(0..20u8, any::<u8>(), 0..12),
+        changes in prop::collection::btree_map(0..20u8, any::<Option<u8>>(), 0..12),
         from in 0..21u8, to in 0..21u8, bounds in 0..4u8, descending: bool,
     ) {
-        let memory = Memory(below.iter().map(|(k, v)| (vec![*k], vec![*v])).collect());
+        let memory = MemoryView(stored.iter().map(|(k, v)| (vec![*k], vec![*v])).collect());
         let mut txn = Txn::new(&memory);
-        let mut merged = below.clone();
-        for (key, value) in &above {
+        let mut merged = stored.clone();
+        for (key, value) in &changes {
             match value {
                 Some(value) => {
                     txn.put(vec![*key], vec![*value]);

@@ -1,31 +1,30 @@
-//! A partition as anybody would write it who had all the memory and time there is: plain maps,
-//! every rule in one place, nothing kept up to date that can be computed.
+//! A naive model of a partition: plain maps, each rule in one place, and nothing cached that can be computed.
 
 mod commits;
 mod removals;
 mod snapshots;
 
-use super::harness::{DAY, chunks_of, id};
-use crate::{Answer, Command, PropertyChanges, UpdateObject, machine};
+use super::harness::{DAY, chunks_of, container_id};
+use crate::{Command, CommandResponse, PropertyChanges, UpdateObject, machine};
 use model::{
     BlobId, ChunkName, ContainerId, ContentId, ErrorKind, Extent, Frozen, Hash, JobId, Metachunk,
     ObjectName, Precondition, Properties, RequestId, Version, Versioning, VolumeId,
 };
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-pub(super) type Outcome = Result<Answer, ErrorKind>;
+pub(super) type Outcome = Result<CommandResponse, ErrorKind>;
 
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Kind {
+pub(super) enum RevisionKind {
     Marker,
-    Content,
+    Data,
     Drained,
 }
 
 #[derive(Debug, Clone)]
-pub(super) struct Stored {
+pub(super) struct NaiveRevision {
     pub(super) version: Version,
-    pub(super) kind: Kind,
+    pub(super) kind: RevisionKind,
     pub(super) blob: BlobId,
     pub(super) content: ContentId,
     pub(super) size: u64,
@@ -37,9 +36,9 @@ pub(super) struct Stored {
     pub(super) extents: Vec<Extent>,
 }
 
-impl Stored {
+impl NaiveRevision {
     pub(super) fn is_marker(&self) -> bool {
-        self.kind == Kind::Marker
+        self.kind == RevisionKind::Marker
     }
 
     fn blobs(&self) -> BTreeSet<BlobId> {
@@ -55,15 +54,15 @@ pub(super) struct Container {
     versioning: Versioning,
     quota: Option<u64>,
     pub(super) frozen: Frozen,
-    /// Source, its incarnation, and the job.
+    /// For a snapshot: the source container, the source's incarnation, and the job.
     snapshot: Option<(ContainerId, u64, JobId)>,
     pub(super) hidden: bool,
-    /// Newest first.
-    pub(super) objects: BTreeMap<ObjectName, Vec<Stored>>,
+    /// The revisions of each object, newest first.
+    pub(super) objects: BTreeMap<ObjectName, Vec<NaiveRevision>>,
 }
 
 impl Container {
-    fn versions(&self) -> impl Iterator<Item = &Stored> {
+    fn versions(&self) -> impl Iterator<Item = &NaiveRevision> {
         self.objects.values().flatten().filter(|v| !v.is_marker())
     }
 
@@ -75,8 +74,8 @@ impl Container {
         self.versions().map(|v| v.size).sum()
     }
 
-    /// Names that are there, and the bytes of what is seen of them.
-    pub(super) fn live(&self) -> (u64, u64) {
+    /// The number of objects with a current version, and the bytes of those versions.
+    pub(super) fn live_counters(&self) -> (u64, u64) {
         let newest = self.objects.values().filter_map(|versions| versions.first());
         let live: Vec<_> = newest.filter(|v| !v.is_marker()).map(|v| v.size).collect();
         (live.len() as u64, live.iter().sum())
@@ -86,39 +85,39 @@ impl Container {
         self.snapshot.map(|(_, _, job)| job)
     }
 
-    fn find(&mut self, name: &ObjectName, version: Version) -> Option<&mut Stored> {
+    fn find(&mut self, name: &ObjectName, version: Version) -> Option<&mut NaiveRevision> {
         self.objects.get_mut(name)?.iter_mut().find(|v| v.version == version)
     }
 
     /// Every version with its name, in the order of listings.
-    fn all(&self) -> Vec<(ObjectName, Stored)> {
+    fn all_revisions(&self) -> Vec<(ObjectName, NaiveRevision)> {
         let all = self.objects.iter();
         all.flat_map(|(name, v)| v.iter().map(|v| (name.clone(), v.clone()))).collect()
     }
 }
 
-/// Rows under a blob that was not committed yet.
+/// The staged chunk map of a blob that was not committed yet.
 #[derive(Debug, Clone)]
-pub(super) struct Staged {
-    at: u64,
+pub(super) struct StagedChunkMap {
+    staged_at: u64,
     pub(super) pages: Vec<Vec<Metachunk>>,
 }
 
 #[derive(Clone, Default)]
 pub(super) struct Naive {
     pub(super) time: u64,
-    /// The time up to which versions have expired: the leader's clock from level 2 on.
-    passed: u64,
+    /// The time up to which versions have expired: the leader's clock from feature level 2 on.
+    expiry_clock: u64,
     level: u32,
     last_version: u64,
-    fence: u64,
+    gc_watermark: u64,
     pub(super) containers: BTreeMap<ContainerId, Container>,
-    pub(super) staged: BTreeMap<BlobId, Staged>,
-    /// Blobs that may not be committed: since when, and whether they had been.
-    barred: BTreeMap<(u64, BlobId), bool>,
-    answers: VecDeque<(u64, RequestId, Outcome)>,
-    /// Chunks that must go.
-    pub(super) doomed: Vec<(VolumeId, ChunkName)>,
+    pub(super) staged: BTreeMap<BlobId, StagedChunkMap>,
+    /// Blob tombstones: when each was written, and whether the blob had been committed.
+    tombstones: BTreeMap<(u64, BlobId), bool>,
+    replies: VecDeque<(u64, RequestId, Outcome)>,
+    /// Chunks that must be deleted.
+    pub(super) chunks_to_delete: Vec<(VolumeId, ChunkName)>,
 }
 
 impl Naive {
@@ -130,9 +129,9 @@ impl Naive {
         command: &Command,
     ) -> Outcome {
         self.time = self.time.max(time);
-        self.passed = if self.level >= 2 { time } else { self.time };
-        let known = self.answers.iter().find(|(_, id, _)| Some(*id) == request);
-        let outcome = match known {
+        self.expiry_clock = if self.level >= 2 { time } else { self.time };
+        let recorded = self.replies.iter().find(|(_, id, _)| Some(*id) == request);
+        let outcome = match recorded {
             Some((_, _, outcome)) => outcome.clone(),
             None => {
                 let mut after = self.clone();
@@ -141,7 +140,7 @@ impl Naive {
                     *self = after;
                 }
                 if let Some(id) = request {
-                    self.answers.push_back((self.time, id, outcome.clone()));
+                    self.replies.push_back((self.time, id, outcome.clone()));
                 }
                 outcome
             }
@@ -150,14 +149,14 @@ impl Naive {
         outcome
     }
 
-    /// Versions that may go, as the index has them: those that go first first.
+    /// The expired versions in the order of the index, earliest first.
     pub(super) fn due(&self, time: u64) -> Vec<(ContainerId, ObjectName, Version)> {
         let mut due = Vec::new();
         for (id, container) in &self.containers {
             if container.hidden || container.frozen.at(self.time) {
                 continue;
             }
-            for (name, stored) in container.all() {
+            for (name, stored) in container.all_revisions() {
                 let is_due = stored.delete_at.is_some_and(|at| at <= time / 1_000_000);
                 if is_due && !stored.is_marker() {
                     due.push((stored.delete_at, (*id, name, stored.version)));
@@ -168,27 +167,30 @@ impl Naive {
         due.into_iter().map(|(_, version)| version).collect()
     }
 
-    /// A command passed that changes nothing here.
-    pub(super) fn pass(&mut self, time: u64) {
+    /// Advances time for a command that changes nothing else in the model.
+    pub(super) fn advance_time(&mut self, time: u64) {
         self.time = self.time.max(time);
         self.expire();
     }
 
     fn expire(&mut self) {
         for _ in 0..8 {
-            if self.answers.front().is_some_and(|(at, ..)| at + machine::request::KEPT <= self.time)
+            if self
+                .replies
+                .front()
+                .is_some_and(|(at, ..)| at + machine::request::REPLY_TTL <= self.time)
             {
-                self.answers.pop_front();
+                self.replies.pop_front();
             }
         }
         for _ in 0..16 {
-            if self.barred.keys().next().is_some_and(|(at, _)| at + 3 * DAY <= self.time) {
-                self.barred.pop_first();
-                self.fence = self.fence.max((self.time - 2 * DAY) / 1000);
+            if self.tombstones.keys().next().is_some_and(|(at, _)| at + 3 * DAY <= self.time) {
+                self.tombstones.pop_first();
+                self.gc_watermark = self.gc_watermark.max((self.time - 2 * DAY) / 1000);
             }
         }
-        let oldest = self.staged.iter().min_by_key(|(blob, staged)| (staged.at, **blob));
-        let oldest = oldest.filter(|(_, staged)| staged.at + 3 * DAY <= self.time);
+        let oldest = self.staged.iter().min_by_key(|(blob, staged)| (staged.staged_at, **blob));
+        let oldest = oldest.filter(|(_, staged)| staged.staged_at + 3 * DAY <= self.time);
         if let Some(blob) = oldest.map(|(blob, _)| *blob) {
             self.staged.remove(&blob);
         }
@@ -197,7 +199,7 @@ impl Naive {
     fn execute(&mut self, index: u64, command: &Command) -> Outcome {
         match command {
             Command::CreateContainer(command) => {
-                let id = id(command.account.as_str(), command.container.as_str());
+                let id = container_id(command.account.as_str(), command.container.as_str());
                 if self.containers.get(&id).is_some_and(|c| c.hidden) {
                     return Err(ErrorKind::Conflict);
                 }
@@ -212,20 +214,20 @@ impl Naive {
                     hidden: false,
                     objects: BTreeMap::new(),
                 });
-                Ok(Answer::Created { created })
+                Ok(CommandResponse::Created { created })
             }
             Command::UpdateContainer(command) => {
                 let container = self.writable(&command.container)?;
                 container.versioning = command.versioning.unwrap_or(container.versioning);
                 container.quota = command.quota.unwrap_or(container.quota);
-                Ok(Answer::Done)
+                Ok(CommandResponse::Done)
             }
             Command::DeleteContainer { container } => {
                 if self.writable(container)?.count() > 0 {
                     return Err(ErrorKind::Conflict);
                 }
                 self.containers.remove(container);
-                Ok(Answer::ContainerDeleted { complete: true })
+                Ok(CommandResponse::ContainerDeleted { complete: true })
             }
             Command::Commit(command) => self.commit(command),
             Command::DeleteObject(command) => self.delete(command),
@@ -235,12 +237,12 @@ impl Naive {
                 if *millis > self.time / 1000 {
                     return Err(ErrorKind::Invalid);
                 }
-                self.fence = self.fence.max(*millis);
-                Ok(Answer::Fence { millis: self.fence })
+                self.gc_watermark = self.gc_watermark.max(*millis);
+                Ok(CommandResponse::Fence { millis: self.gc_watermark })
             }
             Command::RaiseFeatureLevel { level } => {
                 self.level = self.level.max(*level);
-                Ok(Answer::Done)
+                Ok(CommandResponse::Done)
             }
             Command::StagePage(command) => self.stage(command),
             Command::Truncate(command) => self.truncate(command),
@@ -249,45 +251,45 @@ impl Naive {
             Command::Flush(command) => self.flush(command),
             Command::Expire(command) => self.expire_versions(command),
             Command::SetFrozen(command) => self.set_frozen(command),
-            // What is counted each time is never wrong.
+            // The model computes its counters, so they are never wrong.
             Command::CorrectCounters(command) => {
                 self.container(&command.container)?;
-                Ok(Answer::Done)
+                Ok(CommandResponse::Done)
             }
             Command::RefreshContainer { account, container } => {
-                let found = self.container(&ContainerId::of(account, container)).is_ok();
-                Ok(Answer::ContainerRefreshed { exists: found })
+                let exists = self.container(&ContainerId::of(account, container)).is_ok();
+                Ok(CommandResponse::ContainerRefreshed { exists })
             }
             Command::CreateSnapshot(command) => self.create_snapshot(index, command),
             Command::ImportVersion(command) => self.import(command),
             Command::DropImported(command) => {
-                self.target(&command.container, Some(command.job))?;
+                self.snapshot_target(&command.container, Some(command.job))?;
                 for (name, version) in &command.versions {
                     self.remove(&command.container, name, |v| v.version == *version);
                 }
-                Ok(Answer::Done)
+                Ok(CommandResponse::Done)
             }
             Command::PublishSnapshot(command) => {
                 if let Ok(container) = self.container(&command.container)
                     && container.job() == Some(command.job)
                 {
-                    return Ok(Answer::Done);
+                    return Ok(CommandResponse::Done);
                 }
-                let container = self.target(&command.container, Some(command.job))?;
+                let container = self.snapshot_target(&command.container, Some(command.job))?;
                 if (container.count(), container.bytes()) != (command.objects, command.bytes) {
                     return Err(ErrorKind::Conflict);
                 }
                 container.hidden = false;
                 container.frozen = Frozen::Forever;
-                Ok(Answer::Done)
+                Ok(CommandResponse::Done)
             }
             Command::DiscardSnapshot(command) => {
-                self.target(&command.container, command.job)?;
-                let answer = self.empty(&command.container, 1000);
-                if let Answer::Flushed { complete: true, .. } = answer {
+                self.snapshot_target(&command.container, command.job)?;
+                let response = self.empty(&command.container, 1000);
+                if let CommandResponse::Flushed { complete: true, .. } = response {
                     self.containers.remove(&command.container);
                 }
-                Ok(answer)
+                Ok(response)
             }
             other => panic!("{other:?}"),
         }
@@ -307,19 +309,23 @@ impl Naive {
         }
     }
 
-    fn target(
+    fn snapshot_target(
         &mut self,
         id: &ContainerId,
         job: Option<JobId>,
     ) -> Result<&mut Container, ErrorKind> {
-        let found = self.containers.get_mut(id).filter(|c| c.hidden).ok_or(ErrorKind::NotFound)?;
-        match job.is_some() && found.job() != job {
+        let target = self.containers.get_mut(id).filter(|c| c.hidden).ok_or(ErrorKind::NotFound)?;
+        match job.is_some() && target.job() != job {
             true => Err(ErrorKind::Conflict),
-            false => Ok(found),
+            false => Ok(target),
         }
     }
 
-    fn latest(&mut self, id: &ContainerId, name: &ObjectName) -> Result<Option<Stored>, ErrorKind> {
+    fn latest(
+        &mut self,
+        id: &ContainerId,
+        name: &ObjectName,
+    ) -> Result<Option<NaiveRevision>, ErrorKind> {
         let versions = self.container(id)?.objects.get(name);
         Ok(versions.and_then(|versions| versions.first()).cloned())
     }
@@ -329,8 +335,8 @@ impl Naive {
         Version(self.last_version)
     }
 
-    /// Blobs that belong to some version, with it.
-    pub(super) fn owned(&self) -> BTreeMap<BlobId, (ContainerId, Version)> {
+    /// The blobs that belong to a version, each with that version.
+    pub(super) fn blob_owners(&self) -> BTreeMap<BlobId, (ContainerId, Version)> {
         let mut owned = BTreeMap::new();
         for (id, container) in &self.containers {
             for stored in container.objects.values().flatten() {
@@ -340,11 +346,11 @@ impl Naive {
         owned
     }
 
-    fn is_open(&self, blob: &BlobId) -> bool {
-        !self.barred.keys().any(|(_, b)| b == blob) && !self.owned().contains_key(blob)
+    fn can_commit(&self, blob: &BlobId) -> bool {
+        !self.tombstones.keys().any(|(_, b)| b == blob) && !self.blob_owners().contains_key(blob)
     }
 
-    fn check_content(&mut self, id: &ContainerId, content: ContentId) -> Result<(), ErrorKind> {
+    fn check_content_id(&mut self, id: &ContainerId, content: ContentId) -> Result<(), ErrorKind> {
         let container = self.containers.get(id).ok_or(ErrorKind::NotFound)?;
         match container.versions().any(|v| v.content == content) {
             true => Err(ErrorKind::Conflict),
@@ -352,8 +358,8 @@ impl Naive {
         }
     }
 
-    /// Puts a version where it belongs among those of its name.
-    fn insert(&mut self, id: &ContainerId, name: &ObjectName, stored: Stored) {
+    /// Inserts a version in order among those of its object.
+    fn insert(&mut self, id: &ContainerId, name: &ObjectName, stored: NaiveRevision) {
         let Some(container) = self.containers.get_mut(id) else { return };
         let versions = container.objects.entry(name.clone()).or_default();
         versions.push(stored);
@@ -366,26 +372,31 @@ impl Naive {
         }
     }
 
-    /// Removes the versions that a test picks.
-    fn remove(&mut self, id: &ContainerId, name: &ObjectName, pick: impl Fn(&Stored) -> bool) {
+    /// Removes the versions that a predicate selects.
+    fn remove(
+        &mut self,
+        id: &ContainerId,
+        name: &ObjectName,
+        pick: impl Fn(&NaiveRevision) -> bool,
+    ) {
         let Some(container) = self.containers.get_mut(id) else { return };
         let Some(versions) = container.objects.get_mut(name) else { return };
-        let (gone, kept) = versions.drain(..).partition(pick);
+        let (removed, kept) = versions.drain(..).partition(pick);
         *versions = kept;
         if versions.is_empty() {
             container.objects.remove(name);
         }
-        let gone: Vec<Stored> = gone;
-        for stored in gone {
-            self.barred.extend(stored.blobs().into_iter().map(|b| ((self.time, b), true)));
-            self.doomed.extend(chunks_of(&stored.extents));
+        let removed: Vec<NaiveRevision> = removed;
+        for stored in removed {
+            self.tombstones.extend(stored.blobs().into_iter().map(|b| ((self.time, b), true)));
+            self.chunks_to_delete.extend(chunks_of(&stored.extents));
         }
     }
 
     fn update(&mut self, command: &UpdateObject) -> Outcome {
         self.writable(&command.container)?;
         let (name, version) = (&command.object, command.version);
-        let stored = self.live(&command.container, name, version, &command.precondition)?;
+        let stored = self.live_version(&command.container, name, version, &command.precondition)?;
         let PropertyChanges { clear, remove, set } = &command.properties;
         if *clear {
             stored.properties.clear();
@@ -394,28 +405,28 @@ impl Naive {
         stored.properties.extend(set.clone());
         stored.delete_at = command.delete_at.unwrap_or(stored.delete_at);
         stored.mime_type = command.mime_type.clone().unwrap_or(stored.mime_type.clone());
-        Ok(Answer::Done)
+        Ok(CommandResponse::Done)
     }
 
-    fn live(
+    fn live_version(
         &mut self,
         id: &ContainerId,
         name: &ObjectName,
         version: Option<Version>,
         condition: &Precondition,
-    ) -> Result<&mut Stored, ErrorKind> {
+    ) -> Result<&mut NaiveRevision, ErrorKind> {
         let latest = self.latest(id, name)?;
-        check(condition, latest.as_ref(), self.passed)?;
-        let wanted = version.or(latest.map(|v| v.version)).ok_or(ErrorKind::NotFound)?;
-        let found = self.container(id)?.find(name, wanted);
-        found.filter(|v| !v.is_marker()).ok_or(ErrorKind::NotFound)
+        check_precondition(condition, latest.as_ref(), self.expiry_clock)?;
+        let addressed = version.or(latest.map(|v| v.version)).ok_or(ErrorKind::NotFound)?;
+        let candidate = self.container(id)?.find(name, addressed);
+        candidate.filter(|v| !v.is_marker()).ok_or(ErrorKind::NotFound)
     }
 }
 
-fn marker(version: Version, created: u64) -> Stored {
-    Stored {
+fn marker(version: Version, created: u64) -> NaiveRevision {
+    NaiveRevision {
         version,
-        kind: Kind::Marker,
+        kind: RevisionKind::Marker,
         blob: BlobId::NONE,
         content: ContentId([0; 16]),
         size: 0,
@@ -428,19 +439,23 @@ fn marker(version: Version, created: u64) -> Stored {
     }
 }
 
-/// The answer to who brought extents into a version.
-fn committed(stored: &Stored, extents: &[Extent]) -> Answer {
-    let rows = || extents.iter().flat_map(|e| &e.metachunks);
-    Answer::Committed {
+/// The response to a command that added extents to a version.
+fn committed_response(stored: &NaiveRevision, extents: &[Extent]) -> CommandResponse {
+    let metachunks = || extents.iter().flat_map(|e| &e.metachunks);
+    CommandResponse::Committed {
         version: stored.version,
         content: stored.content,
         size: stored.size,
-        tolerance: rows().map(|row| row.durable() as u32 - 2).min().unwrap_or(32),
-        dropped: rows().map(|row| 4 - row.durable() as u32).sum(),
+        tolerance: metachunks().map(|metachunk| metachunk.durable() as u32 - 2).min().unwrap_or(32),
+        dropped: metachunks().map(|metachunk| 4 - metachunk.durable() as u32).sum(),
     }
 }
 
-fn check(condition: &Precondition, latest: Option<&Stored>, now: u64) -> Result<(), ErrorKind> {
+fn check_precondition(
+    condition: &Precondition,
+    latest: Option<&NaiveRevision>,
+    now: u64,
+) -> Result<(), ErrorKind> {
     let live = latest.filter(|v| !v.is_marker());
     let met = match condition {
         Precondition::None => true,

@@ -1,31 +1,33 @@
-//! Random commands against the naive model, with repetitions, stale incarnations, blobs and
-//! content ids that were used before, conditions, jobs that get in each other's way, and clocks
-//! that jump.
+//! Random commands compared with the naive model. They include retries, stale incarnations, reused blobs and content
+//! ids, conditions, conflicting jobs, and clock jumps.
 
 mod choose;
 mod compare;
 
 use super::{
-    harness::{DAY, Machine, Memory},
+    harness::{DAY, MemoryView, TestPartition},
     naive::Naive,
 };
-use crate::{Batch, Entry, apply, read};
+use crate::{Entry, EntryBatch, apply, read};
 use model::RequestId;
 use proptest::{prelude::*, strategy::ValueTree, test_runner::TestRunner};
 use std::collections::BTreeSet;
 
-/// What to do; the choices are made good with what there is when it is done.
+/// The choices for one command. They are resolved against the state at the time it runs.
 #[derive(Debug, Clone)]
 struct Step {
+    /// Selects the command; see the ranges in `Run::command`.
     kind: u8,
     container: usize,
     object: usize,
-    /// Picks among versions, blobs, conditions, settings.
+    /// Random numbers that select among versions, blobs, conditions and settings.
     picks: [usize; 5],
     size: u64,
-    /// 0 none, 1 new, else one that was used before.
+    /// The request id: 0 for none, 1 for a new one, otherwise a reused one.
     request: usize,
-    wait: u8,
+    /// 0 to 3: a few microseconds; 4: past the lifetime of replies; 5: past that of tombstones; 6: a day back; 7: half
+    /// an hour.
+    clock_jump: u8,
 }
 
 prop_compose! {
@@ -38,14 +40,14 @@ prop_compose! {
         request in prop_oneof![2 => Just(0usize), 2 => Just(1), 1 => 2..20usize],
         wait in prop_oneof![20 => 0..4u8, 1 => Just(4), 1 => Just(5), 1 => Just(6), 1 => Just(7)],
     ) -> Step {
-        Step { kind, container, object, picks, size, request, wait }
+        Step { kind, container, object, picks, size, request, clock_jump: wait }
     }
 }
 
 const CONTAINERS: [(&str, &str); 3] = [("a", "c"), ("a", "d"), ("b", "c")];
 
 struct Run {
-    machine: Machine,
+    partition: TestPartition,
     naive: Naive,
     requests: Vec<RequestId>,
     blobs: u32,
@@ -58,7 +60,7 @@ struct Run {
 impl Run {
     fn new() -> Self {
         Self {
-            machine: Machine::new(),
+            partition: TestPartition::new(),
             naive: Naive::default(),
             requests: Vec::new(),
             blobs: 0,
@@ -68,18 +70,18 @@ impl Run {
     }
 
     fn step(&mut self, step: &Step) {
-        match step.wait {
-            4 => self.machine.time += 11 * 60 * 1_000_000,
-            5 => self.machine.time += 4 * DAY,
-            6 => self.machine.time -= DAY,
-            7 => self.machine.time += DAY / 48,
-            short => self.machine.time += u64::from(short) * 7,
+        match step.clock_jump {
+            4 => self.partition.time += 11 * 60 * 1_000_000,
+            5 => self.partition.time += 4 * DAY,
+            6 => self.partition.time -= DAY,
+            7 => self.partition.time += DAY / 48,
+            short => self.partition.time += u64::from(short) * 7,
         }
         let request = self.request(step.request);
         let command = self.command(step);
-        let (index, time) = (self.machine.index + 1, self.machine.time + 1);
+        let (index, time) = (self.partition.index + 1, self.partition.time + 1);
         let expected = self.naive.run(index, time, request, &command);
-        let reply = self.machine.try_run(request, command.clone()).unwrap();
+        let reply = self.partition.try_run(request, command.clone()).unwrap();
         if reply.is_ok() {
             let name = format!("{command:?}");
             self.accepted.extend(name.split(['(', ' ']).next().map(str::to_owned));
@@ -99,34 +101,33 @@ impl Run {
         }
     }
 
-    /// A replica that dies between commands and goes on from the log, with as many entries in a
-    /// batch as the log happens to give it, has the same bytes.
-    fn compare_rebuilt(&self, crashes: &[usize]) {
-        let mut rebuilt = Memory::default();
+    /// A replica that crashes between commands and replays the log, in batches of any size, ends with the same bytes.
+    fn compare_replayed(&self, crashes: &[usize]) {
+        let mut replayed = MemoryView::default();
         let mut rest = &self.log[..];
         for size in crashes.iter().cycle() {
-            let (now, later) = rest.split_at(rest.len().min(size + 1));
-            let mut batch = Batch::new(&rebuilt);
-            for entry in now {
+            let (entries, later) = rest.split_at(rest.len().min(size + 1));
+            let mut batch = EntryBatch::new(&replayed);
+            for entry in entries {
                 let _ = batch.apply(entry).unwrap();
             }
             let changes = batch.into_changes().unwrap();
-            // Dies before they are written: they are applied again, and alike.
-            let mut once = rebuilt.clone();
-            for entry in now {
-                let applied = apply(&once, entry).unwrap();
-                once.write(applied.changes);
+            // Crash before the changes are written: the entries are applied again, with the same result.
+            let mut one_by_one = replayed.clone();
+            for entry in entries {
+                let applied = apply(&one_by_one, entry).unwrap();
+                one_by_one.write(applied.changes);
             }
-            rebuilt.write(changes);
-            assert!(rebuilt == once);
+            replayed.write(changes);
+            assert!(replayed == one_by_one);
             rest = later;
             if rest.is_empty() {
                 break;
             }
         }
-        assert!(rebuilt == self.machine.memory);
-        let hash = read::state_hash(&rebuilt).unwrap();
-        assert_eq!(hash, read::compute_state_hash(&self.machine.memory).unwrap());
+        assert!(replayed == self.partition.memory);
+        let hash = read::state_hash(&replayed).unwrap();
+        assert_eq!(hash, read::compute_state_hash(&self.partition.memory).unwrap());
     }
 }
 
@@ -142,7 +143,7 @@ fn random_commands_of_every_kind_are_accepted() {
         }
         accepted.append(&mut run.accepted);
     }
-    let all = [
+    let expected = [
         "Abort",
         "Commit",
         "CreateContainer",
@@ -166,14 +167,14 @@ fn random_commands_of_every_kind_are_accepted() {
         "UpdateContainer",
         "UpdateObject",
     ];
-    assert_eq!(accepted.iter().map(String::as_str).collect::<Vec<_>>(), all);
+    assert_eq!(accepted.iter().map(String::as_str).collect::<Vec<_>>(), expected);
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
 
     #[test]
-    fn random_commands_do_what_the_naive_model_does(
+    fn random_commands_match_the_naive_model(
         steps in prop::collection::vec(steps(), 1..150),
         crashes in prop::collection::vec(0..20usize, 1..5),
     ) {
@@ -189,6 +190,6 @@ proptest! {
         }
         run.compare();
         run.compare_accounts();
-        run.compare_rebuilt(&crashes);
+        run.compare_replayed(&crashes);
     }
 }

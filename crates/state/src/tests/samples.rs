@@ -1,41 +1,43 @@
-//! One of everything.
+//! A sample of every command.
 
 mod buckets;
 mod levels;
 mod members;
+mod quotas;
 mod small;
-mod upkeep;
 mod uploads;
+mod workers;
 
-pub(super) use levels::{of_level, partition_at};
+pub(super) use levels::{commands_of_level, partition_at};
 
 use super::harness::{
-    DAY, EC22, Machine, START, blob, create_container, extent, id, pages, properties,
+    DAY, EC22, START, TestPartition, blob, container_id, create_container, extent, pages,
+    properties,
 };
 use crate::{
-    Command, CommitExtent, CommitMode, ContainerCounters, ContainerState, CorrectCounters,
-    CreateContainer, CreateSnapshot, Damage, DeleteObject, DeletionKey, DiscardSnapshot, Drain,
-    DropImported, Expire, Flush, ImportBody, ImportVersion, InitCluster, Postponed,
-    PropertyChanges, PublishSnapshot, Purge, PurgeCursor, PutUser, Rebuilding, RecordScan,
-    RegisterVolume, RepairKey, Rows, ScanCursor, ScanStep, SetFrozen, Swap, Truncate,
-    UpdateContainer, UpdateObject, Whole,
+    AnnouncedChunk, ChunkMapSource, Command, CommitExtent, CommitMode, ContainerCounters,
+    ContainerState, CorrectCounters, CreateContainer, CreateSnapshot, DamagedChunk, DeleteObject,
+    DeletionKey, DiscardSnapshot, Drain, DropImported, Expire, Flush, ImportBody, ImportVersion,
+    InitCluster, IntactPositions, PostponedDeletion, PropertyChanges, PublishSnapshot, Purge,
+    PurgeCursor, PutUser, RecordScan, RegisterVolume, RepairKey, ScanCursor, ScanStep, SetFrozen,
+    SwapChunk, Truncate, UpdateContainer, UpdateObject,
 };
 use model::{
     Administrative, ChunkName, ClusterId, ContentId, Extent, Frozen, JobId, Liveness, Node, NodeId,
     PartitionId, Policy, Precondition, Role, SmallObjects, Version, Versioning, VolumeId, WriteId,
 };
 
-/// Every command of the first release, with every part of it filled.
+/// Every command of release 0.1, with all fields set.
 pub(super) fn commands() -> Vec<Command> {
-    let mut all = accounts();
-    all.extend(containers());
-    all.extend(objects());
-    all.extend(more());
-    all.extend(queues());
-    all.extend(directory());
-    all.extend(repair());
-    all.push(Command::CorrectCounters(CorrectCounters {
-        container: id("a", "c"),
+    let mut commands = accounts();
+    commands.extend(containers());
+    commands.extend(objects());
+    commands.extend(remaining_commands());
+    commands.extend(queues());
+    commands.extend(directory());
+    commands.extend(repair());
+    commands.push(Command::CorrectCounters(CorrectCounters {
+        container: container_id("a", "c"),
         incarnation: 7,
         corrections: 0,
         objects: -1,
@@ -43,7 +45,7 @@ pub(super) fn commands() -> Vec<Command> {
         live_objects: 2,
         live_bytes: 3,
     }));
-    all
+    commands
 }
 
 fn changes() -> PropertyChanges {
@@ -82,7 +84,7 @@ fn containers() -> Vec<Command> {
             properties: properties(&[("k", "v")]),
         }),
         Command::UpdateContainer(UpdateContainer {
-            container: id("a", "c"),
+            container: container_id("a", "c"),
             properties: changes(),
             policy: Some(None),
             versioning: Some(Versioning::Unlimited),
@@ -92,12 +94,12 @@ fn containers() -> Vec<Command> {
 }
 
 fn objects() -> Vec<Command> {
-    let container = id("a", "c");
+    let container = container_id("a", "c");
     let object: model::ObjectName = "o\0é".parse().unwrap();
-    let commit = |number, rows| {
-        let mut commit = Machine::new().commit(&container, "o\0é", 5000);
+    let commit = |number, metachunks| {
+        let mut commit = TestPartition::new().build_commit(&container, "o\0é", 5000);
         commit.blob = blob(&container, number);
-        let mut extent = extent(commit.blob, 5000, rows, START);
+        let mut extent = extent(commit.blob, 5000, metachunks, START);
         extent.metachunks[0].volumes[1] = None;
         commit.extents = vec![extent.into()];
         commit.incarnation = 5;
@@ -107,13 +109,13 @@ fn objects() -> Vec<Command> {
         commit.precondition = Precondition::Absent;
         Command::Commit(Box::new(commit))
     };
-    let mut again = commit(2, 30);
-    if let Command::Commit(commit) = &mut again {
+    let mut second_commit = commit(2, 30);
+    if let Command::Commit(commit) = &mut second_commit {
         commit.precondition = Precondition::Etag("03".repeat(16));
     }
     vec![
         commit(1, 3),
-        again,
+        second_commit,
         Command::UpdateObject(UpdateObject {
             container,
             object: object.clone(),
@@ -129,8 +131,8 @@ fn objects() -> Vec<Command> {
             container,
             object,
             version: Some(Version(START + 20)),
-            silent: true,
-            missing: Some("EC42".parse().unwrap()),
+            is_expiry: true,
+            marker_policy_if_missing: Some("EC42".parse().unwrap()),
             precondition: Precondition::Version(Version(START + 20)),
             delete_grace: DAY,
         }),
@@ -139,7 +141,7 @@ fn objects() -> Vec<Command> {
 }
 
 fn queues() -> Vec<Command> {
-    let container = id("a", "c");
+    let container = container_id("a", "c");
     let blob = blob(&container, 1);
     let object: model::ObjectName = "o\0é".parse().unwrap();
     let deletion = DeletionKey { due: 1, sequence: 2 };
@@ -147,10 +149,14 @@ fn queues() -> Vec<Command> {
         Command::OutboxDelivered { indexes: vec![1, 2] },
         Command::DeletionsDone {
             done: vec![deletion],
-            postponed: vec![Postponed { key: deletion, due: 3, volumes: vec![VolumeId(4)] }],
+            postponed: vec![PostponedDeletion {
+                key: deletion,
+                due: 3,
+                volumes: vec![VolumeId(4)],
+            }],
         },
         Command::QueueRepair {
-            damages: vec![Damage {
+            damages: vec![DamagedChunk {
                 container,
                 object: object.clone(),
                 version: Version(10),
@@ -162,9 +168,12 @@ fn queues() -> Vec<Command> {
             }],
         },
         Command::RepairsDone {
-            whole: vec![Whole { key: RepairKey { survivable: 1, sequence: 2 }, positions: 5 }],
+            whole: vec![IntactPositions {
+                key: RepairKey { tolerance: 1, sequence: 2 },
+                positions: 5,
+            }],
         },
-        Command::Swap(Swap {
+        Command::Swap(SwapChunk {
             container,
             object,
             version: Version(10),
@@ -181,17 +190,17 @@ fn queues() -> Vec<Command> {
 }
 
 fn repair() -> Vec<Command> {
-    let blob = blob(&id("a", "c"), 1);
+    let blob = blob(&container_id("a", "c"), 1);
     let chunk = ChunkName { blob, metachunk: 1, position: 2, write: WriteId(START << 6) };
     vec![
-        Command::BeginRebuilds { rebuilds: vec![Rebuilding { chunk, volume: VolumeId(7) }] },
+        Command::BeginRebuilds { rebuilds: vec![AnnouncedChunk { chunk, volume: VolumeId(7) }] },
         Command::EndRebuilds {
             chunks: vec![ChunkName { position: 3, ..chunk }],
             delete_grace: DAY,
         },
         Command::SetLost { volumes: vec![VolumeId(8), VolumeId(3)] },
         Command::Expire(Expire {
-            container: id("a", "s"),
+            container: container_id("a", "s"),
             versions: vec![("o\0é".parse().unwrap(), Version(10))],
             delete_grace: DAY,
         }),
@@ -201,7 +210,7 @@ fn repair() -> Vec<Command> {
 fn directory() -> Vec<Command> {
     let small = Some(SmallObjects { bytes: 9, policy: "SINGLE".parse().unwrap() });
     let policy = Policy { small, ..Policy::new("EC22", EC22).unwrap() };
-    // The bytes of the samples are compared with recorded ones: no policy may join them.
+    // The bytes of the samples are compared with recorded ones, so no policy may be added.
     let policies = Policy::built_in().into_iter().filter(|p| p.name != policy.name).collect();
     vec![
         Command::InitCluster(InitCluster {
@@ -236,26 +245,27 @@ fn directory() -> Vec<Command> {
     ]
 }
 
-/// What came later, on a container of its own.
-fn more() -> Vec<Command> {
-    let container = id("a", "m");
+/// The remaining commands of release 0.1, on a container of their own.
+fn remaining_commands() -> Vec<Command> {
+    let container = container_id("a", "m");
     let object: model::ObjectName = "o".parse().unwrap();
-    // The samples are applied in order, from 1 on: these come behind 13 others.
+    // The samples are applied in order from log index 1, and 13 precede these, so the container is created at index
+    // 14.
     let incarnation = 14;
-    let long = extent(blob(&container, 10), 5000, 40, START);
+    let long_extent = extent(blob(&container, 10), 5000, 40, START);
     let staged = |number| {
-        let long = extent(blob(&container, number), 5000, 40, START);
-        let page = pages(&container, incarnation, &long).remove(0);
+        let long_extent = extent(blob(&container, number), 5000, 40, START);
+        let page = pages(&container, incarnation, &long_extent).remove(0);
         Command::StagePage(Box::new(page))
     };
-    let mut commit = Machine::new().commit(&container, "o", 5000);
+    let mut commit = TestPartition::new().build_commit(&container, "o", 5000);
     commit.incarnation = incarnation;
     commit.mode = CommitMode::Append;
     commit.content = Some(ContentId([9; 16]));
-    commit.blob = long.blob;
+    commit.blob = long_extent.blob;
     commit.extents = vec![CommitExtent {
-        rows: Rows::Staged(40),
-        ..CommitExtent::from(Extent { metachunks: Vec::new(), ..long })
+        chunk_map: ChunkMapSource::Staged(40),
+        ..CommitExtent::from(Extent { metachunks: Vec::new(), ..long_extent })
     }];
     let tail = extent(blob(&container, 11), 100, 1, START);
     let truncate = Truncate {
@@ -266,15 +276,20 @@ fn more() -> Vec<Command> {
         expected_size: 5000,
         expected_blobs: vec![commit.blob],
         keep_extents: 1,
-        keep_rows: 36,
+        keep_metachunks: 36,
         tail: Some(tail.into()),
         size: 36 * 125 + 100,
         delete_grace: DAY,
     };
     let scan = |step| Command::RecordScan(RecordScan { volume: VolumeId(3), step });
-    let cursor =
-        ScanCursor { container, object: object.clone(), version: Version(10), extent: 1, row: 2 };
-    let mut all = vec![
+    let cursor = ScanCursor {
+        container,
+        object: object.clone(),
+        version: Version(10),
+        extent: 1,
+        metachunk: 2,
+    };
+    let mut commands = vec![
         create_container("a", "m", Versioning::Unlimited),
         staged(10),
         staged(12),
@@ -311,14 +326,14 @@ fn more() -> Vec<Command> {
         scan(ScanStep::Start),
         scan(ScanStep::Advance { from: None, to: Some(cursor), versions: 7, found: Vec::new() }),
     ];
-    all.extend(snapshot(container, incarnation));
-    all.push(Command::Flush(Flush { container, incarnation, limit: 5, delete_grace: DAY }));
-    all
+    commands.extend(snapshot(container, incarnation));
+    commands.push(Command::Flush(Flush { container, incarnation, limit: 5, delete_grace: DAY }));
+    commands
 }
 
 fn snapshot(source: model::ContainerId, source_incarnation: u64) -> Vec<Command> {
     let job = JobId([5; 16]);
-    let container = id("a", "s");
+    let container = container_id("a", "s");
     let create = |name: &str| {
         Command::CreateSnapshot(CreateSnapshot {
             account: "a".parse().unwrap(),
@@ -371,7 +386,7 @@ fn snapshot(source: model::ContainerId, source_incarnation: u64) -> Vec<Command>
         Command::PublishSnapshot(PublishSnapshot { container, job, objects: 1, bytes: 50 }),
         create("t"),
         Command::DiscardSnapshot(DiscardSnapshot {
-            container: id("a", "t"),
+            container: container_id("a", "t"),
             job: Some(job),
             delete_grace: DAY,
         }),

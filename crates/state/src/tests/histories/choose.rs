@@ -1,4 +1,4 @@
-//! Commands out of random choices and the revisions that exist.
+//! Builds commands from random choices and the existing revisions.
 
 use super::{Dice, Run, object::Revision};
 use crate::{
@@ -15,24 +15,27 @@ use model::{
 const MODES: [LockMode; 2] = [LockMode::Governance, LockMode::Compliance];
 
 impl Run {
-    /// One write of the first release. Its gateway needed several for a request and could die between
-    /// them, so any order is possible: pointers are stacked, covered, or name a version that is gone.
-    pub(super) fn old_command(&self, dice: &mut Dice) -> Command {
+    /// One write of release 0.1. Its gateway needed several for a request and could crash between them, so any order is
+    /// possible: pointers may be stacked, covered, or reference a version that is gone.
+    pub(super) fn legacy_command(&self, dice: &mut Dice) -> Command {
         let object = name(dice);
-        let some = self.some(&object, dice);
-        match (dice.below(16), self.naive.enabled) {
+        let picked = self.pick_revision(&object, dice);
+        match (dice.below(16), self.naive.versions_enabled) {
             (0, None) => {
                 set_versioning(dice.pick(&[Versioning::Unlimited, Versioning::Suspended])).into()
             }
-            (0, _) | (1..4, None) => old_versions_enabled(!dice.one_in(4)).into(),
+            (0, _) | (1..4, None) => legacy_versions_enabled(!dice.one_in(4)).into(),
             (1..6, Some(_)) => {
-                let to = some.filter(|it| it.size > 0).map_or(Version(10), |it| it.version);
-                Commit { object, ..self.machine.old_pointer(to, self.end(dice)) }.into()
+                let to = picked
+                    .filter(|revision| revision.size > 0)
+                    .map_or(Version(10), |revision| revision.version);
+                Commit { object, ..self.partition.build_legacy_pointer(to, self.pick_expiry(dice)) }
+                    .into()
             }
             (6..9, _) => self.delete(object, Precondition::None, dice),
-            (9, _) => self.machine.expiry(),
+            (9, _) => self.partition.build_expire(),
             (_, Some(true)) => {
-                Commit { object, ..self.machine.old_version(1 + dice.below(9)) }.into()
+                Commit { object, ..self.partition.build_legacy_version(1 + dice.below(9)) }.into()
             }
             _ => self.commit(object, dice).into(),
         }
@@ -41,21 +44,22 @@ impl Run {
     pub(super) fn command(&self, dice: &mut Dice) -> Command {
         let object = name(dice);
         let rules = dice.pick(&[Rules::S3, Rules::Swift]);
-        let version = self.number(&object, dice);
+        let version = self.pick_version(&object, dice);
         let number = Which::Number(version);
         let which = dice.pick(&[Which::Current, Which::Current, Which::Null, number, number]);
         let count = dice.pick(&[0, 0, 0, 0, 0, 1, 1, 2]);
         let conditions = (0..count).map(|_| self.condition(&object, dice)).collect();
         let precondition = self.precondition(&object, dice);
-        let locks = self.naive.lock.is_some() || dice.one_in(12);
-        let bypass = locks && dice.one_in(3);
-        let delete_at = dice.one_in(2).then(|| self.end(dice));
+        let uses_locks = self.naive.lock.is_some() || dice.one_in(12);
+        let bypass = uses_locks && dice.one_in(3);
+        let delete_at = dice.one_in(2).then(|| self.pick_expiry(dice));
         match dice.below(100) {
             0..8 => {
                 use Versioning::*;
                 let newest = Newest(1 + dice.below(3) as u32);
-                let all = [Disabled, Suspended, Paused, Paused, Unlimited, Keep(2), newest, newest];
-                set_versioning(dice.pick(&all)).into()
+                let choices =
+                    [Disabled, Suspended, Paused, Paused, Unlimited, Keep(2), newest, newest];
+                set_versioning(dice.pick(&choices)).into()
             }
             8..11 => {
                 let default = DefaultRetention { mode: dice.pick(&MODES), period: Period::Days(1) };
@@ -69,30 +73,44 @@ impl Run {
             24..27 => {
                 let mut update =
                     UpdateObject { object, precondition, delete_at, ..touch(which.number()) };
-                let new = description(dice);
+                let new = random_metadata(dice);
                 update.mime_type = dice.one_in(3).then(|| new.flat_media_type());
                 let (clear, set) = (dice.one_in(4), new.flat_properties());
                 update.properties = PropertyChanges { clear, remove: Vec::new(), set };
                 update.into()
             }
-            27..29 => Drain { object, precondition, ..drain(which.number()) }.into(),
+            27..29 => Drain { object, precondition, ..discard_data(which.number()) }.into(),
             29..31 => purge(1 + dice.below(2) as u32, dice.one_in(2).then_some(u64::MAX)).into(),
-            31 => flush(1 + dice.below(8) as u32).into(),
-            32..38 => self.machine.expiry(),
+            31 => empty_container(1 + dice.below(8) as u32).into(),
+            32..38 => self.partition.build_expire(),
             38 => expire(vec![(object, version)]),
             39..56 => {
-                let missing = dice.one_in(2).then(|| "EC22".parse().unwrap());
-                RemoveObject { object, conditions, missing, bypass, ..remove(rules, which) }.into()
+                let marker_policy = dice.one_in(2).then(|| "EC22".parse().unwrap());
+                RemoveObject {
+                    object,
+                    conditions,
+                    marker_policy_if_missing: marker_policy,
+                    bypass,
+                    ..remove(rules, which)
+                }
+                .into()
             }
             56..65 => {
-                MakeCurrent { object, conditions, ..make_current(version, self.end(dice)) }.into()
+                MakeCurrent { object, conditions, ..make_current(version, self.pick_expiry(dice)) }
+                    .into()
             }
             65..73 => {
                 let changes = changes(dice);
-                DescribeObject { object, conditions, changes, delete_at, ..describe(rules, which) }
-                    .into()
+                DescribeObject {
+                    object,
+                    conditions,
+                    changes,
+                    delete_at,
+                    ..update_metadata(rules, which)
+                }
+                .into()
             }
-            73..83 if locks => {
+            73..83 if uses_locks => {
                 let retention = (!dice.one_in(3)).then(|| self.retention(dice));
                 let hold = dice.one_in(3).then(|| dice.one_in(2));
                 LockObject { object, conditions, retention, hold, bypass, ..lock_object(which) }
@@ -103,78 +121,83 @@ impl Run {
                 if dice.one_in(6) {
                     store.mode = dice.pick(&[CommitMode::Keep, CommitMode::Version]);
                 }
-                if locks {
+                if uses_locks {
                     store.lock = Lock { retention: self.retention(dice), hold: dice.one_in(6) };
                 }
-                StoreObject { rules, conditions, description: description(dice), ..store }.into()
+                StoreObject { rules, conditions, description: random_metadata(dice), ..store }
+                    .into()
             }
         }
     }
 
     fn commit(&self, object: ObjectName, dice: &mut Dice) -> Commit {
-        let description = description(dice);
+        let description = random_metadata(dice);
         Commit {
             object,
             md5: dice.one_in(2).then_some([3; 16]),
             mime_type: description.flat_media_type(),
             properties: description.flat_properties(),
-            delete_at: self.end(dice),
-            ..self.machine.commit(&container(), "o", 1 + dice.below(9))
+            delete_at: self.pick_expiry(dice),
+            ..self.partition.build_commit(&container(), "o", 1 + dice.below(9))
         }
     }
 
     fn delete(&self, object: ObjectName, precondition: Precondition, dice: &mut Dice) -> Command {
         Command::DeleteObject(DeleteObject {
             container: container(),
-            version: dice.one_in(2).then(|| self.number(&object, dice)),
+            version: dice.one_in(2).then(|| self.pick_version(&object, dice)),
             object,
-            silent: dice.one_in(2),
-            missing: dice.one_in(2).then(|| "EC22".parse().unwrap()),
+            is_expiry: dice.one_in(2),
+            marker_policy_if_missing: dice.one_in(2).then(|| "EC22".parse().unwrap()),
             precondition,
             delete_grace: 1000,
         })
     }
 
-    /// Often the newest revision.
-    fn some(&self, name: &ObjectName, dice: &mut Dice) -> Option<&Revision> {
-        let all = &self.naive.objects.get(name)?.revisions;
-        all.get(dice.below(all.len() as u64 * 3 / 2 + 1) as usize).or(all.last())
+    /// A random revision of the object, with a bias towards the newest.
+    fn pick_revision(&self, name: &ObjectName, dice: &mut Dice) -> Option<&Revision> {
+        let choices = &self.naive.objects.get(name)?.revisions;
+        choices.get(dice.below(choices.len() as u64 * 3 / 2 + 1) as usize).or(choices.last())
     }
 
-    fn number(&self, name: &ObjectName, dice: &mut Dice) -> Version {
-        self.some(name, dice).filter(|_| !dice.one_in(20)).map_or(Version(10), |it| it.version)
+    fn pick_version(&self, name: &ObjectName, dice: &mut Dice) -> Version {
+        self.pick_revision(name, dice)
+            .filter(|_| !dice.one_in(20))
+            .map_or(Version(10), |revision| revision.version)
     }
 
-    fn end(&self, dice: &mut Dice) -> Option<u64> {
-        dice.one_in(3).then(|| self.machine.time / SECOND + dice.below(5))
+    fn pick_expiry(&self, dice: &mut Dice) -> Option<u64> {
+        dice.one_in(3).then(|| self.partition.time / SECOND + dice.below(5))
     }
 
     fn retention(&self, dice: &mut Dice) -> Option<Retention> {
-        let until = self.machine.time / SECOND + dice.below(9);
+        let until = self.partition.time / SECOND + dice.below(9);
         dice.one_in(2).then(|| Retention { mode: dice.pick(&MODES), until })
     }
 
     fn precondition(&self, name: &ObjectName, dice: &mut Dice) -> Precondition {
         match dice.below(12) {
             0 => Precondition::Absent,
-            1 => Precondition::Version(self.number(name, dice)),
+            1 => Precondition::Version(self.pick_version(name, dice)),
             2 => Precondition::Etag(etag(dice)),
             _ => Precondition::None,
         }
     }
 
     fn condition(&self, name: &ObjectName, dice: &mut Dice) -> Condition {
-        let some = self.some(name, dice);
-        let until = self.naive.objects.get(name).and_then(|object| object.until());
+        let picked = self.pick_revision(name, dice);
+        let until = self.naive.objects.get(name).and_then(|object| object.current_until());
         match dice.below(10) {
             0 => Condition::Absent,
             1 => Condition::Present,
-            2 => Condition::Version(self.number(name, dice)),
+            2 => Condition::Version(self.pick_version(name, dice)),
             3 => Condition::Etag(etag(dice)),
             4 => Condition::NotEtag(etag(dice)),
-            5 => Condition::Modified(some.map_or(0, |it| it.modified / SECOND)),
-            6 => Condition::Size(some.map_or(0, |it| it.size)),
-            7 => Condition::EndsAt(some.and_then(|it| it.delete_at).or(until).unwrap_or(0)),
+            5 => Condition::Modified(picked.map_or(0, |revision| revision.modified / SECOND)),
+            6 => Condition::Size(picked.map_or(0, |revision| revision.size)),
+            7 => Condition::EndsAt(
+                picked.and_then(|revision| revision.delete_at).or(until).unwrap_or(0),
+            ),
             8 => Condition::Covered,
             _ => Condition::Latest(self.precondition(name, dice)),
         }
@@ -189,7 +212,7 @@ fn etag(dice: &mut Dice) -> String {
     dice.pick(&["03".repeat(16), "07".repeat(32), "noted".into()])
 }
 
-fn description(dice: &mut Dice) -> Description {
+fn random_metadata(dice: &mut Dice) -> Description {
     let mut pairs = || properties(dice.pick(&[&[][..], &[], &[("k", "1")], &[("l", "2")]]));
     let (tags, properties) = (pairs(), pairs());
     let algorithm = dice.pick(&ChecksumAlgorithm::ALL);
@@ -212,7 +235,7 @@ fn description(dice: &mut Dice) -> Description {
 }
 
 fn changes(dice: &mut Dice) -> DescriptionChanges {
-    let new = description(dice);
+    let new = random_metadata(dice);
     DescriptionChanges {
         media_type: dice.one_in(5).then_some(new.media_type),
         notes: dice.one_in(5).then_some(new.notes),

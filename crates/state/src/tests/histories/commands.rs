@@ -1,8 +1,9 @@
 //! The container of the naive model, and its commands on one object.
 
-use super::object::{Current, Object, Revision, refuse};
+use super::object::{Current, Object, Revision, reject_if};
 use crate::{
-    Answer, Command, CommitMode, Content, DeleteObject, RemoveObject, StoreObject, Stored,
+    Command, CommandResponse, CommitMode, DeleteObject, RemoveObject, StoreObject, StoredVersion,
+    VersionPayload,
     tests::{naive::Outcome, objects::SECOND},
 };
 use model::{
@@ -20,8 +21,8 @@ pub(super) struct Naive {
     pub(super) clock: u64,
     last_version: u64,
     pub(super) versioning: Versioning,
-    /// `X-Versions-Enabled` of the first release.
-    pub(super) enabled: Option<bool>,
+    /// `X-Versions-Enabled` as release 0.1 stored it.
+    pub(super) versions_enabled: Option<bool>,
     pub(super) lock: Option<ContainerLock>,
     pub(super) objects: BTreeMap<ObjectName, Object>,
 }
@@ -34,7 +35,7 @@ impl Naive {
             clock: 0,
             last_version: 0,
             versioning: Versioning::Suspended,
-            enabled: None,
+            versions_enabled: None,
             lock: None,
             objects: BTreeMap::new(),
         }
@@ -47,22 +48,25 @@ impl Naive {
     }
 
     fn execute(&mut self, command: &Command) -> Outcome {
-        let latest = |it: &Precondition| vec![Condition::Latest(it.clone())];
+        let latest = |precondition: &Precondition| vec![Condition::Latest(precondition.clone())];
         let current = (Which::Current, Rules::S3, false);
-        let (name, about, conditions) = match command {
+        let (name, target, conditions) = match command {
             Command::Commit(c) => (&c.object, current, latest(&c.precondition)),
             Command::DeleteObject(c) => (&c.object, current, latest(&c.precondition)),
             Command::UpdateObject(c) => (&c.object, current, latest(&c.precondition)),
             Command::Drain(c) => (&c.object, current, latest(&c.precondition)),
             Command::StoreObject(c) => {
                 let needs_versions = c.mode == CommitMode::Version;
-                refuse(needs_versions && !self.versioning.keeps_versions(), ErrorKind::Conflict)?;
+                reject_if(
+                    needs_versions && !self.versioning.keeps_versions(),
+                    ErrorKind::Conflict,
+                )?;
                 (&c.object, (Which::Current, c.rules, false), c.conditions.clone())
             }
             Command::RemoveObject(c) => (
                 &c.object,
                 (
-                    named(c, &self.objects.get(&c.object).cloned().unwrap_or_default()),
+                    removal_target(c, &self.objects.get(&c.object).cloned().unwrap_or_default()),
                     c.rules,
                     true,
                 ),
@@ -76,40 +80,40 @@ impl Naive {
                 self.check_lock(c.retention.flatten())?;
                 (&c.object, (c.which, Rules::S3, false), c.conditions.clone())
             }
-            _ => return self.sweep(command),
+            _ => return self.execute_on_container(command),
         };
         let mut object = self.objects.remove(name).unwrap_or_default();
         let pointer = object.open();
-        object.check(about, &conditions, self.clock, pointer)?;
-        let answer = match command {
+        object.check(target, &conditions, self.clock, pointer)?;
+        let response = match command {
             Command::Commit(c) => {
-                let Stored { version, content, size, tolerance, dropped, .. } =
+                let StoredVersion { version, content, size, tolerance, dropped, .. } =
                     self.store(&mut object, &(**c).clone().into())?;
-                Answer::Committed { version, content, size, tolerance, dropped }
+                CommandResponse::Committed { version, content, size, tolerance, dropped }
             }
-            Command::StoreObject(c) => Answer::Stored(self.store(&mut object, c)?),
+            Command::StoreObject(c) => CommandResponse::Stored(self.store(&mut object, c)?),
             Command::DeleteObject(c) => self.delete(&mut object, c, pointer)?,
             Command::RemoveObject(c) => self.remove(&mut object, c)?,
             Command::UpdateObject(c) => self.update(&mut object, c)?,
-            Command::DescribeObject(c) => self.describe(&mut object, c)?,
+            Command::DescribeObject(c) => self.update_metadata(&mut object, c)?,
             Command::LockObject(c) => self.lock(&mut object, c)?,
             Command::MakeCurrent(c) => {
-                let found = object.unexpired(Which::Number(c.version), self.clock)?;
-                object.choose(c.version, c.until, self.time);
-                Answer::Stored(self.stored(&found, 0))
+                let revision = object.unexpired(Which::Number(c.version), self.clock)?;
+                object.make_current(c.version, c.until, self.time);
+                CommandResponse::Stored(self.stored_response(&revision, 0))
             }
             Command::Drain(c) => {
-                let found = object.version(c.version.into(), self.clock)?;
-                if !found.drained {
-                    found.permit(self.clock, false)?;
-                    object.save(&Revision { drained: true, modified: self.time, ..found });
+                let revision = object.version(c.version.into(), self.clock)?;
+                if !revision.drained {
+                    revision.check_unlocked(self.clock, false)?;
+                    object.save(&Revision { drained: true, modified: self.time, ..revision });
                 }
-                Answer::Done
+                CommandResponse::Done
             }
             _ => unreachable!(),
         };
         self.objects.insert(name.clone(), object);
-        Ok(answer)
+        Ok(response)
     }
 
     pub(super) fn id(&self, revision: &Revision) -> Option<VersionId> {
@@ -120,25 +124,33 @@ impl Naive {
         }
     }
 
-    fn told(&self, it: &Revision) -> model::Revision {
-        model::Revision { version: it.version, id: self.id(it), marker: it.marker }
+    fn to_model(&self, revision: &Revision) -> model::Revision {
+        model::Revision {
+            version: revision.version,
+            id: self.id(revision),
+            marker: revision.marker,
+        }
     }
 
-    pub(super) fn stored(&self, it: &Revision, bytes_brought: u64) -> Stored {
-        Stored {
-            id: self.id(it),
-            version: it.version,
-            time: it.modified,
-            etag: it.etag.clone(),
-            blob: it.blob,
-            content: it.blob.into(),
-            size: it.size,
-            tolerance: if bytes_brought > 0 { 2 } else { 32 },
+    pub(super) fn stored_response(
+        &self,
+        revision: &Revision,
+        uploaded_bytes: u64,
+    ) -> StoredVersion {
+        StoredVersion {
+            id: self.id(revision),
+            version: revision.version,
+            time: revision.modified,
+            etag: revision.etag.clone(),
+            blob: revision.blob,
+            content: revision.blob.into(),
+            size: revision.size,
+            tolerance: if uploaded_bytes > 0 { 2 } else { 32 },
             dropped: 0,
         }
     }
 
-    pub(super) fn marker(&mut self, null: bool, delete_at: Option<u64>) -> Revision {
+    pub(super) fn new_marker(&mut self, null: bool, delete_at: Option<u64>) -> Revision {
         self.last_version = (self.last_version + 10).max(self.time.div_ceil(10) * 10);
         Revision {
             version: Version(self.last_version),
@@ -157,46 +169,51 @@ impl Naive {
         }
     }
 
-    /// Removes the revision whose place a new null revision takes.
+    /// Removes the revision that a new null revision replaces.
     fn replace(&self, object: &mut Object, bypass: bool) -> Result<Option<Revision>, ErrorKind> {
         let replaced = match self.versioning.has_ids() {
             true => object.find(Which::Null, self.clock),
-            false => {
-                object.revisions.last().filter(|it| it.null || object.current == Current::Newest)
-            }
+            false => object
+                .revisions
+                .last()
+                .filter(|revision| revision.null || object.current == Current::Newest),
         };
         let Some(replaced) = replaced.cloned() else { return Ok(None) };
-        replaced.permit(self.clock, bypass)?;
-        object.take(replaced.version, Current::Newest);
+        replaced.check_unlocked(self.clock, bypass)?;
+        object.remove_revision(replaced.version, Current::Newest);
         Ok(Some(replaced))
     }
 
-    fn store(&mut self, object: &mut Object, command: &StoreObject) -> Result<Stored, ErrorKind> {
+    fn store(
+        &mut self,
+        object: &mut Object,
+        command: &StoreObject,
+    ) -> Result<StoredVersion, ErrorKind> {
         let md5 = command.md5.map(|md5| md5.iter().map(|byte| format!("{byte:02x}")).collect());
         let etag = md5.or(command.hash.map(|hash| hash.to_string()));
         if let Ok(mut live) = object.unexpired(Which::Current, self.clock) {
             if command.mode == CommitMode::Append {
-                live.permit(self.clock, false)?;
-                refuse(live.drained, ErrorKind::Drained)?;
+                live.check_unlocked(self.clock, false)?;
+                reject_if(live.drained, ErrorKind::Drained)?;
                 (live.size, live.modified) = (live.size + command.size, self.time);
                 (live.etag, live.description.checksum) = (None, None);
-                match (command.delete_at, object.until()) {
+                match (command.delete_at, object.current_until()) {
                     (Some(at), Some(_)) => object.set_until(live.version, Some(at), self.time),
                     (at, _) => live.delete_at = at.or(live.delete_at),
                 }
                 live.description.properties.extend(command.description.properties.clone());
                 live.description.headers.extend(command.description.headers.clone());
                 object.save(&live);
-                return Ok(self.stored(&live, command.size));
+                return Ok(self.stored_response(&live, command.size));
             }
-            refuse(self.versioning == Versioning::Disabled, ErrorKind::AlreadyExists)?;
+            reject_if(self.versioning == Versioning::Disabled, ErrorKind::AlreadyExists)?;
         }
         if command.lock != Lock::default() {
             self.check_lock(command.lock.retention)?;
         }
-        let default = self.lock.and_then(|lock| lock.default).map(|it| Retention {
-            mode: it.mode,
-            until: self.time.div_ceil(SECOND) + it.period.seconds(),
+        let default = self.lock.and_then(|lock| lock.default).map(|default| Retention {
+            mode: default.mode,
+            until: self.time.div_ceil(SECOND) + default.period.seconds(),
         });
         match self.versioning {
             _ if command.mode == CommitMode::Keep => {}
@@ -209,7 +226,7 @@ impl Naive {
             Rules::Swift if !null => (None, command.delete_at),
             _ => (command.delete_at, None),
         };
-        let Content::Chunks { blob, .. } = command.content else { unreachable!() };
+        let VersionPayload::Chunks { blob, .. } = command.content else { unreachable!() };
         let new = Revision {
             marker: false,
             blob,
@@ -217,39 +234,48 @@ impl Naive {
             etag,
             lock: Lock { retention: command.lock.retention.or(default), ..command.lock },
             description: command.description.clone(),
-            ..self.marker(null, delete_at)
+            ..self.new_marker(null, delete_at)
         };
         object.add(new.clone(), command.rules);
         object.set_until(new.version, until, self.time);
-        Ok(self.stored(&new, command.size))
+        Ok(self.stored_response(&new, command.size))
     }
 
     fn remove(&mut self, object: &mut Object, command: &RemoveObject) -> Outcome {
         let RemoveObject { rules, bypass, .. } = *command;
         let mut removal = Removal::default();
-        let found = object.find(command.which, self.clock).filter(|it| it.is_shown(rules)).cloned();
-        if named(command, object) == Which::Current {
+        let revision = object
+            .find(command.which, self.clock)
+            .filter(|revision| revision.is_visible(rules))
+            .cloned();
+        if removal_target(command, object) == Which::Current {
             removal.found = object.unexpired(Which::Current, self.clock).is_ok();
-            let marks = command.which == Which::Current && self.versioning.keeps_versions();
-            let was_there = !object.revisions.is_empty() || command.missing.is_some();
-            if !marks {
-                removal.removed = self.replace(object, bypass)?.map(|it| self.told(&it));
+            let adds_numbered_marker =
+                command.which == Which::Current && self.versioning.keeps_versions();
+            let may_add_marker =
+                !object.revisions.is_empty() || command.marker_policy_if_missing.is_some();
+            if !adds_numbered_marker {
+                removal.removed =
+                    self.replace(object, bypass)?.map(|revision| self.to_model(&revision));
             }
-            if !marks && rules == Rules::Swift {
+            if !adds_numbered_marker && rules == Rules::Swift {
                 object.current = Current::Nothing;
-            } else if !object.revisions.is_empty() || was_there && self.versioning.has_ids() {
-                let marker = self.marker(!marks, None);
-                removal.marker = Some(self.told(&marker));
+            } else if !object.revisions.is_empty() || may_add_marker && self.versioning.has_ids() {
+                let marker = self.new_marker(!adds_numbered_marker, None);
+                removal.marker = Some(self.to_model(&marker));
                 object.add(marker, rules);
             }
-        } else if let Some(found) = found {
-            found.permit(self.clock, bypass)?;
-            (removal.found, removal.removed) = (true, Some(self.told(&found)));
+        } else if let Some(revision) = revision {
+            revision.check_unlocked(self.clock, bypass)?;
+            (removal.found, removal.removed) = (true, Some(self.to_model(&revision)));
             let next = if rules == Rules::S3 { Current::Newest } else { Current::Nothing };
-            object.take(found.version, next);
+            object.remove_revision(revision.version, next);
         }
         let current = object.unexpired(Which::Current, self.clock).ok();
-        Ok(Answer::Removed(Removal { current: current.map(|it| self.told(&it)), ..removal }))
+        Ok(CommandResponse::Removed(Removal {
+            current: current.map(|revision| self.to_model(&revision)),
+            ..removal
+        }))
     }
 
     fn delete(
@@ -262,29 +288,36 @@ impl Naive {
             if pointer == Some(version) {
                 object.current = Current::Newest;
             } else {
-                let found = object.find(Which::Number(version), self.clock);
-                found.ok_or(ErrorKind::NotFound)?.permit(self.clock, false)?;
-                object.take(version, Current::Newest);
+                let revision = object.find(Which::Number(version), self.clock);
+                revision.ok_or(ErrorKind::NotFound)?.check_unlocked(self.clock, false)?;
+                object.remove_revision(version, Current::Newest);
             }
-            return Ok(Answer::ObjectDeleted { version, marker: false });
+            return Ok(CommandResponse::ObjectDeleted { version, marker: false });
         }
         let mut remove = crate::tests::objects::remove(Rules::S3, Which::Current);
-        remove.missing.clone_from(&command.missing);
-        let Answer::Removed(removal) = self.remove(object, &remove)? else { unreachable!() };
+        remove.marker_policy_if_missing.clone_from(&command.marker_policy_if_missing);
+        let CommandResponse::Removed(removal) = self.remove(object, &remove)? else {
+            unreachable!()
+        };
         let marker = removal.marker.is_some();
-        if marker && command.silent {
+        if marker && command.is_expiry {
             object.revisions.last_mut().unwrap().delete_at = Some(self.time / SECOND);
         }
-        let version = removal.marker.or(removal.removed).map(|it| it.version).or(pointer);
-        Ok(Answer::ObjectDeleted { version: version.ok_or(ErrorKind::NotFound)?, marker })
+        let version =
+            removal.marker.or(removal.removed).map(|revision| revision.version).or(pointer);
+        Ok(CommandResponse::ObjectDeleted { version: version.ok_or(ErrorKind::NotFound)?, marker })
     }
 }
 
-/// To Swift, `null` names the object itself, unless there is a null revision that is not current.
-fn named(command: &RemoveObject, object: &Object) -> Which {
-    let is_aside = object.revisions.iter().any(|it| it.null && object.named() != Some(it.version));
+/// The revision that a removal addresses. In Swift, `null` means the object itself, unless there is a null revision
+/// that is not current.
+fn removal_target(command: &RemoveObject, object: &Object) -> Which {
+    let has_noncurrent_null = object
+        .revisions
+        .iter()
+        .any(|revision| revision.null && object.marked_current() != Some(revision.version));
     match (command.rules, command.which) {
-        (Rules::Swift, Which::Null) if !is_aside => Which::Current,
+        (Rules::Swift, Which::Null) if !has_noncurrent_null => Which::Current,
         (_, which) => which,
     }
 }

@@ -11,7 +11,7 @@ pub(super) struct Revision {
     pub(super) null: bool,
     pub(super) marker: bool,
     pub(super) drained: bool,
-    /// The version that it names, if it is a pointer of the first release.
+    /// The version that it references, if it is a release 0.1 pointer.
     pub(super) points_to: Option<Version>,
     pub(super) blob: BlobId,
     pub(super) size: u64,
@@ -23,15 +23,15 @@ pub(super) struct Revision {
     pub(super) description: Description,
 }
 
-/// Clocks are in seconds here.
+/// In these methods, `clock` and all other times are in seconds since 1970.
 impl Revision {
-    pub(super) fn end(&self) -> Option<u64> {
+    pub(super) fn expires_at(&self) -> Option<u64> {
         let retained = self.lock.retention.map_or(0, |retention| retention.until);
         (!self.marker && !self.lock.hold).then_some(self.delete_at?.max(retained))
     }
 
     pub(super) fn has_expired(&self, clock: u64) -> bool {
-        self.end().is_some_and(|end| end <= clock)
+        self.expires_at().is_some_and(|end| end <= clock)
     }
 
     pub(super) fn is_retained(&self, clock: u64, bypass: bool) -> bool {
@@ -39,11 +39,11 @@ impl Revision {
         retention.is_some_and(|retention| retention.mode == LockMode::Compliance || !bypass)
     }
 
-    pub(super) fn permit(&self, clock: u64, bypass: bool) -> Result<(), ErrorKind> {
-        refuse(self.lock.hold || self.is_retained(clock, bypass), ErrorKind::Denied)
+    pub(super) fn check_unlocked(&self, clock: u64, bypass: bool) -> Result<(), ErrorKind> {
+        reject_if(self.lock.hold || self.is_retained(clock, bypass), ErrorKind::Denied)
     }
 
-    pub(super) fn is_shown(&self, rules: Rules) -> bool {
+    pub(super) fn is_visible(&self, rules: Rules) -> bool {
         let is_silent = self.marker && self.delete_at.is_some();
         self.points_to.is_none() && (rules == Rules::S3 || !is_silent)
     }
@@ -66,7 +66,7 @@ pub(super) struct Object {
     /// The oldest first.
     pub(super) revisions: Vec<Revision>,
     pub(super) current: Current,
-    /// Whether the id of the newest revision still depends on the old gateway's property.
+    /// Whether the id of the newest revision still depends on the `swift:versioned` property of release 0.1.
     pub(super) id_by_property: bool,
 }
 
@@ -75,8 +75,8 @@ impl Object {
         self.revisions.last().map(|revision| revision.version)
     }
 
-    /// The current revision, whatever the time.
-    pub(super) fn named(&self) -> Option<Version> {
+    /// The number of the revision that is marked as current, even if its time as the current one has ended.
+    pub(super) fn marked_current(&self) -> Option<Version> {
         match self.current {
             Current::Newest => self.newest(),
             Current::Chosen { version, .. } => Some(version),
@@ -84,12 +84,14 @@ impl Object {
         }
     }
 
-    pub(super) fn until(&self) -> Option<u64> {
+    pub(super) fn current_until(&self) -> Option<u64> {
         if let Current::Chosen { until, .. } = self.current { until } else { None }
     }
 
     pub(super) fn find(&self, which: Which, clock: u64) -> Option<&Revision> {
-        let current = self.named().filter(|_| self.until().is_none_or(|until| until > clock));
+        let current = self
+            .marked_current()
+            .filter(|_| self.current_until().is_none_or(|until| until > clock));
         self.revisions.iter().find(|revision| match which {
             Which::Current => Some(revision.version) == current,
             Which::Null => revision.null,
@@ -98,21 +100,23 @@ impl Object {
     }
 
     pub(super) fn version(&self, which: Which, clock: u64) -> Result<Revision, ErrorKind> {
-        let found = self.find(which, clock).filter(|it| !it.marker && it.points_to.is_none());
-        found.cloned().ok_or(ErrorKind::NotFound)
+        let addressed = self
+            .find(which, clock)
+            .filter(|revision| !revision.marker && revision.points_to.is_none());
+        addressed.cloned().ok_or(ErrorKind::NotFound)
     }
 
     pub(super) fn unexpired(&self, which: Which, clock: u64) -> Result<Revision, ErrorKind> {
-        let found = self.version(which, clock)?;
-        refuse(found.has_expired(clock), ErrorKind::NotFound).map(|()| found)
+        let addressed = self.version(which, clock)?;
+        reject_if(addressed.has_expired(clock), ErrorKind::NotFound).map(|()| addressed)
     }
 
     pub(super) fn save(&mut self, changed: &Revision) {
-        let place = self.revisions.iter().position(|it| it.version == changed.version);
-        self.revisions[place.unwrap()] = changed.clone();
+        let index = self.revisions.iter().position(|revision| revision.version == changed.version);
+        self.revisions[index.unwrap()] = changed.clone();
     }
 
-    /// Turns a pointer on top into the choice of the current version, and returns its number.
+    /// If the newest revision is a pointer, turns it into the choice of the current version, and returns its number.
     pub(super) fn follow_pointer(&mut self) -> Option<Version> {
         let pointer = self.revisions.last()?.clone();
         let (version, until, since) = (pointer.points_to?, pointer.delete_at, pointer.modified);
@@ -124,27 +128,27 @@ impl Object {
         Some(pointer.version)
     }
 
-    /// The first thing that every command does from level 2 on.
+    /// Follows and removes release 0.1 pointers, as every command does first from feature level 2 on.
     pub(super) fn open(&mut self) -> Option<Version> {
         self.id_by_property = false;
         let pointer = self.follow_pointer();
-        self.tidy();
+        self.normalize();
         pointer
     }
 
-    fn tidy(&mut self) {
-        while self.revisions.pop_if(|it| it.points_to.is_some()).is_some() {}
-        if self.named() == self.newest() && self.until().is_none() {
+    fn normalize(&mut self) {
+        while self.revisions.pop_if(|revision| revision.points_to.is_some()).is_some() {}
+        if self.marked_current() == self.newest() && self.current_until().is_none() {
             self.current = Current::Newest;
         }
     }
 
-    pub(super) fn take(&mut self, version: Version, next: Current) {
-        if self.named() == Some(version) {
+    pub(super) fn remove_revision(&mut self, version: Version, next: Current) {
+        if self.marked_current() == Some(version) {
             self.current = next;
         }
         self.revisions.retain(|revision| revision.version != version);
-        self.tidy();
+        self.normalize();
     }
 
     pub(super) fn add(&mut self, new: Revision, rules: Rules) {
@@ -155,7 +159,7 @@ impl Object {
         self.current = Current::Newest;
     }
 
-    pub(super) fn choose(&mut self, version: Version, until: Option<u64>, since: u64) {
+    pub(super) fn make_current(&mut self, version: Version, until: Option<u64>, since: u64) {
         let newest = self.revisions.last_mut().unwrap();
         newest.null &= newest.version == version;
         self.set_until(version, until, since);
@@ -163,10 +167,10 @@ impl Object {
 
     pub(super) fn set_until(&mut self, version: Version, until: Option<u64>, since: u64) {
         self.current = Current::Chosen { version, until, since };
-        self.tidy();
+        self.normalize();
     }
 
-    /// `pointer` is the one that the command has just removed.
+    /// Checks the conditions of a command. `pointer` is the release 0.1 pointer that [`Self::open`] has just removed.
     pub(super) fn check(
         &self,
         (which, rules, is_removal): (Which, Rules, bool),
@@ -175,44 +179,59 @@ impl Object {
         pointer: Option<Version>,
     ) -> Result<(), ErrorKind> {
         let current = self.find(Which::Current, clock);
-        let is_current = |version| current.is_some_and(|it| it.version == version);
-        let found = self.find(which, clock).filter(|it| it.is_shown(rules));
-        let found = found.filter(|it| {
-            !it.has_expired(clock) && (is_removal && rules == Rules::S3 || !it.marker)
+        let is_current = |version| current.is_some_and(|revision| revision.version == version);
+        let addressed = self.find(which, clock).filter(|revision| revision.is_visible(rules));
+        let addressed = addressed.filter(|revision| {
+            !revision.has_expired(clock) && (is_removal && rules == Rules::S3 || !revision.marker)
         });
         for condition in conditions {
-            let marker = self.find(which, clock).filter(|it| it.marker && it.is_shown(rules));
-            let etag = |it: &Revision| it.description.notes.etag.clone().or(it.etag.clone());
-            let holds = match (condition, found.or(marker)) {
+            let marker = self
+                .find(which, clock)
+                .filter(|revision| revision.marker && revision.is_visible(rules));
+            let etag = |revision: &Revision| {
+                revision.description.notes.etag.clone().or(revision.etag.clone())
+            };
+            let holds = match (condition, addressed.or(marker)) {
                 (Condition::Latest(latest), _) => match latest {
                     Precondition::None => true,
                     Precondition::Absent => self.unexpired(Which::Current, clock).is_err(),
-                    Precondition::Version(it) => is_current(*it) || pointer == Some(*it),
-                    Precondition::Etag(tag) => current.and_then(|it| it.etag.as_ref()) == Some(tag),
+                    Precondition::Version(version) => {
+                        is_current(*version) || pointer == Some(*version)
+                    }
+                    Precondition::Etag(tag) => {
+                        current.and_then(|revision| revision.etag.as_ref()) == Some(tag)
+                    }
                 },
-                (Condition::Absent, it) => it.is_none_or(|it| it.marker),
-                (Condition::NotEtag(tag), it) => it.and_then(etag).as_ref() != Some(tag),
-                (Condition::Present, _) => found.is_some(),
-                (_, None) => false,
-                (Condition::Version(version), Some(it)) => it.version == *version,
-                (Condition::Covered, Some(it)) => {
-                    !is_current(it.version) && self.newest() != Some(it.version)
+                (Condition::Absent, revision) => revision.is_none_or(|revision| revision.marker),
+                (Condition::NotEtag(tag), revision) => {
+                    revision.and_then(etag).as_ref() != Some(tag)
                 }
-                (_, Some(it)) if it.marker => false,
-                (Condition::Etag(tag), Some(it)) => etag(it).as_ref() == Some(tag),
-                (Condition::Modified(second), Some(it)) => it.modified / 1_000_000 == *second,
-                (Condition::Size(size), Some(it)) => it.size == *size,
-                (Condition::EndsAt(at), Some(it)) => {
-                    self.until().filter(|_| is_current(it.version)).or(it.delete_at) == Some(*at)
+                (Condition::Present, _) => addressed.is_some(),
+                (_, None) => false,
+                (Condition::Version(version), Some(revision)) => revision.version == *version,
+                (Condition::Covered, Some(revision)) => {
+                    !is_current(revision.version) && self.newest() != Some(revision.version)
+                }
+                (_, Some(revision)) if revision.marker => false,
+                (Condition::Etag(tag), Some(revision)) => etag(revision).as_ref() == Some(tag),
+                (Condition::Modified(second), Some(revision)) => {
+                    revision.modified / 1_000_000 == *second
+                }
+                (Condition::Size(size), Some(revision)) => revision.size == *size,
+                (Condition::EndsAt(at), Some(revision)) => {
+                    self.current_until()
+                        .filter(|_| is_current(revision.version))
+                        .or(revision.delete_at)
+                        == Some(*at)
                 }
             };
-            let is_there = found.is_some() || matches!(condition, Condition::Latest(_));
-            refuse(!holds, if is_there { ErrorKind::Precondition } else { ErrorKind::NotFound })?;
+            let exists = addressed.is_some() || matches!(condition, Condition::Latest(_));
+            reject_if(!holds, if exists { ErrorKind::Precondition } else { ErrorKind::NotFound })?;
         }
         Ok(())
     }
 }
 
-pub(super) fn refuse(refused: bool, kind: ErrorKind) -> Result<(), ErrorKind> {
-    if refused { Err(kind) } else { Ok(()) }
+pub(super) fn reject_if(is_rejected: bool, kind: ErrorKind) -> Result<(), ErrorKind> {
+    if is_rejected { Err(kind) } else { Ok(()) }
 }

@@ -1,44 +1,49 @@
-//! Contents that come in: staged rows, commits, appends.
+//! The naive model's writes: staged metachunks, commits and appends.
 
-use super::super::harness::extent_of;
-use super::{Container, Kind, Naive, Outcome, Staged, Stored, check, committed};
-use crate::{Answer, Commit, CommitExtent, CommitMode, Rows, StagePage};
+use super::{
+    Container, Naive, NaiveRevision, Outcome, RevisionKind, StagedChunkMap, check_precondition,
+    committed_response,
+};
+use crate::{
+    ChunkMapSource, CommandResponse, Commit, CommitExtent, CommitMode, StagePage,
+    tests::harness::extent_of,
+};
 use model::{BlobId, ErrorKind, Extent, Metachunk, Versioning};
 
 impl Naive {
     pub(super) fn abort(&mut self, blob: &BlobId) -> Outcome {
-        if self.owned().contains_key(blob) {
+        if self.blob_owners().contains_key(blob) {
             return Err(ErrorKind::Conflict);
         }
-        match self.barred.iter().find(|((_, b), _)| b == blob) {
+        match self.tombstones.iter().find(|((_, b), _)| b == blob) {
             Some((_, true)) => return Err(ErrorKind::Conflict),
             Some(_) => {}
             None => {
-                self.barred.insert((self.time, *blob), false);
+                self.tombstones.insert((self.time, *blob), false);
                 self.staged.remove(blob);
             }
         }
-        Ok(Answer::Done)
+        Ok(CommandResponse::Done)
     }
 
     pub(super) fn stage(&mut self, command: &StagePage) -> Outcome {
         let hidden = self.containers.get(&command.container).is_some_and(|c| c.hidden);
         let container = match hidden {
-            true => self.target(&command.container, None)?,
+            true => self.snapshot_target(&command.container, None)?,
             false => self.writable(&command.container)?,
         };
         if container.incarnation != command.incarnation {
             return Err(ErrorKind::Conflict);
         }
-        self.check_rows(&command.rows)?;
-        if !self.is_open(&command.blob) {
+        self.check_metachunks(&command.metachunks)?;
+        if !self.can_commit(&command.blob) {
             return Err(ErrorKind::Conflict);
         }
-        let new = Staged { at: self.time, pages: Vec::new() };
+        let new = StagedChunkMap { staged_at: self.time, pages: Vec::new() };
         let staged = self.staged.entry(command.blob).or_insert(new);
-        if let Some(there) = staged.pages.get(command.page as usize) {
-            return if *there == command.rows {
-                Ok(Answer::Done)
+        if let Some(existing) = staged.pages.get(command.page as usize) {
+            return if *existing == command.metachunks {
+                Ok(CommandResponse::Done)
             } else {
                 Err(ErrorKind::Conflict)
             };
@@ -47,51 +52,57 @@ impl Naive {
         if ended || command.page as usize != staged.pages.len() {
             return Err(ErrorKind::Conflict);
         }
-        staged.pages.push(command.rows.clone());
-        Ok(Answer::Done)
+        staged.pages.push(command.metachunks.clone());
+        Ok(CommandResponse::Done)
     }
 
-    fn check_rows(&self, rows: &[Metachunk]) -> Result<(), ErrorKind> {
-        if rows.is_empty() {
+    fn check_metachunks(&self, metachunks: &[Metachunk]) -> Result<(), ErrorKind> {
+        if metachunks.is_empty() {
             return Err(ErrorKind::Invalid);
         }
-        if rows.iter().any(|row| row.durable() < 3) {
+        if metachunks.iter().any(|metachunk| metachunk.durable() < 3) {
             return Err(ErrorKind::Unavailable);
         }
-        match rows.iter().any(|row| row.write.millis() < self.fence) {
+        match metachunks.iter().any(|metachunk| metachunk.write.millis() < self.gc_watermark) {
             true => Err(ErrorKind::Conflict),
             false => Ok(()),
         }
     }
 
-    /// The extents of a command, with the rows that were staged for them.
-    pub(super) fn extents(&self, named: &[CommitExtent]) -> Result<Vec<Extent>, ErrorKind> {
+    /// The extents of a command, with the metachunks that were staged for them.
+    pub(super) fn extents(
+        &self,
+        commit_extents: &[CommitExtent],
+    ) -> Result<Vec<Extent>, ErrorKind> {
         let mut extents = Vec::<Extent>::new();
         let mut inline = 0;
-        for named in named {
-            if extents.iter().any(|e| e.blob == named.blob) {
+        for commit_extent in commit_extents {
+            if extents.iter().any(|e| e.blob == commit_extent.blob) {
                 return Err(ErrorKind::Invalid);
             }
-            let rows = match &named.rows {
-                Rows::Inline(rows) => {
-                    inline += rows.len();
-                    rows.clone()
+            let metachunks = match &commit_extent.chunk_map {
+                ChunkMapSource::Inline(metachunks) => {
+                    inline += metachunks.len();
+                    metachunks.clone()
                 }
-                Rows::Staged(count) => {
-                    let staged = self.staged.get(&named.blob).ok_or(ErrorKind::Conflict)?;
-                    let rows = staged.pages.concat();
-                    if rows.len() as u32 != *count {
+                ChunkMapSource::Staged(count) => {
+                    let staged = self.staged.get(&commit_extent.blob).ok_or(ErrorKind::Conflict)?;
+                    let metachunks = staged.pages.concat();
+                    if metachunks.len() as u32 != *count {
                         return Err(ErrorKind::Conflict);
                     }
-                    rows
+                    metachunks
                 }
             };
-            self.check_rows(&rows)?;
-            if !self.is_open(&named.blob) {
+            self.check_metachunks(&metachunks)?;
+            if !self.can_commit(&commit_extent.blob) {
                 return Err(ErrorKind::Conflict);
             }
-            let named = CommitExtent { rows: Rows::Inline(rows), ..named.clone() };
-            extents.push(extent_of(&named));
+            let commit_extent = CommitExtent {
+                chunk_map: ChunkMapSource::Inline(metachunks),
+                ..commit_extent.clone()
+            };
+            extents.push(extent_of(&commit_extent));
         }
         if inline > 32 { Err(ErrorKind::Invalid) } else { Ok(extents) }
     }
@@ -104,7 +115,7 @@ impl Naive {
         if extents.first().is_some_and(|e| e.blob != command.blob) {
             return Err(ErrorKind::Invalid);
         }
-        if extents.is_empty() && !self.is_open(&command.blob) {
+        if extents.is_empty() && !self.can_commit(&command.blob) {
             return Err(ErrorKind::Conflict);
         }
         if extents.iter().map(Extent::length).sum::<u64>() != command.size {
@@ -115,18 +126,21 @@ impl Naive {
             return Err(ErrorKind::Conflict);
         }
         let latest = self.latest(&command.container, &command.object)?;
-        check(&command.precondition, latest.as_ref(), self.passed)?;
-        // From level 2 on, a version that has expired is not there any more.
-        let has_come = |at| self.level >= 2 && at * 1_000_000 <= self.passed;
-        let is_over = |v: &Stored| v.delete_at.is_some_and(has_come);
-        let live = latest.filter(|v| !v.is_marker() && !is_over(v));
+        check_precondition(&command.precondition, latest.as_ref(), self.expiry_clock)?;
+        // From feature level 2 on, an expired version counts as absent.
+        let is_reached = |at| self.level >= 2 && at * 1_000_000 <= self.expiry_clock;
+        let is_expired = |v: &NaiveRevision| v.delete_at.is_some_and(is_reached);
+        let live = latest.filter(|v| !v.is_marker() && !is_expired(v));
         if let (CommitMode::Append, Some(live)) = (command.mode, &live) {
             self.append(command, live, &extents)?;
         } else {
             if container.versioning == Versioning::Disabled && live.is_some() {
                 return Err(ErrorKind::AlreadyExists);
             }
-            self.check_content(&command.container, command.content.unwrap_or(command.blob.into()))?;
+            self.check_content_id(
+                &command.container,
+                command.content.unwrap_or(command.blob.into()),
+            )?;
             self.create(command, &container, &extents);
         }
         for extent in &extents {
@@ -137,8 +151,8 @@ impl Naive {
         if bytes > before && container.quota.is_some_and(|quota| bytes > quota) {
             return Err(ErrorKind::Exhausted);
         }
-        let made = &after.objects[&command.object][0];
-        Ok(committed(made, &extents))
+        let new_version = &after.objects[&command.object][0];
+        Ok(committed_response(new_version, &extents))
     }
 
     fn create(&mut self, command: &Commit, container: &Container, extents: &[Extent]) {
@@ -151,9 +165,9 @@ impl Naive {
         if replaces && command.mode != CommitMode::Keep {
             self.remove_latest(&command.container, &command.object);
         }
-        let stored = Stored {
+        let stored = NaiveRevision {
             version,
-            kind: Kind::Content,
+            kind: RevisionKind::Data,
             blob: command.blob,
             content: command.content.unwrap_or(command.blob.into()),
             size: command.size,
@@ -170,17 +184,17 @@ impl Naive {
     fn append(
         &mut self,
         command: &Commit,
-        live: &Stored,
+        live: &NaiveRevision,
         extents: &[Extent],
     ) -> Result<(), ErrorKind> {
-        if live.kind == Kind::Drained {
+        if live.kind == RevisionKind::Drained {
             return Err(ErrorKind::Drained);
         }
         if command.content.is_some_and(|content| content != live.content) {
             return Err(ErrorKind::Conflict);
         }
         if extents.is_empty() {
-            self.barred.insert((self.time, command.blob), true);
+            self.tombstones.insert((self.time, command.blob), true);
         }
         let container = self.container(&command.container)?;
         let stored = container.find(&command.object, live.version).ok_or(ErrorKind::Internal)?;

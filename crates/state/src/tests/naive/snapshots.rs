@@ -1,8 +1,10 @@
-//! Frozen containers, and snapshots of them.
+//! The naive model's frozen containers and snapshots.
 
-use super::super::harness::{DAY, id};
-use super::{Container, Kind, Naive, Outcome, Stored, marker};
-use crate::{Answer, CreateSnapshot, ImportBody, ImportVersion, SetFrozen};
+use super::{Container, Naive, NaiveRevision, Outcome, RevisionKind, marker};
+use crate::{
+    CommandResponse, CreateSnapshot, ImportBody, ImportVersion, SetFrozen,
+    tests::harness::{DAY, container_id},
+};
 use model::{ErrorKind, Extent, Frozen};
 use std::collections::BTreeMap;
 
@@ -11,11 +13,11 @@ impl Naive {
         let now = self.time;
         let container = self.container(&command.container)?;
         let mut job = command.job;
-        if let Frozen::Lease { job: taker, until } = command.frozen {
+        if let Frozen::Lease { job: new_holder, until } = command.frozen {
             if until <= now || until > now + 3600 * 1_000_000 {
                 return Err(ErrorKind::Invalid);
             }
-            job = Some(taker);
+            job = Some(new_holder);
         }
         match (job, container.frozen) {
             (Some(_), Frozen::Forever) => return Err(ErrorKind::Conflict),
@@ -24,19 +26,19 @@ impl Naive {
             }
             _ => container.frozen = command.frozen,
         }
-        Ok(Answer::Done)
+        Ok(CommandResponse::Done)
     }
 
     pub(super) fn create_snapshot(&mut self, index: u64, command: &CreateSnapshot) -> Outcome {
-        let id = id(command.account.as_str(), command.container.as_str());
+        let id = container_id(command.account.as_str(), command.container.as_str());
         if id == command.source {
             return Err(ErrorKind::Invalid);
         }
         let snapshot = Some((command.source, command.source_incarnation, command.job));
-        if let Ok(there) = self.container(&id) {
-            let incarnation = there.incarnation;
-            return match there.snapshot == snapshot {
-                true => Ok(Answer::SnapshotTarget { incarnation, published: true }),
+        if let Ok(existing) = self.container(&id) {
+            let incarnation = existing.incarnation;
+            return match existing.snapshot == snapshot {
+                true => Ok(CommandResponse::SnapshotTarget { incarnation, published: true }),
                 false => Err(ErrorKind::AlreadyExists),
             };
         }
@@ -52,13 +54,13 @@ impl Naive {
         });
         (container.versioning, container.quota) = (command.versioning, command.quota);
         container.snapshot = snapshot;
-        Ok(Answer::SnapshotTarget { incarnation: container.incarnation, published: false })
+        Ok(CommandResponse::SnapshotTarget { incarnation: container.incarnation, published: false })
     }
 
     pub(super) fn import(&mut self, command: &ImportVersion) -> Outcome {
         let (id, name, version) = (&command.container, &command.object, command.version);
-        let there = self.target(id, Some(command.job))?.find(name, version).is_some();
-        if there {
+        let existing = self.snapshot_target(id, Some(command.job))?.find(name, version).is_some();
+        if existing {
             return Err(ErrorKind::AlreadyExists);
         }
         if version.0 > self.time.max(self.last_version) + DAY {
@@ -67,25 +69,25 @@ impl Naive {
         self.last_version = self.last_version.max(version.0);
         let ImportBody::Content { content, blob, size, hash, extents, .. } = &command.body else {
             let delete_at = command.delete_at;
-            self.insert(id, name, Stored { delete_at, ..marker(version, command.created) });
-            return Ok(Answer::Done);
+            self.insert(id, name, NaiveRevision { delete_at, ..marker(version, command.created) });
+            return Ok(CommandResponse::Done);
         };
         let drained = extents.is_none();
         let extents = self.extents(extents.as_deref().unwrap_or_default())?;
         if extents.first().is_some_and(|e| e.blob != *blob) {
             return Err(ErrorKind::Invalid);
         }
-        if extents.is_empty() && !self.is_open(blob) {
+        if extents.is_empty() && !self.can_commit(blob) {
             return Err(ErrorKind::Conflict);
         }
         if !drained && extents.iter().map(Extent::length).sum::<u64>() != *size {
             return Err(ErrorKind::Invalid);
         }
-        self.check_content(id, *content)?;
+        self.check_content_id(id, *content)?;
         extents.iter().for_each(|e| drop(self.staged.remove(&e.blob)));
-        let stored = Stored {
+        let stored = NaiveRevision {
             version,
-            kind: if drained { Kind::Drained } else { Kind::Content },
+            kind: if drained { RevisionKind::Drained } else { RevisionKind::Data },
             blob: *blob,
             content: *content,
             size: *size,
@@ -97,6 +99,6 @@ impl Naive {
             extents,
         };
         self.insert(id, name, stored);
-        Ok(Answer::Done)
+        Ok(CommandResponse::Done)
     }
 }

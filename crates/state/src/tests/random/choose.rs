@@ -1,13 +1,14 @@
-//! Commands out of random choices and what there is.
+//! Builds commands from random choices and the current state.
 
 use super::{CONTAINERS, Run, Step};
 use crate::{
-    Command, CommitExtent, CommitMode, CreateSnapshot, DeleteObject, DiscardSnapshot, Drain,
-    DropImported, Expire, Flush, ImportBody, ImportVersion, PropertyChanges, PublishSnapshot,
-    Purge, PurgeCursor, Rows, SetFrozen, StagePage, Truncate, UpdateContainer, UpdateObject,
+    ChunkMapSource, Command, CommitExtent, CommitMode, CreateSnapshot, DeleteObject,
+    DiscardSnapshot, Drain, DropImported, Expire, Flush, ImportBody, ImportVersion,
+    PropertyChanges, PublishSnapshot, Purge, PurgeCursor, SetFrozen, StagePage, Truncate,
+    UpdateContainer, UpdateObject,
     tests::{
-        harness::{DAY, EC22, blob, create_container, extent, id, properties},
-        naive::{Kind, Stored},
+        harness::{DAY, EC22, blob, container_id, create_container, extent, properties},
+        naive::{NaiveRevision, RevisionKind},
     },
 };
 use model::{
@@ -21,7 +22,7 @@ const VERSIONINGS: [Versioning; 4] =
 impl Run {
     pub(super) fn command(&mut self, step: &Step) -> Command {
         let (account, name) = CONTAINERS[step.container];
-        let container = id(account, name);
+        let container = container_id(account, name);
         let object: ObjectName = ["o", "p", "o/p"][step.object].parse().unwrap();
         let versioning = VERSIONINGS[step.picks[0] % 4];
         let version = self.version(&container, &object, step.picks[1]);
@@ -39,7 +40,7 @@ impl Run {
             }),
             5 => Command::Abort { blob: blob(&container, self.blob(picks[1])) },
             6 => Command::RaiseFence {
-                millis: (self.machine.time - picks[1] as u64 * DAY / 20) / 1000,
+                millis: (self.partition.time - picks[1] as u64 * DAY / 20) / 1000,
             },
             7..22 => self.commit(&container, &object, step),
             22..27 => self.stage(&container, step),
@@ -47,8 +48,10 @@ impl Run {
                 container,
                 object,
                 version,
-                silent: picks[0].is_multiple_of(2),
-                missing: picks[1].is_multiple_of(2).then(|| "EC42".parse().unwrap()),
+                is_expiry: picks[0].is_multiple_of(2),
+                marker_policy_if_missing: picks[1]
+                    .is_multiple_of(2)
+                    .then(|| "EC42".parse().unwrap()),
                 precondition,
                 delete_grace: 1000,
             }),
@@ -87,12 +90,13 @@ impl Run {
                 account: account.parse().unwrap(),
                 container: name.parse().unwrap(),
             },
+            // 53 to 63.
             _ => self.snapshot(&container, &object, step),
         }
     }
 
     fn commit(&mut self, container: &ContainerId, object: &ObjectName, step: &Step) -> Command {
-        let mut commit = self.machine.commit(container, object.as_str(), step.size);
+        let mut commit = self.partition.build_commit(container, object.as_str(), step.size);
         commit.incarnation = self.incarnation(container, step.picks[1]);
         commit.precondition = self.condition(container, object, step.picks[2]);
         commit.properties = properties(&[(["k0", "k3"][step.object % 2], "v")]);
@@ -116,22 +120,24 @@ impl Run {
         Command::Commit(Box::new(commit))
     }
 
-    /// None for an empty content; otherwise one or two, with few rows, or with those staged.
+    /// No extent for an empty object; otherwise up to three, with inline or staged chunk maps.
     fn extents(&mut self, container: &ContainerId, step: &Step) -> Vec<CommitExtent> {
         let mut extents = Vec::new();
         if step.size == 0 {
             return extents;
         }
         let staged: Vec<_> = self.naive.staged.iter().map(|(b, s)| (*b, s.pages.clone())).collect();
-        let mut here = staged.into_iter().filter(|(b, _)| b.slot() == container.slot());
-        if let Some((blob, pages)) = here.next_back().filter(|_| step.picks[3] > 20) {
-            let rows = pages.concat().len() as u32 + u32::from(step.picks[3].is_multiple_of(9));
-            let named = CommitExtent::from(extent(blob, 1, 1, 0));
-            extents.push(CommitExtent { rows: Rows::Staged(rows), ..named });
+        let mut in_slot = staged.into_iter().filter(|(b, _)| b.slot() == container.slot());
+        if let Some((blob, pages)) = in_slot.next_back().filter(|_| step.picks[3] > 20) {
+            let metachunks =
+                pages.concat().len() as u32 + u32::from(step.picks[3].is_multiple_of(9));
+            let template = CommitExtent::from(extent(blob, 1, 1, 0));
+            extents
+                .push(CommitExtent { chunk_map: ChunkMapSource::Staged(metachunks), ..template });
         }
         if extents.is_empty() || step.picks[3].is_multiple_of(2) {
-            let rows = [1, 2, 16, 30, 33][step.picks[3] % 5].min(step.size);
-            extents.push(self.extent(container, step, step.size, rows).into());
+            let metachunks = [1, 2, 16, 30, 33][step.picks[3] % 5].min(step.size);
+            extents.push(self.extent(container, step, step.size, metachunks).into());
         }
         if step.picks[0].is_multiple_of(6) {
             let mut linked = self.extent(container, step, 7, 2);
@@ -141,39 +147,48 @@ impl Run {
         extents
     }
 
-    fn extent(&mut self, container: &ContainerId, step: &Step, size: u64, rows: u64) -> Extent {
+    fn extent(
+        &mut self,
+        container: &ContainerId,
+        step: &Step,
+        size: u64,
+        metachunks: u64,
+    ) -> Extent {
         let number = self.blob(step.picks[0]);
-        let mut extent = extent(blob(container, number), size, rows, self.machine.time);
-        let row = &mut extent.metachunks[0];
+        let mut extent = extent(blob(container, number), size, metachunks, self.partition.time);
+        let metachunk = &mut extent.metachunks[0];
         if step.picks[3].is_multiple_of(7) {
-            row.volumes[step.picks[2] % 4] = None;
+            metachunk.volumes[step.picks[2] % 4] = None;
         }
         if step.picks[3].is_multiple_of(21) {
-            row.volumes[(step.picks[2] + 1) % 4] = None;
+            metachunk.volumes[(step.picks[2] + 1) % 4] = None;
         }
         if step.picks[3].is_multiple_of(11) {
-            row.write = WriteId::new((self.machine.time - 2 * DAY) / 1000, 0);
+            metachunk.write = WriteId::new((self.partition.time - 2 * DAY) / 1000, 0);
         }
         extent
     }
 
     fn length(&self, extent: &CommitExtent) -> u64 {
-        match &extent.rows {
-            Rows::Inline(rows) => rows.iter().map(|row| row.length).sum(),
-            Rows::Staged(_) => {
+        match &extent.chunk_map {
+            ChunkMapSource::Inline(metachunks) => {
+                metachunks.iter().map(|metachunk| metachunk.length).sum()
+            }
+            ChunkMapSource::Staged(_) => {
                 let staged = self.naive.staged.get(&extent.blob);
-                staged.map_or(0, |s| s.pages.iter().flatten().map(|row| row.length).sum())
+                staged
+                    .map_or(0, |s| s.pages.iter().flatten().map(|metachunk| metachunk.length).sum())
             }
         }
     }
 
-    /// Mostly the page that comes next, sometimes one of before, or none that can be.
+    /// Usually the next page; sometimes an earlier or an invalid one.
     fn stage(&mut self, container: &ContainerId, step: &Step) -> Command {
-        let known = self.naive.staged.keys().filter(|b| b.slot() == container.slot());
-        let known = known.copied().last().filter(|_| step.picks[0] > 15);
-        let rows = [256, 256, 3, 40][step.picks[3] % 4];
-        let mut extent = self.extent(container, step, rows * 5, rows);
-        extent.blob = known.unwrap_or(extent.blob);
+        let staged_blob = self.naive.staged.keys().filter(|b| b.slot() == container.slot());
+        let staged_blob = staged_blob.copied().last().filter(|_| step.picks[0] > 15);
+        let metachunks = [256, 256, 3, 40][step.picks[3] % 4];
+        let mut extent = self.extent(container, step, metachunks * 5, metachunks);
+        extent.blob = staged_blob.unwrap_or(extent.blob);
         let pages = self.naive.staged.get(&extent.blob).map_or(&[][..], |s| &s.pages);
         let mut page = pages.len();
         match step.picks[1] {
@@ -192,14 +207,14 @@ impl Run {
             method: EC22,
             chunk_blocks: 16,
             page: page as u32,
-            rows: extent.metachunks,
+            metachunks: extent.metachunks,
         }))
     }
 
-    /// A cut somewhere in what there is; sometimes a cut of something else.
+    /// A truncation of an existing version; sometimes a stale or invalid one.
     fn truncate(&mut self, container: &ContainerId, object: &ObjectName, step: &Step) -> Command {
         let version = self.version(container, object, step.picks[1]);
-        let versions = self.stored(container, object);
+        let versions = self.revisions_of(container, object);
         let stored = versions.iter().find(|v| version.is_none_or(|version| version == v.version));
         let extents = stored.map_or(Vec::new(), |v| v.extents.clone());
         let mut keep_extents = step.picks[0] % (extents.len() + 1);
@@ -209,10 +224,15 @@ impl Run {
         let mut cut = extents.first().and_then(|e| e.metachunks.first());
         if let Some(last) = keep_extents.checked_sub(1).and_then(|at| extents.get(at)) {
             keep_rows = 1 + step.picks[3] % last.metachunks.len();
-            kept += last.metachunks.iter().take(keep_rows).map(|row| row.length).sum::<u64>();
+            kept += last
+                .metachunks
+                .iter()
+                .take(keep_rows)
+                .map(|metachunk| metachunk.length)
+                .sum::<u64>();
             cut = last.metachunks.get(keep_rows);
         }
-        let bytes = cut.map_or(0, |row| step.size % row.length);
+        let bytes = cut.map_or(0, |metachunk| step.size % metachunk.length);
         let tail = (bytes > 0 && step.picks[4] > 20)
             .then(|| self.extent(container, step, bytes, 1 + step.picks[4] as u64 % 2 % bytes));
         let mut truncate = Truncate {
@@ -223,7 +243,7 @@ impl Run {
             expected_size: stored_size(&versions, version),
             expected_blobs: extents.iter().map(|e| e.blob).collect(),
             keep_extents: 0,
-            keep_rows: 0,
+            keep_metachunks: 0,
             size: kept + tail.as_ref().map_or(0, Extent::length),
             tail: tail.map(CommitExtent::from),
             delete_grace: 1000,
@@ -237,7 +257,7 @@ impl Run {
             5 => truncate.size = u64::MAX,
             _ => {}
         }
-        (truncate.keep_extents, truncate.keep_rows) = (keep_extents as u32, keep_rows as u32);
+        (truncate.keep_extents, truncate.keep_metachunks) = (keep_extents as u32, keep_rows as u32);
         Command::Truncate(Box::new(truncate))
     }
 
@@ -252,7 +272,7 @@ impl Run {
             container: *container,
             object: picks[0].is_multiple_of(4).then(|| object.clone()),
             keep: picks[2] as u32 % 4,
-            markers_before: [None, Some(self.machine.time), Some(self.machine.time - 50)]
+            markers_before: [None, Some(self.partition.time), Some(self.partition.time - 50)]
                 [picks[3] % 3],
             after: picks[0].is_multiple_of(3).then_some(cursor),
             limit: 1 + picks[4] as u32 % 5,
@@ -260,26 +280,26 @@ impl Run {
         })
     }
 
-    /// Mostly what is due, sometimes what is not or is not there.
+    /// Usually the versions that are due; sometimes unexpired or missing ones.
     fn expire(&self, container: &ContainerId, step: &Step) -> Command {
         let due = self.naive.due(self.naive.time).into_iter().filter(|(id, ..)| id == container);
         let mut versions: Vec<_> = due.map(|(_, object, version)| (object, version)).collect();
         versions.truncate(1 + step.picks[0] % 4);
         for name in ["o", "p"].map(|name| name.parse::<ObjectName>().unwrap()) {
-            let there = self.version(container, &name, step.picks[1]);
-            versions.extend(there.map(|version| (name, version)));
+            let existing = self.version(container, &name, step.picks[1]);
+            versions.extend(existing.map(|version| (name, version)));
         }
         Command::Expire(Expire { container: *container, versions, delete_grace: 1000 })
     }
 
-    /// Never, now, soon, later, or long ago.
+    /// An expiry time: never, now, in 500 seconds, in a day, or a second ago.
     fn delete_at(&self, pick: usize) -> Option<u64> {
-        let now = self.machine.time / 1_000_000;
+        let now = self.partition.time / 1_000_000;
         [None, Some(now), Some(now + 500), Some(now + 86_400), Some(now - 1), None][pick % 6]
     }
 
     fn freeze(&mut self, container: &ContainerId, step: &Step) -> Command {
-        let (job, now) = (JobId([step.picks[1] as u8 % 2; 16]), self.machine.time);
+        let (job, now) = (JobId([step.picks[1] as u8 % 2; 16]), self.partition.time);
         let until = now + [DAY / 100, DAY / 30, 0][step.picks[2] % 3];
         let frozen = match step.picks[0] {
             0..30 => Frozen::Lease { job, until },
@@ -302,7 +322,7 @@ impl Run {
                 Command::CreateSnapshot(CreateSnapshot {
                     account: account.parse().unwrap(),
                     container: name.parse().unwrap(),
-                    source: id(from, source),
+                    source: container_id(from, source),
                     source_incarnation: 7,
                     job,
                     policy: None,
@@ -323,10 +343,10 @@ impl Run {
                 delete_grace: 1000,
             }),
             62 => {
-                let there = self.naive.containers.get(&container);
-                let there = there.map_or((0, 0), |c| (c.count(), c.bytes()));
-                let objects = there.0 + u64::from(picks[1].is_multiple_of(4));
-                let bytes = there.1;
+                let existing = self.naive.containers.get(&container);
+                let existing = existing.map_or((0, 0), |c| (c.count(), c.bytes()));
+                let objects = existing.0 + u64::from(picks[1].is_multiple_of(4));
+                let bytes = existing.1;
                 Command::PublishSnapshot(PublishSnapshot { container, job, objects, bytes })
             }
             _ => Command::DiscardSnapshot(DiscardSnapshot {
@@ -344,9 +364,9 @@ impl Run {
         job: JobId,
         step: &Step,
     ) -> Command {
-        let there = self.version(container, object, step.picks[1]);
-        let version = there.unwrap_or(Version(self.machine.time + step.picks[2] as u64 * 10));
-        let far = if step.picks[2] == 59 { 3 * DAY } else { 0 };
+        let existing = self.version(container, object, step.picks[1]);
+        let version = existing.unwrap_or(Version(self.partition.time + step.picks[2] as u64 * 10));
+        let future_offset = if step.picks[2] == 59 { 3 * DAY } else { 0 };
         let extents = self.extents(container, step);
         let size = extents.iter().map(|e| self.length(e)).sum();
         let first = extents.first().map(|e| e.blob);
@@ -363,10 +383,10 @@ impl Run {
             container: *container,
             job,
             object: object.clone(),
-            version: Version(version.0 + far),
+            version: Version(version.0 + future_offset),
             body,
-            created: self.machine.time - 30,
-            modified: self.machine.time - 20,
+            created: self.partition.time - 30,
+            modified: self.partition.time - 20,
             policy: "EC22".parse().unwrap(),
             mime_type: "text/plain".into(),
             delete_at: self.delete_at(step.picks[2]),
@@ -374,13 +394,13 @@ impl Run {
         }))
     }
 
-    /// The container's, or the one before.
+    /// Usually the container's incarnation; sometimes a wrong one.
     fn incarnation(&self, container: &ContainerId, pick: usize) -> u64 {
-        let there = self.naive.containers.get(container).map_or(0, |c| c.incarnation);
-        there + u64::from(pick.is_multiple_of(12))
+        let existing = self.naive.containers.get(container).map_or(0, |c| c.incarnation);
+        existing + u64::from(pick.is_multiple_of(12))
     }
 
-    /// Mostly a new blob's number, sometimes one of before.
+    /// Usually the number of a new blob; sometimes a reused one.
     fn blob(&mut self, pick: usize) -> u32 {
         if pick < 8 && self.blobs > 0 {
             return self.blobs - (pick as u32 % self.blobs);
@@ -389,7 +409,7 @@ impl Run {
         self.blobs
     }
 
-    fn stored(&self, container: &ContainerId, object: &ObjectName) -> Vec<Stored> {
+    fn revisions_of(&self, container: &ContainerId, object: &ObjectName) -> Vec<NaiveRevision> {
         let container = self.naive.containers.get(container);
         container.and_then(|c| c.objects.get(object)).cloned().unwrap_or_default()
     }
@@ -400,7 +420,7 @@ impl Run {
         object: &ObjectName,
         pick: usize,
     ) -> Option<Version> {
-        let versions = self.stored(container, object);
+        let versions = self.revisions_of(container, object);
         match pick {
             _ if versions.is_empty() => None,
             0..30 => None,
@@ -423,7 +443,7 @@ impl Run {
 }
 
 /// The size of a version, or of the latest.
-fn stored_size(versions: &[Stored], version: Option<Version>) -> u64 {
-    let found = versions.iter().find(|v| version.is_none_or(|version| version == v.version));
-    found.filter(|v| v.kind != Kind::Marker).map_or(0, |v| v.size)
+fn stored_size(versions: &[NaiveRevision], version: Option<Version>) -> u64 {
+    let revision = versions.iter().find(|v| version.is_none_or(|version| version == v.version));
+    revision.filter(|v| v.kind != RevisionKind::Marker).map_or(0, |v| v.size)
 }

@@ -1,20 +1,20 @@
-//! The commands of access keys, bucket names, documents, events and jobs.
+//! The commands for access keys, bucket names, bucket configurations, events and jobs.
 
 use super::partition_at;
 use crate::{
-    Command, ContainerCounters, ContainerState, DatedState, EVENTS_LEVEL, PutAccessKey,
-    PutMasterKey, RemoveObject, read,
+    Command, ContainerCounters, ContainerState, DatedState, PutAccessKey, PutMasterKey,
+    RemoveObject, read,
     tests::{
-        access_keys::{named, new_key},
-        buckets::{claim, put_document, release},
-        harness::{Machine, START},
-        jobs::{end, hold, step},
+        access_keys::{key_ref, new_key},
+        buckets::{claim, put_configuration, release},
+        harness::{START, TestPartition},
+        jobs::{end_pass, hold_lease, record_step},
         objects::*,
     },
 };
-use model::{Cause, Claim, DocumentKind, JobKind, PartitionId, Rules, Sealed, Via, Which};
+use model::{Cause, Claim, DocumentKind, JobKind, PartitionId, Rules, Sealed, Via, Which, level};
 
-pub(super) fn keys() -> Vec<Command> {
+pub(super) fn access_key_commands() -> Vec<Command> {
     let counters =
         ContainerCounters { objects: 1, bytes: 2, live_objects: 3, live_bytes: 4, modified: 5 };
     let (account, container) = ("a".parse().unwrap(), "c".parse().unwrap());
@@ -25,56 +25,60 @@ pub(super) fn keys() -> Vec<Command> {
     vec![
         Command::PutMasterKey(PutMasterKey { expected: vec![], seals: vec![Sealed(vec![7; 60])] }),
         new_key("KEY", "a:u"),
-        Command::PutAccessKey(PutAccessKey::Existing { key: named("KEY", None), enabled, policy }),
-        Command::DeleteAccessKey(named("KEY", Some("a:u"))),
+        Command::PutAccessKey(PutAccessKey::Existing {
+            key: key_ref("KEY", None),
+            enabled,
+            policy,
+        }),
+        Command::DeleteAccessKey(key_ref("KEY", Some("a:u"))),
         claim("a", Some(&other)),
         release(&other),
         Command::TakeOverContainers { source: PartitionId(2), states },
     ]
 }
 
-pub(super) fn documents() -> Vec<Command> {
+pub(super) fn configuration_commands() -> Vec<Command> {
     let kinds = DocumentKind::ALL.into_iter().filter(|kind| kind.job().is_none());
-    let all = kinds.map(|kind| put_document(kind, Some(format!("{kind:?}").as_bytes())));
-    all.chain([put_document(DocumentKind::Acl, None)]).collect()
+    let commands = kinds.map(|kind| put_configuration(kind, Some(format!("{kind:?}").as_bytes())));
+    commands.chain([put_configuration(DocumentKind::Acl, None)]).collect()
 }
 
 fn cause(via: Via) -> Option<Cause> {
     Some(Cause { user: "a:u".parse().ok(), address: "192.0.2.1".parse().ok(), via })
 }
 
-fn store(machine: &Machine, via: Via) -> Command {
-    let mut command = machine.upload(Rules::S3, 5);
+fn store(partition: &TestPartition, via: Via) -> Command {
+    let mut command = partition.build_store(Rules::S3, 5);
     command.extras.cause = cause(via);
     command.into()
 }
 
-/// Each command is made for the state that those before it leave.
-pub(super) fn jobs() -> Vec<Command> {
-    let steps: [fn(&Machine) -> Command; 9] = [
-        |_| put_document(DocumentKind::Lifecycle, Some(b"l")),
-        |_| put_document(DocumentKind::Notifications, Some(b"n")),
-        |machine| store(machine, Via::Form),
-        |machine| store(machine, Via::Copy),
-        |machine| {
-            let newest = Which::Number(machine.show(Which::Current).entry.version);
+/// Each command is built for the state that the previous ones leave.
+pub(super) fn job_commands() -> Vec<Command> {
+    let steps: [fn(&TestPartition) -> Command; 9] = [
+        |_| put_configuration(DocumentKind::Lifecycle, Some(b"l")),
+        |_| put_configuration(DocumentKind::Notifications, Some(b"n")),
+        |partition| store(partition, Via::Form),
+        |partition| store(partition, Via::Copy),
+        |partition| {
+            let newest = Which::Number(partition.head_object(Which::Current).entry.version);
             RemoveObject { cause: cause(Via::Request), ..remove(Rules::S3, newest) }.into()
         },
         |_| {
             RemoveObject { cause: cause(Via::Lifecycle), ..remove(Rules::S3, Which::Current) }
                 .into()
         },
-        |machine| step(&machine.job(JobKind::Notifications), 1, hold(SECOND)),
-        |machine| step(&machine.job(JobKind::Lifecycle), 1, end(SECOND)),
-        |machine| {
-            let through = read::events(&machine.memory, &container(), 1).unwrap()[0].id;
+        |partition| record_step(&partition.job(JobKind::Notifications), 1, hold_lease(SECOND)),
+        |partition| record_step(&partition.job(JobKind::Lifecycle), 1, end_pass(SECOND)),
+        |partition| {
+            let through = read::events(&partition.memory, &container(), 1).unwrap()[0].id;
             Command::EventsDone { container: container(), through }
         },
     ];
-    let mut machine = partition_at(EVENTS_LEVEL);
-    let commands = steps.into_iter().map(|make| {
-        let command = make(&machine);
-        machine.run(command.clone()).unwrap();
+    let mut partition = partition_at(level::EVENTS);
+    let commands = steps.into_iter().map(|build| {
+        let command = build(&partition);
+        partition.run(command.clone()).unwrap();
         command
     });
     commands.collect()

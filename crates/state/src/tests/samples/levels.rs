@@ -4,7 +4,7 @@ use crate::{
     Command, CreateSnapshot, DescribeObject, FlushUnlocked, ImportBody, ImportObject,
     LockContainer, LockObject, RemoveObject, StoreObject,
     tests::{
-        harness::{Machine, START, blob, create_container, extent, id, properties},
+        harness::{START, TestPartition, blob, container_id, create_container, extent, properties},
         objects::*,
         users,
     },
@@ -12,47 +12,51 @@ use crate::{
 use model::{
     Checksum, ChecksumAlgorithm, Condition, ContainerLock, ContentId, DefaultRetention,
     Description, DescriptionChanges, Header, JobId, Lock, LockMode, Notes, Period, Precondition,
-    Retention, Rules, Version, VersionId, Versioning, Which,
+    Retention, Rules, Version, VersionId, Versioning, Which, level,
 };
 
-/// The version of format 1 that the samples begin with.
-const OLD: Version = Version(START + 10);
+/// The number of the format 1 version that `partition_at` writes first.
+const LEGACY_VERSION: Version = Version(START + 10);
 
-/// The partition that the samples of a level are applied to.
-pub(in crate::tests) fn partition_at(level: u32) -> Machine {
-    let (mut machine, _) = Machine::with_container(Versioning::Unlimited);
-    assert_eq!(machine.put_commit(machine.old_version(1)), OLD);
-    machine.ok(machine.old_pointer(OLD, Some(NOW + 50)));
-    machine.ok(Command::RaiseFeatureLevel { level });
+/// The partition that the samples of a feature level are applied to.
+pub(in crate::tests) fn partition_at(level: u32) -> TestPartition {
+    let (mut partition, _) = TestPartition::with_container(Versioning::Unlimited);
+    assert_eq!(partition.put_commit(partition.build_legacy_version(1)), LEGACY_VERSION);
+    partition.apply_ok(partition.build_legacy_pointer(LEGACY_VERSION, Some(NOW + 50)));
+    partition.apply_ok(Command::RaiseFeatureLevel { level });
     if level == 6 {
-        super::uploads::prepare(&mut machine);
+        super::uploads::prepare(&mut partition);
     }
-    if level == crate::SMALL_LEVEL {
-        super::small::prepare(&mut machine);
+    if level == level::SMALL_OBJECTS {
+        super::small::prepare(&mut partition);
     }
-    if level >= crate::UPKEEP_LEVEL {
-        super::upkeep::prepare(&mut machine);
+    if level >= level::MAINTENANCE {
+        super::workers::prepare(&mut partition);
     }
-    if level == crate::KEYS_LEVEL {
-        machine.ok(users::init_cluster());
-        machine.ok(users::create("a:u", model::Role::Writer));
+    if level == level::ACCESS_KEYS {
+        partition.apply_ok(users::init_cluster());
+        partition.apply_ok(users::create("a:u", model::Role::Writer));
     }
-    machine
+    if level == level::QUOTAS {
+        partition.apply_ok(users::create("a:u", model::Role::Writer));
+    }
+    partition
 }
 
-/// The commands that need just this level. In this order all are accepted.
-pub(in crate::tests) fn of_level(level: u32) -> Vec<Command> {
+/// The commands that need exactly this feature level. All are accepted if they are applied in this order.
+pub(in crate::tests) fn commands_of_level(level: u32) -> Vec<Command> {
     match level {
         2 => versions(),
         3 => settings(Versioning::Newest(2)),
         4 => locks(),
-        5 => super::buckets::keys(),
+        5 => super::buckets::access_key_commands(),
         6 => super::uploads::commands(),
-        7 => super::buckets::documents(),
-        8 => super::buckets::jobs(),
+        7 => super::buckets::configuration_commands(),
+        8 => super::buckets::job_commands(),
         9 => super::small::commands(),
-        10 => super::upkeep::commands(),
+        10 => super::workers::commands(),
         11 => super::members::commands(),
+        12 => super::quotas::commands(),
         _ => panic!("level {level} needs samples"),
     }
 }
@@ -69,14 +73,14 @@ fn description(algorithm: ChecksumAlgorithm) -> Description {
 }
 
 fn store(number: u8, rules: Rules) -> StoreObject {
-    let mut machine = partition_at(2);
-    machine.index = 100 + u64::from(number);
+    let mut partition = partition_at(2);
+    partition.index = 100 + u64::from(number);
     StoreObject {
         content_id: Some(ContentId([number + 1; 16])),
         md5: Some([3; 16]),
         description: description(ChecksumAlgorithm::ALL[usize::from(number)]),
         delete_at: Some(NOW + 9),
-        ..machine.upload(rules, 50)
+        ..partition.build_store(rules, 50)
     }
 }
 
@@ -110,7 +114,7 @@ fn versions() -> Vec<Command> {
     };
     let conditions = vec![
         Condition::Present,
-        Condition::Version(OLD),
+        Condition::Version(LEGACY_VERSION),
         Condition::Etag("e".into()),
         Condition::NotEtag("f".into()),
         Condition::Modified(NOW),
@@ -119,35 +123,36 @@ fn versions() -> Vec<Command> {
         Condition::Covered,
         Condition::Latest(Precondition::Absent),
     ];
-    let (old, delete_at) = (Which::Number(OLD), Some(Some(NOW + 8)));
+    let (old, delete_at) = (Which::Number(LEGACY_VERSION), Some(Some(NOW + 8)));
     let missing = Some("EC42".parse().unwrap());
-    let mut all = vec![
+    let mut commands = vec![
         store(0, Rules::Swift).into(),
-        make_current(OLD, Some(NOW + 7)).into(),
-        DescribeObject { changes, delete_at, ..describe(Rules::S3, old) }.into(),
-        RemoveObject { missing, ..remove(Rules::Swift, Which::Current) }.into(),
+        make_current(LEGACY_VERSION, Some(NOW + 7)).into(),
+        DescribeObject { changes, delete_at, ..update_metadata(Rules::S3, old) }.into(),
+        RemoveObject { marker_policy_if_missing: missing, ..remove(Rules::Swift, Which::Current) }
+            .into(),
         RemoveObject { conditions, ..remove(Rules::S3, old) }.into(),
         StoreObject { conditions: vec![Condition::Absent], ..store(1, Rules::S3) }.into(),
     ];
-    all.extend(settings(Versioning::Paused));
-    all.extend((2..10).map(|number| store(number, Rules::S3).into()));
-    all.extend([
+    commands.extend(settings(Versioning::Paused));
+    commands.extend((2..10).map(|number| store(number, Rules::S3).into()));
+    commands.extend([
         remove(Rules::S3, Which::Null).into(),
-        Command::DeleteEmptyContainer { container: id("a", "d"), rules: Rules::Swift },
+        Command::DeleteEmptyContainer { container: container_id("a", "d"), rules: Rules::Swift },
         import(),
     ]);
-    all
+    commands
 }
 
 fn import() -> Command {
-    let (container, content) = (id("a", "s"), ContentId([8; 16]));
+    let (container, content) = (container_id("a", "s"), ContentId([8; 16]));
     let blob = blob(&container, 20);
     let extents = Some(vec![extent(blob, 50, 1, START).into()]);
     Command::ImportObject(Box::new(ImportObject {
         container,
         job: JobId([5; 16]),
         object: object(),
-        version: OLD,
+        version: LEGACY_VERSION,
         id: Some(VersionId::Null),
         latest: true,
         current_since: Some(3),
@@ -168,7 +173,7 @@ fn locks() -> Vec<Command> {
     };
     let default = Some(DefaultRetention { mode: LockMode::Compliance, period: Period::Years(4) });
     let retention = Some(Retention { mode: LockMode::Governance, until: NOW + 60 });
-    let old = Which::Number(OLD);
+    let old = Which::Number(LEGACY_VERSION);
     vec![
         Command::LockContainer(LockContainer::New(new, ContainerLock { default })),
         lock_container(Some(DefaultRetention {
@@ -180,6 +185,9 @@ fn locks() -> Vec<Command> {
         LockObject { retention: Some(retention), bypass: true, ..lock_object(old) }.into(),
         LockObject { hold: Some(false), ..lock_object(Which::Current) }.into(),
         RemoveObject { bypass: true, ..remove(Rules::S3, old) }.into(),
-        Command::FlushUnlocked(FlushUnlocked { flush: flush(5), after: Some((object(), OLD)) }),
+        Command::FlushUnlocked(FlushUnlocked {
+            flush: empty_container(5),
+            after: Some((object(), LEGACY_VERSION)),
+        }),
     ]
 }

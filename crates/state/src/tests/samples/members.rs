@@ -1,13 +1,13 @@
-//! The commands of level 11.
+//! The commands of feature level 11.
 
 use crate::{
-    BeginRecovery, Command, MEMBERS_LEVEL, SetMembers, SetWorker, read, tests::recovery::moved,
+    BeginRecovery, Command, SetMembers, SetWorker, read, tests::recovery::adoptions_after_moves,
 };
-use model::{Hash, Node, NodeId, RecoveryPass, TokenKind, VolumeId, Worker, WorkerChange};
+use model::{Hash, Node, NodeId, RecoveryPass, TokenKind, VolumeId, Worker, WorkerChange, level};
 
 pub(super) fn commands() -> Vec<Command> {
-    let machine = super::partition_at(MEMBERS_LEVEL);
-    let expected = read::members(&machine.memory).unwrap();
+    let partition = super::partition_at(level::MEMBERS);
+    let expected = read::members(&partition.memory).unwrap();
     let mut members = expected.clone();
     members.join(NodeId(77), "new:1").unwrap();
     let token = |byte, kind| Command::PutToken { hash: Hash([byte; 32]), kind, seconds: 60 };
@@ -20,8 +20,8 @@ pub(super) fn commands() -> Vec<Command> {
         token(2, TokenKind::Console("a:u".parse().unwrap())),
         Command::UseToken { hash: Hash([2; 32]) },
         Command::SetWorker(SetWorker { worker: Worker::Backup, change }),
-        Command::BeginRecovery(BeginRecovery { era: 5, backup: 4, node }),
-        Command::Adopt(moved(&machine, &[(0, 90)])),
+        Command::BeginRecovery(BeginRecovery { generation: 5, backup_time: 4, node }),
+        Command::Adopt(adoptions_after_moves(&partition, &[(0, 90)])),
         Command::RecordRecovery(RecoveryPass {
             volumes,
             chunks: 1,
@@ -31,7 +31,7 @@ pub(super) fn commands() -> Vec<Command> {
             unread_packs: 5,
         }),
         Command::FinishRecovery,
-        crate::tests::classes::open("cold", true, 1),
-        crate::tests::classes::policy("cold"),
+        crate::tests::classes::register_volume("cold", true, 1),
+        crate::tests::classes::set_policy_class("cold"),
     ]
 }

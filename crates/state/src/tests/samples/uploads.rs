@@ -1,12 +1,12 @@
-//! Every command, variant and field of level 6.
+//! Every command, variant and field of feature level 6.
 
 use super::partition_at;
 use crate::{
-    Command, CompleteUpload, CreateUpload, DescribeObject, Extras, PartCursor, PartId, RecordScan,
-    RemoveParts, ScanStep, StoreObject, StorePart, read,
+    Command, CompleteUpload, CreateUpload, DescribeObject, PartCursor, PartId, RecordScan,
+    RemoveParts, ScanStep, StoreExtras, StoreObject, StorePart, read,
     tests::{
-        harness::Machine,
-        objects::{NOW, describe},
+        harness::TestPartition,
+        objects::{NOW, update_metadata},
         uploads::*,
     },
 };
@@ -18,28 +18,35 @@ fn record(step: ScanStep) -> Command {
     Command::RecordScan(RecordScan { volume: VOLUME, step })
 }
 
-/// The samples need a hidden container, and a scan that has come to the parts.
-pub(super) fn prepare(machine: &mut Machine) {
-    machine.ok(create_snapshot());
-    machine.open_upload(&[1, 2]);
-    machine.ok(record(ScanStep::Start));
-    machine.ok(record(ScanStep::Advance { from: None, to: None, versions: 0, found: Vec::new() }));
+/// The samples need a hidden container, and a scan that has reached the parts.
+pub(super) fn prepare(partition: &mut TestPartition) {
+    partition.apply_ok(create_snapshot());
+    partition.open_upload(&[1, 2]);
+    partition.apply_ok(record(ScanStep::Start));
+    partition.apply_ok(record(ScanStep::Advance {
+        from: None,
+        to: None,
+        versions: 0,
+        found: Vec::new(),
+    }));
 }
 
 pub(super) fn commands() -> Vec<Command> {
-    let mut machine = partition_at(6);
+    let mut partition = partition_at(6);
     let checksum =
         Some(Checksum { algorithm: ChecksumAlgorithm::Crc32, composite: false, value: vec![1; 4] });
-    let (protection, initiator) = (protection(KeyHolder::Customer), Some("a:u".parse().unwrap()));
+    let (protection, initiator) =
+        (acl_and_encryption(KeyHolder::Customer), Some("a:u".parse().unwrap()));
     let first = CreateUpload { protection: protection.clone(), initiator, ..create() };
-    let (upload, hidden) = (machine.begin(first.clone()), machine.begin(create_hidden()));
+    let (upload, hidden) =
+        (partition.begin_upload(first.clone()), partition.begin_upload(create_in_snapshot()));
     let part = StorePart {
         checksum: checksum.clone(),
         salt: Some([2; 12]),
-        ..machine.part(upload, 3, 50)
+        ..partition.build_part(upload, 3, 50)
     };
-    let copy = machine.part_for(create_hidden(), hidden, 1, 0);
-    machine.ok(part.clone());
+    let copy = partition.build_part_for(create_in_snapshot(), hidden, 1, 0);
+    partition.apply_ok(part.clone());
     let completion = CompleteUpload {
         conditions: vec![Condition::Present],
         content_id: Some(ContentId([6; 16])),
@@ -47,13 +54,13 @@ pub(super) fn commands() -> Vec<Command> {
         delete_at: Some(NOW + 9),
         ..complete(upload, &[(3, part.blob)])
     };
-    let from = read::volume_scan(&machine.memory, VOLUME).unwrap().unwrap().parts.unwrap();
-    let to = Some(PartCursor { part: PartId { number: 2, ..from.part }, row: 0 });
-    let (found, _) = read::scan_parts(&machine.memory, VOLUME, from, 1).unwrap();
-    let extras = Extras { protection, cause: None };
+    let from = read::volume_scan(&partition.memory, VOLUME).unwrap().unwrap().parts.unwrap();
+    let to = Some(PartCursor { part: PartId { number: 2, ..from.part }, metachunk: 0 });
+    let (found, _) = read::scan_parts(&partition.memory, VOLUME, from, 1).unwrap();
+    let extras = StoreExtras { protection, cause: None };
     vec![
         first.into(),
-        create_hidden().into(),
+        create_in_snapshot().into(),
         part.into(),
         copy.clone().into(),
         completion.into(),
@@ -61,7 +68,7 @@ pub(super) fn commands() -> Vec<Command> {
         record(ScanStep::AdvanceParts { from, to, found }),
         abort(from.part.upload).into(),
         RemoveParts { from: 1, upto: u64::MAX }.into(),
-        StoreObject { extras, ..machine.upload(Rules::S3, 5) }.into(),
-        DescribeObject { grants: Some(None), ..describe(Rules::S3, Which::Current) }.into(),
+        StoreObject { extras, ..partition.build_store(Rules::S3, 5) }.into(),
+        DescribeObject { grants: Some(None), ..update_metadata(Rules::S3, Which::Current) }.into(),
     ]
 }

@@ -1,32 +1,32 @@
-//! The commands of level 10.
+//! The commands of feature level 10.
 
 use crate::{
-    AdvanceWorker, Command, Mark, SetWorker, UPKEEP_LEVEL,
+    AdvanceWorker, Command, SetWorker, VolumeMark,
     tests::{
-        harness::Machine,
-        standing::{down, open, volume},
+        harness::TestPartition,
         users,
+        volume_status::{mark_down, register_with_starts, volume},
     },
 };
-use model::{BlobId, PassCounts, Passes, Stage, VolumeId, Worker, WorkerChange, WorkerPass};
+use model::{BlobId, PassCounts, Passes, Stage, VolumeId, Worker, WorkerChange, WorkerPass, level};
 
 /// A directory with a volume that is down.
-pub(super) fn prepare(machine: &mut Machine) {
-    machine.ok(users::init_cluster());
-    machine.ok(open(&[1]));
-    machine.ok(down());
+pub(super) fn prepare(partition: &mut TestPartition) {
+    partition.apply_ok(users::init_cluster());
+    partition.apply_ok(register_with_starts(&[1]));
+    partition.apply_ok(mark_down());
 }
 
 pub(super) fn commands() -> Vec<Command> {
-    let down_since = volume(&super::partition_at(UPKEEP_LEVEL)).standing.down_since.unwrap();
-    let (id, of_volume) = (VolumeId(1), |number| [(VolumeId(1), number)].into());
+    let down_since = volume(&super::partition_at(level::MAINTENANCE)).standing.down_since.unwrap();
+    let (id, per_volume) = (VolumeId(1), |number| [(VolumeId(1), number)].into());
     let counts =
         PassCounts { chunks: 1, missing: 2, trashed: 3, purged: 4, kept: 5, moved: 6, stuck: 7 };
     let pass = |stage| WorkerPass {
         position: BlobId([8; 16]),
         counts,
         skipped: [id].into(),
-        held: of_volume(9),
+        held: per_volume(9),
         ..WorkerPass::new(2, 3, stage)
     };
     let advance = |steps, stage| {
@@ -36,8 +36,8 @@ pub(super) fn commands() -> Vec<Command> {
             current,
             last,
             trashed_at: 4,
-            settled: of_volume(5),
-            alarms: of_volume(6),
+            settled: per_volume(5),
+            alarms: per_volume(6),
         };
         Command::AdvanceWorker(Box::new(AdvanceWorker { worker: Worker::Comparison, passes }))
     };
@@ -48,15 +48,15 @@ pub(super) fn commands() -> Vec<Command> {
         run: true,
     };
     let mark = |mark| Command::MarkVolume { volume: id, mark };
-    let Command::OpenVolume(mut other) = open(&[2, 3]) else { unreachable!() };
+    let Command::OpenVolume(mut other) = register_with_starts(&[2, 3]) else { unreachable!() };
     other.volume.identity = "other".into();
     vec![
         advance(0, Stage::Review),
         advance(1, Stage::Purge),
         Command::SetWorker(SetWorker { worker: Worker::Scrub, change }),
         Command::OpenVolume(other),
-        mark(Mark::Pause(60)),
-        mark(Mark::AllowGarbage),
-        mark(Mark::Remove { down_since }),
+        mark(VolumeMark::Pause(60)),
+        mark(VolumeMark::AllowGarbage),
+        mark(VolumeMark::Remove { down_since }),
     ]
 }
