@@ -1,22 +1,23 @@
-//! The rules of garbage, in every order of an upload, a move and a comparison. Each rule is also
-//! broken on purpose, and some order must then lose data.
+//! The rules of garbage collection, under every interleaving of an upload, a move and a reconciliation. Each rule is
+//! also broken on purpose, and some interleaving must then lose data.
 
-use super::harness::{Machine, chunks_of, extents_of};
+use super::harness::{TestPartition, chunks_of, extents_of};
 use crate::{
-    Command, Commit, Rebuilding, Swap,
-    read::{self, Held, Verdict},
+    AnnouncedChunk, Command, Commit, SwapChunk,
+    read::{self, ChunkVerdict, ListedChunks},
 };
 use model::{BlobId, ChunkName, Versioning, VolumeId, WriteId};
 use std::collections::BTreeSet;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Broken {
+enum BrokenRule {
+    /// All rules hold.
     Nothing,
-    /// The comparison has a fence that commits do not check.
-    FenceAtCommit,
-    /// Its names are from an earlier view than its fence.
-    OneView,
-    /// It takes a replaced chunk although the replacement is not there.
+    /// The reconciliation uses a GC watermark that commits do not check.
+    WatermarkAtCommit,
+    /// The reconciliation reads the references from a view that predates the watermark.
+    SingleView,
+    /// The reconciliation deletes a replaced chunk although the replacement does not exist.
     LastCopy,
 }
 
@@ -27,44 +28,54 @@ enum Step {
     Announce,
     Copy,
     Swap,
-    /// The disk with the copy dies, before the comparison lists it.
+    /// The disk with the copy fails before the reconciliation lists it.
     LoseCopy,
     EarlyView,
-    Fence,
+    AdvanceWatermark,
     List,
-    Judge,
+    FindGarbage,
     Trash,
 }
 
 const WRITER: &[Step] =
     &[Step::Write, Step::Commit, Step::Announce, Step::Copy, Step::Swap, Step::LoseCopy];
-const COMPARISON: &[Step] = &[Step::EarlyView, Step::Fence, Step::List, Step::Judge, Step::Trash];
+const RECONCILIATION: &[Step] =
+    &[Step::EarlyView, Step::AdvanceWatermark, Step::List, Step::FindGarbage, Step::Trash];
 
 type Files = BTreeSet<(ChunkName, VolumeId)>;
 
 #[derive(Clone)]
 struct World {
-    broken: Broken,
-    machine: Machine,
+    broken: BrokenRule,
+    partition: TestPartition,
     commit: Commit,
-    swap: Option<Swap>,
+    swap: Option<SwapChunk>,
     files: Files,
-    early: Option<Machine>,
+    early_view: Option<TestPartition>,
     listed: Option<Files>,
     garbage: Files,
 }
 
 impl World {
-    fn new(broken: Broken) -> Self {
-        let (mut machine, container) = Machine::with_container(Versioning::Suspended);
-        let commit = machine.commit(&container, "o", 100);
-        // The upload is late.
-        machine.time += 1_000_000;
+    fn new(broken: BrokenRule) -> Self {
+        let (mut partition, container) = TestPartition::with_container(Versioning::Suspended);
+        let commit = partition.build_commit(&container, "o", 100);
+        // The upload is slow, so the GC watermark can pass its chunks before the commit.
+        partition.time += 1_000_000;
         let (files, garbage) = Default::default();
-        Self { broken, machine, commit, swap: None, files, early: None, listed: None, garbage }
+        Self {
+            broken,
+            partition,
+            commit,
+            swap: None,
+            files,
+            early_view: None,
+            listed: None,
+            garbage,
+        }
     }
 
-    fn written(&self) -> Files {
+    fn uploaded_files(&self) -> Files {
         chunks_of(&extents_of(&self.commit))
             .into_iter()
             .map(|(volume, chunk)| (chunk, volume))
@@ -72,24 +83,24 @@ impl World {
     }
 
     /// The first chunk, and its copy on another volume.
-    fn moving(&self) -> [(ChunkName, VolumeId); 2] {
-        let old = self.written().pop_first().unwrap();
+    fn moved_file(&self) -> [(ChunkName, VolumeId); 2] {
+        let old = self.uploaded_files().pop_first().unwrap();
         [old, (ChunkName { write: WriteId(old.0.write.0 + 1), ..old.0 }, VolumeId(9))]
     }
 
-    fn fence(&self) -> Command {
-        Command::RaiseFence { millis: self.moving()[1].0.write.millis() + 1 }
+    fn advance_watermark(&self) -> Command {
+        Command::RaiseFence { millis: self.moved_file()[1].0.write.millis() + 1 }
     }
 
     fn step(&mut self, step: Step) {
-        let [old, new] = self.moving();
+        let [old, new] = self.moved_file();
         match step {
-            Step::Write => self.files.extend(self.written()),
-            Step::Commit if self.machine.run(self.commit.clone()).is_ok() => {
-                self.swap = Some(Swap {
+            Step::Write => self.files.extend(self.uploaded_files()),
+            Step::Commit if self.partition.run(self.commit.clone()).is_ok() => {
+                self.swap = Some(SwapChunk {
                     container: self.commit.container,
                     object: self.commit.object.clone(),
-                    version: self.machine.versions(&self.commit.container, "o")[0].0,
+                    version: self.partition.versions(&self.commit.container, "o")[0].0,
                     blob: old.0.blob,
                     metachunk: 0,
                     position: 0,
@@ -100,68 +111,84 @@ impl World {
                 });
             }
             Step::Announce => {
-                let rebuilds = vec![Rebuilding { chunk: new.0, volume: new.1 }];
-                let _ = self.machine.run(Command::BeginRebuilds { rebuilds });
+                let rebuilds = vec![AnnouncedChunk { chunk: new.0, volume: new.1 }];
+                let _ = self.partition.run(Command::BeginRebuilds { rebuilds });
             }
             Step::Copy => self.files.extend([new]),
-            Step::Swap => drop(self.swap.clone().map(|swap| self.machine.run(Command::Swap(swap)))),
+            Step::Swap => {
+                drop(self.swap.clone().map(|swap| self.partition.run(Command::Swap(swap))))
+            }
             Step::LoseCopy if self.listed.is_none() => drop(self.files.remove(&new)),
-            Step::EarlyView => self.early = Some(self.machine.clone()),
-            Step::Fence if self.broken != Broken::FenceAtCommit => {
-                drop(self.machine.ok(self.fence()))
+            Step::EarlyView => self.early_view = Some(self.partition.clone()),
+            Step::AdvanceWatermark if self.broken != BrokenRule::WatermarkAtCommit => {
+                drop(self.partition.apply_ok(self.advance_watermark()))
             }
             Step::List => self.listed = Some(self.files.clone()),
-            Step::Judge => self.garbage = self.judge(),
+            Step::FindGarbage => self.garbage = self.find_garbage(),
             Step::Trash => self.files.retain(|file| !self.garbage.contains(file)),
-            Step::Commit | Step::LoseCopy | Step::Fence => {}
+            Step::Commit | Step::LoseCopy | Step::AdvanceWatermark => {}
         }
     }
 
-    fn judge(&self) -> Files {
-        let early = self.early.as_ref().filter(|_| self.broken == Broken::OneView);
-        let mut view = early.unwrap_or(&self.machine).clone();
-        view.ok(self.fence());
+    fn find_garbage(&self) -> Files {
+        let early = self.early_view.as_ref().filter(|_| self.broken == BrokenRule::SingleView);
+        let mut view = early.unwrap_or(&self.partition).clone();
+        view.apply_ok(self.advance_watermark());
         let volumes = [1, 2, 3, 4, 9].map(VolumeId).into();
-        let held =
-            Held { from: BlobId::NONE, to: None, volumes, chunks: self.listed.clone().unwrap() };
-        let goes = |verdict| match verdict {
-            Verdict::Orphan | Verdict::Replaced(..) => true,
-            Verdict::LastCopy => self.broken == Broken::LastCopy,
-            Verdict::Named | Verdict::Pending => false,
+        let listed = ListedChunks {
+            from: BlobId::NONE,
+            to: None,
+            volumes,
+            chunks: self.listed.clone().unwrap(),
         };
-        let strays = read::compare(&view.memory, &held, 100).unwrap().strays.into_iter();
-        strays.filter(|it| goes(it.verdict)).map(|it| (it.chunk, it.volume)).collect()
+        let is_garbage = |verdict| match verdict {
+            ChunkVerdict::Orphan | ChunkVerdict::Replaced(..) => true,
+            ChunkVerdict::LastCopy => self.broken == BrokenRule::LastCopy,
+            ChunkVerdict::Referenced | ChunkVerdict::Pending => false,
+        };
+        let strays = read::reconcile_chunks(&view.memory, &listed, 100).unwrap().strays.into_iter();
+        strays
+            .filter(|stray| is_garbage(stray.verdict))
+            .map(|stray| (stray.chunk, stray.volume))
+            .collect()
     }
 
-    /// The orders of the remaining steps: those that end with a committed place without any file, and
-    /// those that collect garbage.
-    fn explore(&self, writer: &[Step], comparison: &[Step]) -> (u32, u32) {
-        let after = |step: &Step, writer, comparison| {
+    /// Runs all interleavings of the remaining steps. Counts those that leave a committed position without any file,
+    /// and those that collect garbage.
+    fn explore(&self, writer: &[Step], reconciliation: &[Step]) -> (u32, u32) {
+        let after = |step: &Step, writer, reconciliation| {
             let mut world = self.clone();
             world.step(*step);
-            world.explore(writer, comparison)
+            world.explore(writer, reconciliation)
         };
-        let one = writer.split_first().map(|(step, rest)| after(step, rest, comparison));
-        let other = comparison.split_first().map(|(step, rest)| after(step, writer, rest));
-        one.into_iter().chain(other).reduce(|a, b| (a.0 + b.0, a.1 + b.1)).unwrap_or_else(|| {
-            let places: BTreeSet<_> = self.files.iter().map(|(chunk, _)| chunk.position).collect();
-            (
-                u32::from(self.swap.is_some() && places.len() < 4),
-                u32::from(!self.garbage.is_empty()),
-            )
-        })
+        let writer_first =
+            writer.split_first().map(|(step, rest)| after(step, rest, reconciliation));
+        let reconciliation_first =
+            reconciliation.split_first().map(|(step, rest)| after(step, writer, rest));
+        writer_first
+            .into_iter()
+            .chain(reconciliation_first)
+            .reduce(|a, b| (a.0 + b.0, a.1 + b.1))
+            .unwrap_or_else(|| {
+                let positions: BTreeSet<_> =
+                    self.files.iter().map(|(chunk, _)| chunk.position).collect();
+                (
+                    u32::from(self.swap.is_some() && positions.len() < 4),
+                    u32::from(!self.garbage.is_empty()),
+                )
+            })
     }
 }
 
 #[test]
 fn no_order_loses_a_committed_chunk() {
-    let (lost, collected) = World::new(Broken::Nothing).explore(WRITER, COMPARISON);
+    let (lost, collected) = World::new(BrokenRule::Nothing).explore(WRITER, RECONCILIATION);
     assert!(lost == 0 && collected > 0, "{lost} orders lose data, {collected} collect garbage");
 }
 
 #[test]
-fn without_any_one_rule_some_order_does() {
-    for broken in [Broken::FenceAtCommit, Broken::OneView, Broken::LastCopy] {
-        assert!(World::new(broken).explore(WRITER, COMPARISON).0 > 0, "{broken:?}");
+fn breaking_any_one_rule_loses_a_chunk_in_some_order() {
+    for broken in [BrokenRule::WatermarkAtCommit, BrokenRule::SingleView, BrokenRule::LastCopy] {
+        assert!(World::new(broken).explore(WRITER, RECONCILIATION).0 > 0, "{broken:?}");
     }
 }

@@ -1,4 +1,4 @@
-//! Small contents and packs: their commands with everything filled in, and their tests.
+//! Small objects and packs: builders for their commands, and their tests.
 
 mod contents;
 mod packs;
@@ -7,13 +7,13 @@ mod random;
 mod repairs;
 
 use super::{
-    harness::{Machine, extent, id},
+    harness::{TestPartition, container_id, extent},
     objects::*,
     uploads,
 };
 use crate::{
-    Answer, Command, Content, ImportBody, Move, StoreObject, StorePack, Unpack,
-    read::{self, SmallContent, SmallCounters, SmallSource},
+    Command, CommandResponse, ImportBody, PackMove, StoreObject, StorePack, Unpack, VersionPayload,
+    read::{self, SmallCounters, SmallObjectInfo, SmallSource},
 };
 use model::{
     BlobId, ContentId, ErrorKind, Hash, Rules, Slot, SmallBytes, SmallPlace, UploadId, Versioning,
@@ -24,78 +24,80 @@ fn hash(bytes: &[u8]) -> Hash {
     Hash(blake3::hash(bytes).into())
 }
 
-impl Machine {
-    /// With waiting contents of these sizes, named `o`, `oo` and so on.
-    fn with_waiting(sizes: &[usize]) -> Self {
-        let mut machine = Self::raised(Versioning::Suspended);
+impl TestPartition {
+    /// A partition with inline (not yet packed) objects of these sizes, named `o`, `oo` and so on.
+    fn with_inline_objects(sizes: &[usize]) -> Self {
+        let mut partition = Self::at_highest_level(Versioning::Suspended);
         for (length, size) in (1..).zip(sizes) {
-            machine.audited(machine.small(&"o".repeat(length), *size));
+            partition.apply_and_audit(partition.build_small_store(&"o".repeat(length), *size));
         }
-        machine
+        partition
     }
 
-    /// A content and an id that differ from entry to entry.
-    fn fresh(&self, size: usize) -> (ContentId, SmallBytes) {
+    /// Data and a content id that differ from entry to entry.
+    fn unique_data(&self, size: usize) -> (ContentId, SmallBytes) {
         let id = ContentId(u128::from(self.index).to_be_bytes());
         (id, SmallBytes(vec![self.index as u8; size].into()))
     }
 
-    pub(super) fn small(&self, name: &str, size: usize) -> StoreObject {
-        let (content, bytes) = self.fresh(size);
+    pub(super) fn build_small_store(&self, name: &str, size: usize) -> StoreObject {
+        let (content, bytes) = self.unique_data(size);
         StoreObject {
             object: name.parse().unwrap(),
             content_id: Some(content),
             hash: Some(hash(&bytes)),
-            content: Content::Bytes { incarnation: 1, bytes },
-            ..self.upload(Rules::S3, size as u64)
+            content: VersionPayload::Bytes { incarnation: 1, bytes },
+            ..self.build_store(Rules::S3, size as u64)
         }
     }
 
-    /// Of the object `o` into the snapshot `a/s`.
-    pub(super) fn import_small(&self, size: usize) -> Command {
-        let mut command = uploads::import(&self.part(UploadId([0; 16]), 1, 0));
+    /// Builds the import of a small object `o` into the snapshot `a/s`.
+    pub(super) fn build_small_import(&self, size: usize) -> Command {
+        let mut command = uploads::import(&self.build_part(UploadId([0; 16]), 1, 0));
         let Command::ImportObject(import) = &mut command else { unreachable!() };
-        let (content, bytes) = self.fresh(size);
-        import.container = id("a", "s");
+        let (content, bytes) = self.unique_data(size);
+        import.container = container_id("a", "s");
         import.body = ImportBody::Bytes { content, hash: hash(&bytes), md5: Some([3; 16]), bytes };
         command
     }
 
-    pub(super) fn smalls(&self) -> Vec<SmallContent> {
-        read::small_contents(&self.memory).unwrap()
+    pub(super) fn small_objects(&self) -> Vec<SmallObjectInfo> {
+        read::small_objects(&self.memory).unwrap()
     }
 
-    /// A pack of these contents, one behind the other, and a directory of 100 bytes.
-    pub(super) fn pack_of(&self, number: u8, contents: &[SmallContent]) -> StorePack {
+    /// Builds a pack of these objects, one after the other, followed by a table of contents of 100 bytes.
+    pub(super) fn build_pack_of(&self, number: u8, contents: &[SmallObjectInfo]) -> StorePack {
         let (mut moves, mut content_bytes) = (Vec::new(), 0);
         for content in contents {
-            moves.push(Move { from: content.at.clone(), offset: content_bytes });
+            moves.push(PackMove { from: content.at.clone(), offset: content_bytes });
             content_bytes += content.size;
         }
         let extent = extent(BlobId::new(Slot(7), [number; 14]), content_bytes + 100, 3, self.time);
         StorePack { extent, content_bytes, moves, delete_grace: 1000, reserved: None }
     }
 
-    /// A pack of all small contents.
-    pub(super) fn pack(&self, number: u8) -> StorePack {
-        self.pack_of(number, &self.smalls())
+    /// Builds a pack of all small objects.
+    pub(super) fn build_pack(&self, number: u8) -> StorePack {
+        self.build_pack_of(number, &self.small_objects())
     }
 
-    pub(super) fn unpack(&self, number: u8, content: &SmallContent) -> Unpack {
+    pub(super) fn build_unpack(&self, number: u8, content: &SmallObjectInfo) -> Unpack {
         let blob = BlobId::new(content.at.container.slot(), [number; 14]);
         let extent = extent(blob, content.size, 1, self.time);
         Unpack { from: content.at.clone(), extent, delete_grace: 1000, reserved: None }
     }
 
-    fn audited(&mut self, command: impl Into<Command>) -> Answer {
-        let answer = self.ok(command);
+    fn apply_and_audit(&mut self, command: impl Into<Command>) -> CommandResponse {
+        let response = self.apply_ok(command);
         assert_eq!(read::audit_small(&self.memory).unwrap(), [""; 0]);
-        answer
+        response
     }
 
-    /// How many contents a command moves.
-    fn moved(&mut self, command: &StorePack) -> u32 {
-        let Answer::Moved { contents, .. } = self.audited(command.clone()) else { panic!() };
+    /// Applies a `StorePack`, and returns the number of objects that it moved.
+    fn store_pack(&mut self, command: &StorePack) -> u32 {
+        let CommandResponse::Moved { contents, .. } = self.apply_and_audit(command.clone()) else {
+            panic!()
+        };
         contents
     }
 
@@ -103,24 +105,27 @@ impl Machine {
         read::status(&self.memory).unwrap().small
     }
 
-    /// Contents that wait, contents in packs, and packs.
-    fn census(&self) -> [u64; 3] {
+    /// The numbers of unpacked objects, of packed objects, and of packs.
+    fn pack_counts(&self) -> [u64; 3] {
         let counters = self.small_counters();
-        [counters.waiting, counters.packed, counters.packs]
+        [counters.unpacked, counters.packed, counters.packs]
     }
 
-    fn used(&self, pack: &StorePack) -> read::PackUse {
-        read::find_pack(&self.memory, &pack.extent.blob).unwrap().unwrap().used
+    fn pack_usage(&self, pack: &StorePack) -> read::PackUse {
+        read::find_pack(&self.memory, &pack.extent.blob).unwrap().unwrap().usage
     }
 
-    fn source(&self) -> Option<SmallSource> {
+    fn data_source(&self) -> Option<SmallSource> {
         read::locate_any(&self.memory, &container(), &object(), None).unwrap().1
     }
 }
 
-/// One command for each content of a pack.
-fn pieces(pack: &StorePack) -> Vec<StorePack> {
-    pack.moves.iter().map(|one| StorePack { moves: vec![one.clone()], ..pack.clone() }).collect()
+/// Splits a `StorePack` into one command for each of its objects.
+fn split_into_commands(pack: &StorePack) -> Vec<StorePack> {
+    pack.moves
+        .iter()
+        .map(|pack_move| StorePack { moves: vec![pack_move.clone()], ..pack.clone() })
+        .collect()
 }
 
 fn abort(pack: &StorePack) -> Command {

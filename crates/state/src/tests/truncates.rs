@@ -1,7 +1,12 @@
-//! Rules of appends, truncations and drains.
+//! Appending, truncating, discarding an object's data (`Drain`), and hard links.
 
-use super::harness::{Machine, START, blob, chunks_of, delete, extent, extents_of, id, properties};
-use crate::{Answer, Command, Commit, CommitMode, Drain, Truncate, UpdateContainer, read};
+use super::harness::{
+    START, TestPartition, blob, chunks_of, container_id, delete, extent, extents_of, properties,
+};
+use crate::{
+    Command, CommandResponse, Commit, CommitMode, Drain, Truncate, UpdateContainer, kv::RecordKind,
+    read,
+};
 use model::{
     ContainerId, ContentId, ErrorKind, Extent, Object, ObjectName, Precondition, Subject, Version,
     Versioning,
@@ -11,44 +16,49 @@ fn name() -> ObjectName {
     "o".parse().unwrap()
 }
 
-fn locate(machine: &Machine, c: &ContainerId) -> Object {
-    read::locate(&machine.memory, c, &name(), None).unwrap()
+fn locate(partition: &TestPartition, c: &ContainerId) -> Object {
+    read::locate(&partition.memory, c, &name(), None).unwrap()
 }
 
-fn append(machine: &Machine, c: &ContainerId, size: u64) -> Commit {
-    Commit { mode: CommitMode::Append, ..machine.commit(c, "o", size) }
+fn append(partition: &TestPartition, c: &ContainerId, size: u64) -> Commit {
+    Commit { mode: CommitMode::Append, ..partition.build_commit(c, "o", size) }
 }
 
-fn run(commit: &Commit) -> Command {
+fn commit_command(commit: &Commit) -> Command {
     Command::Commit(Box::new(commit.clone()))
 }
 
-/// An object of two extents, with rows of 10, 10, 10 and 20 bytes.
-fn machine() -> (Machine, ContainerId, Vec<Extent>) {
-    let (mut machine, c) = Machine::with_container(Versioning::Unlimited);
-    let mut first = machine.commit(&c, "o", 30);
-    let extent = extent(first.blob, 30, 3, machine.time);
-    machine.with_extent(&mut first, &extent);
-    machine.put_commit(first);
-    let second = append(&machine, &c, 20);
-    machine.put_commit(second);
-    let extents = locate(&machine, &c).extents().to_vec();
+/// An object of two extents, with metachunks of 10, 10, 10 and 20 bytes.
+fn partition_with_object() -> (TestPartition, ContainerId, Vec<Extent>) {
+    let (mut partition, c) = TestPartition::with_container(Versioning::Unlimited);
+    let mut first = partition.build_commit(&c, "o", 30);
+    let extent = extent(first.blob, 30, 3, partition.time);
+    partition.set_extent(&mut first, &extent);
+    partition.put_commit(first);
+    let second = append(&partition, &c, 20);
+    partition.put_commit(second);
+    let extents = locate(&partition, &c).extents().to_vec();
     assert_eq!(extents.iter().map(|e| e.metachunks.len()).collect::<Vec<_>>(), [3, 1]);
-    (machine, c, extents)
+    (partition, c, extents)
 }
 
-/// Keeps extents, and rows of the last of them.
-fn cut(machine: &Machine, c: &ContainerId, keep: (u32, u32), size: u64) -> Truncate {
-    let object = locate(machine, c);
+/// A truncation that keeps some extents, and some metachunks of the last of them.
+fn build_truncate(
+    partition: &TestPartition,
+    c: &ContainerId,
+    keep: (u32, u32),
+    size: u64,
+) -> Truncate {
+    let object = locate(partition, c);
     Truncate {
         container: *c,
-        incarnation: machine.incarnation(c),
+        incarnation: partition.incarnation(c),
         object: name(),
         version: None,
         expected_size: object.entry.size,
         expected_blobs: object.extents().iter().map(|e| e.blob).collect(),
         keep_extents: keep.0,
-        keep_rows: keep.1,
+        keep_metachunks: keep.1,
         tail: None,
         size,
         delete_grace: 9,
@@ -66,106 +76,116 @@ fn drain(c: &ContainerId, version: Option<Version>) -> Command {
 }
 
 #[test]
-fn an_append_adds_to_the_version_there_is() {
-    let (mut machine, c) = Machine::with_container(Versioning::Disabled);
-    // There is none: it makes one, with all it says.
-    let mut first = append(&machine, &c, 0);
+fn an_append_extends_the_current_version() {
+    let (mut partition, c) = TestPartition::with_container(Versioning::Disabled);
+    // Without a version, the append creates one with all its attributes.
+    let mut first = append(&partition, &c, 0);
     first.content = Some(ContentId([3; 16]));
     first.properties = properties(&[("a", "1"), ("b", "1")]);
-    let version = machine.put_commit(first);
-    let made = locate(&machine, &c);
-    // An empty object takes the hash of what is added; nothing added changes nothing of it.
-    let mut second = append(&machine, &c, 10);
+    let version = partition.put_commit(first);
+    let created = locate(&partition, &c);
+    // An empty object gets the hash of the appended data. An empty append leaves the hash unchanged.
+    let mut second = append(&partition, &c, 10);
     second.properties = properties(&[("b", "2")]);
     second.hash = Some(model::Hash([8; 32]));
-    assert_eq!(machine.put_commit(second.clone()), version);
-    let nothing = append(&machine, &c, 0);
-    machine.put_commit(nothing.clone());
-    let object = locate(&machine, &c);
+    assert_eq!(partition.put_commit(second.clone()), version);
+    let empty_append = append(&partition, &c, 0);
+    partition.put_commit(empty_append.clone());
+    let object = locate(&partition, &c);
     assert_eq!((object.entry.hash, object.entry.size), (second.hash, 10));
     assert_eq!(object.properties, properties(&[("a", "1"), ("b", "2")]));
-    assert_eq!(object.entry.created, made.entry.created);
-    assert!(object.entry.modified > made.entry.modified);
-    // More has a hash that nobody knows.
-    let third = append(&machine, &c, 20);
-    match machine.ok(run(&third)) {
-        Answer::Committed { version: v, content, size, .. } => {
+    assert_eq!(object.entry.created, created.entry.created);
+    assert!(object.entry.modified > created.entry.modified);
+    // After a further append, the hash is unknown.
+    let third = append(&partition, &c, 20);
+    match partition.apply_ok(commit_command(&third)) {
+        CommandResponse::Committed { version: v, content, size, .. } => {
             assert_eq!((v, content, size), (version, ContentId([3; 16]), 30));
         }
         other => panic!("{other:?}"),
     }
-    let object = locate(&machine, &c);
+    let object = locate(&partition, &c);
     assert_eq!((object.entry.hash, object.entry.md5), (None, None));
     assert_eq!(object.extents(), [extents_of(&second), extents_of(&third)].concat());
-    // Late repetitions are refused, of the one that brought nothing too.
-    for again in [&second, &nothing, &third] {
-        assert_eq!(machine.refused_as(run(again)), ErrorKind::Conflict);
+    // Delayed retries are rejected, including that of the empty append.
+    for again in [&second, &empty_append, &third] {
+        assert_eq!(partition.expect_error_kind(commit_command(again)), ErrorKind::Conflict);
         let abort = Command::Abort { blob: again.blob };
-        assert_eq!(machine.refused_as(abort), ErrorKind::Conflict);
+        assert_eq!(partition.expect_error_kind(abort), ErrorKind::Conflict);
     }
-    let other = Commit { content: Some(ContentId([4; 16])), ..append(&machine, &c, 1) };
-    assert_eq!(machine.refused_as(run(&other)), ErrorKind::Conflict);
-    machine.ok(Command::UpdateContainer(UpdateContainer {
+    let other = Commit { content: Some(ContentId([4; 16])), ..append(&partition, &c, 1) };
+    assert_eq!(partition.expect_error_kind(commit_command(&other)), ErrorKind::Conflict);
+    partition.apply_ok(Command::UpdateContainer(UpdateContainer {
         container: c,
         properties: Default::default(),
         policy: None,
         versioning: None,
         quota: Some(Some(35)),
     }));
-    let much = append(&machine, &c, 6);
-    assert_eq!(machine.refused_as(run(&much)), ErrorKind::Exhausted);
-    let little = append(&machine, &c, 5);
-    machine.put_commit(little);
-    assert_eq!(read::show_container(&machine.memory, &c).unwrap().bytes, 35);
+    let too_large = append(&partition, &c, 6);
+    assert_eq!(partition.expect_error_kind(commit_command(&too_large)), ErrorKind::Exhausted);
+    let fitting = append(&partition, &c, 5);
+    partition.put_commit(fitting);
+    assert_eq!(read::show_container(&partition.memory, &c).unwrap().bytes, 35);
 }
 
 #[test]
-fn an_append_behind_a_marker_makes_a_version() {
-    let (mut machine, c, _) = machine();
-    let before = locate(&machine, &c).entry.version;
-    machine.ok(delete(&c, "o", None));
-    let new = append(&machine, &c, 4);
-    let version = machine.put_commit(new);
+fn an_append_after_a_marker_creates_a_version() {
+    let (mut partition, c, _) = partition_with_object();
+    let before = locate(&partition, &c).entry.version;
+    partition.apply_ok(delete(&c, "o", None));
+    let new = append(&partition, &c, 4);
+    let version = partition.put_commit(new);
     assert!(version > before);
-    assert_eq!(locate(&machine, &c).entry.size, 4);
-    let old = read::locate(&machine.memory, &c, &name(), Some(before)).unwrap();
+    assert_eq!(locate(&partition, &c).entry.size, 4);
+    let old = read::locate(&partition.memory, &c, &name(), Some(before)).unwrap();
     assert_eq!(old.entry.size, 50);
 }
 
 #[test]
-fn a_cut_at_a_boundary_writes_nothing_anew() {
+fn a_truncation_at_a_boundary_rewrites_nothing() {
     for (keep, size) in [((2, 1), 50), ((1, 3), 30), ((1, 2), 20), ((1, 1), 10), ((0, 0), 0)] {
-        let (mut machine, c, extents) = machine();
-        let before = locate(&machine, &c).entry;
-        let truncate = cut(&machine, &c, keep, size);
-        let answer = machine.ok(Command::Truncate(Box::new(truncate)));
-        assert!(matches!(answer, Answer::Committed { size: s, dropped: 0, .. } if s == size));
-        let after = locate(&machine, &c);
+        let (mut partition, c, extents) = partition_with_object();
+        let before = locate(&partition, &c).entry;
+        let truncate = build_truncate(&partition, &c, keep, size);
+        let response = partition.apply_ok(Command::Truncate(Box::new(truncate)));
+        assert!(
+            matches!(response, CommandResponse::Committed { size: s, dropped: 0, .. } if s == size)
+        );
+        let after = locate(&partition, &c);
         assert_eq!((after.entry.version, after.entry.content), (before.version, before.content));
         assert_eq!(after.extents().iter().map(Extent::length).sum::<u64>(), size);
-        let gone: Vec<_> = machine.deletions().into_iter().flat_map(|d| d.chunks).collect();
+        let queued: Vec<_> = partition.deletions().into_iter().flat_map(|d| d.chunks).collect();
         let left = chunks_of(after.extents());
         let want = chunks_of(&extents).into_iter().filter(|chunk| !left.contains(chunk));
         let want: std::collections::BTreeSet<_> = want.collect();
-        assert_eq!(gone.len(), want.len());
-        assert_eq!(gone.into_iter().collect::<std::collections::BTreeSet<_>>(), want);
-        let container = read::show_container(&machine.memory, &c).unwrap();
+        assert_eq!(queued.len(), want.len());
+        assert_eq!(queued.into_iter().collect::<std::collections::BTreeSet<_>>(), want);
+        let container = read::show_container(&partition.memory, &c).unwrap();
         assert_eq!((container.objects, container.bytes), (1, size));
-        // Bytes can be added again, and all goes with the version.
-        let more = append(&machine, &c, 5);
-        machine.put_commit(more);
-        assert_eq!(locate(&machine, &c).entry.size, size + 5);
-        machine.ok(delete(&c, "o", Some(before.version)));
-        let records = machine.memory.0.keys().filter(|k| [0x24, 0x25, 0x2a].contains(&k[0]));
-        assert_eq!(records.count(), 0);
+        // Appending works again, and deleting the version removes everything.
+        let next_append = append(&partition, &c, 5);
+        partition.put_commit(next_append);
+        assert_eq!(locate(&partition, &c).entry.size, size + 5);
+        partition.apply_ok(delete(&c, "o", Some(before.version)));
+        assert_eq!(
+            partition.count_records(&[
+                RecordKind::ChunkPage,
+                RecordKind::Owner,
+                RecordKind::Content
+            ]),
+            0
+        );
     }
 }
 
 #[test]
-fn truncations_are_refused() {
+fn invalid_truncations_are_rejected() {
     type Edit = fn(&mut Truncate);
     let table: &[(&str, ErrorKind, Subject, Edit)] = &[
-        ("no container", ErrorKind::NotFound, Subject::Container, |t| t.container = id("a", "x")),
+        ("no container", ErrorKind::NotFound, Subject::Container, |t| {
+            t.container = container_id("a", "x")
+        }),
         ("another incarnation", ErrorKind::Conflict, Subject::Container, |t| t.incarnation += 1),
         ("no object", ErrorKind::NotFound, Subject::Object, |t| t.object = "x".parse().unwrap()),
         ("no version", ErrorKind::NotFound, Subject::Object, |t| t.version = Some(Version(10))),
@@ -175,12 +195,20 @@ fn truncations_are_refused() {
             t.expected_blobs.pop();
         }),
         ("other extents", ErrorKind::Conflict, Subject::Object, |t| t.expected_blobs.reverse()),
-        ("rows there are not", ErrorKind::Invalid, Subject::Request, |t| t.keep_rows = 4),
-        ("no rows of an extent", ErrorKind::Invalid, Subject::Request, |t| t.keep_rows = 0),
-        ("extents there are not", ErrorKind::Invalid, Subject::Request, |t| t.keep_extents = 3),
-        ("rows of no extent", ErrorKind::Invalid, Subject::Request, |t| t.keep_extents = 0),
-        ("a size that is not kept", ErrorKind::Invalid, Subject::Request, |t| t.size = 15),
-        ("a tail that was used", ErrorKind::Conflict, Subject::Object, |t| {
+        ("metachunks that do not exist", ErrorKind::Invalid, Subject::Request, |t| {
+            t.keep_metachunks = 4
+        }),
+        ("no metachunk of the last extent", ErrorKind::Invalid, Subject::Request, |t| {
+            t.keep_metachunks = 0
+        }),
+        ("extents that do not exist", ErrorKind::Invalid, Subject::Request, |t| t.keep_extents = 3),
+        ("metachunks without an extent", ErrorKind::Invalid, Subject::Request, |t| {
+            t.keep_extents = 0
+        }),
+        ("a size that differs from the kept bytes", ErrorKind::Invalid, Subject::Request, |t| {
+            t.size = 15
+        }),
+        ("a tail whose blob is already committed", ErrorKind::Conflict, Subject::Object, |t| {
             t.tail = Some(extent(t.expected_blobs[0], 5, 1, START).into());
             t.size = 25;
         }),
@@ -191,67 +219,70 @@ fn truncations_are_refused() {
             t.size = 25;
         }),
     ];
-    let (mut machine, c, _) = machine();
-    for (what, kind, subject, edit) in table {
-        let mut truncate = cut(&machine, &c, (1, 2), 20);
+    let (mut partition, c, _) = partition_with_object();
+    for (case, kind, subject, edit) in table {
+        let mut truncate = build_truncate(&partition, &c, (1, 2), 20);
         edit(&mut truncate);
-        let error = machine.refused(Command::Truncate(Box::new(truncate)));
-        assert_eq!((error.kind, error.subject), (*kind, *subject), "{what}: {error}");
+        let error = partition.expect_error(Command::Truncate(Box::new(truncate)));
+        assert_eq!((error.kind, error.subject), (*kind, *subject), "{case}: {error}");
     }
-    let marker = cut(&machine, &c, (0, 0), 0);
-    machine.ok(delete(&c, "o", None));
-    let error = machine.refused(Command::Truncate(Box::new(marker)));
+    let marker = build_truncate(&partition, &c, (0, 0), 0);
+    partition.apply_ok(delete(&c, "o", None));
+    let error = partition.expect_error(Command::Truncate(Box::new(marker)));
     assert_eq!((error.kind, error.subject), (ErrorKind::NotFound, Subject::Object));
 }
 
 #[test]
-fn a_truncation_that_was_overtaken_is_refused() {
-    let (mut machine, c, _) = machine();
-    let late = cut(&machine, &c, (1, 1), 10);
-    let more = append(&machine, &c, 5);
-    machine.put_commit(more);
-    assert_eq!(machine.refused_as(Command::Truncate(Box::new(late.clone()))), ErrorKind::Conflict);
-    // Another length, then the same one again, with other bytes.
-    let back = cut(&machine, &c, (1, 3), 30);
-    machine.ok(Command::Truncate(Box::new(back)));
-    let more = append(&machine, &c, 20);
-    machine.put_commit(more);
-    assert_eq!(locate(&machine, &c).entry.size, late.expected_size);
-    assert_eq!(machine.refused_as(Command::Truncate(Box::new(late))), ErrorKind::Conflict);
+fn a_stale_truncation_is_rejected() {
+    let (mut partition, c, _) = partition_with_object();
+    let late = build_truncate(&partition, &c, (1, 1), 10);
+    let next_append = append(&partition, &c, 5);
+    partition.put_commit(next_append);
+    assert_eq!(
+        partition.expect_error_kind(Command::Truncate(Box::new(late.clone()))),
+        ErrorKind::Conflict
+    );
+    // The object is truncated, then grows to its old size again with other bytes.
+    let shorten = build_truncate(&partition, &c, (1, 3), 30);
+    partition.apply_ok(Command::Truncate(Box::new(shorten)));
+    let next_append = append(&partition, &c, 20);
+    partition.put_commit(next_append);
+    assert_eq!(locate(&partition, &c).entry.size, late.expected_size);
+    assert_eq!(partition.expect_error_kind(Command::Truncate(Box::new(late))), ErrorKind::Conflict);
 }
 
 #[test]
-fn a_drained_object_is_all_but_its_content() {
-    let (mut machine, c, extents) = machine();
-    let before = locate(&machine, &c).entry;
-    let stale = cut(&machine, &c, (1, 1), 10);
-    machine.ok(drain(&c, None));
-    let drained = machine.deletions();
+fn a_drained_object_keeps_everything_but_its_data() {
+    let (mut partition, c, extents) = partition_with_object();
+    let before = locate(&partition, &c).entry;
+    let stale = build_truncate(&partition, &c, (1, 1), 10);
+    partition.apply_ok(drain(&c, None));
+    let drained = partition.deletions();
     let chunks: Vec<_> = drained.iter().flat_map(|d| d.chunks.clone()).collect();
     assert_eq!(chunks, chunks_of(&extents));
-    // Again, it is as it was.
-    machine.ok(drain(&c, Some(before.version)));
-    assert_eq!(machine.deletions(), drained);
-    let refused = |result: Result<(), crate::Failure>| match result {
-        Err(crate::Failure::Refused(error)) => error.kind,
+    // Draining again changes nothing.
+    partition.apply_ok(drain(&c, Some(before.version)));
+    assert_eq!(partition.deletions(), drained);
+    let error_kind = |result: Result<(), crate::Failure>| match result {
+        Err(crate::Failure::Rejected(error)) => error.kind,
         other => panic!("{other:?}"),
     };
-    let located = read::locate(&machine.memory, &c, &name(), None).map(drop);
-    assert_eq!(refused(located), ErrorKind::Drained);
-    let outline = read::outline(&machine.memory, &c, &name(), None).map(drop);
-    assert_eq!(refused(outline), ErrorKind::Drained);
-    assert_eq!(machine.refused_as(Command::Truncate(Box::new(stale))), ErrorKind::Drained);
-    let more = append(&machine, &c, 5);
-    assert_eq!(machine.refused_as(run(&more)), ErrorKind::Drained);
-    // What is left: its metadata, its place in counters, its content id.
-    let entry = read::show_object(&machine.memory, &c, &name(), None).unwrap().entry;
+    let located = read::locate(&partition.memory, &c, &name(), None).map(drop);
+    assert_eq!(error_kind(located), ErrorKind::Drained);
+    let outline = read::list_extents(&partition.memory, &c, &name(), None).map(drop);
+    assert_eq!(error_kind(outline), ErrorKind::Drained);
+    assert_eq!(partition.expect_error_kind(Command::Truncate(Box::new(stale))), ErrorKind::Drained);
+    let next_append = append(&partition, &c, 5);
+    assert_eq!(partition.expect_error_kind(commit_command(&next_append)), ErrorKind::Drained);
+    // The object's metadata, its share of the counters and its content id remain.
+    let entry = read::show_object(&partition.memory, &c, &name(), None).unwrap().entry;
     assert!(entry.drained && !entry.marker);
     assert_eq!((entry.size, entry.content), (50, before.content));
-    let found = read::resolve_content(&machine.memory, &c, &before.content).unwrap();
-    assert_eq!(found, (name(), before.version));
-    let container = read::show_container(&machine.memory, &c).unwrap();
+    let resolved = read::resolve_content(&partition.memory, &c, &before.content).unwrap();
+    assert_eq!(resolved, (name(), before.version));
+    let container = read::show_container(&partition.memory, &c).unwrap();
     assert_eq!((container.objects, container.bytes), (1, 50));
-    machine.ok(Command::UpdateObject(crate::UpdateObject {
+    partition.apply_ok(Command::UpdateObject(crate::UpdateObject {
         container: c,
         object: name(),
         version: None,
@@ -260,19 +291,19 @@ fn a_drained_object_is_all_but_its_content() {
         mime_type: None,
         delete_at: None,
     }));
-    let new = machine.put(&c, "o", 7);
-    assert_eq!(locate(&machine, &c).entry.version, new);
-    machine.ok(delete(&c, "o", Some(before.version)));
-    assert_eq!(machine.deletions(), drained);
-    let container = read::show_container(&machine.memory, &c).unwrap();
+    let new = partition.put(&c, "o", 7);
+    assert_eq!(locate(&partition, &c).entry.version, new);
+    partition.apply_ok(delete(&c, "o", Some(before.version)));
+    assert_eq!(partition.deletions(), drained);
+    let container = read::show_container(&partition.memory, &c).unwrap();
     assert_eq!((container.objects, container.bytes), (1, 7));
-    assert_eq!(machine.refused_as(drain(&c, Some(before.version))), ErrorKind::NotFound);
+    assert_eq!(partition.expect_error_kind(drain(&c, Some(before.version))), ErrorKind::NotFound);
 }
 
 #[test]
-fn a_link_is_an_object_of_its_own() {
-    let (mut machine, c, extents) = machine();
-    let mut link = machine.commit(&c, "link", 50);
+fn a_hard_link_is_an_independent_object() {
+    let (mut partition, c, extents) = partition_with_object();
+    let mut link = partition.build_commit(&c, "link", 50);
     link.extents = Vec::new();
     for (number, source) in (0..).zip(&extents) {
         let mut copy = source.clone();
@@ -280,21 +311,21 @@ fn a_link_is_an_object_of_its_own() {
         link.extents.push(copy.into());
     }
     link.blob = link.extents[0].blob;
-    machine.put_commit(link.clone());
+    partition.put_commit(link.clone());
     let linked = "link".parse().unwrap();
-    let object = read::locate(&machine.memory, &c, &linked, None).unwrap();
+    let object = read::locate(&partition.memory, &c, &linked, None).unwrap();
     let origins: Vec<_> = object.extents().iter().map(|e| e.origin).collect();
     assert_eq!(origins, extents.iter().map(|e| e.origin).collect::<Vec<_>>());
     for extent in &link.extents {
-        let owner = read::blob_owner(&machine.memory, &extent.blob).unwrap().unwrap();
+        let owner = read::blob_owner(&partition.memory, &extent.blob).unwrap().unwrap();
         assert_eq!(owner.object, linked);
     }
-    // The source may change and go.
-    let source = locate(&machine, &c).entry.version;
-    machine.ok(delete(&c, "o", Some(source)));
-    let after = read::locate(&machine.memory, &c, &linked, None).unwrap();
+    // Deleting the source does not affect the link.
+    let source = locate(&partition, &c).entry.version;
+    partition.apply_ok(delete(&c, "o", Some(source)));
+    let after = read::locate(&partition.memory, &c, &linked, None).unwrap();
     assert_eq!(after, object);
-    let mut twice = machine.commit(&c, "twice", 50);
+    let mut twice = partition.build_commit(&c, "twice", 50);
     twice.extents = vec![extents[0].clone().into(), extents[0].clone().into()];
-    assert_eq!(machine.refused_as(run(&twice)), ErrorKind::Conflict);
+    assert_eq!(partition.expect_error_kind(commit_command(&twice)), ErrorKind::Conflict);
 }

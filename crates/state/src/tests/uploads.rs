@@ -1,18 +1,19 @@
-//! Uploads made of parts: their commands with everything filled in, and their tests.
+//! Multipart uploads: builders for their commands, and their tests.
 
-mod lives;
+mod interactions;
 mod races;
 mod random;
 mod reads;
 mod repairs;
 
 use super::{
-    harness::{Machine, blob, extent, id},
+    harness::{TestPartition, blob, container_id, extent},
     objects::{container, object},
 };
 use crate::{
-    AbortUpload, Answer, Command, CommitMode, CompleteUpload, CreateSnapshot, CreateUpload,
-    ImportBody, ImportObject, RemoveParts, Selection, StorePart, kv::Kind, read,
+    AbortUpload, Command, CommandResponse, CommitMode, CompleteUpload, CreateSnapshot,
+    CreateUpload, ImportBody, ImportObject, RemoveParts, SelectedParts, StorePart, kv::RecordKind,
+    read,
 };
 use model::{
     BlobId, ContentId, Description, Encryption, Grant, Grantee, Hash, JobId, KeyHolder, Lock,
@@ -43,7 +44,7 @@ pub(super) fn complete(upload: UploadId, parts: &[(u32, BlobId)]) -> CompleteUpl
         container: container(),
         object: object(),
         upload,
-        parts: Selection::of(parts.iter().copied()),
+        parts: SelectedParts::of(parts.iter().copied()),
         conditions: Vec::new(),
         rules: Rules::S3,
         mode: CommitMode::Create,
@@ -61,7 +62,7 @@ pub(super) fn abort(upload: UploadId) -> AbortUpload {
     AbortUpload { container: container(), object: object(), upload, reserved: None }
 }
 
-pub(super) fn protection(by: KeyHolder) -> Protection {
+pub(super) fn acl_and_encryption(key_holder: KeyHolder) -> Protection {
     let grants = [
         (Grantee::Account("b".parse().unwrap()), Permission::Read),
         (Grantee::AllUsers, Permission::Write),
@@ -72,7 +73,7 @@ pub(super) fn protection(by: KeyHolder) -> Protection {
     Protection {
         owner: Some("b".parse().unwrap()),
         grants: Some(grants.map(|(grantee, permission)| Grant { grantee, permission }).into()),
-        encryption: Some(Encryption { by, key: Sealed(vec![4; 60]) }),
+        encryption: Some(Encryption { by: key_holder, key: Sealed(vec![4; 60]) }),
     }
 }
 
@@ -90,12 +91,12 @@ pub(super) fn create_snapshot() -> Command {
     })
 }
 
-pub(super) fn create_hidden() -> CreateUpload {
-    CreateUpload { container: id("a", "s"), job: Some(JOB), ..create() }
+pub(super) fn create_in_snapshot() -> CreateUpload {
+    CreateUpload { container: container_id("a", "s"), job: Some(JOB), ..create() }
 }
 
 pub(super) fn import(part: &StorePart) -> Command {
-    let parts = Selection::of([(part.number, part.blob)]);
+    let parts = SelectedParts::of([(part.number, part.blob)]);
     Command::ImportObject(Box::new(ImportObject {
         container: part.container,
         job: JOB,
@@ -111,31 +112,31 @@ pub(super) fn import(part: &StorePart) -> Command {
         policy: "EC22".parse().unwrap(),
         description: Description::default(),
         delete_at: None,
-        protection: protection(KeyHolder::Cluster),
+        protection: acl_and_encryption(KeyHolder::Cluster),
     }))
 }
 
-impl Machine {
-    pub(super) fn begin(&mut self, command: CreateUpload) -> UploadId {
+impl TestPartition {
+    pub(super) fn begin_upload(&mut self, command: CreateUpload) -> UploadId {
         match self.run(command) {
-            Ok(Answer::UploadCreated { upload }) => upload,
+            Ok(CommandResponse::UploadCreated { upload }) => upload,
             other => panic!("{other:?}"),
         }
     }
 
-    /// A part for an upload that was begun by this command.
-    pub(super) fn part_for(
+    /// Builds a `StorePart` for `upload`, which was created by the command `creation`.
+    pub(super) fn build_part_for(
         &self,
-        of: CreateUpload,
+        creation: CreateUpload,
         upload: UploadId,
         number: u32,
         size: u64,
     ) -> StorePart {
-        let blob = blob(&of.container, self.index as u32 + 1);
+        let blob = blob(&creation.container, self.index as u32 + 1);
         StorePart {
-            container: of.container,
-            job: of.job,
-            object: of.object,
+            container: creation.container,
+            job: creation.job,
+            object: creation.object,
             upload,
             number,
             blob,
@@ -149,26 +150,26 @@ impl Machine {
         }
     }
 
-    pub(super) fn part(&self, upload: UploadId, number: u32, size: u64) -> StorePart {
-        self.part_for(create(), upload, number, size)
+    pub(super) fn build_part(&self, upload: UploadId, number: u32, size: u64) -> StorePart {
+        self.build_part_for(create(), upload, number, size)
     }
 
     /// An upload with parts of these sizes, numbered from 1.
     pub(super) fn open_upload(&mut self, sizes: &[u64]) -> (UploadId, Vec<(u32, BlobId)>) {
-        let upload = self.begin(create());
+        let upload = self.begin_upload(create());
         let parts = (1..).zip(sizes).map(|(number, size)| {
-            let part = self.part(upload, number, *size);
+            let part = self.build_part(upload, number, *size);
             self.run(part.clone()).unwrap();
             (number, part.blob)
         });
         (upload, parts.collect())
     }
 
-    /// Removes all parts that are due, and tells how many commands that took.
-    fn clear_parts(&mut self) -> usize {
+    /// Removes all orphan parts that are due, and returns the number of commands that this took.
+    fn remove_orphan_parts(&mut self) -> usize {
         let (upto, mut commands) = (self.time, 0);
         while let Some(from) =
-            read::first_leftover(&self.memory, 0).unwrap().filter(|due| *due <= upto)
+            read::earliest_orphan_due(&self.memory, 0).unwrap().filter(|due| *due <= upto)
         {
             self.run(RemoveParts { from, upto }).unwrap();
             commands += 1;
@@ -177,18 +178,20 @@ impl Machine {
     }
 
     /// The blobs with chunks in the deletion queue.
-    fn doomed_blobs(&self) -> BTreeSet<BlobId> {
+    fn blobs_queued_for_deletion(&self) -> BTreeSet<BlobId> {
         self.deletions().iter().flat_map(|due| &due.chunks).map(|(_, chunk)| chunk.blob).collect()
     }
 
-    fn has_traces_of_uploads(&self) -> bool {
-        let kinds = [Kind::Upload, Kind::Part, Kind::Layout, Kind::Leftover].map(|kind| kind as u8);
+    fn has_upload_records(&self) -> bool {
+        let kinds =
+            [RecordKind::Upload, RecordKind::Part, RecordKind::Layout, RecordKind::Leftover]
+                .map(|kind| kind as u8);
         self.memory.0.keys().any(|key| kinds.contains(&key[0]))
     }
 
-    /// Bytes of versions, and of open uploads.
-    fn charged(&self) -> (u64, u64) {
-        let found = read::show_container(&self.memory, &container()).unwrap();
-        (found.bytes, found.uploading)
+    /// The bytes that count against the quota: those of versions, and those of open uploads.
+    fn quota_bytes(&self) -> (u64, u64) {
+        let info = read::show_container(&self.memory, &container()).unwrap();
+        (info.bytes, info.uploading)
     }
 }

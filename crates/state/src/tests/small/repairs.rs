@@ -1,61 +1,72 @@
-//! Chunks of packs are searched for and repaired as those of versions are.
+//! The chunks of packs are scanned and repaired like those of versions.
 
 use super::*;
-use crate::{Damage, PackCursor, Rebuilding, RecordScan, ScanStep, Swap};
+use crate::{AnnouncedChunk, DamagedChunk, PackCursor, RecordScan, ScanStep, SwapChunk};
 use model::{ChunkName, VolumeId, WriteId};
 
 const LOST: VolumeId = VolumeId(2);
 
-/// Records a step of the search, which counts only once.
-fn step(machine: &mut Machine, step: ScanStep) -> read::VolumeScan {
+/// Records a step of the lost volume's scan, and checks that a replay of the step is rejected.
+fn record_scan_step(partition: &mut TestPartition, step: ScanStep) -> read::VolumeScan {
     let command = Command::RecordScan(RecordScan { volume: LOST, step });
-    machine.ok(command.clone());
-    assert_eq!(machine.refused_as(command), ErrorKind::Conflict);
-    read::volume_scan(&machine.memory, LOST).unwrap().unwrap()
+    partition.apply_ok(command.clone());
+    assert_eq!(partition.expect_error_kind(command), ErrorKind::Conflict);
+    read::volume_scan(&partition.memory, LOST).unwrap().unwrap()
 }
 
 #[test]
-fn a_search_ends_with_the_packs() {
+fn a_scan_ends_with_the_packs() {
     for parts in [&[][..], &[5]] {
-        let mut machine = Machine::with_waiting(&[5, 5]);
-        machine.open_upload(parts);
-        machine.moved(&machine.pack(1));
-        let long = machine.pack_of(2, &machine.smalls()[1..]);
-        machine
-            .moved(&StorePack { extent: extent(long.extent.blob, 40, 40, machine.time), ..long });
-        machine.ok(Command::RecordScan(RecordScan { volume: LOST, step: ScanStep::Start }));
-        let mut scan = step(
-            &mut machine,
+        let mut partition = TestPartition::with_inline_objects(&[5, 5]);
+        partition.open_upload(parts);
+        partition.store_pack(&partition.build_pack(1));
+        let long_pack = partition.build_pack_of(2, &partition.small_objects()[1..]);
+        partition.store_pack(&StorePack {
+            extent: extent(long_pack.extent.blob, 40, 40, partition.time),
+            ..long_pack
+        });
+        partition.apply_ok(Command::RecordScan(RecordScan { volume: LOST, step: ScanStep::Start }));
+        let mut scan = record_scan_step(
+            &mut partition,
             ScanStep::Advance { from: None, to: None, versions: 2, found: vec![] },
         );
         if let Some(from) = scan.parts {
-            scan = step(&mut machine, ScanStep::AdvanceParts { from, to: None, found: vec![] });
+            scan = record_scan_step(
+                &mut partition,
+                ScanStep::AdvanceParts { from, to: None, found: vec![] },
+            );
         }
         while let Some(from) = scan.packs {
             assert_eq!(scan.finished, None);
-            let (found, to) = read::scan_packs(&machine.memory, LOST, from, 16).unwrap();
-            scan = step(&mut machine, ScanStep::AdvancePacks { from, to, found });
+            let (found, to) = read::scan_packs(&partition.memory, LOST, from, 16).unwrap();
+            scan = record_scan_step(&mut partition, ScanStep::AdvancePacks { from, to, found });
         }
-        assert_eq!((scan.finished.is_some(), scan.found, machine.repairs().len()), (true, 43, 43));
-        machine.audited(flush(9));
-        assert_eq!(machine.repairs(), []);
+        assert_eq!(
+            (scan.finished.is_some(), scan.found, partition.repairs().len()),
+            (true, 43, 43)
+        );
+        partition.apply_and_audit(empty_container(9));
+        assert_eq!(partition.repairs(), []);
     }
 }
 
 #[test]
-fn a_repair_between_two_commands_of_a_pack_stays() {
-    let mut machine = Machine::with_waiting(&[5, 5]);
-    let pieces = pieces(&machine.pack(1));
-    machine.ok(Command::SetLost { volumes: vec![LOST] });
-    machine.moved(&pieces[0]);
-    let repair = machine.repairs().remove(0).repair;
-    assert_eq!(read::repaired_version(&machine.memory, &repair).unwrap(), None);
-    let old = Some((LOST, read::repair_row(&machine.memory, &repair).unwrap().unwrap().row.write));
-    let read::Repair { container, object, version, blob, metachunk, .. } = repair;
-    let (position, volume, write) = (1, VolumeId(9), WriteId::new(machine.time / 1000, 6));
+fn a_chunk_rebuilt_while_its_pack_is_being_stored_is_not_overwritten() {
+    let mut partition = TestPartition::with_inline_objects(&[5, 5]);
+    let commands = split_into_commands(&partition.build_pack(1));
+    partition.apply_ok(Command::SetLost { volumes: vec![LOST] });
+    partition.store_pack(&commands[0]);
+    let repair = partition.repairs().remove(0).repair;
+    assert_eq!(read::repaired_version(&partition.memory, &repair).unwrap(), None);
+    let old = Some((
+        LOST,
+        read::metachunk_of_repair(&partition.memory, &repair).unwrap().unwrap().locations.write,
+    ));
+    let read::RepairRecord { container, object, version, blob, metachunk, .. } = repair;
+    let (position, volume, write) = (1, VolumeId(9), WriteId::new(partition.time / 1000, 6));
     let chunk = ChunkName { blob, metachunk, position, write };
-    machine.ok(Command::BeginRebuilds { rebuilds: vec![Rebuilding { chunk, volume }] });
-    machine.ok(Command::Swap(Swap {
+    partition.apply_ok(Command::BeginRebuilds { rebuilds: vec![AnnouncedChunk { chunk, volume }] });
+    partition.apply_ok(Command::Swap(SwapChunk {
         container,
         object,
         version,
@@ -67,23 +78,23 @@ fn a_repair_between_two_commands_of_a_pack_stays() {
         write,
         delete_grace: 0,
     }));
-    machine.moved(&pieces[1]);
-    assert_eq!(read::find_chunk(&machine.memory, &chunk).unwrap(), Some(volume));
-    assert_eq!(machine.repairs().len(), 2);
+    partition.store_pack(&commands[1]);
+    assert_eq!(read::find_chunk(&partition.memory, &chunk).unwrap(), Some(volume));
+    assert_eq!(partition.repairs().len(), 2);
 }
 
 #[test]
 fn damage_that_a_reader_reports_outlives_its_object() {
-    let mut machine = Machine::with_waiting(&[5, 5]);
-    let pack = machine.pack(1);
-    machine.moved(&pack);
-    let from = PackCursor { pack: pack.extent.blob, row: 0 };
-    let found = read::scan_packs(&machine.memory, LOST, from, 1).unwrap().0.remove(0);
+    let mut partition = TestPartition::with_inline_objects(&[5, 5]);
+    let pack = partition.build_pack(1);
+    partition.store_pack(&pack);
+    let from = PackCursor { pack: pack.extent.blob, metachunk: 0 };
+    let found = read::scan_packs(&partition.memory, LOST, from, 1).unwrap().0.remove(0);
     let version = pack.moves[0].from.version;
-    let damages = vec![Damage { container: container(), object: object(), version, ..found }];
-    machine.ok(Command::QueueRepair { damages });
-    machine.ok(delete("o"));
-    let repair = machine.repairs().remove(0).repair;
+    let damages = vec![DamagedChunk { container: container(), object: object(), version, ..found }];
+    partition.apply_ok(Command::QueueRepair { damages });
+    partition.apply_ok(delete("o"));
+    let repair = partition.repairs().remove(0).repair;
     assert!(repair.container.is_of_packs());
-    assert!(read::repair_row(&machine.memory, &repair).unwrap().is_some());
+    assert!(read::metachunk_of_repair(&partition.memory, &repair).unwrap().is_some());
 }
