@@ -1,71 +1,80 @@
-//! Rules of commits, blobs and the fence.
+//! Commits, blobs and the GC watermark.
 
-use super::harness::{DAY, Machine, START, blob, chunks_of, extent, extents_of, id, properties};
-use crate::{Answer, Command, Commit, CommitExtent, CommitMode, Rows, read};
+use super::harness::{
+    DAY, START, TestPartition, blob, chunks_of, container_id, extent, extents_of, properties,
+};
+use crate::{
+    ChunkMapSource, Command, CommandResponse, Commit, CommitExtent, CommitMode, kv::RecordKind,
+    read,
+};
 use model::{
     Body, ErrorKind, MAX_WIDTH, Precondition, Subject, Version, Versioning, VolumeId, WriteId,
 };
 
-fn run(command: Commit) -> Command {
+fn commit_command(command: Commit) -> Command {
     Command::Commit(Box::new(command))
 }
 
-/// The version and what else the answer says.
-fn committed(answer: Answer) -> (Version, u32, u32) {
-    match answer {
-        Answer::Committed { version, tolerance, dropped, .. } => (version, tolerance, dropped),
+/// The version, the tolerance and the number of missing chunks in a `Committed` response.
+fn unwrap_committed(response: CommandResponse) -> (Version, u32, u32) {
+    match response {
+        CommandResponse::Committed { version, tolerance, dropped, .. } => {
+            (version, tolerance, dropped)
+        }
         other => panic!("{other:?}"),
     }
 }
 
-fn row(commit: &mut Commit) -> &mut model::Metachunk {
-    &mut rows(&mut commit.extents[0])[0]
+fn first_metachunk(commit: &mut Commit) -> &mut model::Metachunk {
+    &mut inline_metachunks(&mut commit.extents[0])[0]
 }
 
-fn rows(extent: &mut CommitExtent) -> &mut Vec<model::Metachunk> {
-    match &mut extent.rows {
-        Rows::Inline(rows) => rows,
-        Rows::Staged(_) => panic!("the rows are staged"),
+fn inline_metachunks(extent: &mut CommitExtent) -> &mut Vec<model::Metachunk> {
+    match &mut extent.chunk_map {
+        ChunkMapSource::Inline(metachunks) => metachunks,
+        ChunkMapSource::Staged(_) => panic!("the chunk map is staged"),
     }
 }
 
 #[test]
 fn a_commit_can_be_located() {
-    let (mut machine, c) = Machine::with_container(Versioning::Suspended);
-    let mut commit = machine.commit(&c, "o", 1000);
+    let (mut partition, c) = TestPartition::with_container(Versioning::Suspended);
+    let mut commit = partition.build_commit(&c, "o", 1000);
     commit.properties = properties(&[("k", "v")]);
-    let (version, tolerance, dropped) = committed(machine.ok(run(commit.clone())));
+    let (version, tolerance, dropped) =
+        unwrap_committed(partition.apply_ok(commit_command(commit.clone())));
     assert_eq!((tolerance, dropped), (2, 0));
-    let object = read::locate(&machine.memory, &c, &commit.object, None).unwrap();
+    let object = read::locate(&partition.memory, &c, &commit.object, None).unwrap();
     assert_eq!(object.entry.version, version);
     assert!(object.entry.latest && !object.entry.marker);
     assert_eq!((object.entry.size, object.entry.content), (1000, commit.blob.into()));
-    assert_eq!((object.entry.created, object.entry.modified), (machine.time, machine.time));
+    assert_eq!((object.entry.created, object.entry.modified), (partition.time, partition.time));
     assert_eq!(object.properties, commit.properties);
     assert_eq!(object.body, Body::Extents(extents_of(&commit)));
-    let owner = read::blob_owner(&machine.memory, &commit.blob).unwrap().unwrap();
+    let owner = read::blob_owner(&partition.memory, &commit.blob).unwrap().unwrap();
     assert_eq!((owner.container, owner.version), (c, version));
-    let container = read::show_container(&machine.memory, &c).unwrap();
+    let container = read::show_container(&partition.memory, &c).unwrap();
     assert_eq!((container.objects, container.bytes), (1, 1000));
-    assert_eq!(container.modified, machine.time);
+    assert_eq!(container.modified, partition.time);
 }
 
 #[test]
-fn an_empty_content_has_nothing_to_lose() {
-    let (mut machine, c) = Machine::with_container(Versioning::Suspended);
-    let commit = machine.commit(&c, "o", 0);
-    let (_, tolerance, dropped) = committed(machine.ok(run(commit.clone())));
+fn an_empty_object_has_the_maximum_tolerance() {
+    let (mut partition, c) = TestPartition::with_container(Versioning::Suspended);
+    let commit = partition.build_commit(&c, "o", 0);
+    let (_, tolerance, dropped) =
+        unwrap_committed(partition.apply_ok(commit_command(commit.clone())));
     assert_eq!((tolerance, dropped), (MAX_WIDTH as u32, 0));
-    let object = read::locate(&machine.memory, &c, &commit.object, None).unwrap();
+    let object = read::locate(&partition.memory, &c, &commit.object, None).unwrap();
     assert!(object.extents().is_empty() && object.body != Body::Marker);
 }
 
 #[test]
-fn commits_are_refused() {
+fn invalid_commits_are_rejected() {
     type Edit = fn(&mut Commit);
     let table: &[(&str, ErrorKind, Subject, Edit)] = &[
         ("no such container", ErrorKind::NotFound, Subject::Container, |c| {
-            c.container = id("a", "other");
+            c.container = container_id("a", "other");
         }),
         ("another incarnation", ErrorKind::Conflict, Subject::Container, |c| c.incarnation += 1),
         ("a blob of another slot", ErrorKind::Invalid, Subject::Request, |c| c.blob.0[0] ^= 1),
@@ -75,35 +84,37 @@ fn commits_are_refused() {
         ("no chunks for bytes", ErrorKind::Invalid, Subject::Request, |c| c.extents.clear()),
         ("chunks for no bytes", ErrorKind::Invalid, Subject::Request, |c| c.size = 0),
         ("no metachunk", ErrorKind::Invalid, Subject::Request, |c| {
-            rows(&mut c.extents[0]).clear();
+            inline_metachunks(&mut c.extents[0]).clear();
         }),
         ("sizes that differ", ErrorKind::Invalid, Subject::Request, |c| c.size += 1),
-        ("an empty metachunk", ErrorKind::Invalid, Subject::Request, |c| row(c).length = 0),
+        ("an empty metachunk", ErrorKind::Invalid, Subject::Request, |c| {
+            first_metachunk(c).length = 0
+        }),
         ("a metachunk too long", ErrorKind::Invalid, Subject::Request, |c| {
-            row(c).length = 2 * 16 * 65_536 + 1;
-            c.size = row(c).length;
+            first_metachunk(c).length = 2 * 16 * 65_536 + 1;
+            c.size = first_metachunk(c).length;
         }),
-        ("too few places", ErrorKind::Invalid, Subject::Request, |c| {
-            row(c).volumes.pop();
+        ("too few positions", ErrorKind::Invalid, Subject::Request, |c| {
+            first_metachunk(c).volumes.pop();
         }),
-        ("too many places", ErrorKind::Invalid, Subject::Request, |c| {
-            row(c).volumes.push(Some(VolumeId(9)));
+        ("too many positions", ErrorKind::Invalid, Subject::Request, |c| {
+            first_metachunk(c).volumes.push(Some(VolumeId(9)));
         }),
         ("a volume twice", ErrorKind::Invalid, Subject::Request, |c| {
-            row(c).volumes[3] = Some(VolumeId(1));
+            first_metachunk(c).volumes[3] = Some(VolumeId(1));
         }),
         ("volume 0", ErrorKind::Invalid, Subject::Request, |c| {
-            row(c).volumes[3] = Some(VolumeId(0));
+            first_metachunk(c).volumes[3] = Some(VolumeId(0));
         }),
         ("rewritten chunks", ErrorKind::Invalid, Subject::Request, |c| {
-            row(c).rewritten.push((0, WriteId(u64::MAX)));
+            first_metachunk(c).rewritten.push((0, WriteId(u64::MAX)));
         }),
         ("chunks of no blocks", ErrorKind::Invalid, Subject::Request, |c| {
             c.extents[0].chunk_blocks = 0;
         }),
         ("too few durable chunks", ErrorKind::Unavailable, Subject::Chunk, |c| {
-            row(c).volumes[0] = None;
-            row(c).volumes[3] = None;
+            first_metachunk(c).volumes[0] = None;
+            first_metachunk(c).volumes[3] = None;
         }),
         ("a long media type", ErrorKind::Invalid, Subject::Request, |c| {
             c.mime_type = "x".repeat(513);
@@ -111,8 +122,8 @@ fn commits_are_refused() {
         ("an empty property key", ErrorKind::Invalid, Subject::Request, |c| {
             c.properties = properties(&[("", "v")]);
         }),
-        ("an upload before the fence", ErrorKind::Conflict, Subject::Chunk, |c| {
-            row(c).write = WriteId::new(START / 1000 - 1, 0);
+        ("an upload older than the GC watermark", ErrorKind::Conflict, Subject::Chunk, |c| {
+            first_metachunk(c).write = WriteId::new(START / 1000 - 1, 0);
         }),
         ("over the quota", ErrorKind::Exhausted, Subject::Container, |c| {
             *c = Commit {
@@ -122,27 +133,27 @@ fn commits_are_refused() {
             };
         }),
     ];
-    let (mut machine, c) = Machine::with_container(Versioning::Suspended);
-    machine.ok(Command::RaiseFence { millis: START / 1000 });
-    machine.ok(Command::UpdateContainer(crate::UpdateContainer {
+    let (mut partition, c) = TestPartition::with_container(Versioning::Suspended);
+    partition.apply_ok(Command::RaiseFence { millis: START / 1000 });
+    partition.apply_ok(Command::UpdateContainer(crate::UpdateContainer {
         container: c,
         properties: Default::default(),
         policy: None,
         versioning: None,
         quota: Some(Some(5000)),
     }));
-    for (what, kind, subject, edit) in table {
-        let mut commit = machine.commit(&c, "o", 1000);
+    for (case, kind, subject, edit) in table {
+        let mut commit = partition.build_commit(&c, "o", 1000);
         edit(&mut commit);
-        let error = machine.refused(run(commit));
-        assert_eq!((error.kind, error.subject), (*kind, *subject), "{what}: {error}");
+        let error = partition.expect_error(commit_command(commit));
+        assert_eq!((error.kind, error.subject), (*kind, *subject), "{case}: {error}");
     }
-    machine.put(&c, "o", 5000);
+    partition.put(&c, "o", 5000);
 }
 
 #[test]
-fn a_quota_counts_what_an_overwrite_frees() {
-    let (mut machine, c) = Machine::with_container(Versioning::Suspended);
+fn a_quota_counts_the_bytes_that_an_overwrite_frees() {
+    let (mut partition, c) = TestPartition::with_container(Versioning::Suspended);
     let quota = |quota| {
         Command::UpdateContainer(crate::UpdateContainer {
             container: c,
@@ -152,225 +163,241 @@ fn a_quota_counts_what_an_overwrite_frees() {
             quota: Some(quota),
         })
     };
-    machine.put(&c, "o", 900);
-    machine.ok(quota(Some(1000)));
-    machine.put(&c, "o", 1000);
-    machine.ok(quota(Some(500)));
-    // Still over it, but less than before.
-    machine.put(&c, "o", 800);
-    let more = machine.commit(&c, "p", 1);
-    assert_eq!(machine.refused_as(run(more)), ErrorKind::Exhausted);
-    machine.ok(quota(None));
-    machine.put(&c, "p", 1_000_000);
+    partition.put(&c, "o", 900);
+    partition.apply_ok(quota(Some(1000)));
+    partition.put(&c, "o", 1000);
+    partition.apply_ok(quota(Some(500)));
+    // The container stays over its quota, but by less than before, so the overwrite is accepted.
+    partition.put(&c, "o", 800);
+    let more = partition.build_commit(&c, "p", 1);
+    assert_eq!(partition.expect_error_kind(commit_command(more)), ErrorKind::Exhausted);
+    partition.apply_ok(quota(None));
+    partition.put(&c, "p", 1_000_000);
 }
 
 #[test]
 fn preconditions_are_about_the_latest_version() {
-    let (mut machine, c) = Machine::with_container(Versioning::Unlimited);
-    let with = |machine: &Machine, condition: &Precondition| {
-        let mut commit = machine.commit(&c, "o", 10);
+    let (mut partition, c) = TestPartition::with_container(Versioning::Unlimited);
+    let commit_if = |partition: &TestPartition, condition: &Precondition| {
+        let mut commit = partition.build_commit(&c, "o", 10);
         commit.precondition = condition.clone();
-        run(commit)
+        commit_command(commit)
     };
-    let tag = Precondition::Etag("07".repeat(32));
-    for unmet in [Precondition::Version(Version(10)), tag.clone()] {
-        assert_eq!(machine.refused_as(with(&machine.clone(), &unmet)), ErrorKind::Precondition);
+    let etag = Precondition::Etag("07".repeat(32));
+    for unmet in [Precondition::Version(Version(10)), etag.clone()] {
+        assert_eq!(
+            partition.expect_error_kind(commit_if(&partition.clone(), &unmet)),
+            ErrorKind::Precondition
+        );
     }
-    let (first, ..) = committed(machine.ok(with(&machine.clone(), &Precondition::Absent)));
+    let (first, ..) =
+        unwrap_committed(partition.apply_ok(commit_if(&partition.clone(), &Precondition::Absent)));
     let other = Precondition::Etag("08".repeat(32));
     for unmet in [Precondition::Absent, Precondition::Version(Version(first.0 + 10)), other] {
-        assert_eq!(machine.refused_as(with(&machine.clone(), &unmet)), ErrorKind::Precondition);
+        assert_eq!(
+            partition.expect_error_kind(commit_if(&partition.clone(), &unmet)),
+            ErrorKind::Precondition
+        );
     }
-    machine.ok(with(&machine.clone(), &Precondition::Etag("07".repeat(32).to_uppercase())));
+    partition.apply_ok(commit_if(
+        &partition.clone(),
+        &Precondition::Etag("07".repeat(32).to_uppercase()),
+    ));
     assert_eq!(
-        machine.refused_as(with(&machine.clone(), &Precondition::Version(first))),
+        partition.expect_error_kind(commit_if(&partition.clone(), &Precondition::Version(first))),
         ErrorKind::Precondition
     );
-    machine.ok(super::harness::delete(&c, "o", None));
-    assert_eq!(machine.refused_as(with(&machine.clone(), &tag)), ErrorKind::Precondition);
-    machine.ok(with(&machine.clone(), &Precondition::Absent));
+    partition.apply_ok(super::harness::delete(&c, "o", None));
+    assert_eq!(
+        partition.expect_error_kind(commit_if(&partition.clone(), &etag)),
+        ErrorKind::Precondition
+    );
+    partition.apply_ok(commit_if(&partition.clone(), &Precondition::Absent));
 }
 
 #[test]
-fn what_is_to_go_by_now_is_absent() {
-    let (mut machine, c) = Machine::with_container(Versioning::Suspended);
-    let absent = |machine: &mut Machine| {
-        let mut commit = machine.commit(&c, "o", 10);
+fn an_expired_object_counts_as_absent() {
+    let (mut partition, c) = TestPartition::with_container(Versioning::Suspended);
+    let absent = |partition: &mut TestPartition| {
+        let mut commit = partition.build_commit(&c, "o", 10);
         commit.precondition = Precondition::Absent;
-        run(commit)
+        commit_command(commit)
     };
-    let mut commit = machine.commit(&c, "o", 10);
-    commit.delete_at = Some(machine.time / 1_000_000 + 5);
-    machine.ok(run(commit));
-    let too_soon = absent(&mut machine);
-    assert_eq!(machine.refused_as(too_soon), ErrorKind::Precondition);
-    machine.time += 5_000_000;
-    let over = absent(&mut machine);
-    let second = committed(machine.ok(over)).0;
-    assert_eq!(machine.versions(&c, "o"), [(second, false)]);
+    let mut commit = partition.build_commit(&c, "o", 10);
+    commit.delete_at = Some(partition.time / 1_000_000 + 5);
+    partition.apply_ok(commit_command(commit));
+    let too_soon = absent(&mut partition);
+    assert_eq!(partition.expect_error_kind(too_soon), ErrorKind::Precondition);
+    partition.time += 5_000_000;
+    let after_expiry = absent(&mut partition);
+    let second = unwrap_committed(partition.apply_ok(after_expiry)).0;
+    assert_eq!(partition.versions(&c, "o"), [(second, false)]);
 }
 
 #[test]
-fn disabled_refuses_to_overwrite() {
-    let (mut machine, c) = Machine::with_container(Versioning::Disabled);
-    machine.put(&c, "o", 10);
-    let commit = machine.commit(&c, "o", 10);
-    assert_eq!(machine.refused_as(run(commit)), ErrorKind::AlreadyExists);
-    machine.ok(super::harness::delete(&c, "o", None));
-    machine.put(&c, "o", 10);
+fn versioning_disabled_rejects_overwrites() {
+    let (mut partition, c) = TestPartition::with_container(Versioning::Disabled);
+    partition.put(&c, "o", 10);
+    let commit = partition.build_commit(&c, "o", 10);
+    assert_eq!(partition.expect_error_kind(commit_command(commit)), ErrorKind::AlreadyExists);
+    partition.apply_ok(super::harness::delete(&c, "o", None));
+    partition.put(&c, "o", 10);
 }
 
 #[test]
-fn suspended_replaces_and_unlimited_keeps() {
-    for (versioning, kept) in
+fn an_overwrite_keeps_the_old_version_only_with_versioning() {
+    for (versioning, version_count) in
         [(Versioning::Suspended, 1), (Versioning::Unlimited, 3), (Versioning::Keep(2), 3)]
     {
-        let (mut machine, c) = Machine::with_container(versioning);
-        let first = machine.commit(&c, "o", 10);
-        machine.put_commit(first.clone());
-        machine.put(&c, "o", 20);
-        machine.put(&c, "o", 30);
-        assert_eq!(machine.versions(&c, "o").len(), kept);
-        let container = read::show_container(&machine.memory, &c).unwrap();
-        assert_eq!(container.objects, kept as u64);
-        assert_eq!(container.bytes, if kept == 1 { 30 } else { 60 });
-        let deletions = machine.deletions();
-        assert_eq!(deletions.len(), 3 - kept);
+        let (mut partition, c) = TestPartition::with_container(versioning);
+        let first = partition.build_commit(&c, "o", 10);
+        partition.put_commit(first.clone());
+        partition.put(&c, "o", 20);
+        partition.put(&c, "o", 30);
+        assert_eq!(partition.versions(&c, "o").len(), version_count);
+        let container = read::show_container(&partition.memory, &c).unwrap();
+        assert_eq!(container.objects, version_count as u64);
+        assert_eq!(container.bytes, if version_count == 1 { 30 } else { 60 });
+        let deletions = partition.deletions();
+        assert_eq!(deletions.len(), 3 - version_count);
         if let Some(deletion) = deletions.first() {
             let chunks: Vec<_> = chunks_of(&extents_of(&first));
             assert_eq!(deletion.chunks, chunks);
-            assert_eq!(deletion.key.due, machine.time - 1 + 1000);
-            assert!(read::blob_owner(&machine.memory, &first.blob).unwrap().is_none());
+            assert_eq!(deletion.key.due, partition.time - 1 + 1000);
+            assert!(read::blob_owner(&partition.memory, &first.blob).unwrap().is_none());
         }
     }
 }
 
 #[test]
-fn what_is_to_be_a_version_replaces_nothing() {
+fn mode_version_never_replaces_a_version() {
     for versioning in [Versioning::Disabled, Versioning::Suspended] {
-        let (mut machine, c) = Machine::with_container(versioning);
-        let first = machine.put(&c, "o", 10);
+        let (mut partition, c) = TestPartition::with_container(versioning);
+        let first = partition.put(&c, "o", 10);
         for name in ["o", "new"] {
-            let commit = machine.commit(&c, name, 20);
-            let error = machine.refused(run(Commit { mode: CommitMode::Version, ..commit }));
+            let commit = partition.build_commit(&c, name, 20);
+            let error = partition
+                .expect_error(commit_command(Commit { mode: CommitMode::Version, ..commit }));
             assert_eq!((error.kind, error.subject), (ErrorKind::Conflict, Subject::Container));
         }
-        assert_eq!(machine.versions(&c, "o"), [(first, false)]);
-        assert!(machine.versions(&c, "new").is_empty());
+        assert_eq!(partition.versions(&c, "o"), [(first, false)]);
+        assert!(partition.versions(&c, "new").is_empty());
     }
     for versioning in [Versioning::Keep(3), Versioning::Unlimited] {
-        let (mut machine, c) = Machine::with_container(versioning);
-        let first = machine.put(&c, "o", 10);
-        let commit = machine.commit(&c, "o", 20);
-        let answer = machine.ok(run(Commit { mode: CommitMode::Version, ..commit }));
-        let second = committed(answer).0;
-        assert_eq!(machine.versions(&c, "o"), [(second, false), (first, false)]);
+        let (mut partition, c) = TestPartition::with_container(versioning);
+        let first = partition.put(&c, "o", 10);
+        let commit = partition.build_commit(&c, "o", 20);
+        let response =
+            partition.apply_ok(commit_command(Commit { mode: CommitMode::Version, ..commit }));
+        let second = unwrap_committed(response).0;
+        assert_eq!(partition.versions(&c, "o"), [(second, false), (first, false)]);
     }
 }
 
 #[test]
-fn what_keeps_what_is_there_is_a_version_above_it_everywhere() {
-    for (versioning, left) in [(Versioning::Suspended, 2), (Versioning::Unlimited, 3)] {
-        let (mut machine, c) = Machine::with_container(versioning);
-        let first = machine.put(&c, "o", 10);
-        let commit = machine.commit(&c, "o", 20);
-        let answer = machine.ok(run(Commit { mode: CommitMode::Keep, ..commit }));
-        let second = committed(answer).0;
-        assert_eq!(machine.versions(&c, "o"), [(second, false), (first, false)]);
-        let container = read::show_container(&machine.memory, &c).unwrap();
+fn mode_keep_adds_a_version_under_every_versioning() {
+    for (versioning, version_count) in [(Versioning::Suspended, 2), (Versioning::Unlimited, 3)] {
+        let (mut partition, c) = TestPartition::with_container(versioning);
+        let first = partition.put(&c, "o", 10);
+        let commit = partition.build_commit(&c, "o", 20);
+        let response =
+            partition.apply_ok(commit_command(Commit { mode: CommitMode::Keep, ..commit }));
+        let second = unwrap_committed(response).0;
+        assert_eq!(partition.versions(&c, "o"), [(second, false), (first, false)]);
+        let container = read::show_container(&partition.memory, &c).unwrap();
         let counted = (container.objects, container.bytes, container.live_objects);
         assert_eq!((counted, container.live_bytes), ((2, 30, 1), 20));
-        // What is deleted does not show what it kept.
-        machine.ok(super::harness::delete(&c, "o", None));
-        let versions = machine.versions(&c, "o");
-        assert_eq!((versions.len(), versions[0].1), (left, true));
+        // Deleting the object does not expose the version that was kept.
+        partition.apply_ok(super::harness::delete(&c, "o", None));
+        let versions = partition.versions(&c, "o");
+        assert_eq!((versions.len(), versions[0].1), (version_count, true));
         assert_eq!(versions.last(), Some(&(first, false)));
     }
-    let (mut machine, c) = Machine::with_container(Versioning::Disabled);
-    machine.put(&c, "o", 10);
-    let commit = machine.commit(&c, "o", 20);
-    let error = machine.refused(run(Commit { mode: CommitMode::Keep, ..commit }));
+    let (mut partition, c) = TestPartition::with_container(Versioning::Disabled);
+    partition.put(&c, "o", 10);
+    let commit = partition.build_commit(&c, "o", 20);
+    let error = partition.expect_error(commit_command(Commit { mode: CommitMode::Keep, ..commit }));
     assert_eq!(error.kind, ErrorKind::AlreadyExists);
 }
 
 #[test]
 fn versions_follow_log_time_in_steps_and_never_repeat() {
-    let (mut machine, c) = Machine::with_container(Versioning::Suspended);
-    let first = machine.put(&c, "o", 1);
-    assert_eq!(first.0, machine.time.div_ceil(10) * 10);
-    let second = machine.put(&c, "o", 1);
+    let (mut partition, c) = TestPartition::with_container(Versioning::Suspended);
+    let first = partition.put(&c, "o", 1);
+    assert_eq!(first.0, partition.time.div_ceil(10) * 10);
+    let second = partition.put(&c, "o", 1);
     assert_eq!(second.0, first.0 + 10);
-    machine.ok(super::harness::delete(&c, "o", None));
-    let third = machine.put(&c, "o", 1);
+    partition.apply_ok(super::harness::delete(&c, "o", None));
+    let third = partition.put(&c, "o", 1);
     assert_eq!(third.0, first.0 + 20);
-    // A clock that goes back takes neither log time nor versions with it.
-    machine.time -= DAY;
-    let log_time = read::status(&machine.memory).unwrap().log_time;
-    assert_eq!(machine.put(&c, "p", 1).0, first.0 + 30);
-    assert_eq!(read::status(&machine.memory).unwrap().log_time, log_time);
-    machine.time += 2 * DAY;
-    assert_eq!(machine.put(&c, "o", 1).0, machine.time.div_ceil(10) * 10);
+    // Log time and version numbers do not decrease when the clock goes back.
+    partition.time -= DAY;
+    let log_time = read::status(&partition.memory).unwrap().log_time;
+    assert_eq!(partition.put(&c, "p", 1).0, first.0 + 30);
+    assert_eq!(read::status(&partition.memory).unwrap().log_time, log_time);
+    partition.time += 2 * DAY;
+    assert_eq!(partition.put(&c, "o", 1).0, partition.time.div_ceil(10) * 10);
 }
 
 #[test]
 fn a_blob_becomes_one_version_once() {
-    let (mut machine, c) = Machine::with_container(Versioning::Unlimited);
-    let commit = machine.commit(&c, "o", 10);
-    let version = machine.put_commit(commit.clone());
+    let (mut partition, c) = TestPartition::with_container(Versioning::Unlimited);
+    let commit = partition.build_commit(&c, "o", 10);
+    let version = partition.put_commit(commit.clone());
     let mut again = commit.clone();
     again.object = "p".parse().unwrap();
-    assert_eq!(machine.refused_as(run(again)), ErrorKind::Conflict);
+    assert_eq!(partition.expect_error_kind(commit_command(again)), ErrorKind::Conflict);
     let abort = Command::Abort { blob: commit.blob };
-    assert_eq!(machine.refused_as(abort.clone()), ErrorKind::Conflict);
-    // Not even once the version is gone.
-    machine.ok(super::harness::delete(&c, "o", Some(version)));
-    assert_eq!(machine.refused_as(run(commit.clone())), ErrorKind::Conflict);
-    assert_eq!(machine.refused_as(abort), ErrorKind::Conflict);
-    // Its record expires, and the fence takes over.
-    machine.time += 3 * DAY;
-    machine.ok(Command::RaiseFence { millis: 0 });
-    assert!(!read::is_barred(&machine.memory, &commit.blob).unwrap());
-    assert_eq!(machine.refused_as(run(commit)), ErrorKind::Conflict);
+    assert_eq!(partition.expect_error_kind(abort.clone()), ErrorKind::Conflict);
+    // The blob cannot be committed or aborted even after its version is deleted.
+    partition.apply_ok(super::harness::delete(&c, "o", Some(version)));
+    assert_eq!(partition.expect_error_kind(commit_command(commit.clone())), ErrorKind::Conflict);
+    assert_eq!(partition.expect_error_kind(abort), ErrorKind::Conflict);
+    // The tombstone expires, and the GC watermark rejects the blob from then on.
+    partition.time += 3 * DAY;
+    partition.apply_ok(Command::RaiseFence { millis: 0 });
+    assert!(!read::has_tombstone(&partition.memory, &commit.blob).unwrap());
+    assert_eq!(partition.expect_error_kind(commit_command(commit)), ErrorKind::Conflict);
 }
 
 #[test]
 fn an_aborted_blob_is_never_committed() {
-    let (mut machine, c) = Machine::with_container(Versioning::Suspended);
-    let commit = machine.commit(&c, "o", 10);
+    let (mut partition, c) = TestPartition::with_container(Versioning::Suspended);
+    let commit = partition.build_commit(&c, "o", 10);
     let abort = Command::Abort { blob: commit.blob };
-    assert_eq!(machine.ok(abort.clone()), Answer::Done);
-    assert_eq!(machine.ok(abort), Answer::Done);
-    assert_eq!(machine.refused_as(run(commit.clone())), ErrorKind::Conflict);
-    machine.time += 3 * DAY - 10;
-    machine.ok(Command::RaiseFence { millis: 0 });
-    assert!(read::is_barred(&machine.memory, &commit.blob).unwrap());
-    machine.time += 10;
-    machine.ok(Command::RaiseFence { millis: 0 });
-    assert!(!read::is_barred(&machine.memory, &commit.blob).unwrap());
-    assert_eq!(machine.refused_as(run(commit)), ErrorKind::Conflict);
-    let keys = machine.memory.0.keys().filter(|k| [0x26, 0x27].contains(&k[0])).count();
+    assert_eq!(partition.apply_ok(abort.clone()), CommandResponse::Done);
+    assert_eq!(partition.apply_ok(abort), CommandResponse::Done);
+    assert_eq!(partition.expect_error_kind(commit_command(commit.clone())), ErrorKind::Conflict);
+    partition.time += 3 * DAY - 10;
+    partition.apply_ok(Command::RaiseFence { millis: 0 });
+    assert!(read::has_tombstone(&partition.memory, &commit.blob).unwrap());
+    partition.time += 10;
+    partition.apply_ok(Command::RaiseFence { millis: 0 });
+    assert!(!read::has_tombstone(&partition.memory, &commit.blob).unwrap());
+    assert_eq!(partition.expect_error_kind(commit_command(commit)), ErrorKind::Conflict);
+    let keys = partition.count_records(&[RecordKind::Barred, RecordKind::BarredExpiry]);
     assert_eq!(keys, 0);
 }
 
 #[test]
-fn the_fence_only_rises_and_never_past_log_time() {
-    let mut machine = Machine::new();
+fn the_gc_watermark_only_rises_and_never_past_log_time() {
+    let mut partition = TestPartition::new();
     let now = START / 1000;
-    let raise = |millis| Command::RaiseFence { millis };
-    assert_eq!(machine.ok(raise(now - 5)), Answer::Fence { millis: now - 5 });
-    assert_eq!(machine.ok(raise(now - 9)), Answer::Fence { millis: now - 5 });
-    assert_eq!(machine.refused_as(raise(now + 1)), ErrorKind::Invalid);
-    assert_eq!(machine.ok(raise(now)), Answer::Fence { millis: now });
+    let advance = |millis| Command::RaiseFence { millis };
+    assert_eq!(partition.apply_ok(advance(now - 5)), CommandResponse::Fence { millis: now - 5 });
+    assert_eq!(partition.apply_ok(advance(now - 9)), CommandResponse::Fence { millis: now - 5 });
+    assert_eq!(partition.expect_error_kind(advance(now + 1)), ErrorKind::Invalid);
+    assert_eq!(partition.apply_ok(advance(now)), CommandResponse::Fence { millis: now });
 }
 
 #[test]
-fn a_re_created_container_takes_no_old_upload() {
-    let (mut machine, c) = Machine::with_container(Versioning::Suspended);
-    let old = machine.commit(&c, "o", 10);
-    machine.ok(Command::DeleteContainer { container: c });
-    machine.ok(super::harness::create_container("a", "c", Versioning::Suspended));
-    assert_ne!(machine.incarnation(&c), old.incarnation);
-    let error = machine.refused(run(old));
+fn a_re_created_container_rejects_an_old_upload() {
+    let (mut partition, c) = TestPartition::with_container(Versioning::Suspended);
+    let old = partition.build_commit(&c, "o", 10);
+    partition.apply_ok(Command::DeleteContainer { container: c });
+    partition.apply_ok(super::harness::create_container("a", "c", Versioning::Suspended));
+    assert_ne!(partition.incarnation(&c), old.incarnation);
+    let error = partition.expect_error(commit_command(old));
     assert_eq!((error.kind, error.subject), (ErrorKind::Conflict, Subject::Container));
     assert_ne!(blob(&c, 1), blob(&c, 2));
 }

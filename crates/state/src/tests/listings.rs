@@ -1,6 +1,6 @@
-//! Listings against a naive model, and paged until their end.
+//! Listings, read page by page and compared with a naive model.
 
-use super::harness::{Machine, create_container, delete, id};
+use super::harness::{TestPartition, container_id, create_container, delete};
 use crate::{Command, ContainerCounters, ContainerState, read};
 use model::{
     ContainerId, ErrorKind, ListQuery, ListedName, Listing, ObjectEntry, PartitionId, Version,
@@ -9,10 +9,10 @@ use model::{
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
-/// What a model knows of an object: versions with whether they are markers, newest first.
+/// The model's objects: each with its versions, newest first, and whether they are markers.
 type Objects = BTreeMap<String, Vec<(Version, bool)>>;
 
-/// An item of a listing, reduced to what tells it apart.
+/// A listing item, reduced to its identity.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Item {
     Entry { name: String, version: Version, latest: bool, marker: bool },
@@ -31,14 +31,14 @@ fn item(listed: ListedName<ObjectEntry>) -> Item {
     }
 }
 
-/// All that a query asks for, whatever its limit: filter, fold, and nothing clever.
-fn naive(objects: &Objects, query: &ListQuery) -> Vec<Item> {
+/// Everything that matches a query, ignoring its limit, by plain filtering and folding.
+fn expected_items(objects: &Objects, query: &ListQuery) -> Vec<Item> {
     let mut items = Vec::new();
     let mut all: Vec<_> = objects.iter().collect();
     if query.reverse {
         all.reverse();
     }
-    // Whether one comes before the other.
+    // Whether name `a` comes before name `b` in the direction of the listing.
     let before = |a: &str, b: &str| if query.reverse { a > b } else { a < b };
     for (name, versions) in all {
         let listed = match (query.deleted, query.versions) {
@@ -51,12 +51,12 @@ fn naive(objects: &Objects, query: &ListQuery) -> Vec<Item> {
         if !listed || !inside {
             continue;
         }
-        let shown = if query.versions { &versions[..] } else { &versions[..1] };
-        let mut shown: Vec<_> = shown.iter().enumerate().collect();
+        let listed_versions = if query.versions { &versions[..] } else { &versions[..1] };
+        let mut listed_versions: Vec<_> = listed_versions.iter().enumerate().collect();
         if query.reverse {
-            shown.reverse();
+            listed_versions.reverse();
         }
-        for (at, (version, marker)) in shown {
+        for (index, (version, marker)) in listed_versions {
             let after_version = query.versions
                 && *name == query.marker
                 && query.marker_version.is_some_and(|last| match query.reverse {
@@ -74,7 +74,7 @@ fn naive(objects: &Objects, query: &ListQuery) -> Vec<Item> {
                     let end = query.prefix.len() + cut + query.delimiter.len();
                     Item::Prefix(name[..end].to_owned())
                 }
-                None => Item::Entry { name: name.clone(), version, latest: at == 0, marker },
+                None => Item::Entry { name: name.clone(), version, latest: index == 0, marker },
             };
             let bounds = [&query.marker, &query.end_marker].map(|name| Item::Prefix(name.clone()));
             if !bounds.contains(&next) && (items.last() != Some(&next) || cut.is_none()) {
@@ -85,12 +85,16 @@ fn naive(objects: &Objects, query: &ListQuery) -> Vec<Item> {
     items
 }
 
-/// Pages until the end; none but the last may be short, none empty.
-fn paged(machine: &Machine, container: &ContainerId, query: &ListQuery) -> Vec<Item> {
+/// Reads all pages. None may be empty, and only the last may be short.
+fn list_all_pages(
+    partition: &TestPartition,
+    container: &ContainerId,
+    query: &ListQuery,
+) -> Vec<Item> {
     let mut query = query.clone();
     let mut items = Vec::new();
     loop {
-        let page: Listing<_> = read::list_objects(&machine.memory, container, &query).unwrap();
+        let page: Listing<_> = read::list_objects(&partition.memory, container, &query).unwrap();
         assert!(page.items.len() <= query.limit as usize);
         let count = page.items.len();
         items.extend(page.items.into_iter().map(item));
@@ -100,18 +104,18 @@ fn paged(machine: &Machine, container: &ContainerId, query: &ListQuery) -> Vec<I
     }
 }
 
-/// Names of few characters, with delimiters and NULs.
+/// Names from a small alphabet that includes the delimiters and NUL.
 fn name() -> impl Strategy<Value = String> {
     "[ab/\0é]{1,5}"
 }
 
-fn part() -> impl Strategy<Value = String> {
+fn name_prefix() -> impl Strategy<Value = String> {
     "[ab/\0é]{0,2}"
 }
 
 prop_compose! {
     fn queries()(
-        prefix in part(),
+        prefix in name_prefix(),
         delimiter in prop_oneof![3 => Just(String::new()), 3 => Just("/".to_owned()),
             1 => Just("a/".to_owned()), 1 => Just("\0".to_owned()), 1 => Just("é".to_owned())],
         marker in prop_oneof![2 => Just(String::new()), 3 => name()],
@@ -131,52 +135,57 @@ prop_compose! {
     }
 }
 
-/// Objects made of names, of which some have several versions and some end in a marker.
-fn filled(shape: &[(String, u8, bool)]) -> (Machine, ContainerId, Objects) {
-    let (mut machine, c) = Machine::with_container(Versioning::Unlimited);
+/// Creates objects with these names. Some get several versions, and some a delete marker.
+fn partition_with_objects(shape: &[(String, u8, bool)]) -> (TestPartition, ContainerId, Objects) {
+    let (mut partition, c) = TestPartition::with_container(Versioning::Unlimited);
     let mut objects = Objects::new();
     for (name, count, deleted) in shape {
         for _ in 0..*count {
-            let commit = machine.commit(&c, name, 0);
-            machine.run(Command::Commit(Box::new(commit))).unwrap();
+            let commit = partition.build_commit(&c, name, 0);
+            partition.run(Command::Commit(Box::new(commit))).unwrap();
         }
         if *deleted {
-            machine.run(delete(&c, name, None)).unwrap();
+            partition.run(delete(&c, name, None)).unwrap();
         }
     }
     for (name, ..) in shape {
         let mut versions: Vec<_> = Vec::new();
-        for pair in crate::kv::scan(&machine.memory, &crate::kv::head::versions(&c, name)) {
+        for pair in
+            crate::kv::scan(&partition.memory, &crate::kv::objects::version::versions(&c, name))
+        {
             let (key, value) = pair.unwrap();
-            let head: crate::kv::head::Head = crate::kv::decode(&key, &value).unwrap();
-            versions.push((crate::kv::head::split(&key).unwrap().1, head.is_marker()));
+            let record: crate::kv::objects::version::VersionRecord =
+                crate::kv::decode(&key, &value).unwrap();
+            versions
+                .push((crate::kv::objects::version::split(&key).unwrap().1, record.is_marker()));
         }
         objects.insert(name.clone(), versions);
     }
-    (machine, c, objects)
+    (partition, c, objects)
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(150))]
 
     #[test]
-    fn listings_are_what_the_naive_model_says(
+    fn listings_match_the_naive_model(
         shape in prop::collection::vec((name(), 1..4u8, any::<bool>()), 0..25),
         queries in prop::collection::vec(queries(), 30),
     ) {
-        let (machine, c, objects) = filled(&shape);
+        let (partition, c, objects) = partition_with_objects(&shape);
         for query in queries {
-            prop_assert_eq!(paged(&machine, &c, &query), naive(&objects, &query), "{:?}", query);
+            prop_assert_eq!(list_all_pages(&partition, &c, &query), expected_items(&objects, &query), "{:?}", query);
         }
     }
 
     #[test]
-    fn containers_are_listed_alike(
+    fn container_listings_match_the_naive_model(
         names in prop::collection::btree_set(name(), 0..20), query in queries(),
     ) {
-        let mut machine = Machine::new();
+        let mut partition = TestPartition::new();
         let account: model::AccountName = "x".parse().unwrap();
-        machine.ok(Command::CreateAccount { account: account.clone(), properties: Default::default() });
+        let properties = Default::default();
+        partition.apply_ok(Command::CreateAccount { account: account.clone(), properties });
         let states = names.iter().zip(1..).map(|(name, index)| ContainerState {
             index,
             account: account.clone(),
@@ -190,16 +199,16 @@ proptest! {
             }),
         });
         let states = states.collect();
-        machine.ok(Command::ApplyContainerStates { source: PartitionId(1), states });
+        partition.apply_ok(Command::ApplyContainerStates { source: PartitionId(1), states });
         let mut query = ListQuery { versions: false, deleted: false, ..query };
         let objects = names.into_iter().map(|name| (name, vec![(Version(0), false)])).collect();
-        let want: Vec<_> = naive(&objects, &query).into_iter().map(|item| match item {
+        let want: Vec<_> = expected_items(&objects, &query).into_iter().map(|item| match item {
             Item::Entry { name, .. } => (name, false),
             Item::Prefix(prefix) => (prefix, true),
         }).collect();
         let mut got = Vec::new();
         loop {
-            let page = read::list_containers(&machine.memory, &account, &query).unwrap();
+            let page = read::list_containers(&partition.memory, &account, &query).unwrap();
             got.extend(page.items.into_iter().map(|item| match item {
                 ListedName::Entry(entry) => (entry.name.to_string(), false),
                 ListedName::Prefix(prefix) => (prefix, true),
@@ -213,43 +222,43 @@ proptest! {
 }
 
 #[test]
-fn runs_are_skipped_by_seek() {
-    let (mut machine, c) = Machine::with_container(Versioning::Unlimited);
+fn listings_seek_past_many_versions_and_common_prefixes() {
+    let (mut partition, c) = TestPartition::with_container(Versioning::Unlimited);
     for name in ["dir/a", "dir/b", "e"] {
         for _ in 0..300 {
-            let commit = machine.commit(&c, name, 0);
-            machine.run(Command::Commit(Box::new(commit))).unwrap();
+            let commit = partition.build_commit(&c, name, 0);
+            partition.run(Command::Commit(Box::new(commit))).unwrap();
         }
     }
     let query = ListQuery { delimiter: "/".into(), limit: 1, ..Default::default() };
-    let first = read::list_objects(&machine.memory, &c, &query).unwrap();
+    let first = read::list_objects(&partition.memory, &c, &query).unwrap();
     assert_eq!(
         first.items.into_iter().map(item).collect::<Vec<_>>(),
         [Item::Prefix("dir/".into())]
     );
     assert_eq!(first.next, Some(("dir/".into(), None)));
     let query = ListQuery { marker: "dir/".into(), ..query };
-    let second = read::list_objects(&machine.memory, &c, &query).unwrap();
+    let second = read::list_objects(&partition.memory, &c, &query).unwrap();
     assert!(matches!(&second.items[..], [ListedName::Entry(e)] if e.name.as_str() == "e"));
     assert_eq!(second.next, None);
     // The same backwards, and within a name from the oldest version to the newest.
     let query = ListQuery { marker: String::new(), reverse: true, ..query };
-    let first = read::list_objects(&machine.memory, &c, &query).unwrap();
+    let first = read::list_objects(&partition.memory, &c, &query).unwrap();
     assert!(matches!(&first.items[..], [ListedName::Entry(e)] if e.name.as_str() == "e"));
     let query = ListQuery { marker: first.next.unwrap().0, ..query };
-    let second = read::list_objects(&machine.memory, &c, &query).unwrap();
+    let second = read::list_objects(&partition.memory, &c, &query).unwrap();
     assert_eq!((second.items.len(), second.next), (1, None));
     let all = ListQuery { versions: true, limit: 7, ..Default::default() };
-    let mut forward = paged(&machine, &c, &all);
+    let mut forward = list_all_pages(&partition, &c, &all);
     forward.reverse();
-    assert_eq!(paged(&machine, &c, &ListQuery { reverse: true, ..all }), forward);
+    assert_eq!(list_all_pages(&partition, &c, &ListQuery { reverse: true, ..all }), forward);
 }
 
 #[test]
 fn a_prefix_that_is_a_marker_is_not_listed() {
-    let (mut machine, c) = Machine::with_container(Versioning::Suspended);
+    let (mut partition, c) = TestPartition::with_container(Versioning::Suspended);
     for name in ["a", "b/1", "b/2", "c"] {
-        machine.put(&c, name, 0);
+        partition.put(&c, name, 0);
     }
     let names = |marker: &str, end_marker: &str, reverse| {
         let (marker, end_marker) = (marker.into(), end_marker.into());
@@ -257,7 +266,7 @@ fn a_prefix_that_is_a_marker_is_not_listed() {
         let delimiter = "/".into();
         let query =
             ListQuery { marker, end_marker, delimiter, limit, reverse, ..Default::default() };
-        let page = read::list_objects(&machine.memory, &c, &query).unwrap();
+        let page = read::list_objects(&partition.memory, &c, &query).unwrap();
         let name = |listed| match item(listed) {
             Item::Entry { name, .. } | Item::Prefix(name) => name,
         };
@@ -270,15 +279,15 @@ fn a_prefix_that_is_a_marker_is_not_listed() {
 
 #[test]
 fn a_prefix_of_nothing_but_deleted_names_is_not_listed() {
-    let (mut machine, c) = Machine::with_container(Versioning::Unlimited);
+    let (mut partition, c) = TestPartition::with_container(Versioning::Unlimited);
     for name in ["x/1", "x/2", "y/1"] {
-        machine.put(&c, name, 0);
+        partition.put(&c, name, 0);
     }
-    machine.ok(delete(&c, "x/1", None));
-    machine.ok(delete(&c, "x/2", None));
+    partition.apply_ok(delete(&c, "x/1", None));
+    partition.apply_ok(delete(&c, "x/2", None));
     let query = ListQuery { delimiter: "/".into(), limit: 9, ..Default::default() };
     let items = |query: &ListQuery| {
-        let page = read::list_objects(&machine.memory, &c, query).unwrap();
+        let page = read::list_objects(&partition.memory, &c, query).unwrap();
         page.items.into_iter().map(item).collect::<Vec<_>>()
     };
     assert_eq!(items(&query), [Item::Prefix("y/".into())]);
@@ -288,50 +297,53 @@ fn a_prefix_of_nothing_but_deleted_names_is_not_listed() {
 
 #[test]
 fn pages_are_bounded_in_bytes() {
-    let (mut machine, c) = Machine::with_container(Versioning::Suspended);
+    let (mut partition, c) = TestPartition::with_container(Versioning::Suspended);
     for number in 0..7000 {
         let name = format!("{}{number:04}", "n".repeat(1020));
-        let commit = machine.commit(&c, &name, 0);
-        machine.run(Command::Commit(Box::new(commit))).unwrap();
+        let commit = partition.build_commit(&c, &name, 0);
+        partition.run(Command::Commit(Box::new(commit))).unwrap();
     }
     let mut query = ListQuery { limit: 10_000, ..Default::default() };
-    let first = read::list_objects(&machine.memory, &c, &query).unwrap();
+    let first = read::list_objects(&partition.memory, &c, &query).unwrap();
     let bytes: usize = first.items.len() * 1024;
     assert!(bytes < read::MAX_PAGE_BYTES && bytes > read::MAX_PAGE_BYTES / 2);
     query.marker = first.next.unwrap().0;
-    let second = read::list_objects(&machine.memory, &c, &query).unwrap();
+    let second = read::list_objects(&partition.memory, &c, &query).unwrap();
     assert_eq!((first.items.len() + second.items.len(), second.next), (7000, None));
 }
 
 #[test]
-fn listings_are_refused() {
-    let (machine, c) = Machine::with_container(Versioning::Suspended);
+fn invalid_listings_are_rejected() {
+    let (partition, c) = TestPartition::with_container(Versioning::Suspended);
     let kind = |result: Result<Listing<ObjectEntry>, crate::Failure>| match result {
-        Err(crate::Failure::Refused(error)) => error.kind,
+        Err(crate::Failure::Rejected(error)) => error.kind,
         other => panic!("{other:?}"),
     };
-    let none = ListQuery::default();
-    assert_eq!(kind(read::list_objects(&machine.memory, &c, &none)), ErrorKind::Invalid);
-    let query = ListQuery { limit: 1, ..none };
-    let missing = id("a", "missing");
-    assert_eq!(kind(read::list_objects(&machine.memory, &missing, &query)), ErrorKind::NotFound);
+    let zero_limit = ListQuery::default();
+    assert_eq!(kind(read::list_objects(&partition.memory, &c, &zero_limit)), ErrorKind::Invalid);
+    let query = ListQuery { limit: 1, ..zero_limit };
+    let unknown_container = container_id("a", "missing");
+    assert_eq!(
+        kind(read::list_objects(&partition.memory, &unknown_container, &query)),
+        ErrorKind::NotFound
+    );
     let account = "missing".parse().unwrap();
-    assert!(read::list_containers(&machine.memory, &account, &query).is_err());
+    assert!(read::list_containers(&partition.memory, &account, &query).is_err());
     let _ = create_container("a", "b", Versioning::Suspended);
 }
 
 #[test]
 fn a_page_ends_early_in_a_long_run_of_deleted_names() {
-    let (mut machine, c) = Machine::with_container(Versioning::Unlimited);
+    let (mut partition, c) = TestPartition::with_container(Versioning::Unlimited);
     for n in 0..50_100 {
         let name = format!("gone/{n:06}");
-        // Without a look at the hash over all, which gets longer with each.
-        let commit = machine.commit(&c, &name, 0);
-        machine.run(Command::Commit(Box::new(commit))).unwrap();
-        machine.run(delete(&c, &name, None)).unwrap();
+        // Skips the check of the state hash, which gets slower with each object.
+        let commit = partition.build_commit(&c, &name, 0);
+        partition.run(Command::Commit(Box::new(commit))).unwrap();
+        partition.run(delete(&c, &name, None)).unwrap();
     }
-    machine.put(&c, "here", 0);
-    machine.put(&c, "a first one", 0);
+    partition.put(&c, "here", 0);
+    partition.put(&c, "a first one", 0);
     for (delimiter, reverse) in [("", false), ("/", false), ("", true), ("/", true)] {
         let (ahead, behind) = ("here", "a first one");
         let (ahead, behind) = if reverse { (behind, ahead) } else { (ahead, behind) };
@@ -342,10 +354,11 @@ fn a_page_ends_early_in_a_long_run_of_deleted_names() {
             marker: behind.into(),
             ..ListQuery::default()
         };
-        let first = read::list_objects(&machine.memory, &c, &query).unwrap();
+        let first = read::list_objects(&partition.memory, &c, &query).unwrap();
         assert_eq!(first.items, []);
-        (query.marker, query.marker_version) = first.next.expect("it is not the end");
-        let second = read::list_objects(&machine.memory, &c, &query).unwrap();
+        (query.marker, query.marker_version) =
+            first.next.expect("the listing must have another page");
+        let second = read::list_objects(&partition.memory, &c, &query).unwrap();
         let names: Vec<_> = second.items.into_iter().map(item).collect();
         assert!(matches!(&names[..], [Item::Entry { name, .. }] if name == ahead), "{names:?}");
         assert_eq!(second.next, None);

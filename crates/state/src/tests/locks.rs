@@ -1,12 +1,12 @@
 //! Object lock: a locked version on every path that removes or changes versions.
 
 use super::{
-    harness::{Machine, create_container, delete, id, properties},
+    harness::{TestPartition, container_id, create_container, delete, properties},
     objects::*,
 };
 use crate::{
-    Answer, Command, Commit, CommitMode, DescribeObject, FlushUnlocked, LockContainer, LockObject,
-    RemoveObject, StoreObject, Truncate, UpdateObject, read,
+    Command, CommandResponse, Commit, CommitMode, DescribeObject, FlushUnlocked, LockContainer,
+    LockObject, RemoveObject, StoreObject, Truncate, UpdateObject, read,
 };
 use model::{
     ContainerLock, DefaultRetention, DescriptionChanges, ErrorKind, Header, Lock,
@@ -16,30 +16,31 @@ use model::{
     Subject, Version, Versioning, Which,
 };
 
-const END: u64 = NOW + 100;
+const RETAIN_UNTIL: u64 = NOW + 100;
 const HOLD: Lock = Lock { retention: None, hold: true };
-const LOCKS: [Lock; 3] = [retained(Governance, END), retained(Compliance, END), HOLD];
+const LOCKS: [Lock; 3] =
+    [retained(Governance, RETAIN_UNTIL), retained(Compliance, RETAIN_UNTIL), HOLD];
 
 const fn retained(mode: LockMode, until: u64) -> Lock {
     Lock { retention: Some(Retention { mode, until }), hold: false }
 }
 
 /// A container whose only version has one byte and this lock.
-fn locked(lock: Lock) -> (Machine, Version) {
-    let mut machine = Machine::raised(Versioning::Unlimited);
-    machine.ok(lock_container(None));
-    let version = machine.stored(StoreObject { lock, ..machine.upload(S3, 1) });
-    (machine, version)
+fn partition_with_lock(lock: Lock) -> (TestPartition, Version) {
+    let mut partition = TestPartition::at_highest_level(Versioning::Unlimited);
+    partition.apply_ok(lock_container(None));
+    let version = partition.apply_store(StoreObject { lock, ..partition.build_store(S3, 1) });
+    (partition, version)
 }
 
-fn release(version: Version) -> LockObject {
+fn release_hold(version: Version) -> LockObject {
     LockObject { hold: Some(false), ..lock_object(Which::Number(version)) }
 }
 
 /// Every command that removes or modifies the version.
-fn changes(machine: &Machine, version: Version) -> Vec<Command> {
+fn modifying_commands(partition: &TestPartition, version: Version) -> Vec<Command> {
     let (c, which) = (container(), Which::Number(version));
-    let located = read::locate(&machine.memory, &c, &object(), Some(version)).unwrap();
+    let located = read::locate(&partition.memory, &c, &object(), Some(version)).unwrap();
     let truncate = Truncate {
         container: c,
         incarnation: 1,
@@ -48,13 +49,13 @@ fn changes(machine: &Machine, version: Version) -> Vec<Command> {
         expected_size: 1,
         expected_blobs: vec![located.extents()[0].blob],
         keep_extents: 0,
-        keep_rows: 0,
+        keep_metachunks: 0,
         tail: None,
         size: 0,
         delete_grace: 1000,
     };
-    let described = |change: fn(&mut DescriptionChanges)| {
-        let mut command = describe(S3, which);
+    let change_metadata = |change: fn(&mut DescriptionChanges)| {
+        let mut command = update_metadata(S3, which);
         change(&mut command.changes);
         command.into()
     };
@@ -62,200 +63,221 @@ fn changes(machine: &Machine, version: Version) -> Vec<Command> {
         remove(S3, which).into(),
         remove(Swift, which).into(),
         delete(&c, "o", Some(version)),
-        drain(None).into(),
+        discard_data(None).into(),
         truncate.into(),
-        Commit { mode: CommitMode::Append, ..machine.commit(&c, "o", 1) }.into(),
+        Commit { mode: CommitMode::Append, ..partition.build_commit(&c, "o", 1) }.into(),
         touch(None).into(),
         UpdateObject { mime_type: Some("a/b".into()), ..touch(None) }.into(),
-        described(|it| it.media_type = Some("a/b".into())),
-        described(|it| it.notes = Some(Notes { link: true, ..Notes::default() })),
-        described(|it| it.headers = Some([(Header::Language, "de".into())].into())),
-        described(|it| it.properties = Some(properties(&[("k", "v")]))),
+        change_metadata(|metadata| metadata.media_type = Some("a/b".into())),
+        change_metadata(|metadata| metadata.notes = Some(Notes { link: true, ..Notes::default() })),
+        change_metadata(|metadata| {
+            metadata.headers = Some([(Header::Language, "de".into())].into())
+        }),
+        change_metadata(|metadata| metadata.properties = Some(properties(&[("k", "v")]))),
     ]
 }
 
 #[test]
 fn a_locked_version_is_neither_removed_nor_modified_until_the_lock_ends() {
     for lock in LOCKS {
-        let (mut machine, version) = locked(lock);
-        // Log time is past the end, and the clock is a second before it.
-        (machine.time, machine.ahead) = ((END + 9) * SECOND, 10 * SECOND);
-        for command in changes(&machine, version) {
-            let error = machine.refused(command);
+        let (mut partition, version) = partition_with_lock(lock);
+        // Log time is past the end of the retention, but the leader's clock is still a second before that end.
+        (partition.time, partition.ahead) = ((RETAIN_UNTIL + 9) * SECOND, 10 * SECOND);
+        for command in modifying_commands(&partition, version) {
+            let error = partition.expect_error(command);
             assert_eq!((error.kind, error.subject), (ErrorKind::Denied, Subject::Object));
         }
-        machine.time += SECOND;
-        machine.ok(release(version));
-        for command in changes(&machine, version) {
-            machine.clone().ok(command);
+        partition.time += SECOND;
+        partition.apply_ok(release_hold(version));
+        for command in modifying_commands(&partition, version) {
+            partition.clone().apply_ok(command);
         }
     }
 }
 
 #[test]
 fn a_locked_null_version_is_not_removed() {
-    let mut machine = Machine::raised(Versioning::Suspended);
-    machine.store(S3, 1);
-    machine.ok(set_versioning(Versioning::Unlimited));
-    machine.ok(lock_container(None));
-    machine.ok(LockObject { hold: Some(true), ..lock_object(Which::Null) });
+    let mut partition = TestPartition::at_highest_level(Versioning::Suspended);
+    partition.store(S3, 1);
+    partition.apply_ok(set_versioning(Versioning::Unlimited));
+    partition.apply_ok(lock_container(None));
+    partition.apply_ok(LockObject { hold: Some(true), ..lock_object(Which::Null) });
     for rules in [S3, Swift] {
-        assert_eq!(machine.refused_as(remove(rules, Which::Null)), ErrorKind::Denied);
+        assert_eq!(partition.expect_error_kind(remove(rules, Which::Null)), ErrorKind::Denied);
     }
 }
 
 #[test]
 fn only_governance_is_bypassed() {
     for lock in LOCKS.into_iter().chain([Lock { hold: true, ..LOCKS[0] }]) {
-        let (machine, version) = locked(lock);
+        let (partition, version) = partition_with_lock(lock);
         let command = RemoveObject { bypass: true, ..remove(S3, Which::Number(version)) };
-        assert_eq!(machine.refusal(command), (lock != LOCKS[0]).then_some(ErrorKind::Denied));
+        assert_eq!(
+            partition.dry_run_error(command),
+            (lock != LOCKS[0]).then_some(ErrorKind::Denied)
+        );
     }
 }
 
 #[test]
-fn writes_and_sweeps_pass_a_locked_version_by() {
+fn writes_purges_and_emptying_skip_a_locked_version() {
     for lock in LOCKS {
-        let (mut machine, _) = locked(lock);
-        machine.ok(flush(10));
-        assert_eq!(machine.picture(), "[1]");
-        machine.store(S3, 2);
-        machine.stored(StoreObject { lock, ..machine.upload(Swift, 3) });
-        machine.store(S3, 4);
-        machine.ok(remove(Swift, Which::Current));
-        machine.ok(set_versioning(Versioning::Newest(3)));
+        let (mut partition, _) = partition_with_lock(lock);
+        partition.apply_ok(empty_container(10));
+        assert_eq!(partition.version_summary(), "[1]");
+        partition.store(S3, 2);
+        partition.apply_store(StoreObject { lock, ..partition.build_store(Swift, 3) });
+        partition.store(S3, 4);
+        partition.apply_ok(remove(Swift, Which::Current));
+        partition.apply_ok(set_versioning(Versioning::Newest(3)));
         let table: [(Command, &str); 5] = [
             (purge(1, None).into(), "[x] 4 3 1"),
             (purge(2, None).into(), "[x] 4 3 1"),
             (purge(1, Some(u64::MAX)).into(), "[x] 4 3 2 1"),
-            (machine.upload(S3, 5).into(), "[5] x 4 3 1"),
-            (flush(10).into(), "3 1"),
+            (partition.build_store(S3, 5).into(), "[5] x 4 3 1"),
+            (empty_container(10).into(), "3 1"),
         ];
         for (command, left) in table {
-            let mut machine = machine.clone();
-            machine.ok(command);
-            assert_eq!(machine.picture(), left);
+            let mut partition = partition.clone();
+            partition.apply_ok(command);
+            assert_eq!(partition.version_summary(), left);
         }
-        machine.ok(flush(10));
+        partition.apply_ok(empty_container(10));
         let container = container();
         for command in [
             Command::DeleteContainer { container },
             Command::DeleteEmptyContainer { container, rules: Swift },
         ] {
-            assert_eq!(machine.refused_as(command), ErrorKind::Conflict);
+            assert_eq!(partition.expect_error_kind(command), ErrorKind::Conflict);
         }
     }
 }
 
 #[test]
-fn a_flush_with_a_cursor_gets_past_any_number_of_locked_versions() {
-    let (mut machine, _) = locked(HOLD);
+fn emptying_with_a_cursor_gets_past_any_number_of_locked_versions() {
+    let (mut partition, _) = partition_with_lock(HOLD);
     for _ in 0..10_000 {
-        machine.stored(StoreObject { lock: HOLD, ..machine.upload(S3, 0) });
+        partition.apply_store(StoreObject { lock: HOLD, ..partition.build_store(S3, 0) });
     }
     for name in ["a", "b", "o"] {
-        machine.stored(StoreObject { object: name.parse().unwrap(), ..machine.upload(S3, 2) });
+        partition.apply_store(StoreObject {
+            object: name.parse().unwrap(),
+            ..partition.build_store(S3, 2)
+        });
     }
-    assert_eq!(machine.run(flush(2)).unwrap_err().kind, ErrorKind::Denied);
+    assert_eq!(partition.run(empty_container(2)).unwrap_err().kind, ErrorKind::Denied);
     let mut after = None;
     for expected in [(0, true), (2, true), (1, false)] {
-        let reply = machine.run(Command::FlushUnlocked(FlushUnlocked { flush: flush(2), after }));
-        let Ok(Answer::Purged { versions, next, .. }) = reply else { panic!("{reply:?}") };
+        let reply = partition
+            .run(Command::FlushUnlocked(FlushUnlocked { flush: empty_container(2), after }));
+        let Ok(CommandResponse::Purged { versions, next, .. }) = reply else { panic!("{reply:?}") };
         assert_eq!((versions, next.is_some()), expected);
         after = next.map(|next| (next.object, next.version.unwrap()));
     }
-    let left = read::show_container(&machine.memory, &container()).unwrap();
+    let left = read::show_container(&partition.memory, &container()).unwrap();
     assert_eq!((left.objects, left.live_objects), (10_001, 0));
 }
 
 #[test]
 fn tags_and_expiry_can_change_and_the_expiry_waits_for_the_lock() {
     for lock in LOCKS {
-        let (mut machine, version) = locked(lock);
-        let (mut tag, tags) = (describe(S3, Which::Current), properties(&[("k", "v")]));
+        let (mut partition, version) = partition_with_lock(lock);
+        let (mut tag, tags) = (update_metadata(S3, Which::Current), properties(&[("k", "v")]));
         tag.changes.tags = Some(tags.clone());
-        machine.ok(tag);
-        let shown = machine.show(Which::Current);
-        assert_eq!((shown.description.tags, shown.entry.modified), (tags, shown.entry.created));
-        machine.ok(DescribeObject { delete_at: Some(Some(NOW)), ..describe(S3, Which::Current) });
-        machine.time = (END - 1) * SECOND;
-        assert_eq!(machine.expiry(), expire(Vec::new()));
-        machine.ok(expire(vec![(object(), version)]));
-        assert_eq!(machine.picture(), "[1]");
-        machine.ok(release(version));
-        machine.expire_at(END);
-        assert_eq!(machine.picture(), "");
+        partition.apply_ok(tag);
+        let current = partition.head_object(Which::Current);
+        assert_eq!(
+            (current.description.tags, current.entry.modified),
+            (tags, current.entry.created)
+        );
+        partition.apply_ok(DescribeObject {
+            delete_at: Some(Some(NOW)),
+            ..update_metadata(S3, Which::Current)
+        });
+        partition.time = (RETAIN_UNTIL - 1) * SECOND;
+        assert_eq!(partition.build_expire(), expire(Vec::new()));
+        partition.apply_ok(expire(vec![(object(), version)]));
+        assert_eq!(partition.version_summary(), "[1]");
+        partition.apply_ok(release_hold(version));
+        partition.expire_at(RETAIN_UNTIL);
+        assert_eq!(partition.version_summary(), "");
     }
 }
 
 #[test]
-fn a_retention_is_prolonged_freely_and_else_changed_only_by_bypassing_governance() {
+fn a_retention_can_be_extended_but_other_changes_need_a_bypass() {
     for (mode, other) in [(Governance, Compliance), (Compliance, Governance)] {
-        let (machine, _) = locked(Lock { hold: true, ..retained(mode, END) });
-        for (asked, prolongs) in [
-            (retained(mode, END), true),
-            (retained(mode, END + 1), true),
-            (retained(mode, END - 1), false),
-            (retained(other, END + 1), false),
+        let (partition, _) =
+            partition_with_lock(Lock { hold: true, ..retained(mode, RETAIN_UNTIL) });
+        for (requested, extends) in [
+            (retained(mode, RETAIN_UNTIL), true),
+            (retained(mode, RETAIN_UNTIL + 1), true),
+            (retained(mode, RETAIN_UNTIL - 1), false),
+            (retained(other, RETAIN_UNTIL + 1), false),
             (Lock::default(), false),
         ] {
             for bypass in [false, true] {
-                let retention = Some(asked.retention);
+                let retention = Some(requested.retention);
                 let command = LockObject { retention, bypass, ..lock_object(Which::Current) };
-                let passes = prolongs || bypass && mode == Governance;
-                assert_eq!(machine.refusal(command), (!passes).then_some(ErrorKind::Denied));
+                let is_allowed = extends || bypass && mode == Governance;
+                assert_eq!(
+                    partition.dry_run_error(command),
+                    (!is_allowed).then_some(ErrorKind::Denied)
+                );
             }
         }
     }
 }
 
 #[test]
-fn new_versions_get_the_default_unless_they_bring_a_retention() {
-    let (mut machine, earlier) = locked(Lock::default());
-    machine
-        .ok(lock_container(Some(DefaultRetention { mode: Compliance, period: Period::Days(2) })));
+fn new_versions_get_the_default_retention_unless_they_have_one() {
+    let (mut partition, earlier) = partition_with_lock(Lock::default());
+    partition.apply_ok(lock_container(Some(DefaultRetention {
+        mode: Compliance,
+        period: Period::Days(2),
+    })));
     let default = retained(Compliance, NOW + 1 + 2 * 86_400);
     for (lock, expected) in [(HOLD, Lock { hold: true, ..default }), (LOCKS[0], LOCKS[0])] {
-        machine.ok(StoreObject { lock, ..machine.upload(S3, 1) });
-        assert_eq!(machine.show(Which::Current).entry.lock, expected);
+        partition.apply_ok(StoreObject { lock, ..partition.build_store(S3, 1) });
+        assert_eq!(partition.head_object(Which::Current).entry.lock, expected);
     }
-    // Links and the uploads of older clients are commits.
-    machine.put(&container(), "o", 1);
-    assert_eq!(machine.show(Which::Current).entry.lock, default);
-    machine.ok(remove(S3, Which::Current));
-    let marker = machine.show(Which::Current).entry.version;
+    // Hard links and the uploads of older clients use `Commit`, which gets the default too.
+    partition.put(&container(), "o", 1);
+    assert_eq!(partition.head_object(Which::Current).entry.lock, default);
+    partition.apply_ok(remove(S3, Which::Current));
+    let marker = partition.head_object(Which::Current).entry.version;
     let hold = LockObject { hold: Some(true), ..lock_object(Which::Number(marker)) };
-    assert_eq!(machine.refused_as(hold), ErrorKind::NotFound);
+    assert_eq!(partition.expect_error_kind(hold), ErrorKind::NotFound);
     for unlocked in [marker, earlier] {
-        machine.ok(remove(S3, Which::Number(unlocked)));
+        partition.apply_ok(remove(S3, Which::Number(unlocked)));
     }
 }
 
 #[test]
-fn locks_out_of_bounds_are_refused() {
-    let mut plain = Machine::raised(Versioning::Unlimited);
-    plain.store(S3, 1);
-    let (mut machine, _) = locked(Lock::default());
-    for (machine, lock) in [
-        (&plain, HOLD),
-        (&plain, LOCKS[0]),
-        (&machine, retained(Governance, NOW)),
-        (&machine, retained(Compliance, END * 1000)),
-        (&machine, retained(Compliance, u64::MAX)),
+fn locks_out_of_range_are_rejected() {
+    let mut without_lock = TestPartition::at_highest_level(Versioning::Unlimited);
+    without_lock.store(S3, 1);
+    let (mut partition, _) = partition_with_lock(Lock::default());
+    for (partition, lock) in [
+        (&without_lock, HOLD),
+        (&without_lock, LOCKS[0]),
+        (&partition, retained(Governance, NOW)),
+        (&partition, retained(Compliance, RETAIN_UNTIL * 1000)),
+        (&partition, retained(Compliance, u64::MAX)),
     ] {
-        let store = StoreObject { lock, ..machine.upload(S3, 1) };
+        let store = StoreObject { lock, ..partition.build_store(S3, 1) };
         let (retention, hold) = (Some(lock.retention), Some(lock.hold));
         let change = LockObject { retention, hold, ..lock_object(Which::Current) };
         assert_eq!(
-            [machine.refusal(store), machine.refusal(change)],
+            [partition.dry_run_error(store), partition.dry_run_error(change)],
             [Some(ErrorKind::Invalid); 2]
         );
     }
     let default = |period| lock_container(Some(DefaultRetention { mode: Governance, period }));
     for period in [Period::Days(0), Period::Years(0), Period::Years(101), Period::Days(u32::MAX)] {
-        assert_eq!(machine.refused_as(default(period)), ErrorKind::Invalid);
+        assert_eq!(partition.expect_error_kind(default(period)), ErrorKind::Invalid);
     }
-    machine.ok(default(Period::Years(100)));
+    partition.apply_ok(default(Period::Years(100)));
 }
 
 #[test]
@@ -266,19 +288,22 @@ fn a_container_with_object_lock_keeps_versions() {
         };
         Command::LockContainer(LockContainer::New(new, ContainerLock::default()))
     };
-    let (mut machine, _) = locked(Lock::default());
+    let (mut partition, _) = partition_with_lock(Lock::default());
     for versioning in [Versioning::Disabled, Versioning::Suspended, Versioning::Paused] {
-        assert_eq!(machine.refused_as(set_versioning(versioning)), ErrorKind::Conflict);
-        assert_eq!(machine.refused_as(create("d", versioning)), ErrorKind::Conflict);
+        assert_eq!(partition.expect_error_kind(set_versioning(versioning)), ErrorKind::Conflict);
+        assert_eq!(partition.expect_error_kind(create("d", versioning)), ErrorKind::Conflict);
         assert_eq!(
-            Machine::raised(versioning).refused_as(lock_container(None)),
+            TestPartition::at_highest_level(versioning).expect_error_kind(lock_container(None)),
             ErrorKind::Conflict
         );
     }
-    machine.ok(create_container("a", "exists", Versioning::Unlimited));
+    partition.apply_ok(create_container("a", "exists", Versioning::Unlimited));
     for (name, created) in [("d", true), ("exists", false)] {
-        assert_eq!(machine.ok(create(name, Versioning::Unlimited)), Answer::Created { created });
-        let shown = read::show_container(&machine.memory, &id("a", name)).unwrap();
-        assert_eq!(shown.lock.is_some(), created);
+        assert_eq!(
+            partition.apply_ok(create(name, Versioning::Unlimited)),
+            CommandResponse::Created { created }
+        );
+        let container = read::show_container(&partition.memory, &container_id("a", name)).unwrap();
+        assert_eq!(container.lock.is_some(), created);
     }
 }

@@ -1,20 +1,21 @@
-//! Commands from feature level 2 on with everything filled in, on the object `o` of `a/c`.
+//! Command builders for the object `o` in the container `c` of account `a`, mostly for feature level 2 and later.
 
-use super::harness::{Machine, START, id, properties};
+use super::harness::{START, TestPartition, container_id, properties};
 use crate::{
-    AbortUpload, Answer, Command, Commit, CompleteUpload, CreateUpload, DescribeObject, Drain,
-    Expire, FEATURE_LEVEL, Flush, LockContainer, LockObject, MakeCurrent, PropertyChanges, Purge,
+    AbortUpload, Command, CommandResponse, Commit, CompleteUpload, CreateUpload, DescribeObject,
+    Drain, Expire, Flush, LockContainer, LockObject, MakeCurrent, PropertyChanges, Purge,
     RemoveObject, RemoveParts, StoreObject, StorePack, StorePart, Truncate, Unpack,
     UpdateContainer, UpdateObject, VERSIONS_ENABLED, read,
 };
 use model::{
     ContainerId, ContainerLock, DefaultRetention, DescriptionChanges, ListQuery, ListedName,
     Lookup, ObjectEntry, ObjectName, Precondition, Rules, Version, VersionId, Versioning, Which,
+    level,
 };
 
 pub(super) const SECOND: u64 = 1_000_000;
 
-/// When the tests begin, in seconds.
+/// The time at which tests start, in seconds.
 pub(super) const NOW: u64 = START / SECOND;
 
 macro_rules! commands {
@@ -32,7 +33,7 @@ commands!(Commit DescribeObject Drain Flush LockObject MakeCurrent Purge RemoveO
     StorePack Unpack);
 
 pub(super) fn container() -> ContainerId {
-    id("a", "c")
+    container_id("a", "c")
 }
 
 pub(super) fn object() -> ObjectName {
@@ -46,7 +47,7 @@ pub(super) fn remove(rules: Rules, which: Which) -> RemoveObject {
         conditions: Vec::new(),
         rules,
         which,
-        missing: None,
+        marker_policy_if_missing: None,
         bypass: false,
         delete_grace: 1000,
         cause: None,
@@ -57,7 +58,7 @@ pub(super) fn make_current(version: Version, until: Option<u64>) -> MakeCurrent 
     MakeCurrent { container: container(), object: object(), conditions: Vec::new(), version, until }
 }
 
-pub(super) fn describe(rules: Rules, which: Which) -> DescribeObject {
+pub(super) fn update_metadata(rules: Rules, which: Which) -> DescribeObject {
     DescribeObject {
         container: container(),
         object: object(),
@@ -98,7 +99,7 @@ pub(super) fn touch(version: Option<Version>) -> UpdateObject {
     }
 }
 
-pub(super) fn drain(version: Option<Version>) -> Drain {
+pub(super) fn discard_data(version: Option<Version>) -> Drain {
     let precondition = Precondition::None;
     Drain { container: container(), object: object(), version, precondition, delete_grace: 1000 }
 }
@@ -115,7 +116,7 @@ pub(super) fn purge(keep: u32, markers_before: Option<u64>) -> Purge {
     }
 }
 
-pub(super) fn flush(limit: u32) -> Flush {
+pub(super) fn empty_container(limit: u32) -> Flush {
     Flush { container: container(), incarnation: 1, limit, delete_grace: 1000 }
 }
 
@@ -133,8 +134,8 @@ pub(super) fn set_versioning(versioning: Versioning) -> UpdateContainer {
     }
 }
 
-/// `X-Versions-Enabled` as the gateway of the first release stored it.
-pub(super) fn old_versions_enabled(enabled: bool) -> UpdateContainer {
+/// `X-Versions-Enabled` as the gateway of release 0.1 stored it.
+pub(super) fn legacy_versions_enabled(enabled: bool) -> UpdateContainer {
     let mut command = set_versioning(Versioning::Unlimited);
     command.properties.set = properties(&[(VERSIONS_ENABLED, &enabled.to_string())]);
     command
@@ -144,48 +145,55 @@ pub(super) fn all_revisions(rules: Option<Rules>) -> ListQuery {
     ListQuery { versions: true, rules, limit: 10_000, ..Default::default() }
 }
 
-impl Machine {
-    /// With the container, at the highest level.
-    pub(super) fn raised(versioning: Versioning) -> Self {
-        let (mut machine, _) = Self::with_container(Versioning::Suspended);
-        machine.raise();
-        machine.ok(set_versioning(versioning));
-        machine
+impl TestPartition {
+    /// A partition at the highest feature level, with the empty container `a/c`. `Versioning::Suspended` means that
+    /// versioning is off; S3's *Suspended* is `Versioning::Paused`.
+    pub(super) fn at_highest_level(versioning: Versioning) -> Self {
+        let (mut partition, _) = Self::with_container(Versioning::Suspended);
+        partition.upgrade();
+        partition.apply_ok(set_versioning(versioning));
+        partition
     }
 
-    pub(super) fn raise(&mut self) {
-        self.ok(Command::RaiseFeatureLevel { level: FEATURE_LEVEL });
+    pub(super) fn upgrade(&mut self) {
+        self.apply_ok(Command::RaiseFeatureLevel { level: level::HIGHEST });
     }
 
-    pub(super) fn upload(&self, rules: Rules, size: u64) -> StoreObject {
-        StoreObject { rules, conditions: Vec::new(), ..self.commit(&container(), "o", size).into() }
+    pub(super) fn build_store(&self, rules: Rules, size: u64) -> StoreObject {
+        StoreObject {
+            rules,
+            conditions: Vec::new(),
+            ..self.build_commit(&container(), "o", size).into()
+        }
     }
 
-    /// A version with a number, as the gateway of the first release wrote it.
-    pub(super) fn old_version(&self, size: u64) -> Commit {
+    /// Builds the commit of a numbered version, as the gateway of release 0.1 wrote it.
+    pub(super) fn build_legacy_version(&self, size: u64) -> Commit {
         let properties = properties(&[("swift:versioned", "1")]);
-        Commit { properties, ..self.commit(&container(), "o", size) }
+        Commit { properties, ..self.build_commit(&container(), "o", size) }
     }
 
-    /// The empty version by which that gateway made another one current.
-    pub(super) fn old_pointer(&self, to: Version, until: Option<u64>) -> Commit {
+    /// Builds the commit of a *pointer*: the empty version with which the gateway of release 0.1 made version `to`
+    /// current.
+    pub(super) fn build_legacy_pointer(&self, to: Version, until: Option<u64>) -> Commit {
         let mime_type = format!("text/plain;swift_bytes=1;swift_version={}.", to.0);
-        Commit { mime_type, delete_at: until, ..self.old_version(0) }
+        Commit { mime_type, delete_at: until, ..self.build_legacy_version(0) }
     }
 
     pub(super) fn store(&mut self, rules: Rules, size: u64) -> Version {
-        self.stored(self.upload(rules, size))
+        self.apply_store(self.build_store(rules, size))
     }
 
-    /// Does not check the state's hash, so it is fast enough for thousands of versions.
-    pub(super) fn stored(&mut self, command: StoreObject) -> Version {
+    /// Applies the command and returns the new version. Skips the check of the state hash, so it is fast enough for
+    /// thousands of versions.
+    pub(super) fn apply_store(&mut self, command: StoreObject) -> Version {
         match self.run(command) {
-            Ok(Answer::Stored(stored)) => stored.version,
+            Ok(CommandResponse::Stored(stored)) => stored.version,
             other => panic!("{other:?}"),
         }
     }
 
-    pub(super) fn show(&self, which: Which) -> model::Object {
+    pub(super) fn head_object(&self, which: Which) -> model::Object {
         let lookup = Lookup { which, rules: Some(Rules::S3), markers: true };
         read::show_object(&self.memory, &container(), &object(), lookup).unwrap()
     }
@@ -203,26 +211,26 @@ impl Machine {
         panic!("the listing does not end: {query:?}");
     }
 
-    /// The revisions as S3 lists them, the newest first: each by its size, or `x` for a delete
-    /// marker. The null revision has an `n`, and the current one brackets: `x [2] 1n`.
-    pub(super) fn picture(&self) -> String {
-        let draw = |entry: &ObjectEntry| {
+    /// A one-line summary of the revisions as S3 lists them, newest first: the size of each version, or `x` for a
+    /// delete marker. The null revision has an `n`, and the current one is in brackets: `x [2] 1n`.
+    pub(super) fn version_summary(&self) -> String {
+        let label = |entry: &ObjectEntry| {
             let size = if entry.marker { "x".into() } else { entry.size.to_string() };
             let null = if matches!(entry.id, Some(VersionId::Number(_))) { "" } else { "n" };
             if entry.latest { format!("[{size}{null}]") } else { format!("{size}{null}") }
         };
         let entries = self.list(&container(), all_revisions(Some(Rules::S3)));
-        entries.iter().map(draw).collect::<Vec<_>>().join(" ")
+        entries.iter().map(label).collect::<Vec<_>>().join(" ")
     }
 
-    /// The command for all entries of the expiry index that are due by log time.
-    pub(super) fn expiry(&self) -> Command {
+    /// Builds the `Expire` for all entries of the expiry index that are due by log time.
+    pub(super) fn build_expire(&self) -> Command {
         let page = read::expired(&self.memory, None, self.time, self.time, 200).unwrap();
         expire(page.versions.into_iter().map(|(_, name, version)| (name, version)).collect())
     }
 
     pub(super) fn expire_at(&mut self, second: u64) {
         self.time = second * SECOND;
-        self.ok(self.expiry());
+        self.apply_ok(self.build_expire());
     }
 }

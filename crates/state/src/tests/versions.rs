@@ -1,22 +1,26 @@
-//! The rules of versions: requests of S3 and of Swift to one object, compared with a plain model of
-//! each. Half of the histories begin with versions that were stored below feature level 2.
+//! The rules of versioning: S3 and Swift requests to one object, compared with a simple model of each protocol. Some
+//! histories begin with versions that were stored below feature level 2.
+//! In these tests `Versioning::Suspended` is versioning off, `Paused` is S3's *Suspended*, and `Unlimited` is enabled.
 
 use super::{
-    harness::{Machine, create_container, delete, id, properties},
+    harness::{TestPartition, container_id, create_container, delete, properties},
     objects::{SECOND, make_current, remove},
 };
 use crate::{
     Command, CommitMode, Expire, Flush, PropertyChanges, Purge, RemoveObject, StoreObject,
     UpdateContainer, UpdateObject,
-    kv::head::{self, Head},
+    kv::{
+        RecordKind,
+        objects::version::{self, VersionRecord},
+    },
     read,
 };
 use model::{ContainerId, Precondition, Rules, Version, VersionId as Id, Versioning, Which};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
-/// A revision as clients see it: its id, its size or that it is a delete marker, whether it is
-/// current. The size tells contents apart.
+/// A revision as clients see it: its id, its size (`None` for a delete marker), and whether it is current. The size
+/// identifies the data.
 type Listed = (Id, Option<u64>, bool);
 
 /// S3 keeps a list of versions, here the oldest first, and the last one is current.
@@ -24,8 +28,8 @@ type Listed = (Id, Option<u64>, bool);
 struct S3(Vec<(Id, Option<u64>)>);
 
 impl S3 {
-    fn store(&mut self, state: Versioning, number: Version, size: Option<u64>) {
-        if state.keeps_versions() {
+    fn store(&mut self, versioning: Versioning, number: Version, size: Option<u64>) {
+        if versioning.keeps_versions() {
             self.0.push((Id::Number(number), size));
         } else {
             self.remove(Id::Null);
@@ -33,10 +37,10 @@ impl S3 {
         }
     }
 
-    fn append(&mut self, state: Versioning, number: Version, more: u64) {
+    fn append(&mut self, versioning: Versioning, number: Version, more: u64) {
         match self.0.last_mut() {
             Some((_, Some(size))) => *size += more,
-            _ => self.store(state, number, Some(more)),
+            _ => self.store(versioning, number, Some(more)),
         }
     }
 
@@ -46,82 +50,88 @@ impl S3 {
 
     fn listed(&self) -> Vec<Listed> {
         let newest_first = self.0.iter().rev().enumerate();
-        newest_first.map(|(place, (id, size))| (*id, *size, place == 0)).collect()
+        newest_first.map(|(index, (id, size))| (*id, *size, index == 0)).collect()
     }
 }
 
-/// Swift has an object in the container, with a content of its own or as a link to a version in a
-/// hidden container.
+/// Swift has an object in the container, either with its own data or as a link to a version in a hidden container.
 #[derive(Default)]
 struct Swift {
-    /// The size, or that it is a delete marker; when it expires.
+    /// The size (`None` for a delete marker), and the expiry time.
     versions: BTreeMap<Version, (Option<u64>, Option<u64>)>,
-    slot: Option<Slot>,
+    current: Option<CurrentObject>,
 }
 
 #[derive(Clone)]
-struct Slot {
+struct CurrentObject {
     is_link: bool,
     number: Version,
     size: u64,
-    until: Option<u64>,
+    delete_at: Option<u64>,
 }
 
 impl Swift {
-    fn keep_null(&mut self) {
-        if let Some(slot) = self.slot.as_ref().filter(|slot| !slot.is_link) {
-            self.versions.insert(slot.number, (Some(slot.size), slot.until));
+    fn archive_null_version(&mut self) {
+        if let Some(current) = self.current.as_ref().filter(|current| !current.is_link) {
+            self.versions.insert(current.number, (Some(current.size), current.delete_at));
         }
     }
 
-    fn store(&mut self, state: Versioning, number: Version, size: u64, until: Option<u64>) {
-        let is_link = state.keeps_versions();
+    fn store(&mut self, versioning: Versioning, number: Version, size: u64, until: Option<u64>) {
+        let is_link = versioning.keeps_versions();
         if is_link {
-            self.keep_null();
+            self.archive_null_version();
             self.versions.insert(number, (Some(size), None));
         }
-        self.slot = Some(Slot { is_link, number, size, until });
+        self.current = Some(CurrentObject { is_link, number, size, delete_at: until });
     }
 
-    fn append(&mut self, state: Versioning, number: Version, more: u64) {
-        let Some(slot) = &mut self.slot else { return self.store(state, number, more, None) };
-        slot.size += more;
-        if slot.is_link
-            && let Some((size, _)) = self.versions.get_mut(&slot.number)
+    fn append(&mut self, versioning: Versioning, number: Version, more: u64) {
+        let Some(current) = &mut self.current else {
+            return self.store(versioning, number, more, None);
+        };
+        current.size += more;
+        if current.is_link
+            && let Some((size, _)) = self.versions.get_mut(&current.number)
         {
-            *size = Some(slot.size);
+            *size = Some(current.size);
         }
     }
 
-    fn delete(&mut self, state: Versioning, number: Version) {
-        if state.keeps_versions() {
-            self.keep_null();
+    fn delete(&mut self, versioning: Versioning, number: Version) {
+        if versioning.keeps_versions() {
+            self.archive_null_version();
             self.versions.insert(number, (None, None));
         }
-        self.slot = None;
+        self.current = None;
     }
 
     fn remove(&mut self, number: Version) {
-        if self.slot.as_ref().is_some_and(|slot| slot.is_link && slot.number == number) {
-            self.slot = None;
+        if self.current.as_ref().is_some_and(|current| current.is_link && current.number == number)
+        {
+            self.current = None;
         }
         self.versions.remove(&number);
     }
 
     fn make_current(&mut self, number: Version, until: Option<u64>) {
         let Some((Some(size), _)) = self.versions.get(&number).copied() else { return };
-        // Swift itself loses the version without a number here.
-        self.keep_null();
-        self.slot = Some(Slot { is_link: true, number, size, until });
+        // OpenStack Swift discards the null version here; Cairn keeps it.
+        self.archive_null_version();
+        self.current = Some(CurrentObject { is_link: true, number, size, delete_at: until });
     }
 
     fn expire(&mut self, now: u64) {
-        if self.slot.as_ref().is_some_and(|slot| slot.until.is_some_and(|until| until <= now)) {
-            self.slot = None;
+        if self
+            .current
+            .as_ref()
+            .is_some_and(|current| current.delete_at.is_some_and(|until| until <= now))
+        {
+            self.current = None;
         }
-        let over = |until: Option<u64>| until.is_some_and(|until| until <= now);
-        let gone = self.versions.iter().filter(|(_, (_, until))| over(*until));
-        for number in gone.map(|(number, _)| *number).collect::<Vec<_>>() {
+        let is_reached = |until: Option<u64>| until.is_some_and(|until| until <= now);
+        let expired = self.versions.iter().filter(|(_, (_, until))| is_reached(*until));
+        for number in expired.map(|(number, _)| *number).collect::<Vec<_>>() {
             self.remove(number);
         }
     }
@@ -129,9 +139,9 @@ impl Swift {
     fn listed(&self) -> Vec<Listed> {
         let all = self.versions.iter().map(|(number, (size, _))| (*number, (false, *size)));
         let mut all: BTreeMap<_, _> = all.collect();
-        let null = self.slot.iter().filter(|slot| !slot.is_link);
-        all.extend(null.map(|slot| (slot.number, (true, Some(slot.size)))));
-        let current = self.slot.as_ref().map(|slot| slot.number);
+        let null = self.current.iter().filter(|object| !object.is_link);
+        all.extend(null.map(|object| (object.number, (true, Some(object.size)))));
+        let current = self.current.as_ref().map(|object| object.number);
         let newest_first = all.into_iter().rev();
         newest_first
             .map(|(number, (null, size))| {
@@ -142,64 +152,67 @@ impl Swift {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
-enum Kind {
+enum Protocols {
     S3,
     Swift,
-    /// Requests of both to one object; only the invariants are checked.
+    /// Requests of both protocols to one object; only the invariants are checked.
     Mixed,
 }
 
 #[derive(Debug, Clone)]
 struct Step {
-    what: u8,
+    /// Selects the operation; see the ranges in `Run::step`.
+    operation: u8,
     pick: usize,
-    swift: bool,
-    /// Seconds until the end.
-    until: Option<u64>,
+    /// A coin flip: Swift or S3 in a mixed history, and emptying or purging.
+    coin: bool,
+    /// Seconds until the expiry.
+    expires_in: Option<u64>,
 }
 
 prop_compose! {
     fn steps()(
-        what in 0..100u8,
+        operation in 0..100u8,
         pick in 0..60usize,
-        swift: bool,
-        until in prop::option::weighted(0.3, 1..7u64),
+        coin: bool,
+        expires_in in prop::option::weighted(0.3, 1..7u64),
     ) -> Step {
-        Step { what, pick, swift, until }
+        Step { operation, pick, coin, expires_in }
     }
 }
 
 struct Run {
-    machine: Machine,
+    partition: TestPartition,
     container: ContainerId,
-    kind: Kind,
-    state: Versioning,
+    kind: Protocols,
+    versioning: Versioning,
     s3: S3,
     swift: Swift,
-    /// The size of the next content.
+    /// The size of the next write.
     size: u64,
 }
 
 impl Run {
-    /// An object that was stored below level 2: versions and delete markers, some of them marked by
-    /// the Swift gateway as versions of their own.
-    fn new(kind: Kind, of_swift: bool, old: &[(bool, bool)]) -> Self {
-        let state = if old.is_empty() { Versioning::Suspended } else { Versioning::Unlimited };
-        let mut machine = Machine::new();
-        let Command::CreateContainer(mut create) = create_container("a", "c", state) else {
+    /// Starts with an object that was stored below feature level 2. `legacy_versions` says for each revision whether it
+    /// is a delete marker, and whether the Swift gateway gave it the property `swift:versioned`.
+    fn new(kind: Protocols, written_by_swift: bool, legacy_versions: &[(bool, bool)]) -> Self {
+        let versioning =
+            if legacy_versions.is_empty() { Versioning::Suspended } else { Versioning::Unlimited };
+        let mut partition = TestPartition::new();
+        let Command::CreateContainer(mut create) = create_container("a", "c", versioning) else {
             unreachable!()
         };
-        if of_swift && !old.is_empty() {
+        if written_by_swift && !legacy_versions.is_empty() {
             create.properties = properties(&[("swift:x-versions-enabled", "true")]);
         }
-        machine.ok(Command::CreateContainer(create));
-        let container = id("a", "c");
+        partition.apply_ok(Command::CreateContainer(create));
+        let container = container_id("a", "c");
         let (s3, swift, size) = (S3::default(), Swift::default(), 1);
-        let mut run = Self { machine, container, kind, state, s3, swift, size };
-        for (number, (is_marker, is_marked)) in old.iter().enumerate() {
+        let mut run = Self { partition, container, kind, versioning, s3, swift, size };
+        for (number, (is_marker, has_versioned_property)) in legacy_versions.iter().enumerate() {
             let mut commit = run.commit();
-            let is_marked = of_swift && *is_marked;
-            if is_marked {
+            let has_versioned_property = written_by_swift && *has_versioned_property;
+            if has_versioned_property {
                 commit.properties = properties(&[("swift:versioned", "1")]);
             }
             let size = (!is_marker).then_some(commit.size);
@@ -208,23 +221,29 @@ impl Run {
                     let Command::DeleteObject(mut delete) = delete(&container, "o", None) else {
                         unreachable!()
                     };
-                    delete.missing = Some(commit.policy);
-                    run.machine.ok(Command::DeleteObject(delete))
+                    delete.marker_policy_if_missing = Some(commit.policy);
+                    run.partition.apply_ok(Command::DeleteObject(delete))
                 }
-                false => run.machine.ok(Command::Commit(Box::new(commit))),
+                false => run.partition.apply_ok(Command::Commit(Box::new(commit))),
             };
-            let version = run.heads()[0].0;
+            let version = run.version_records()[0].0;
             run.s3.0.push((Id::Number(version), size));
-            let is_null = of_swift && !is_marked && number + 1 == old.len();
+            let is_null =
+                written_by_swift && !has_versioned_property && number + 1 == legacy_versions.len();
             if !is_null || *is_marker {
                 run.swift.versions.insert(version, (size, None));
             }
-            run.swift.slot =
-                size.map(|size| Slot { is_link: !is_null, number: version, size, until: None });
+            run.swift.current = size.map(|size| CurrentObject {
+                is_link: !is_null,
+                number: version,
+                size,
+                delete_at: None,
+            });
         }
-        run.machine.ok(Command::RaiseFeatureLevel { level: 2 });
-        // The first change says what the old version is. There is none behind a delete marker.
-        let _ = run.machine.run(Command::UpdateObject(UpdateObject {
+        run.partition.apply_ok(Command::RaiseFeatureLevel { level: 2 });
+        // The first update fixes the id of the newest legacy version. It fails if there is no current version, so the
+        // result is ignored.
+        let _ = run.partition.run(Command::UpdateObject(UpdateObject {
             container,
             object: "o".parse().unwrap(),
             version: None,
@@ -238,121 +257,139 @@ impl Run {
 
     fn commit(&mut self) -> crate::Commit {
         self.size += 1;
-        self.machine.commit(&self.container, "o", self.size)
+        self.partition.build_commit(&self.container, "o", self.size)
     }
 
-    /// All revisions, the newest first.
-    fn heads(&self) -> Vec<(Version, Head)> {
+    /// The version records of the object, the newest first.
+    fn version_records(&self) -> Vec<(Version, VersionRecord)> {
         let object = "o".parse().unwrap();
-        head::newest(&self.machine.memory, &self.container, &object, 1000).unwrap()
+        version::newest(&self.partition.memory, &self.container, &object, 1000).unwrap()
     }
 
     fn step(&mut self, step: &Step) {
-        let now = self.machine.time / SECOND + 1;
-        self.machine.time = now * SECOND;
-        if self.kind != Kind::S3 {
+        let now = self.partition.time / SECOND + 1;
+        self.partition.time = now * SECOND;
+        if self.kind != Protocols::S3 {
             self.expire();
             self.swift.expire(now);
         }
         let rules = match self.kind {
-            Kind::S3 => Rules::S3,
-            Kind::Mixed if !step.swift => Rules::S3,
-            Kind::Swift | Kind::Mixed => Rules::Swift,
+            Protocols::S3 => Rules::S3,
+            Protocols::Mixed if !step.coin => Rules::S3,
+            Protocols::Swift | Protocols::Mixed => Rules::Swift,
         };
-        let until = step.until.filter(|_| self.kind != Kind::S3).map(|seconds| now + seconds);
-        let heads = self.heads();
-        let version = heads.get(step.pick % (heads.len() + 1)).map_or(Version(999), |(v, _)| *v);
-        let numbered = heads.iter().filter(|(version, head)| !head.is_null(*version));
+        let until =
+            step.expires_in.filter(|_| self.kind != Protocols::S3).map(|seconds| now + seconds);
+        let records = self.version_records();
+        let version =
+            records.get(step.pick % (records.len() + 1)).map_or(Version(999), |(v, _)| *v);
+        let numbered = records.iter().filter(|(version, record)| !record.is_null(*version));
         let numbered: Vec<_> = numbered.map(|(version, _)| *version).collect();
-        let is_null = self.null() == Some(version);
-        match step.what {
+        let is_null = self.null_revision() == Some(version);
+        match step.operation {
+            // Change the versioning.
             0..12 => {
-                // Neither S3 nor Swift goes back to one version of each object.
-                let states = [Versioning::Unlimited, Versioning::Paused, Versioning::Suspended];
-                self.state = states[step.pick % if self.kind == Kind::Mixed { 3 } else { 2 }];
-                self.machine.ok(Command::UpdateContainer(UpdateContainer {
+                // Neither S3 nor Swift can turn versioning off once it was enabled.
+                let choices = [Versioning::Unlimited, Versioning::Paused, Versioning::Suspended];
+                self.versioning =
+                    choices[step.pick % if self.kind == Protocols::Mixed { 3 } else { 2 }];
+                self.partition.apply_ok(Command::UpdateContainer(UpdateContainer {
                     container: self.container,
                     properties: PropertyChanges::default(),
                     policy: None,
-                    versioning: Some(self.state),
+                    versioning: Some(self.versioning),
                     quota: None,
                 }));
             }
+            // Put, or from 45 on, append.
             12..52 => {
                 let mut commit = self.commit();
                 let size = commit.size;
-                if step.what >= 45 {
+                if step.operation >= 45 {
                     commit.mode = CommitMode::Append;
                 } else {
                     commit.delete_at = until;
                 }
                 if commit.mode == CommitMode::Append {
-                    let version = self.machine.put_commit(commit);
-                    self.s3.append(self.state, version, size);
-                    self.swift.append(self.state, version, size);
+                    let version = self.partition.put_commit(commit);
+                    self.s3.append(self.versioning, version, size);
+                    self.swift.append(self.versioning, version, size);
                 } else {
-                    let version = self.machine.stored(StoreObject { rules, ..commit.into() });
-                    self.s3.store(self.state, version, Some(size));
-                    self.swift.store(self.state, version, size, until);
+                    let version =
+                        self.partition.apply_store(StoreObject { rules, ..commit.into() });
+                    self.s3.store(self.versioning, version, Some(size));
+                    self.swift.store(self.versioning, version, size, until);
                 }
             }
+            // Delete the object.
             52..68 => {
                 self.remove(Which::Current, rules);
-                let newest = self.heads().first().map_or(Version(0), |(version, _)| *version);
-                match self.state {
+                let newest =
+                    self.version_records().first().map_or(Version(0), |(version, _)| *version);
+                match self.versioning {
                     Versioning::Suspended => self.s3.remove(Id::Null),
-                    state => self.s3.store(state, newest, None),
+                    versioning => self.s3.store(versioning, newest, None),
                 }
-                self.swift.delete(self.state, newest);
+                self.swift.delete(self.versioning, newest);
             }
-            _ if self.state == Versioning::Suspended && self.kind != Kind::Mixed => {}
+            // The remaining operations need version ids.
+            _ if self.versioning == Versioning::Suspended && self.kind != Protocols::Mixed => {}
+            // Delete one revision by its id.
             68..85 => {
-                let named = if is_null { Id::Null } else { Id::Number(version) };
+                let addressed = if is_null { Id::Null } else { Id::Number(version) };
                 self.remove(if is_null { Which::Null } else { Which::Number(version) }, rules);
-                self.s3.remove(named);
+                self.s3.remove(addressed);
                 match is_null {
-                    true => self.swift.slot = None,
+                    true => self.swift.current = None,
                     false => self.swift.remove(version),
                 }
             }
-            92.. if self.kind == Kind::Mixed => self.sweep(step),
-            _ if self.kind != Kind::S3 && !is_null => {
+            // Empty or purge.
+            92.. if self.kind == Protocols::Mixed => self.empty_or_purge(step),
+            // Make a version current, which only Swift can do.
+            _ if self.kind != Protocols::S3 && !is_null => {
                 let command = make_current(version, until);
-                let is_version = heads.iter().any(|(v, head)| *v == version && !head.is_marker());
-                assert_eq!(self.machine.run(command).is_ok(), is_version);
+                let is_version =
+                    records.iter().any(|(v, record)| *v == version && !record.is_marker());
+                assert_eq!(self.partition.run(command).is_ok(), is_version);
                 self.swift.make_current(version, until);
             }
             _ => {}
         }
-        if step.what < 68 && self.state != Versioning::Suspended {
-            let left = self.heads();
+        // Only the operations from 68 on may remove a numbered version.
+        if step.operation < 68 && self.versioning != Versioning::Suspended {
+            let left = self.version_records();
             let stays = |version: &Version| left.iter().any(|(other, _)| other == version);
-            assert!(numbered.iter().all(stays), "a version that is kept is gone");
+            assert!(numbered.iter().all(stays), "a numbered version was removed");
         }
         self.check();
     }
 
     fn remove(&mut self, which: Which, rules: Rules) {
-        let missing = Some("EC22".parse().unwrap());
-        self.machine.ok(RemoveObject { missing, ..remove(rules, which) });
+        let marker_policy = Some("EC22".parse().unwrap());
+        self.partition.apply_ok(RemoveObject {
+            marker_policy_if_missing: marker_policy,
+            ..remove(rules, which)
+        });
     }
 
-    /// Flushes a part of the container, or purges it, which leaves the current version.
-    fn sweep(&mut self, step: &Step) {
+    /// Deletes some revisions with `Flush` (a step of emptying the container), or old ones with `Purge`, which must
+    /// keep the current version.
+    fn empty_or_purge(&mut self, step: &Step) {
         let (container, limit) = (self.container, 1 + step.pick as u32 % 4);
-        if step.swift {
-            let incarnation = self.machine.incarnation(&container);
+        if step.coin {
+            let incarnation = self.partition.incarnation(&container);
             let flush = Flush { container, incarnation, limit, delete_grace: 1000 };
-            self.machine.ok(Command::Flush(flush));
+            self.partition.apply_ok(Command::Flush(flush));
             return;
         }
         let before =
             self.listed().into_iter().find(|(_, size, current)| size.is_some() && *current);
-        self.machine.ok(Command::Purge(Purge {
+        self.partition.apply_ok(Command::Purge(Purge {
             container,
             object: None,
             keep: 1,
-            markers_before: step.until.map(|_| self.machine.time),
+            markers_before: step.expires_in.map(|_| self.partition.time),
             after: None,
             limit,
             delete_grace: 1000,
@@ -360,81 +397,91 @@ impl Run {
         assert!(before.is_none_or(|current| self.listed().contains(&current)));
     }
 
-    /// Does what is due, until nothing is.
+    /// Expires versions until none is due.
     fn expire(&mut self) {
-        let time = self.machine.time;
+        let time = self.partition.time;
         for _ in 0..20 {
-            let page = read::expired(&self.machine.memory, None, time, time, 100).unwrap();
+            let page = read::expired(&self.partition.memory, None, time, time, 100).unwrap();
             if page.versions.is_empty() {
                 return;
             }
             let versions = page.versions.into_iter().map(|(_, name, version)| (name, version));
-            self.machine.ok(Command::Expire(Expire {
+            self.partition.apply_ok(Command::Expire(Expire {
                 container: self.container,
                 versions: versions.collect(),
                 delete_grace: 1000,
             }));
         }
-        panic!("an entry stays in the index of what expires");
+        panic!("an entry remains in the expiry index");
     }
 
     /// The number of the null revision.
-    fn null(&self) -> Option<Version> {
-        let heads = self.heads();
-        let named = heads.first().and_then(|(_, newest)| newest.links?.null_revision)?;
-        heads.iter().find(|(v, head)| *v == named && head.is_null(named)).map(|(v, _)| *v)
+    fn null_revision(&self) -> Option<Version> {
+        let records = self.version_records();
+        let addressed = records.first().and_then(|(_, newest)| newest.links?.null_revision)?;
+        records
+            .iter()
+            .find(|(v, record)| *v == addressed && record.is_null(addressed))
+            .map(|(v, _)| *v)
     }
 
-    /// What clients see: no markers of what has expired.
+    /// The revisions that clients see: without the markers of expired versions.
     fn listed(&self) -> Vec<Listed> {
-        let (heads, null) = (self.heads(), self.null());
-        let newest = heads.first();
+        let (records, null) = (self.version_records(), self.null_revision());
+        let newest = records.first();
         let current = newest.and_then(|(version, newest)| {
             newest.current().map_or(Some(*version), |current| current.version)
         });
-        let seen = heads.iter().filter(|(_, head)| !head.is_marker() || head.delete_at.is_none());
-        seen.map(|(version, head)| {
-            let id = if null == Some(*version) { Id::Null } else { Id::Number(*version) };
-            (id, (!head.is_marker()).then_some(head.size), current == Some(*version))
-        })
-        .collect()
+        let visible =
+            records.iter().filter(|(_, record)| !record.is_marker() || record.delete_at.is_none());
+        visible
+            .map(|(version, record)| {
+                let id = if null == Some(*version) { Id::Null } else { Id::Number(*version) };
+                (id, (!record.is_marker()).then_some(record.size), current == Some(*version))
+            })
+            .collect()
     }
 
     fn check(&self) {
-        let heads = self.heads();
-        let nulls: Vec<_> = heads.iter().filter(|(version, head)| head.is_null(*version)).collect();
+        let records = self.version_records();
+        let nulls: Vec<_> =
+            records.iter().filter(|(version, record)| record.is_null(*version)).collect();
         assert!(nulls.len() <= 1, "two null revisions");
-        assert_eq!(self.null(), nulls.first().map(|(version, _)| *version));
-        assert!(heads.iter().skip(1).all(|(_, head)| head.current().is_none()));
-        let current = heads.first().and_then(|(_, newest)| newest.current()?.version);
-        assert!(current.is_none_or(|current| heads.iter().any(|(v, _)| *v == current)));
-        let entries = self.machine.memory.0.keys().filter(|key| key[0] == 0x28).count();
-        assert_eq!(entries, heads.iter().filter(|(_, head)| head.due().is_some()).count());
-        let (view, mut recount) = (&self.machine.memory, read::Recount::default());
+        assert_eq!(self.null_revision(), nulls.first().map(|(version, _)| *version));
+        assert!(records.iter().skip(1).all(|(_, record)| record.current().is_none()));
+        let current = records.first().and_then(|(_, newest)| newest.current()?.version);
+        assert!(current.is_none_or(|current| records.iter().any(|(v, _)| *v == current)));
+        let expiry_entries = self.partition.count_records(&[RecordKind::Expiry]);
+        assert_eq!(
+            expiry_entries,
+            records.iter().filter(|(_, record)| record.due().is_some()).count()
+        );
+        let (view, mut recount) = (&self.partition.memory, read::ContainerRecount::default());
         while !recount.step(view, &self.container).unwrap() {}
         assert_eq!(recount.correction(view, &self.container).unwrap(), None);
         let listed = self.listed();
-        let shown = listed.iter().find(|(_, size, is_current)| size.is_some() && *is_current);
-        let shown = shown.and_then(|(_, size, _)| *size);
+        let current_size =
+            listed.iter().find(|(_, size, is_current)| size.is_some() && *is_current);
+        let current_size = current_size.and_then(|(_, size, _)| *size);
         let object = "o".parse().unwrap();
         let read = read::show_object(view, &self.container, &object, None);
-        assert_eq!(read.ok().map(|object| object.entry.size), shown);
+        assert_eq!(read.ok().map(|object| object.entry.size), current_size);
         let query = model::ListQuery { limit: 10, ..Default::default() };
         let page = read::list_objects(view, &self.container, &query).unwrap();
         let sizes = page.items.iter().map(|item| match item {
             model::ListedName::Entry(entry) => entry.size,
             model::ListedName::Prefix(_) => unreachable!(),
         });
-        assert_eq!(sizes.collect::<Vec<_>>(), shown.into_iter().collect::<Vec<_>>());
+        assert_eq!(sizes.collect::<Vec<_>>(), current_size.into_iter().collect::<Vec<_>>());
         match self.kind {
-            Kind::S3 => assert_eq!(listed, self.s3.listed()),
-            Kind::Swift => {
-                // Of a delete marker Swift does not say that it is current.
+            Protocols::S3 => assert_eq!(listed, self.s3.listed()),
+            Protocols::Swift => {
+                // Swift does not report a delete marker as current.
                 let listed = listed.into_iter();
                 let listed = listed.map(|(id, size, latest)| (id, size, latest && size.is_some()));
                 assert_eq!(listed.collect::<Vec<_>>(), self.swift.listed());
             }
-            Kind::Mixed => {}
+            Protocols::Mixed => {}
         }
     }
 }
@@ -444,17 +491,18 @@ proptest! {
 
     #[test]
     fn versions_follow_the_rules_of_s3_and_swift(
-        kind in prop::sample::select(vec![Kind::S3, Kind::Swift, Kind::Mixed]),
-        of_swift: bool,
-        old in prop::collection::vec((prop::bool::weighted(0.2), prop::bool::weighted(0.7)), 0..5),
+        kind in prop::sample::select(vec![Protocols::S3, Protocols::Swift, Protocols::Mixed]),
+        written_by_swift: bool,
+        legacy_versions in
+            prop::collection::vec((prop::bool::weighted(0.2), prop::bool::weighted(0.7)), 0..5),
         steps in prop::collection::vec(steps(), 1..40),
     ) {
-        let of_swift = match kind {
-            Kind::S3 => false,
-            Kind::Swift => true,
-            Kind::Mixed => of_swift,
+        let written_by_swift = match kind {
+            Protocols::S3 => false,
+            Protocols::Swift => true,
+            Protocols::Mixed => written_by_swift,
         };
-        let mut run = Run::new(kind, of_swift, &old);
+        let mut run = Run::new(kind, written_by_swift, &legacy_versions);
         for step in &steps {
             run.step(step);
         }
