@@ -1,8 +1,8 @@
 //! Classes of volumes and policies.
 
 use super::samples::partition_at;
-use crate::{Command, MEMBERS_LEVEL, OpenVolume, RegisterVolume, read};
-use model::{Method, Policy, VolumeKind};
+use crate::{Command, OpenVolume, RegisterVolume, read};
+use model::{Method, Policy, VolumeKind, level};
 
 fn volume(number: u8) -> Box<OpenVolume> {
     let (identity, location) = (format!("{number:032}"), format!("s3.{number}").parse().unwrap());
@@ -17,42 +17,56 @@ fn volume(number: u8) -> Box<OpenVolume> {
     Box::new(OpenVolume { volume, starts: vec![1], drive: None })
 }
 
-fn cold() -> Policy {
+fn cold_policy() -> Policy {
     Policy::new("COLD", Method::Copies { copies: 1 }).unwrap()
 }
 
-pub(super) fn open(class: &str, remote: bool, number: u8) -> Command {
+pub(super) fn register_volume(class: &str, remote: bool, number: u8) -> Command {
     Command::OpenKind {
         volume: volume(number),
         kind: VolumeKind { class: class.parse().ok(), remote },
     }
 }
 
-pub(super) fn policy(class: &str) -> Command {
-    Command::SetPolicyClass { policy: cold(), class: class.parse().ok(), make_default: false }
+pub(super) fn set_policy_class(class: &str) -> Command {
+    Command::SetPolicyClass {
+        policy: cold_policy(),
+        class: class.parse().ok(),
+        make_default: false,
+    }
 }
 
 #[test]
-fn classes_outlast_older_commands_and_never_mix_disks_with_buckets() {
-    let mut machine = partition_at(MEMBERS_LEVEL);
+fn classes_survive_older_commands_and_never_mix_disks_with_remote_volumes() {
+    let mut partition = partition_at(level::MEMBERS);
     assert!(
-        machine.run(policy("cold")).unwrap_err().message.contains("no volume has the class cold")
+        partition
+            .run(set_policy_class("cold"))
+            .unwrap_err()
+            .message
+            .contains("no volume has the class cold")
     );
-    assert!(machine.run(open("none", true, 1)).is_err());
+    assert!(partition.run(register_volume("none", true, 1)).is_err());
     for command in [
-        open("cold", true, 1),
-        policy("cold"),
+        register_volume("cold", true, 1),
+        set_policy_class("cold"),
         Command::OpenVolume(volume(1)),
-        Command::SetPolicy { policy: cold(), make_default: false },
+        Command::SetPolicy { policy: cold_policy(), make_default: false },
     ] {
-        machine.run(command).unwrap();
+        partition.run(command).unwrap();
     }
-    assert!(machine.run(open("cold", false, 2)).unwrap_err().message.contains("is a bucket"));
-    let map = read::cluster_map(&machine.memory).unwrap().unwrap();
-    assert!(matches!(&map.pool_of(&cold().name)[..], [only] if only.is_remote()));
-    assert!(map.pool_of(&map.default_policy).iter().all(|it| !it.is_remote()));
+    assert!(
+        partition
+            .run(register_volume("cold", false, 2))
+            .unwrap_err()
+            .message
+            .contains("is a bucket")
+    );
+    let map = read::cluster_map(&partition.memory).unwrap().unwrap();
+    assert!(matches!(&map.pool_of(&cold_policy().name)[..], [only] if only.is_remote()));
+    assert!(map.pool_of(&map.default_policy).iter().all(|volume| !volume.is_remote()));
 
-    machine.run(policy("none")).unwrap();
-    let after = read::cluster_map(&machine.memory).unwrap().unwrap();
+    partition.run(set_policy_class("none")).unwrap();
+    let after = read::cluster_map(&partition.memory).unwrap().unwrap();
     assert!(after.classes.is_empty() && after.epoch > map.epoch);
 }

@@ -1,37 +1,40 @@
 //! Rules of jobs and events.
 
 use super::{
-    buckets::put_document,
-    harness::{DAY, Machine, delete},
+    buckets::put_configuration,
+    harness::{DAY, TestPartition, delete},
     objects::*,
 };
-use crate::{Answer, Command, RecordJob, StoreObject, machine::job::MAX_WAITING, read};
+use crate::{
+    Command, CommandResponse, RecordJob, StoreObject, UpdateContainer,
+    machine::containers::job::MAX_PENDING_EVENTS, read,
+};
 use model::{
     Condition, DocumentKind, ErrorKind, Event, EventKind, Job, JobCounts, JobId,
     JobKind::{self, Lifecycle, Notifications},
-    JobStep, Rules, VersionId, Versioning, Via, Which,
+    JobStep, Rules, VersionId, Versioning, Via, Which, level,
 };
 
 const COUNTS: JobCounts = JobCounts { seen: 3, done: 2, failed: 1 };
 
-pub(super) fn hold(lease: u64) -> JobStep {
+pub(super) fn hold_lease(lease: u64) -> JobStep {
     JobStep::Hold { lease, cursor: vec![7], counts: COUNTS }
 }
 
-pub(super) fn end(pause: u64) -> JobStep {
+pub(super) fn end_pass(pause: u64) -> JobStep {
     JobStep::End { counts: COUNTS, pause }
 }
 
-pub(super) fn step(job: &Job, holder: u8, step: JobStep) -> Command {
+pub(super) fn record_step(job: &Job, holder: u8, step: JobStep) -> Command {
     let ((container, kind), holder) = (job.place(), JobId([holder; 16]));
-    Command::RecordJob(Box::new(RecordJob { container, kind, seen: job.into(), holder, step }))
+    Command::RecordJob(Box::new(RecordJob { container, kind, expected: job.into(), holder, step }))
 }
 
-impl Machine {
-    fn with_document(kind: DocumentKind, versioning: Versioning) -> Self {
-        let mut machine = Self::raised(versioning);
-        machine.ok(put_document(kind, Some(b"rules")));
-        machine
+impl TestPartition {
+    fn with_configuration(kind: DocumentKind, versioning: Versioning) -> Self {
+        let mut partition = Self::at_highest_level(versioning);
+        partition.apply_ok(put_configuration(kind, Some(b"rules")));
+        partition
     }
 
     pub(super) fn job(&self, kind: JobKind) -> Job {
@@ -39,7 +42,7 @@ impl Machine {
         jobs.into_iter().find(|job| job.kind == kind).unwrap()
     }
 
-    /// The jobs that are due, as a node finds them that has asked before.
+    /// The due jobs, as a node finds them when it resumes from an earlier query.
     fn due_jobs(&self, from: &mut u64) -> Vec<Job> {
         let (jobs, next) = read::due_jobs(&self.memory, *from, self.time, 9).unwrap();
         *from = next;
@@ -49,115 +52,189 @@ impl Machine {
     fn deliver_events(&mut self) -> Vec<Event> {
         let events = read::events(&self.memory, &container(), usize::MAX).unwrap();
         if let Some(last) = events.last() {
-            self.ok(Command::EventsDone { container: container(), through: last.id });
+            self.apply_ok(Command::EventsDone { container: container(), through: last.id });
         }
         events
     }
 }
 
 #[test]
-fn a_job_has_one_holder_and_the_next_goes_on_at_its_cursor() {
-    let mut machine = Machine::with_document(DocumentKind::Lifecycle, Versioning::Suspended);
+fn a_job_has_one_holder_and_the_next_resumes_at_its_cursor() {
+    let mut partition =
+        TestPartition::with_configuration(DocumentKind::Lifecycle, Versioning::Suspended);
     let from = &mut 0;
-    let free = machine.due_jobs(from).remove(0);
-    assert_eq!(machine.refused_as(step(&free, 1, hold(301 * SECOND))), ErrorKind::Invalid);
-    machine.ok(step(&free, 1, hold(SECOND)));
-    let held = machine.job(Lifecycle);
-    for seen in [&free, &held] {
-        assert_eq!(machine.refused_as(step(seen, 2, hold(SECOND))), ErrorKind::Conflict);
+    let unleased = partition.due_jobs(from).remove(0);
+    assert_eq!(
+        partition.expect_error_kind(record_step(&unleased, 1, hold_lease(301 * SECOND))),
+        ErrorKind::Invalid
+    );
+    partition.apply_ok(record_step(&unleased, 1, hold_lease(SECOND)));
+    let leased = partition.job(Lifecycle);
+    for seen in [&unleased, &leased] {
+        assert_eq!(
+            partition.expect_error_kind(record_step(seen, 2, hold_lease(SECOND))),
+            ErrorKind::Conflict
+        );
     }
-    assert_eq!(machine.due_jobs(from), []);
+    assert_eq!(partition.due_jobs(from), []);
 
-    machine.time += SECOND;
-    assert_eq!(machine.due_jobs(from)[0].cursor, [7]);
-    machine.ok(step(&held, 2, hold(SECOND)));
-    assert_eq!(machine.refused_as(step(&held, 1, end(DAY))), ErrorKind::Conflict);
-    machine.ok(step(&machine.job(Lifecycle), 2, end(DAY)));
-    assert_eq!(machine.due_jobs(from), []);
-    machine.time += DAY;
-    let next = machine.due_jobs(from).remove(0);
+    partition.time += SECOND;
+    assert_eq!(partition.due_jobs(from)[0].cursor, [7]);
+    partition.apply_ok(record_step(&leased, 2, hold_lease(SECOND)));
+    assert_eq!(
+        partition.expect_error_kind(record_step(&leased, 1, end_pass(DAY))),
+        ErrorKind::Conflict
+    );
+    partition.apply_ok(record_step(&partition.job(Lifecycle), 2, end_pass(DAY)));
+    assert_eq!(partition.due_jobs(from), []);
+    partition.time += DAY;
+    let next = partition.due_jobs(from).remove(0);
     assert_eq!((next.holder, next.cursor, next.last.unwrap().counts), (None, vec![], COUNTS));
 }
 
 #[test]
-fn a_new_document_starts_the_pass_anew() {
-    let mut machine = Machine::with_document(DocumentKind::Lifecycle, Versioning::Suspended);
-    machine.ok(step(&machine.job(Lifecycle), 1, hold(SECOND)));
-    let held = machine.job(Lifecycle);
-    machine.ok(put_document(DocumentKind::Lifecycle, Some(b"other rules")));
-    assert_eq!(machine.refused_as(step(&held, 1, end(DAY))), ErrorKind::Conflict);
-    assert!(machine.due_jobs(&mut 0)[0].cursor.is_empty());
-    machine.ok(put_document(DocumentKind::Lifecycle, None));
-    assert!(!machine.has_bucket_records());
+fn a_new_configuration_restarts_the_pass() {
+    let mut partition =
+        TestPartition::with_configuration(DocumentKind::Lifecycle, Versioning::Suspended);
+    partition.apply_ok(record_step(&partition.job(Lifecycle), 1, hold_lease(SECOND)));
+    let leased = partition.job(Lifecycle);
+    partition.apply_ok(put_configuration(DocumentKind::Lifecycle, Some(b"other rules")));
+    assert_eq!(
+        partition.expect_error_kind(record_step(&leased, 1, end_pass(DAY))),
+        ErrorKind::Conflict
+    );
+    assert!(partition.due_jobs(&mut 0)[0].cursor.is_empty());
+    partition.apply_ok(put_configuration(DocumentKind::Lifecycle, None));
+    assert!(!partition.has_bucket_records());
 }
 
 #[test]
-fn a_delivery_is_due_while_events_wait() {
-    let mut machine = Machine::with_document(DocumentKind::Notifications, Versioning::Suspended);
+fn a_delivery_is_due_while_events_are_pending() {
+    let mut partition =
+        TestPartition::with_configuration(DocumentKind::Notifications, Versioning::Suspended);
     let from = &mut 0;
-    assert_eq!(machine.due_jobs(from), []);
-    machine.store(Rules::S3, 1);
-    machine.ok(step(&machine.due_jobs(from)[0], 1, hold(SECOND)));
-    let held = machine.job(Notifications);
-    assert_eq!(machine.deliver_events().len(), 1);
-    // An event between the holder's last look and its end is not forgotten.
-    machine.store(Rules::S3, 2);
-    machine.ok(step(&held, 1, end(0)));
-    assert_eq!(machine.due_jobs(from)[0].waiting, 1);
-    assert_eq!(machine.deliver_events()[0].size, 2);
-    assert_eq!(machine.due_jobs(from), []);
+    assert_eq!(partition.due_jobs(from), []);
+    partition.store(Rules::S3, 1);
+    partition.apply_ok(record_step(&partition.due_jobs(from)[0], 1, hold_lease(SECOND)));
+    let leased = partition.job(Notifications);
+    assert_eq!(partition.deliver_events().len(), 1);
+    // An event between the holder's last read and the end of its pass is not lost.
+    partition.store(Rules::S3, 2);
+    partition.apply_ok(record_step(&leased, 1, end_pass(0)));
+    assert_eq!(partition.due_jobs(from)[0].waiting, 1);
+    assert_eq!(partition.deliver_events()[0].size, 2);
+    assert_eq!(partition.due_jobs(from), []);
 }
 
 #[test]
-fn changes_of_every_protocol_make_events() {
+fn changes_through_every_protocol_emit_events() {
     use EventKind::{Marked, Removed, Stored};
-    let mut start = Machine::with_document(DocumentKind::Notifications, Versioning::Unlimited);
-    let old = start.store(Rules::S3, 1);
-    start.stored(StoreObject { delete_at: Some(NOW + 9), ..start.upload(Rules::S3, 2) });
-    let first = start.deliver_events().remove(0);
+    let mut initial =
+        TestPartition::with_configuration(DocumentKind::Notifications, Versioning::Unlimited);
+    let old = initial.store(Rules::S3, 1);
+    initial
+        .apply_store(StoreObject { delete_at: Some(NOW + 9), ..initial.build_store(Rules::S3, 2) });
+    let first = initial.deliver_events().remove(0);
     assert_eq!((first.version, first.etag), (Some(VersionId::Number(old)), Some("07".repeat(32))));
-    let refused = StoreObject { conditions: vec![Condition::Absent], ..start.upload(Rules::S3, 3) };
+    let rejected_put =
+        StoreObject { conditions: vec![Condition::Absent], ..initial.build_store(Rules::S3, 3) };
     let table: [(Command, &[EventKind]); 12] = [
-        (start.commit(&container(), "o", 3).into(), &[Stored]),
-        (start.upload(Rules::Swift, 3).into(), &[Stored]),
+        (initial.build_commit(&container(), "o", 3).into(), &[Stored]),
+        (initial.build_store(Rules::Swift, 3).into(), &[Stored]),
         (make_current(old, None).into(), &[Stored]),
         (remove(Rules::Swift, Which::Current).into(), &[Marked]),
         (remove(Rules::S3, Which::Number(old)).into(), &[Removed]),
         (delete(&container(), "o", None), &[Marked]),
         (delete(&container(), "o", Some(old)), &[Removed]),
         (purge(1, None).into(), &[Removed]),
-        (flush(9).into(), &[Removed, Removed]),
+        (empty_container(9).into(), &[Removed, Removed]),
         (remove(Rules::S3, Which::Null).into(), &[]),
-        (describe(Rules::S3, Which::Current).into(), &[]),
-        (refused.into(), &[]),
+        (update_metadata(Rules::S3, Which::Current).into(), &[]),
+        (rejected_put.into(), &[]),
     ];
     for (command, expected) in table {
-        let mut machine = start.clone();
-        let _ = machine.run(command.clone());
-        let kinds: Vec<_> = machine.deliver_events().iter().map(|event| event.kind).collect();
+        let mut partition = initial.clone();
+        let _ = partition.run(command.clone());
+        let kinds: Vec<_> = partition.deliver_events().iter().map(|event| event.kind).collect();
         assert_eq!(kinds, expected, "{command:?}");
     }
-    start.expire_at(NOW + 10);
-    let expired = start.deliver_events().remove(0);
+    initial.expire_at(NOW + 10);
+    let expired = initial.deliver_events().remove(0);
     assert_eq!((expired.kind, expired.cause.via), (Removed, Via::Lifecycle));
+}
+
+fn touch_container() -> Command {
+    Command::UpdateContainer(UpdateContainer {
+        container: container(),
+        properties: Default::default(),
+        policy: None,
+        versioning: None,
+        quota: None,
+    })
+}
+
+#[test]
+fn from_level_12_a_touch_repeats_the_event_of_a_version() {
+    let (mut partition, _) = TestPartition::with_container(Versioning::Unlimited);
+    partition.apply_ok(Command::RaiseFeatureLevel { level: level::TOUCHES - 1 });
+    partition.apply_ok(put_configuration(DocumentKind::Notifications, Some(b"rules")));
+    let old = partition.store(Rules::S3, 1);
+    partition.store(Rules::S3, 2);
+    let created = partition.deliver_events();
+    partition.apply_ok(touch(None));
+    partition.apply_ok(touch_container());
+    assert_eq!(partition.due_jobs(&mut 0), []);
+
+    partition.upgrade();
+    partition.apply_ok(touch(Some(old)));
+    partition.apply_ok(touch(None));
+    let repeated = partition.deliver_events();
+    assert_eq!(repeated.len(), 2);
+    for (first, again) in created.into_iter().zip(repeated) {
+        assert_eq!(Event { id: again.id, time: again.time, ..first }, again);
+    }
+}
+
+#[test]
+fn a_touch_of_the_container_waits_until_a_delivery_has_seen_it_and_succeeded() {
+    let mut partition =
+        TestPartition::with_configuration(DocumentKind::Notifications, Versioning::Suspended);
+    let run_delivery = |partition: &mut TestPartition, meanwhile: Option<Command>, pause: u64| {
+        partition.apply_ok(record_step(&partition.due_jobs(&mut 0)[0], 1, hold_lease(SECOND)));
+        let leased = partition.job(Notifications);
+        assert_eq!(leased.cursor, b"sending");
+        if let Some(command) = meanwhile {
+            partition.apply_ok(command);
+        }
+        partition.apply_ok(record_step(&leased, 1, end_pass(pause)));
+        partition.time += pause;
+    };
+    partition.apply_ok(touch_container());
+    partition.apply_ok(put_configuration(DocumentKind::Notifications, Some(b"other rules")));
+    run_delivery(&mut partition, None, SECOND);
+    run_delivery(&mut partition, Some(touch_container()), 0);
+    run_delivery(&mut partition, None, 0);
+    assert_eq!(partition.due_jobs(&mut 0), []);
+    assert_eq!(partition.deliver_events(), []);
 }
 
 #[test]
 fn a_full_queue_drops_its_oldest_events_and_is_removed_in_steps() {
-    let mut full = Machine::with_document(DocumentKind::Notifications, Versioning::Suspended);
-    for size in 0..=MAX_WAITING {
+    let mut full =
+        TestPartition::with_configuration(DocumentKind::Notifications, Versioning::Suspended);
+    for size in 0..=MAX_PENDING_EVENTS {
         full.store(Rules::S3, size);
     }
-    full.ok(remove(Rules::S3, Which::Current));
+    full.apply_ok(remove(Rules::S3, Which::Current));
     let job = full.job(Notifications);
-    assert_eq!((job.waiting, job.dropped), (MAX_WAITING, 2));
+    assert_eq!((job.waiting, job.dropped), (MAX_PENDING_EVENTS, 2));
     assert_eq!(read::events(&full.memory, &container(), 1).unwrap()[0].size, 2);
     let mut other = full.clone();
     for complete in [false, true] {
-        let removed = full.run(put_document(DocumentKind::Notifications, None));
-        assert_eq!(removed, Ok(Answer::DocumentPut { complete }));
+        let removed = full.run(put_configuration(DocumentKind::Notifications, None));
+        assert_eq!(removed, Ok(CommandResponse::DocumentPut { complete }));
         let deleted = other.run(Command::DeleteContainer { container: container() });
-        assert_eq!(deleted, Ok(Answer::ContainerDeleted { complete }));
+        assert_eq!(deleted, Ok(CommandResponse::ContainerDeleted { complete }));
     }
     assert!(!full.has_bucket_records() && !other.has_bucket_records());
 }

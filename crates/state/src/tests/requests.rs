@@ -1,7 +1,12 @@
 //! Requests are applied at most once.
 
-use super::harness::{Machine, create_container, delete};
-use crate::{Answer, Command, kv, machine::request, read};
+use super::harness::{TestPartition, create_container, delete};
+use crate::{
+    Command, CommandResponse,
+    kv::{self, RecordKind},
+    machine::request,
+    read,
+};
 use model::{ErrorKind, RequestId, Versioning};
 
 fn request_id(number: u64) -> RequestId {
@@ -11,76 +16,76 @@ fn request_id(number: u64) -> RequestId {
 }
 
 #[test]
-fn a_repetition_gets_the_first_answer() {
-    let (mut machine, c) = Machine::with_container(Versioning::Unlimited);
-    machine.put(&c, "o", 10);
-    let first = machine.try_run(Some(request_id(1)), delete(&c, "o", None)).unwrap();
-    let versions = machine.versions(&c, "o");
-    let again = machine.try_run(Some(request_id(1)), delete(&c, "o", None)).unwrap();
+fn a_retry_gets_the_first_reply() {
+    let (mut partition, c) = TestPartition::with_container(Versioning::Unlimited);
+    partition.put(&c, "o", 10);
+    let first = partition.try_run(Some(request_id(1)), delete(&c, "o", None)).unwrap();
+    let versions = partition.versions(&c, "o");
+    let again = partition.try_run(Some(request_id(1)), delete(&c, "o", None)).unwrap();
     assert_eq!(again, first);
-    assert_eq!(machine.versions(&c, "o"), versions);
-    assert_eq!(read::recorded_reply(&machine.memory, &request_id(1)).unwrap(), Some(first));
-    machine.check_hash();
+    assert_eq!(partition.versions(&c, "o"), versions);
+    assert_eq!(read::recorded_reply(&partition.memory, &request_id(1)).unwrap(), Some(first));
+    partition.check_hash();
 }
 
 #[test]
-fn a_refusal_is_an_answer_too() {
-    let (mut machine, c) = Machine::with_container(Versioning::Unlimited);
-    let first = machine.try_run(Some(request_id(1)), delete(&c, "o", None)).unwrap();
+fn a_retry_gets_the_first_rejection() {
+    let (mut partition, c) = TestPartition::with_container(Versioning::Unlimited);
+    let first = partition.try_run(Some(request_id(1)), delete(&c, "o", None)).unwrap();
     assert_eq!(first.as_ref().unwrap_err().kind, ErrorKind::NotFound);
-    machine.put(&c, "o", 10);
-    assert_eq!(machine.try_run(Some(request_id(1)), delete(&c, "o", None)).unwrap(), first);
-    assert_eq!(machine.versions(&c, "o").len(), 1);
+    partition.put(&c, "o", 10);
+    assert_eq!(partition.try_run(Some(request_id(1)), delete(&c, "o", None)).unwrap(), first);
+    assert_eq!(partition.versions(&c, "o").len(), 1);
 }
 
 #[test]
-fn answers_are_kept_ten_minutes() {
-    let mut machine = Machine::new();
-    let run = |machine: &mut Machine, number| {
+fn replies_are_kept_for_ten_minutes() {
+    let mut partition = TestPartition::new();
+    let run = |partition: &mut TestPartition, number| {
         let command = create_container("a", "c", Versioning::Suspended);
-        machine.try_run(Some(request_id(number)), command).unwrap().unwrap()
+        partition.try_run(Some(request_id(number)), command).unwrap().unwrap()
     };
-    assert_eq!(run(&mut machine, 1), Answer::Created { created: true });
-    machine.time += request::KEPT - 2;
-    assert_eq!(run(&mut machine, 1), Answer::Created { created: true });
+    assert_eq!(run(&mut partition, 1), CommandResponse::Created { created: true });
+    partition.time += request::REPLY_TTL - 2;
+    assert_eq!(run(&mut partition, 1), CommandResponse::Created { created: true });
     for number in 10..30 {
-        run(&mut machine, number);
+        run(&mut partition, number);
     }
-    assert_eq!(run(&mut machine, 1), Answer::Created { created: false });
-    machine.time += request::KEPT;
-    // A bounded few expire with each command.
+    assert_eq!(run(&mut partition, 1), CommandResponse::Created { created: false });
+    partition.time += request::REPLY_TTL;
+    // Each command removes a bounded number of expired replies.
     for _ in 0..3 {
-        run(&mut machine, 99);
+        run(&mut partition, 99);
     }
-    assert_eq!(read::status(&machine.memory).unwrap().requests, 1);
-    let left = machine.memory.0.keys().filter(|k| [0x50, 0x51].contains(&k[0])).count();
+    assert_eq!(read::status(&partition.memory).unwrap().requests, 1);
+    let left = partition.count_records(&[RecordKind::Request, RecordKind::RequestExpiry]);
     assert_eq!(left, 2);
-    machine.check_hash();
+    partition.check_hash();
 }
 
 #[test]
-fn no_more_than_a_hundred_thousand_answers_are_kept() {
-    let mut machine = Machine::new();
+fn at_most_a_hundred_thousand_old_replies_are_kept() {
+    let mut partition = TestPartition::new();
     for number in 0..10 {
         let command = Command::RaiseFence { millis: 0 };
-        machine.try_run(Some(request_id(number)), command).unwrap().unwrap();
+        partition.try_run(Some(request_id(number)), command).unwrap().unwrap();
     }
-    // As if there were as many as there may be.
-    let mut partition = kv::partition::Partition::read(&machine.memory).unwrap();
-    partition.requests = request::MOST;
-    let mut txn = crate::txn::Txn::new(&machine.memory);
-    partition.write(&mut txn).unwrap();
+    // Pretend that the maximum number of replies is recorded.
+    let mut record = kv::partition::PartitionRecord::read(&partition.memory).unwrap();
+    record.requests = request::MAX_REPLIES;
+    let mut txn = crate::txn::Txn::new(&partition.memory);
+    record.write(&mut txn).unwrap();
     let changes = txn.into_changes().into_iter().collect();
-    machine.memory.write(changes);
-    let run = |number, machine: &mut Machine| {
+    partition.memory.write(changes);
+    let run = |number, partition: &mut TestPartition| {
         let fence = Command::RaiseFence { millis: 0 };
-        machine.try_run(Some(request_id(number)), fence).unwrap().unwrap();
-        read::status(&machine.memory).unwrap().requests
+        partition.try_run(Some(request_id(number)), fence).unwrap().unwrap();
+        read::status(&partition.memory).unwrap().requests
     };
-    // Not while callers may ask again.
-    assert_eq!(run(10, &mut machine), request::MOST + 1);
-    assert!(read::recorded_reply(&machine.memory, &request_id(0)).unwrap().is_some());
-    machine.time += request::KEPT_IN_ANY_CASE;
-    assert_eq!(run(11, &mut machine), request::MOST + 2 - 8);
-    assert_eq!(read::recorded_reply(&machine.memory, &request_id(0)).unwrap(), None);
+    // None is removed while callers may still retry.
+    assert_eq!(run(10, &mut partition), request::MAX_REPLIES + 1);
+    assert!(read::recorded_reply(&partition.memory, &request_id(0)).unwrap().is_some());
+    partition.time += request::MIN_REPLY_TTL;
+    assert_eq!(run(11, &mut partition), request::MAX_REPLIES + 2 - 8);
+    assert_eq!(read::recorded_reply(&partition.memory, &request_id(0)).unwrap(), None);
 }

@@ -1,7 +1,7 @@
 //! Rules of users.
 
-use super::harness::Machine;
-use crate::{Answer, Command, InitCluster, PutUser, read};
+use super::harness::TestPartition;
+use crate::{Command, CommandResponse, InitCluster, PutUser, read};
 use model::{ClusterId, ErrorKind, KeyHash, Node, NodeId, Policy, Role, UserName};
 
 pub(super) fn init_cluster() -> Command {
@@ -14,10 +14,10 @@ pub(super) fn init_cluster() -> Command {
     })
 }
 
-fn machine() -> Machine {
-    let mut machine = Machine::new();
-    machine.ok(init_cluster());
-    machine
+fn new_partition() -> TestPartition {
+    let mut partition = TestPartition::new();
+    partition.apply_ok(init_cluster());
+    partition
 }
 
 fn name(text: &str) -> UserName {
@@ -41,80 +41,94 @@ fn delete(user: &str) -> Command {
     Command::DeleteUser { name: name(user) }
 }
 
-fn users(machine: &Machine) -> Vec<String> {
-    let (users, more) = read::list_users(&machine.memory, None, None, 100).unwrap();
+fn users(partition: &TestPartition) -> Vec<String> {
+    let (users, more) = read::list_users(&partition.memory, None, None, 100).unwrap();
     assert!(!more);
     users.into_iter().map(|u| format!("{} {}", u.name, u.role)).collect()
 }
 
 #[test]
-fn users_come_change_and_go() {
-    let mut machine = machine();
-    assert_eq!(machine.ok(create("acme:alice", Role::Writer)), Answer::Done);
-    assert_eq!(machine.refused_as(create("acme:alice", Role::Admin)), ErrorKind::AlreadyExists);
-    let (made, key) = read::find_user(&machine.memory, &name("acme:alice")).unwrap().unwrap();
-    assert_eq!((made.role, key, made.created), (Role::Writer, hash(1), made.changed));
+fn users_are_created_changed_and_deleted() {
+    let mut partition = new_partition();
+    assert_eq!(partition.apply_ok(create("acme:alice", Role::Writer)), CommandResponse::Done);
+    assert_eq!(
+        partition.expect_error_kind(create("acme:alice", Role::Admin)),
+        ErrorKind::AlreadyExists
+    );
+    let (original, key) = read::find_user(&partition.memory, &name("acme:alice")).unwrap().unwrap();
+    assert_eq!((original.role, key, original.created), (Role::Writer, hash(1), original.changed));
 
-    machine.ok(change("acme:alice", Some(Role::Writer), Some(hash(1))));
-    let same = read::find_user(&machine.memory, &name("acme:alice")).unwrap().unwrap().0;
-    assert_eq!(same, made, "nothing new");
-    machine.ok(change("acme:alice", None, Some(hash(2))));
-    let (keyed, key) = read::find_user(&machine.memory, &name("acme:alice")).unwrap().unwrap();
-    assert_eq!((keyed.role, key, keyed.created), (Role::Writer, hash(2), made.created));
-    assert!(keyed.revision > made.revision && keyed.changed >= made.changed);
-    machine.ok(change("acme:alice", Some(Role::Admin), None));
-    assert_eq!(users(&machine), ["acme:alice admin"]);
+    partition.apply_ok(change("acme:alice", Some(Role::Writer), Some(hash(1))));
+    let same = read::find_user(&partition.memory, &name("acme:alice")).unwrap().unwrap().0;
+    assert_eq!(same, original, "a change to the same values changes nothing");
+    partition.apply_ok(change("acme:alice", None, Some(hash(2))));
+    let (rekeyed, key) = read::find_user(&partition.memory, &name("acme:alice")).unwrap().unwrap();
+    assert_eq!((rekeyed.role, key, rekeyed.created), (Role::Writer, hash(2), original.created));
+    assert!(rekeyed.revision > original.revision && rekeyed.changed >= original.changed);
+    partition.apply_ok(change("acme:alice", Some(Role::Admin), None));
+    assert_eq!(users(&partition), ["acme:alice admin"]);
 
-    for refused in [create("root", Role::Writer), create("acme:root", Role::Operator)] {
-        assert_eq!(machine.refused_as(refused), ErrorKind::Invalid);
+    for invalid in [create("root", Role::Writer), create("acme:root", Role::Operator)] {
+        assert_eq!(partition.expect_error_kind(invalid), ErrorKind::Invalid);
     }
     let to_operator = change("acme:alice", Some(Role::Operator), None);
-    assert_eq!(machine.refused_as(to_operator), ErrorKind::Invalid);
-    for missing in [change("acme:bob", None, None), delete("acme:bob"), delete("alice")] {
-        assert_eq!(machine.refused_as(missing), ErrorKind::NotFound);
+    assert_eq!(partition.expect_error_kind(to_operator), ErrorKind::Invalid);
+    for command in [change("acme:bob", None, None), delete("acme:bob"), delete("alice")] {
+        assert_eq!(partition.expect_error_kind(command), ErrorKind::NotFound);
     }
-    machine.ok(delete("acme:alice"));
-    assert!(users(&machine).is_empty());
-    assert_eq!(Machine::new().refused_as(create("r", Role::Operator)), ErrorKind::Unavailable);
+    partition.apply_ok(delete("acme:alice"));
+    assert!(users(&partition).is_empty());
+    assert_eq!(
+        TestPartition::new().expect_error_kind(create("r", Role::Operator)),
+        ErrorKind::Unavailable
+    );
 }
 
 #[test]
-fn the_last_operator_stays() {
-    let mut machine = machine();
-    machine.ok(create("one", Role::Operator));
-    machine.ok(create("shop", Role::Reseller));
-    machine.ok(create("acme:alice", Role::Admin));
+fn the_last_operator_cannot_be_deleted_or_demoted() {
+    let mut partition = new_partition();
+    partition.apply_ok(create("one", Role::Operator));
+    partition.apply_ok(create("shop", Role::Reseller));
+    partition.apply_ok(create("acme:alice", Role::Admin));
     let demote = |user| change(user, Some(Role::Reseller), None);
-    assert_eq!(machine.refused_as(delete("one")), ErrorKind::Conflict);
-    assert_eq!(machine.refused_as(demote("one")), ErrorKind::Conflict);
-    machine.ok(change("one", None, Some(hash(9))));
-    machine.ok(create("two", Role::Operator));
-    machine.ok(delete("one"));
-    assert_eq!(machine.refused_as(demote("two")), ErrorKind::Conflict);
-    machine.ok(delete("shop"));
-    assert_eq!(users(&machine), ["two operator", "acme:alice admin"]);
+    assert_eq!(partition.expect_error_kind(delete("one")), ErrorKind::Conflict);
+    assert_eq!(partition.expect_error_kind(demote("one")), ErrorKind::Conflict);
+    partition.apply_ok(change("one", None, Some(hash(9))));
+    partition.apply_ok(create("two", Role::Operator));
+    partition.apply_ok(delete("one"));
+    assert_eq!(partition.expect_error_kind(demote("two")), ErrorKind::Conflict);
+    partition.apply_ok(delete("shop"));
+    assert_eq!(users(&partition), ["two operator", "acme:alice admin"]);
 }
 
 #[test]
 fn users_are_listed_by_account_and_in_pages() {
-    let mut machine = machine();
+    let mut partition = new_partition();
     let all = ["root", "a:x", "a:y", "ab:x", "b:x"];
-    machine.ok(create("root", Role::Operator));
+    partition.apply_ok(create("root", Role::Operator));
     for user in ["b:x", "ab:x", "a:y", "a:x"] {
-        machine.ok(create(user, Role::Reader));
+        partition.apply_ok(create(user, Role::Reader));
     }
     let list = |account: Option<&str>, after: Option<&str>, limit| {
         let account = account.map(|a| a.parse().unwrap());
         let after = after.map(name);
         let (users, more) =
-            read::list_users(&machine.memory, account.as_ref(), after.as_ref(), limit).unwrap();
+            read::list_users(&partition.memory, account.as_ref(), after.as_ref(), limit).unwrap();
         (users.into_iter().map(|u| u.name.to_string()).collect::<Vec<_>>(), more)
     };
     assert_eq!(list(None, None, 100), (all.map(Into::into).to_vec(), false));
     assert_eq!(list(Some("a"), None, 100).0, ["a:x", "a:y"]);
     assert_eq!(list(Some("c"), None, 100).0, [""; 0]);
-    assert_eq!(list(Some("a"), Some("b:x"), 100).0, [""; 0], "behind its end");
-    assert_eq!(list(Some("b"), Some("a:x"), 100).0, ["b:x"], "before its beginning");
+    assert_eq!(
+        list(Some("a"), Some("b:x"), 100).0,
+        [""; 0],
+        "the cursor is after the account's users"
+    );
+    assert_eq!(
+        list(Some("b"), Some("a:x"), 100).0,
+        ["b:x"],
+        "the cursor is before the account's users"
+    );
     let (mut seen, mut after) = (Vec::new(), None);
     loop {
         let (page, more) = list(None, after.as_deref(), 2);

@@ -1,10 +1,10 @@
-//! The standing of volumes, and the records of workers.
+//! The status of volumes, and the records of workers.
 
-use super::{harness::Machine, users};
-use crate::{AdvanceWorker, Command, Mark, OpenVolume, RegisterVolume, UPKEEP_LEVEL, read};
-use model::{Drive, ErrorKind, Liveness, Passes, Volume, VolumeId, Worker};
+use super::{harness::TestPartition, users};
+use crate::{AdvanceWorker, Command, OpenVolume, RegisterVolume, VolumeMark, read};
+use model::{Drive, ErrorKind, Liveness, Passes, Volume, VolumeId, Worker, level};
 
-pub(super) fn open(starts: &[u64]) -> Command {
+pub(super) fn register_with_starts(starts: &[u64]) -> Command {
     let volume = RegisterVolume {
         identity: "one".into(),
         address: "h:1".into(),
@@ -18,56 +18,60 @@ pub(super) fn open(starts: &[u64]) -> Command {
     Command::OpenVolume(Box::new(OpenVolume { volume, starts: starts.to_vec(), drive }))
 }
 
-pub(super) fn down() -> Command {
+pub(super) fn mark_down() -> Command {
     Command::SetLiveness { volume: VolumeId(1), liveness: Liveness::Down }
 }
 
-pub(super) fn volume(machine: &Machine) -> Volume {
-    read::cluster_map(&machine.memory).unwrap().unwrap().volumes.remove(0)
+pub(super) fn volume(partition: &TestPartition) -> Volume {
+    read::cluster_map(&partition.memory).unwrap().unwrap().volumes.remove(0)
 }
 
-fn machine() -> Machine {
-    let mut machine = Machine::new();
-    machine.ok(users::init_cluster());
-    machine.ok(Command::RaiseFeatureLevel { level: UPKEEP_LEVEL });
-    machine.ok(open(&[1]));
-    machine
+fn new_partition() -> TestPartition {
+    let mut partition = TestPartition::new();
+    partition.apply_ok(users::init_cluster());
+    partition.apply_ok(Command::RaiseFeatureLevel { level: level::MAINTENANCE });
+    partition.apply_ok(register_with_starts(&[1]));
+    partition
 }
 
 #[test]
-fn only_a_disk_without_the_last_start_is_an_older_copy() {
-    let mut machine = machine();
-    // The answer to start 2 is lost, start 3 never registers, and an older release tells no starts.
+fn a_disk_that_lacks_its_last_recorded_start_is_an_outdated_copy() {
+    let mut partition = new_partition();
+    // None of these is an outdated copy: the response to start 2 is lost, start 3 never registers, and a chunk server
+    // of an older release reports no starts, after which any start is accepted.
     for starts in [&[1, 2][..], &[1, 2, 3, 4], &[], &[9]] {
-        machine.ok(open(starts));
-        assert_eq!(volume(&machine).standing.reverted, 0, "{starts:?}");
+        partition.apply_ok(register_with_starts(starts));
+        assert_eq!(volume(&partition).standing.reverted, 0, "{starts:?}");
     }
-    machine.ok(open(&[4, 5]));
-    assert!(Passes::default().doubts(&volume(&machine)));
+    partition.apply_ok(register_with_starts(&[4, 5]));
+    assert!(Passes::default().doubts(&volume(&partition)));
 }
 
 #[test]
-fn a_volume_that_answered_meanwhile_is_not_removed_and_a_removed_one_stays_out() {
-    let mut machine = machine();
-    let remove = |machine: &Machine| {
-        let down_since = volume(machine).standing.down_since.unwrap();
-        Command::MarkVolume { volume: VolumeId(1), mark: Mark::Remove { down_since } }
+fn a_volume_that_came_back_is_not_removed_and_a_removed_one_stays_out() {
+    let mut partition = new_partition();
+    let remove = |partition: &TestPartition| {
+        let down_since = volume(partition).standing.down_since.unwrap();
+        Command::MarkVolume { volume: VolumeId(1), mark: VolumeMark::Remove { down_since } }
     };
-    machine.ok(down());
-    let late = remove(&machine);
-    machine.ok(Command::SetLiveness { volume: VolumeId(1), liveness: Liveness::Up });
-    machine.ok(down());
-    assert_eq!(machine.refused_as(late), ErrorKind::Conflict);
-    machine.ok(remove(&machine));
-    assert!(!volume(&machine).exists());
-    assert!(machine.refused(open(&[1, 2])).message.contains("cairn volume wipe"));
+    partition.apply_ok(mark_down());
+    let late = remove(&partition);
+    partition.apply_ok(Command::SetLiveness { volume: VolumeId(1), liveness: Liveness::Up });
+    partition.apply_ok(mark_down());
+    assert_eq!(partition.expect_error_kind(late), ErrorKind::Conflict);
+    partition.apply_ok(remove(&partition));
+    assert!(!volume(&partition).exists());
+    assert!(
+        partition.expect_error(register_with_starts(&[1, 2])).message.contains("cairn volume wipe")
+    );
 }
 
 #[test]
-fn of_two_leaders_one_advances_a_worker() {
-    let mut machine = machine();
-    let passes = Passes { trashed_at: 1, ..read::passes(&machine.memory, Worker::Moves).unwrap() };
+fn only_one_of_two_leaders_advances_a_worker() {
+    let mut partition = new_partition();
+    let passes =
+        Passes { trashed_at: 1, ..read::passes(&partition.memory, Worker::Moves).unwrap() };
     let step = Command::AdvanceWorker(Box::new(AdvanceWorker { worker: Worker::Moves, passes }));
-    machine.ok(step.clone());
-    assert_eq!(machine.refused_as(step), ErrorKind::Conflict);
+    partition.apply_ok(step.clone());
+    assert_eq!(partition.expect_error_kind(step), ErrorKind::Conflict);
 }
