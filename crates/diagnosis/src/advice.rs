@@ -1,27 +1,32 @@
-//! The words for verdicts, plans and next steps. Every front end asks here, so all say the same.
+//! Renders verdicts, plans and next steps as text. All front ends use this module, so they agree.
 
 mod findings;
 mod plans;
+mod safety;
 mod states;
+mod stop;
+mod warnings;
 
 use crate::{
-    DrainPlan, Explanation, Health, RebalancePlan, RebuildPlan, Room, StopVerdict, Verdict,
-    VolumeName,
-    words::{count, human, span},
+    DrainPlan, Explanation, Health, PolicyHealth, RebalancePlan, RebuildPlan, Room, StopVerdict,
+    Verdict, VolumeName, Warning,
+    words::{format_bytes, format_count, format_duration},
 };
-use model::{VolumeId, Worker};
+use model::{Margin, VolumeId, Worker};
+use safety::HostLoss;
 use serde::Serialize;
 
+pub use safety::{PolicyRow, SafetyReport, note_heading};
 pub use states::{pass_counts, volume_state};
 
-const UNDER_WAY: &str = "a count is under way, which --wait waits for";
+const SCAN_RUNNING: &str = "a redundancy scan is running (--wait waits for it)";
 
-/// A value to put into words.
+/// A value to render as text.
 #[derive(Debug, Clone, Copy)]
 pub enum Topic<'a> {
     /// The safety of a cluster's data.
     Health(&'a Health),
-    /// The same without a site, rack or host, by its full name.
+    /// The safety of the data after the loss of a site, rack or host, given by its full name.
     Without(&'a Health, &'a str),
     /// Whether a host may stop.
     Stop(&'a StopVerdict),
@@ -35,10 +40,10 @@ pub enum Topic<'a> {
     Object(&'a Explanation),
 }
 
-/// Sentences for people.
+/// A human-readable summary with details.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Advice {
-    /// The answer in short.
+    /// The answer, in a few sentences.
     pub verdict: String,
     /// Details, the most dangerous first.
     pub notes: Vec<Note>,
@@ -47,43 +52,66 @@ pub struct Advice {
 /// A detail, and the next step.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Note {
-    /// One word for its subject.
+    /// A short label for the note's subject.
     pub label: &'static str,
-    /// The fact.
+    /// The observation.
     pub text: String,
     /// The operator's next step, if there is one.
     pub step: Option<String>,
-    /// The volume that it is about.
+    /// The volume that the note concerns.
     #[serde(skip)]
     pub volume: Option<VolumeId>,
 }
 
-/// Puts a value into words.
+/// Renders a value as text.
 pub fn advice(topic: Topic<'_>) -> Advice {
     match topic {
-        Topic::Health(health) => {
-            let counting = (!health.counted).then(|| {
-                note("count", format!("recent objects are not counted: {UNDER_WAY}"), None)
-            });
-            let findings = health.findings.iter().filter_map(|it| {
-                Some(Note { volume: it.volume(), ..findings::note_of(it, health)? })
-            });
-            let notes = findings
-                .chain(waiting(health))
-                .chain(counting)
-                .chain([room(&health.room), proof(health)]);
-            Advice { verdict: verdict(health), notes: notes.collect() }
-        }
-        Topic::Without(health, domain) => plain(without(health, domain)),
+        Topic::Health(health) => health.advice(&[]),
+        Topic::Without(health, domain) => verdict_only(advice_without_domain(health, domain)),
         Topic::Stop(verdict) => plans::stop(verdict),
         Topic::Drain(plan) => plans::drain(plan),
         Topic::Rebuild(plan) => plans::rebuild(plan),
         Topic::Rebalance(plan) => plans::rebalance(plan),
-        Topic::Object(explanation) => plain(object(explanation)),
+        Topic::Object(explanation) => verdict_only(object_verdict(explanation)),
     }
 }
 
-fn plain(verdict: String) -> Advice {
+impl Health {
+    /// Renders the health and its [warnings](crate::Survey::warnings).
+    pub fn advice(&self, warnings: &[Warning]) -> Advice {
+        health_advice(self, warnings, HostLoss::Unknown)
+    }
+
+    /// Formats a policy's loss tolerance for a table: `2`, `1 (26 of them)` or `lost`.
+    pub fn margin_text(&self, row: &PolicyHealth, margin: Margin) -> String {
+        let losses = match margin.losses {
+            0.. => margin.losses.to_string(),
+            _ if self.exact => "lost".to_owned(),
+            _ => "may be lost".to_owned(),
+        };
+        match self.exact && margin.metachunks < row.metachunks {
+            true => format!("{losses} ({} of them)", margin.metachunks),
+            false => losses,
+        }
+    }
+}
+
+fn health_advice(health: &Health, warnings: &[Warning], hosts: HostLoss) -> Advice {
+    let findings = health.findings.iter().filter_map(|finding| {
+        Some(Note { volume: finding.volume(), ..findings::note_of(finding, health)? })
+    });
+    let scanning = (!health.counted).then(|| {
+        note("count", format!("recent objects may not be included yet: {SCAN_RUNNING}"), None)
+    });
+    let notes = findings
+        .chain(warnings.iter().map(Warning::note))
+        .chain(packing_note(health))
+        .chain(scanning)
+        .chain([headroom_note(health), checks_note(health), backup_note(health)]);
+    Advice { verdict: safety::verdict(health, warnings, hosts), notes: notes.collect() }
+}
+
+fn verdict_only(verdict: String) -> Advice {
     Advice { verdict, notes: Vec::new() }
 }
 
@@ -91,114 +119,138 @@ fn note(label: &'static str, text: String, step: impl Into<Option<String>>) -> N
     Note { label, text, step: step.into(), volume: None }
 }
 
-/// `survives the loss of any 2 more volumes`, for a singular subject.
-fn survival(losses: i32, more: &str) -> String {
+/// Formats a tolerance for a singular subject, as in `survives the loss of any 2 more volumes`. `more` is `"more "` or
+/// empty.
+fn tolerance_text(losses: i32, more: &str) -> String {
     match losses {
-        ..1 => format!("survives the loss of no {more}volume"),
+        ..1 if more.is_empty() => "would not survive the loss of a volume".to_owned(),
+        ..1 => "would not survive the loss of another volume".to_owned(),
         1 => format!("survives the loss of any one {more}volume"),
         _ => format!("survives the loss of any {losses} {more}volumes"),
     }
 }
 
-fn verdict(health: &Health) -> String {
-    match health.verdict {
-        Verdict::Empty => "No object has chunks yet.".to_owned(),
-        Verdict::Whole { survives: 0 } => {
-            "Every object is whole. Those with a single copy survive no loss.".to_owned()
-        }
-        Verdict::Whole { survives } => {
-            format!("Every object is whole, and {}.", survival(survives, ""))
-        }
-        Verdict::Reduced { survives } => {
-            let bound =
-                if health.exact { "" } else { " That is a lower bound: a count is under way." };
-            let verb = if health.exact { "lack" } else { "may lack" };
-            format!(
-                "Every object can be read, but some {verb} chunks: the weakest {}.{bound}",
-                survival(survives, "more ")
-            )
-        }
-        Verdict::Lost { metachunks } => format!(
-            "{} cannot be read: bring back volumes that are down. `cairn cluster health --lost` lists \
-             the objects.",
-            count(metachunks, "metachunk")
-        ),
-        Verdict::Unknown { uncounted: 0 } => {
-            "It is not known whether every object can be read: a count is under way.".to_owned()
-        }
-        Verdict::Unknown { uncounted } => format!(
-            "It is not known whether every object can be read: the count of {} is missing.",
-            count(uncounted as u64, "partition")
-        ),
-    }
-}
-
-fn without(health: &Health, domain: &str) -> String {
-    let survives = health.domains.iter().filter(|it| it.name == domain).flat_map(|it| &it.survives);
+fn advice_without_domain(health: &Health, domain: &str) -> String {
+    let overall = || safety::verdict(health, &[], HostLoss::Unknown);
+    let survives = health
+        .domains
+        .iter()
+        .filter(|entry| entry.name == domain)
+        .flat_map(|entry| &entry.survives);
     let lost = survives.clone().zip(&health.policies).filter(|(losses, _)| **losses < 0);
     let lost: Vec<_> = lost.map(|(_, row)| row.policy.as_str()).collect();
     match survives.min() {
-        _ if matches!(health.verdict, Verdict::Unknown { .. }) => verdict(health),
+        _ if matches!(health.verdict, Verdict::Unknown { .. }) => overall(),
         _ if !health.counted => {
-            format!("It is not known yet whether {domain} can be spared: {UNDER_WAY}.")
+            format!(
+                "It is not known yet whether all objects are readable without {domain}: {SCAN_RUNNING}."
+            )
         }
         Some(..0) => {
             let verb = if health.exact { "cannot be read" } else { "may be unreadable" };
-            format!("Without {domain}, objects of {} {verb}.", lost.join(" and "))
+            format!("Without {domain}, some {} objects {verb}.", lost.join(" and "))
         }
         Some(losses) => {
             format!(
-                "Without {domain}, every object can be read; the weakest {}.",
-                survival(*losses, "more ")
+                "Without {domain}, all objects are readable. The weakest {}.",
+                tolerance_text(*losses, "more ")
             )
         }
-        None => verdict(health),
+        None => overall(),
     }
 }
 
-fn object(Explanation { survives, spare_hosts, needs }: &Explanation) -> String {
+fn object_verdict(Explanation { survives, spare_hosts, needs }: &Explanation) -> String {
     if *survives < 0 {
-        return format!(
-            "It cannot be read: it lacks {}.",
-            count(survives.unsigned_abs().into(), "chunk")
-        );
+        let missing = format_count(survives.unsigned_abs().into(), "more chunk");
+        return format!("The object cannot be read: it needs {missing}.");
     }
-    let mut text = format!("It {}", survival(*survives, ""));
+    let mut text = format!("The object {}", tolerance_text(*survives, ""));
+    if *survives == 0 {
+        return text + ".";
+    }
     if !spare_hosts.is_empty() {
         text += &format!(", or of host {}", spare_hosts.join(" or "));
     }
     if !needs.is_empty() {
-        text += &format!("; not of {}", needs.join(" or "));
+        let describe = |domain: &String| format!("{} {domain}", domain_kind(domain, spare_hosts));
+        let needs: Vec<_> = needs.iter().map(describe).collect();
+        text += &format!(". It cannot be read without {}", needs.join(" or "));
     }
     text + "."
 }
 
-fn waiting(health: &Health) -> Option<Note> {
+/// Whether a domain that an object needs is a host, a rack or a site. A rack or site is listed as needed only if none
+/// of its hosts is needed, so it is a prefix of a name in `spare_hosts`.
+fn domain_kind(domain: &str, spare_hosts: &[String]) -> &'static str {
+    let below = spare_hosts.iter().find_map(|host| host.strip_prefix(domain)?.strip_prefix('.'));
+    match below {
+        None => "host",
+        Some(rest) if rest.contains('.') => "site",
+        Some(_) => "rack",
+    }
+}
+
+fn packing_note(health: &Health) -> Option<Note> {
     let text = format!(
-        "{} in no pack yet: as safe as the metadata",
-        count(health.waiting, "small content")
+        "{} not packed yet; until then, small objects are stored in the metadata and are as safe as it is",
+        format_count(health.waiting, "small object")
     );
     (health.waiting > 0).then(|| note("small", text, None))
 }
 
-fn room(room: &Room) -> Note {
-    let (text, step) = match room {
-        Room::Enough { hosts } => (
-            format!("the loss of any {} can be repaired", if *hosts { "host" } else { "volume" }),
+/// Whether Cairn could restore full redundancy after a further failure.
+fn headroom_note(health: &Health) -> Note {
+    // `Room::*::without` is a host, or in a cluster with one host a volume's location.
+    let host = |name: &str| health.domains.iter().find(|domain| domain.name == name);
+    let is_fatal =
+        |name: &str| host(name).is_some_and(|host| host.survives.iter().any(|losses| *losses < 0));
+    let failure_subject = |name: &str| match host(name) {
+        Some(_) => format!("host {name}"),
+        None => format!("the volume at {name}"),
+    };
+    // Free space does not help objects that would have too few chunks left.
+    let (text, step) = match &health.room {
+        Room::Enough { hosts: true }
+            if health.policies.iter().any(|row| row.without_host.losses < 0) =>
+        {
+            let text = "if a host fails, some objects may have too few chunks left to be rebuilt, \
+                        although there is enough free space";
+            (text.to_owned(), None)
+        }
+        Room::Volumes { without, .. } if is_fatal(without) => (
+            format!(
+                "if {} fails, some objects have too few chunks left to be rebuilt",
+                failure_subject(without)
+            ),
             None,
         ),
+        Room::Enough { hosts } => {
+            let unit = if *hosts { "host" } else { "volume" };
+            (
+                format!(
+                    "if a {unit} fails, the other volumes have enough space to rebuild its chunks"
+                ),
+                None,
+            )
+        }
         Room::Bytes { without, lacking } => (
             format!(
-                "the loss of {without} cannot be repaired: the others lack {}",
-                human(*lacking)
+                "if {} fails, the other volumes need {} more free space to rebuild its chunks",
+                failure_subject(without),
+                format_bytes(*lacking)
             ),
             Some("add disks, or delete objects".to_owned()),
         ),
         Room::Volumes { without, policy, lacking } => {
-            let lacking = count(*lacking as u64, "new volume");
+            let condition = match host(without) {
+                Some(_) => format!("if host {without} fails"),
+                None => "there is no spare volume: if a working volume fails".to_owned(),
+            };
+            let lacking = format_count(*lacking as u64, "volume");
             (
                 format!(
-                    "after the loss of {without}, repairs of {policy} would wait for {lacking}"
+                    "{condition}, {policy} objects regain full redundancy only after you add {lacking}"
                 ),
                 None,
             )
@@ -207,43 +259,64 @@ fn room(room: &Room) -> Note {
     note("room", text, step)
 }
 
-fn proof(health: &Health) -> Note {
-    let of = |worker: Worker, done: &str| {
-        let found = health.workers.iter().find(|it| it.worker == worker);
-        let Some((found, since)) = found.and_then(|it| Some((it, it.proof?))) else {
-            return format!("not {done} yet");
+/// When the census, the reconciliation and the scrub last covered all data.
+fn checks_note(health: &Health) -> Note {
+    let describe = |(worker, check): (Worker, &str)| {
+        let entry = health.workers.iter().find(|entry| entry.worker == worker);
+        let Some((entry, since)) = entry.and_then(|entry| Some((entry, entry.proof?))) else {
+            return format!("{check}: none yet");
         };
-        let text = format!("{done} {} ago", ago(health, since));
-        match worker == Worker::Comparison && !found.volumes.is_empty() {
-            true => format!("{text}, except {}", numbers(&found.volumes)),
+        let text = format!("{check}: {} ago", age_text(health, since));
+        match worker == Worker::Comparison && !entry.volumes.is_empty() {
+            true => format!("{text}, except {}", volume_list(&entry.volumes)),
             false => text,
         }
     };
-    let proofs = [
-        (Worker::Census, "counted"),
-        (Worker::Comparison, "compared with disks"),
-        (Worker::Scrub, "read in full"),
+    let checks = [
+        (Worker::Census, "redundancy scan"),
+        (Worker::Comparison, "comparison of disks and metadata"),
+        (Worker::Scrub, "full scrub"),
     ];
-    note("proof", proofs.map(|(worker, done)| of(worker, done)).join("; "), None)
+    note("proof", checks.map(describe).join("; "), None)
 }
 
-fn ago(health: &Health, time: u64) -> String {
-    span(health.time.saturating_sub(time) / 1_000_000)
+fn backup_note(health: &Health) -> Note {
+    let worker = health.workers.iter().find(|entry| entry.worker == Worker::Backup);
+    let Some((backed_up_at, period)) =
+        worker.and_then(|worker| worker.proof.zip(worker.period_seconds))
+    else {
+        // No next step: a new cluster has no backup yet, and needs no action.
+        let text = "no backup of the metadata is known yet; `cairn worker run backup` stores one";
+        return note("backup", text.to_owned(), None);
+    };
+    // Overdue after two periods; times are in microseconds.
+    let is_overdue = health.time.saturating_sub(backed_up_at) / 2_000_000 > period;
+    let step = is_overdue.then(|| "run `cairn worker run backup`".to_owned());
+    note(
+        "backup",
+        format!("the metadata was backed up {} ago", age_text(health, backed_up_at)),
+        step,
+    )
 }
 
-fn numbers(volumes: &[VolumeId]) -> String {
+fn age_text(health: &Health, time: u64) -> String {
+    format_duration(health.time.saturating_sub(time) / 1_000_000)
+}
+
+fn volume_list(volumes: &[VolumeId]) -> String {
     let numbers: Vec<_> = volumes.iter().map(ToString::to_string).collect();
     format!("volume{} {}", if numbers.len() == 1 { "" } else { "s" }, numbers.join(", "))
 }
 
-/// `volume 12 (paris.r2.chunk4.c)`
-fn name(volume: &VolumeName) -> String {
+/// Formats a volume, as in `volume 12 (paris.r2.chunk4.c)`.
+fn volume_label(volume: &VolumeName) -> String {
     format!("volume {} ({})", volume.id, volume.location)
 }
 
-/// `the disk ST8000 with serial number ZA1 (/disks/c on paris.r2.chunk4)`, as far as that is known.
-fn disk(volume: &VolumeName) -> String {
-    let Some(drive) = &volume.drive else { return format!("the disk of {}", name(volume)) };
+/// Describes a volume's disk with the details that are known, as in `the disk ST8000 with serial number ZA1 (/disks/c
+/// on paris.r2.chunk4)`.
+fn disk_label(volume: &VolumeName) -> String {
+    let Some(drive) = &volume.drive else { return format!("the disk of {}", volume_label(volume)) };
     let part = |before: &str, text: &str| {
         if text.is_empty() { String::new() } else { format!("{before}{text}") }
     };

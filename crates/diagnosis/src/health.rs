@@ -1,6 +1,6 @@
 //! Computes from the partitions' censuses how many more lost volumes each policy's objects survive.
 //!
-//! Where volumes went silent or chunks were lost since a count, its numbers give way to lower bounds.
+//! If volumes went offline or chunks were lost after a census, lower bounds replace its numbers.
 
 use crate::{
     Finding, Survey, WaitingStatus, WorkerHealth, leaders,
@@ -17,23 +17,23 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct Health {
     /// The cluster's time, in microseconds since 1970.
     pub time: u64,
-    /// The whole in short.
+    /// The overall verdict.
     pub verdict: Verdict,
-    /// Whether the numbers were counted as things are now. Otherwise they are lower bounds.
+    /// Whether the censuses reflect the current state. Otherwise the numbers are lower bounds.
     pub exact: bool,
-    /// Whether every count that was asked for is done. Otherwise recent objects may be in none.
+    /// Whether every requested census has finished. Otherwise recent objects may be uncounted.
     pub counted: bool,
     /// The metachunks by policy, and by method where a policy was redefined.
     pub policies: Vec<PolicyHealth>,
     /// The effect of the loss of each site, rack and host.
     pub domains: Vec<DomainHealth>,
-    /// Small contents that wait for a pack, and are as safe as the metadata.
+    /// The number of inline objects that are not packed yet. They are as durable as the metadata.
     pub waiting: u64,
-    /// Whether a further loss could be repaired.
+    /// The repair headroom: whether there are enough volumes and free space to repair a further loss.
     pub room: Room,
-    /// The workers, with the age of their proofs.
+    /// The workers, with the times of their last complete passes.
     pub workers: Vec<WorkerHealth>,
-    /// Everything that deserves a look, the most dangerous first.
+    /// The findings, the most dangerous first.
     pub findings: Vec<Finding>,
 }
 
@@ -43,24 +43,24 @@ pub struct Health {
 pub enum Verdict {
     /// No object has chunks.
     Empty,
-    /// Every metachunk has all its chunks.
+    /// All objects are intact: no chunk is known to be missing or damaged. Only the scrub reads all chunks.
     Whole {
-        /// Volumes that may be lost.
+        /// The number of volumes that can be lost without losing an object.
         survives: i32,
     },
     /// Every metachunk can be read, and some lack chunks.
     Reduced {
-        /// Further volumes that may be lost.
+        /// The number of further volumes that can be lost without losing an object.
         survives: i32,
     },
     /// Some metachunks cannot be read.
     Lost {
-        /// How many.
+        /// The number of unreadable metachunks.
         metachunks: u64,
     },
-    /// No count proves that everything can be read.
+    /// The censuses do not prove that everything is readable.
     Unknown {
-        /// Partitions without any count.
+        /// The number of partitions without a census.
         uncounted: usize,
     },
 }
@@ -72,13 +72,13 @@ pub struct PolicyHealth {
     pub policy: PolicyName,
     /// The method.
     pub method: Method,
-    /// Their number.
+    /// The number of metachunks.
     pub metachunks: u64,
-    /// The losses that a whole one survives.
+    /// The tolerance of a metachunk that has all its chunks.
     pub at_best: i32,
-    /// The weakest of them.
+    /// The current tolerance of the weakest metachunks.
     pub now: Margin,
-    /// The weakest after the loss of any one host.
+    /// The tolerance of the weakest metachunks after the worst loss of one host.
     pub without_host: Margin,
 }
 
@@ -87,69 +87,72 @@ pub struct PolicyHealth {
 pub struct DomainHealth {
     /// Its name, as in locations.
     pub name: String,
-    /// The further losses that each of [`Health::policies`] survives without it; negative if some of
-    /// its objects cannot be read then.
+    /// For each of [`Health::policies`], the further volume losses that it survives without this domain; negative if
+    /// some of its objects cannot be read then.
     pub survives: Vec<i32>,
 }
 
-/// Whether the loss of any one host could be repaired; of any one volume where there is one host.
+/// Repair headroom: whether the loss of any one host could be repaired. In a cluster with one host, the loss
+/// of any one volume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum Room {
-    /// It could.
+    /// The loss could be repaired.
     Enough {
-        /// Whether that is about hosts.
+        /// Whether hosts were checked, rather than volumes.
         hosts: bool,
     },
-    /// The others lack free bytes.
+    /// The remaining volumes lack free space.
     Bytes {
-        /// The host, or the volume's location.
+        /// The host, or the volume's location, whose loss could not be repaired.
         without: String,
-        /// How many.
+        /// The shortfall in bytes.
         lacking: u64,
     },
-    /// The others are fewer than a policy is wide.
+    /// Fewer volumes would remain than a policy's width.
     Volumes {
-        /// The host, or the volume's location.
+        /// The host, or the volume's location, whose loss could not be repaired.
         without: String,
         /// The policy.
         policy: PolicyName,
-        /// By how many.
+        /// The shortfall in volumes.
         lacking: usize,
     },
 }
 
 impl Health {
-    /// Whether the last counts show that every object can be read.
+    /// Whether the last censuses show that every object is readable.
     pub fn is_readable(&self) -> bool {
         !matches!(self.verdict, Verdict::Unknown { .. } | Verdict::Lost { .. })
     }
 
-    /// The rows that hold for the whole cluster. While a partition has no count, these are only those
-    /// that lack chunks: the missing count can make them no better.
+    /// The entries of `policies` that hold for the whole cluster. While a partition has no census, only policies that
+    /// lack chunks qualify, because the missing census cannot improve their numbers.
     pub fn proved(&self) -> impl Iterator<Item = &PolicyHealth> {
         let is_partial = matches!(self.verdict, Verdict::Unknown { uncounted: 1.. });
         self.policies.iter().filter(move |row| !is_partial || row.now.losses < row.at_best)
     }
 
-    /// Whether every object survives so many more lost volumes, or as many as its policy ever does.
+    /// Whether every object survives `losses` more lost volumes, or its policy's maximum if that is lower.
     pub fn tolerates(&self, losses: u32) -> bool {
-        self.holds(losses, self.policies.iter().map(|row| row.now.losses))
+        self.meets_tolerance(losses, self.policies.iter().map(|row| row.now.losses))
     }
 
-    /// The same after the loss of a site, rack or host, by its full name.
+    /// Like [`Self::tolerates`], after the loss of a site, rack or host, given by its full name.
     pub fn tolerates_without(&self, domain: &str, losses: u32) -> bool {
-        match self.domains.iter().find(|it| it.name == domain) {
-            Some(domain) => self.holds(losses, domain.survives.iter().copied()),
+        match self.domains.iter().find(|entry| entry.name == domain) {
+            Some(domain) => self.meets_tolerance(losses, domain.survives.iter().copied()),
             None => self.tolerates(losses),
         }
     }
 
-    fn holds(&self, losses: u32, survives: impl Iterator<Item = i32>) -> bool {
+    fn meets_tolerance(&self, losses: u32, survives: impl Iterator<Item = i32>) -> bool {
         let losses = i32::try_from(losses).unwrap_or(i32::MAX);
         self.counted
             && self.is_readable()
-            && survives.zip(&self.policies).all(|(has, row)| has >= losses.min(row.at_best))
+            && survives
+                .zip(&self.policies)
+                .all(|(tolerance, row)| tolerance >= losses.min(row.at_best))
     }
 }
 
@@ -157,53 +160,60 @@ impl Survey {
     /// The safety of the data.
     pub fn health(&self) -> Health {
         let locations = self.volumes().map(|volume| &volume.location);
-        let names: BTreeSet<_> = locations.flat_map(|it| it.domains().chain([it.host()])).collect();
+        let names: BTreeSet<_> =
+            locations.flat_map(|location| location.domains().chain([location.host()])).collect();
         let (hosts, mut rows) = (self.hosts(), BTreeMap::new());
         for report in self.partitions.values() {
-            let newly_off: Vec<_> = self.newly_off(report).collect();
+            let newly_offline: Vec<_> = self.newly_offline(report).collect();
             for count in report.census.iter().flat_map(|census| &census.policies) {
                 let key = (count.policy.clone(), count.method.data(), count.method.width());
                 let (row, without) = rows
                     .entry(key)
                     .or_insert_with(|| (PolicyHealth::new(count), vec![Margin::NONE; names.len()]));
-                let bound = Bound { survey: self, report, count, newly_off: &newly_off };
+                let bound = LowerBound { survey: self, report, count, newly_off: &newly_offline };
                 row.metachunks += count.metachunks;
-                row.now = row.now.with(bound.now());
+                row.now = row.now.with(bound.current());
                 for (name, margin) in names.iter().zip(without) {
                     *margin = margin.with(bound.without(name));
                 }
             }
         }
-        let domain = |(at, name): (usize, &&str)| DomainHealth {
+        let domain = |(index, name): (usize, &&str)| DomainHealth {
             name: (*name).to_owned(),
-            survives: rows.values().map(|(_, without)| without[at].losses).collect(),
+            survives: rows.values().map(|(_, without)| without[index].losses).collect(),
         };
         let domains = names.iter().enumerate().map(domain).collect();
         let with_hosts = |(row, without): (PolicyHealth, Vec<Margin>)| {
-            let of_hosts = names.iter().zip(without).filter(|(name, _)| hosts.contains(*name));
-            let worst =
-                of_hosts.map(|(_, margin)| margin).min_by_key(|it| (it.losses, !it.metachunks));
+            // A provider counts as a host, unless the policy relies on the provider's redundancy alone.
+            let is_host = |name: &str| {
+                hosts.contains(name)
+                    || (row.at_best > 0
+                        && self.volumes().any(|volume| volume.location.host() == name))
+            };
+            let host_margins = names.iter().zip(without).filter(|(name, _)| is_host(name));
+            let worst = host_margins.map(|(_, margin)| margin).reduce(worse_margin);
             PolicyHealth { without_host: worst.unwrap_or(row.now), ..row }
         };
         let policies: Vec<_> = rows.into_values().map(with_hosts).collect();
-        let (room, workers) = (self.room(), self.worker_health());
+        let (headroom, workers) = (self.repair_headroom(), self.worker_health());
         Health {
             time: self.time,
             verdict: self.verdict(&policies),
             exact: self.is_exact(),
             counted: self.is_counted(),
-            findings: self.findings(&room, &workers),
-            waiting: WaitingStatus::sum(leaders(&self.nodes).values().map(|it| it.1)).contents,
+            findings: self.findings(&headroom, &workers),
+            waiting: WaitingStatus::sum(leaders(&self.nodes).values().map(|leader| leader.1))
+                .contents,
             policies,
             domains,
-            room,
+            room: headroom,
             workers,
         }
     }
 
     fn verdict(&self, policies: &[PolicyHealth]) -> Verdict {
         let uncounted = self.uncounted();
-        // A count of an earlier state proves no loss: its volumes may be back.
+        // An outdated census proves no loss: the volumes may be back.
         let current = self.partitions.values().filter(|report| report.current);
         let counts = current.flat_map(|report| &report.census).flat_map(|census| &census.policies);
         let metachunks = counts.map(|count| count.lost).sum();
@@ -219,23 +229,27 @@ impl Survey {
         }
     }
 
-    fn room(&self) -> Room {
+    fn repair_headroom(&self) -> Room {
         let hosts = self.hosts().len() > 1;
         let mut classes = self.map.volume_classes();
         classes.retain(|class| !self.pool(*class).any(Volume::is_remote));
-        let mut rooms = classes.into_iter().map(|class| self.room_within(class, hosts));
-        rooms.find(|room| !matches!(room, Room::Enough { .. })).unwrap_or(Room::Enough { hosts })
+        let mut headrooms = classes.into_iter().map(|class| self.class_headroom(class, hosts));
+        headrooms
+            .find(|headroom| !matches!(headroom, Room::Enough { .. }))
+            .unwrap_or(Room::Enough { hosts })
     }
 
-    fn room_within(&self, class: Option<&model::Class>, hosts: bool) -> Room {
+    fn class_headroom(&self, class: Option<&model::Class>, hosts: bool) -> Room {
+        // For each host or volume: the number of volumes, their free bytes, and the bytes of their chunks.
         let mut groups = BTreeMap::<&str, (usize, u64, u64)>::new();
-        let (mut volumes, mut free, mut homeless) = (0, 0, 0);
+        let (mut volumes, mut free, mut displaced) = (0, 0, 0);
         for volume in self.pool(class) {
             let bytes = self.load(volume.id).bytes;
             if !is_target(volume) {
-                // These chunks need room first; a locked volume keeps its own.
-                let leaves = volume.administrative != Administrative::Locked;
-                homeless += if leaves && !volume.is_paused(self.time) { bytes } else { 0 };
+                // The chunks of a volume that is down, draining or out need free space first. A locked volume keeps
+                // its chunks.
+                let is_leaving = volume.administrative != Administrative::Locked;
+                displaced += if is_leaving && !volume.is_paused(self.time) { bytes } else { 0 };
                 continue;
             }
             let name = if hosts { volume.location.host() } else { volume.location.as_str() };
@@ -243,14 +257,14 @@ impl Survey {
             *group = (group.0 + 1, group.1 + volume.free, group.2 + bytes);
             (volumes, free) = (volumes + 1, free + volume.free);
         }
-        let most = groups.iter().max_by_key(|(_, group)| group.0);
-        if let (Some((name, group)), Some((policy, method))) = (most, self.widest(class))
+        let largest = groups.iter().max_by_key(|(_, group)| group.0);
+        if let (Some((name, group)), Some((policy, method))) = (largest, self.widest_policy(class))
             && let lacking @ 1.. = method.width().saturating_sub(volumes - group.0)
         {
             return Room::Volumes { without: (*name).to_owned(), policy, lacking };
         }
         let lacking =
-            |group: &(usize, u64, u64)| (group.2 + homeless).saturating_sub(free - group.1);
+            |group: &(usize, u64, u64)| (group.2 + displaced).saturating_sub(free - group.1);
         match groups.iter().map(|(name, group)| (lacking(group), *name)).max() {
             Some((lacking @ 1.., name)) => Room::Bytes { without: name.to_owned(), lacking },
             _ => Room::Enough { hosts },
@@ -258,7 +272,7 @@ impl Survey {
     }
 }
 
-/// Whether repairs and moves may go to a volume, room apart.
+/// Whether a volume can be the target of repairs and moves, ignoring free space.
 pub(crate) fn is_target(volume: &Volume) -> bool {
     volume.administrative == Administrative::In && volume.liveness == Liveness::Up
 }
@@ -276,48 +290,61 @@ impl PolicyHealth {
     }
 }
 
-/// The margins of one policy in one partition, lowered by everything that happened since its count.
-struct Bound<'a> {
+/// Lower bounds on one policy's loss tolerance in one partition, given the failures since its census.
+struct LowerBound<'a> {
     survey: &'a Survey,
     report: &'a PartitionReport,
     count: &'a PolicyCount,
     newly_off: &'a [&'a Volume],
 }
 
-impl Bound<'_> {
-    /// Each newly silent volume costs one chunk at most, and all of one domain no more than the
-    /// count without that domain says.
-    fn now(&self) -> Margin {
-        let one_by_one = less(self.count.now, self.newly_off.len());
+impl LowerBound<'_> {
+    /// The current tolerance. Each newly offline volume costs a metachunk at most one chunk, and all such volumes of
+    /// one domain cost no more than the census found for the loss of that domain.
+    fn current(&self) -> Margin {
+        let one_by_one = reduce_margin(self.count.now, self.newly_off.len());
         let domains = self.newly_off.iter().flat_map(|volume| volume.location.domains());
         let better =
             |best: Margin, other: Margin| if other.losses > best.losses { other } else { best };
-        self.with_queue(domains.map(|name| self.counted_without(name)).fold(one_by_one, better), 0)
+        self.with_queue(
+            domains.map(|name| self.census_margin_without(name)).fold(one_by_one, better),
+            0,
+        )
     }
 
     fn without(&self, domain: &str) -> Margin {
         let chunks = || volumes_in(&self.survey.map, domain).count().min(self.count.method.width());
         self.with_queue(
-            self.counted_without(domain),
+            self.census_margin_without(domain),
             if self.report.current { 0 } else { chunks() },
         )
     }
 
-    fn counted_without(&self, domain: &str) -> Margin {
+    fn census_margin_without(&self, domain: &str) -> Margin {
         let counted =
-            self.count.without.get(domain).filter(|it| it.losses <= self.count.now.losses);
+            self.count.without.get(domain).filter(|margin| margin.losses <= self.count.now.losses);
         let elsewhere = self.newly_off.iter().filter(|volume| !is_in(volume, domain));
-        less(counted.copied().unwrap_or(self.count.now), elsewhere.count())
+        reduce_margin(counted.copied().unwrap_or(self.count.now), elsewhere.count())
     }
 
-    /// The repair queue may have metachunks that the count saw whole. They lose `chunks` more.
+    /// Lowers `margin` to that of the repair queue, which may hold metachunks that were intact during the census.
+    /// Assumes that those metachunks lose `chunks` further chunks.
     fn with_queue(&self, margin: Margin, chunks: usize) -> Margin {
         let queued = self.report.queued.filter(|_| !self.report.current);
-        let queued = queued.map(|losses| less(Margin { losses, metachunks: 1 }, chunks));
-        queued.filter(|it| it.losses < margin.losses).unwrap_or(margin)
+        let queued = queued.map(|losses| reduce_margin(Margin { losses, metachunks: 1 }, chunks));
+        queued.filter(|queued| queued.losses < margin.losses).unwrap_or(margin)
     }
 }
 
-fn less(margin: Margin, chunks: usize) -> Margin {
+/// The worse of the margins after the loss of either of two hosts. If both losses make metachunks unreadable,
+/// the result has the larger number of them.
+fn worse_margin(first: Margin, other: Margin) -> Margin {
+    let losses = first.losses.min(other.losses);
+    let weakest =
+        [first, other].into_iter().filter(|margin| margin.losses == losses || margin.losses < 0);
+    Margin { losses, metachunks: weakest.map(|margin| margin.metachunks).max().unwrap_or(0) }
+}
+
+fn reduce_margin(margin: Margin, chunks: usize) -> Margin {
     Margin { losses: margin.losses - chunks as i32, ..margin }
 }

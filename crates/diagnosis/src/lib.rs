@@ -1,54 +1,64 @@
-//! The problems of a cluster: a pure function of its map and of the reports of its metadata nodes.
+//! Diagnoses a cluster, as a pure function of the cluster map and the metadata nodes' reports.
 //!
-//! `cairn cluster status`, the metrics and commands that wait for a healthy cluster all ask
-//! [`problems()`], so that they agree. The crate does no I/O and asks no clock.
+//! `cairn cluster status`, the metrics and commands that wait for a healthy cluster all call [`problems()`], so that
+//! they agree. The crate does no I/O and reads no clock.
 //!
 //! - `status`: the report of a metadata node.
 //! - `problem`: the kinds of problems, each with its name in JSON and in metrics.
 //! - `rebuild`: how much of a volume that is out still has to be rebuilt elsewhere.
-//! - `waiting`: the rule for small contents that no pack takes.
-//! - `examine`: the rules. A new kind of problem is a line in `problem` and a rule here.
+//! - `packing`: detects stalled packing of inline data.
+//! - `rules`: finds the problems. A new kind of problem is a line in `problem` and a rule here.
 //!
-//! The safety of the data is judged in the same way, from the leaders' counts:
+//! Data safety is computed in the same way, from the leaders' censuses (redundancy scans):
 //!
-//! - `tally`: the count of a partition's metachunks; `survey`: the counts of all partitions.
-//! - `health`, `finding`, `workers`: the verdict, and everything that deserves a look.
-//! - `plan`, `stop`, `explain`: the effect of a drain, rebuild or rebalance, of a host's stop, and on one object.
-//! - `advice`: the words for all of these values; [`words`] has those for sizes and times.
+//! - `tally`: the census of one partition; `survey`: the reports of all partitions.
+//! - `health`, `finding`, `warning`, `workers`: the verdict, and the conditions that need attention.
+//! - `plan`, `stop`: the effect of a drain, rebuild, rebalance or host stop.
+//! - `explain`: the loss tolerance of one object.
+//! - `advice`: renders these values as text. [`SafetyReport`] is the answer to "is my data safe?" that the command line
+//!   and the console show.
+//! - [`words`]: formats sizes, counts and durations.
+//!
+//! A [`Problem`] is a fault of a daemon or volume that makes the cluster unhealthy. A [`Finding`] is any condition that
+//! needs attention, including the problems. A [`Warning`] is a weakness of the hardware layout.
 #![forbid(unsafe_code)]
 
 mod advice;
-mod examine;
 mod explain;
 mod finding;
 mod health;
+mod packing;
 mod plan;
 mod problem;
 mod rebuild;
+mod rules;
 mod status;
 mod stop;
 mod survey;
 mod tally;
-mod waiting;
+mod warning;
 pub mod words;
 mod workers;
 
 #[cfg(test)]
 mod tests;
 
-pub use advice::{Advice, Note, Topic, advice, pass_counts, volume_state};
-pub use examine::{Report, problems, write_problems};
+pub use advice::{
+    Advice, Note, PolicyRow, SafetyReport, Topic, advice, note_heading, pass_counts, volume_state,
+};
 pub use explain::{Explanation, UsableChunks};
 pub use finding::{Finding, VolumeName};
 pub use health::{DomainHealth, Health, PolicyHealth, Room, Verdict};
 pub use plan::{DrainPlan, Obstacle, RebalancePlan, RebuildPlan};
 pub use problem::{Kind, Problem};
-pub use rebuild::Rebuild;
+pub use rebuild::RebuildProgress;
+pub use rules::{StatusResponse, problems, write_problems};
 pub use status::{
     DiskStatus, Leaders, NodeStatus, RepairStatus, ReplicaStatus, SearchStatus, WaitingStatus,
     leaders,
 };
 pub use stop::{Objection, StopVerdict};
-pub use survey::{Survey, domain, volumes_in};
-pub use tally::Tally;
+pub use survey::{Survey, domain, successor, volumes_in};
+pub use tally::CensusBuilder;
+pub use warning::Warning;
 pub use workers::WorkerHealth;

@@ -25,13 +25,13 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// A metadata node does not answer.
+    /// A metadata node does not respond.
     NodeSilent = "node_silent",
-    /// A metadata node runs and cannot serve: its clock is off, or the others do not admit it.
+    /// A metadata node is running but cannot serve: its clock is off, or the other nodes have not admitted it.
     NodeNotReady = "node_not_ready",
-    /// The disk of a metadata node is below its reserve: the node takes only deletes.
+    /// The disk of a metadata node is below its reserve: the node accepts only deletes.
     NodeDiskLow = "node_disk_low",
-    /// The disk of a metadata node hangs: the node takes no changes.
+    /// The disk of a metadata node hangs: the node accepts no changes.
     NodeDiskHangs = "node_disk_hangs",
     /// A partition has no leader.
     NoLeader = "no_leader",
@@ -39,34 +39,33 @@ kinds! {
     NoVolumes = "no_volumes",
     /// A volume is down.
     VolumeDown = "volume_down",
-    /// A metadata node has not heard of a volume yet.
+    /// A metadata node has no recent heartbeat from a volume.
     VolumeUnheard = "volume_unheard",
-    /// A bucket takes no changes: its provider fails or refuses, or its server does not hold it yet.
+    /// A remote volume's provider fails or rejects uploads or deletes, or its server has no lease on it yet.
     BucketTrouble = "bucket_trouble",
-    /// A volume takes no chunks because it is full.
+    /// A volume accepts no chunks because it is full.
     VolumeFull = "volume_full",
-    /// The default policy cannot be written because volumes are full: the store takes only deletes.
+    /// The store accepts only deletes: the default policy's volumes are full, or all metadata nodes' disks.
     StoreFull = "store_full",
-    /// A chunk server leaves out a volume that it was given.
+    /// A chunk server does not serve one of its configured volumes.
     VolumeLeftOut = "volume_left_out",
     /// A volume is out, and some of its chunks are not on other volumes yet.
     VolumeNotEmpty = "volume_not_empty",
-    /// Too few volumes take chunks for the default policy, one that a container names, or that of
-    /// small objects.
+    /// Too few volumes accept chunks for the default policy, a container's policy or a small-object policy.
     PolicyUnwritable = "policy_unwritable",
     /// Metachunks have lost chunks and wait for repair.
     RepairsWaiting = "repairs_waiting",
-    /// Metachunks wait for another volume.
+    /// Repairs are waiting for another volume to rebuild chunks on.
     RepairsWithoutVolume = "repairs_without_volume",
     /// Metachunks have too few chunks left to be read.
     ObjectsLost = "objects_lost",
-    /// The chunks of a volume that is down are searched for.
+    /// A search is running for the chunks of a down volume, or for more losses on a volume that lost a chunk.
     Searching = "searching",
     /// Nothing is repaired while too many volumes are down.
     RepairsPaused = "repairs_paused",
-    /// A small content has waited for a pack for ten minutes.
+    /// An inline object has waited ten minutes to be packed.
     PackingStalled = "packing_stalled",
-    /// The cluster was restored, and no garbage goes until an operator finishes the recovery.
+    /// The cluster was restored, and no garbage is deleted until an operator finishes the recovery.
     Recovering = "recovering",
 }
 
@@ -79,7 +78,7 @@ impl Serialize for Kind {
 /// Something that is wrong with a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Problem {
-    /// Its kind, for machines.
+    /// Its kind, for programs.
     pub kind: Kind,
     /// The fault and its remedy, for people.
     pub text: String,

@@ -1,32 +1,32 @@
-//! How far the rebuild of a lost volume is.
+//! The progress of a lost volume's rebuild.
 
 use crate::Leaders;
 use model::{PartitionId, VolumeId};
 use serde::Serialize;
 
-/// How far the chunks of a lost volume are found and rebuilt elsewhere.
+/// The progress of finding a lost volume's chunks and rebuilding them elsewhere.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
-pub struct Rebuild {
-    /// Thousandths of the metadata that were searched for its chunks.
+pub struct RebuildProgress {
+    /// The share of the metadata that has been searched for the volume's chunks, in thousandths.
     pub searched: u32,
     /// Partitions whose search is not done, or has not begun.
     pub searching: usize,
-    /// Its chunks that were found.
+    /// The number of the volume's chunks found so far.
     pub found: u64,
-    /// Those of them that are still to be rebuilt elsewhere.
+    /// The number of found chunks that remain to be rebuilt elsewhere.
     pub left: u64,
-    /// Whether more may be left: the repair queues are too long to be counted.
+    /// Whether `left` is only a lower bound, because the repair queues are too long to count.
     pub more: bool,
 }
 
-impl Rebuild {
-    /// Of a volume, in some partitions. One without a leader counts as not searched.
+impl RebuildProgress {
+    /// Sums a volume's progress over `partitions`. A partition without a leader counts as not searched.
     pub fn of(volume: VolumeId, partitions: &[PartitionId], leaders: &Leaders<'_>) -> Self {
         let mut rebuild = Self::default();
         let mut searched = 0;
         for partition in partitions {
             let searches = leaders.get(partition).map(|(_, replica)| &replica.searches);
-            // A partition that has not heard yet that the volume is lost has no search for it.
+            // A partition that has not learned of the volume's loss yet has no search for it.
             let search = searches.into_iter().flatten().find(|search| search.volume == volume);
             rebuild.searching += usize::from(search.is_none_or(|search| !search.done));
             let Some(search) = search else { continue };
@@ -44,7 +44,7 @@ impl Rebuild {
         self.searching == 0 && self.left == 0 && !self.more
     }
 
-    /// The number of chunks that are left, as people say it.
+    /// Formats the number of remaining chunks.
     pub fn left_text(&self) -> String {
         match self.more {
             true => format!("more than {}", self.left),

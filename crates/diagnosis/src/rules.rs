@@ -1,97 +1,102 @@
 //! The rules that find problems.
 
-use crate::{Kind, Leaders, NodeStatus, Problem, Rebuild, RepairStatus, ReplicaStatus, leaders};
+use crate::{
+    DiskStatus, Kind, Leaders, NodeStatus, Problem, RebuildProgress, RepairStatus, ReplicaStatus,
+    leaders,
+    words::{format_count, format_metachunks},
+};
 use model::{
     Administrative, ClusterMap, Liveness, NodeId, PartitionId, Policy, PolicyName, Volume,
 };
 use std::collections::BTreeSet;
 
-/// The answer of a metadata node that was asked for its status.
+/// A metadata node's response to a status request.
 #[derive(Debug, Clone)]
-pub struct Report<'a> {
+pub struct StatusResponse<'a> {
     /// The node.
     pub node: NodeId,
-    /// Its status, or a sentence that names the node and says why there is none.
+    /// Its status, or an error message that includes the node's name.
     pub status: Result<&'a NodeStatus, String>,
 }
 
-/// Everything that is wrong with a cluster, as far as the nodes in `reports` know. A node that
-/// reports on itself alone finds the problems of the map and of the partitions it leads.
-pub fn problems(map: &ClusterMap, reports: &[Report<'_>]) -> Vec<Problem> {
+/// Finds all problems of a cluster that the nodes in `reports` know of. With only one node's report, the result has the
+/// problems of the cluster map and of the partitions which that node leads.
+pub fn problems(map: &ClusterMap, reports: &[StatusResponse<'_>]) -> Vec<Problem> {
     let nodes: Vec<&NodeStatus> =
         reports.iter().filter_map(|report| report.status.as_ref().ok().copied()).collect();
-    let mut examination = Examination {
+    let mut finder = ProblemFinder {
         map,
         leaders: leaders(nodes.iter().copied()),
         nodes,
-        asked: reports.iter().map(|report| report.node).collect(),
-        found: Vec::new(),
+        queried: reports.iter().map(|report| report.node).collect(),
+        problems: Vec::new(),
     };
     for report in reports {
         if let Err(why) = &report.status {
-            examination.found(Kind::NodeSilent, why.clone());
+            finder.report(Kind::NodeSilent, why.clone());
         }
     }
-    examination.nodes();
-    examination.disks();
-    examination.partitions();
-    examination.volumes();
-    examination.left_out();
-    examination.policies();
-    examination.contents();
-    examination.found.extend(crate::waiting::problem(&examination.leaders));
-    examination.found
+    finder.check_nodes();
+    finder.check_node_disks();
+    finder.check_leaders();
+    finder.check_volumes();
+    finder.check_unserved_volumes();
+    finder.check_policies();
+    finder.check_repairs();
+    finder.problems.extend(crate::packing::problem(&finder.leaders));
+    finder.problems
 }
 
-/// The problems that keep contents from being written, as far as the map alone tells.
+/// The problems that block writes, as far as the cluster map alone shows them.
 pub fn write_problems(map: &ClusterMap) -> Vec<Problem> {
-    let (nodes, asked, found) = (Vec::new(), BTreeSet::new(), Vec::new());
-    let mut examination = Examination { map, nodes, asked, leaders: Leaders::new(), found };
-    examination.policies();
-    examination.found
+    let (nodes, queried, problems) = (Vec::new(), BTreeSet::new(), Vec::new());
+    let mut finder = ProblemFinder { map, nodes, queried, leaders: Leaders::new(), problems };
+    finder.check_policies();
+    finder.problems
 }
 
-struct Examination<'a> {
+struct ProblemFinder<'a> {
     map: &'a ClusterMap,
-    /// The nodes that answered.
+    /// The nodes that responded.
     nodes: Vec<&'a NodeStatus>,
-    /// All that were asked.
-    asked: BTreeSet<NodeId>,
+    /// All nodes that were queried.
+    queried: BTreeSet<NodeId>,
     leaders: Leaders<'a>,
-    found: Vec<Problem>,
+    problems: Vec<Problem>,
 }
 
-impl Examination<'_> {
-    fn found(&mut self, kind: Kind, text: String) {
-        self.found.push(Problem { kind, text });
+impl ProblemFinder<'_> {
+    fn report(&mut self, kind: Kind, text: String) {
+        self.problems.push(Problem { kind, text });
     }
 
-    /// Metadata nodes that cannot serve, or wait for an operator.
-    fn nodes(&mut self) {
+    /// Finds metadata nodes that cannot serve, and an unfinished recovery.
+    fn check_nodes(&mut self) {
         if self.nodes.iter().any(|node| node.recovering) {
-            let text = "the cluster was restored, and deletes no chunks and makes no backups until `cairn \
-                        recovery finish`: see `cairn recovery show`";
-            self.found(Kind::Recovering, text.to_owned());
+            let text = "the cluster was restored, and neither deletes chunks nor makes backups until \
+             you run `cairn recovery finish`: see `cairn recovery show`";
+            self.report(Kind::Recovering, text.to_owned());
         }
         for node in self.nodes.clone() {
             let Some(why) = &node.trouble else { continue };
             let address = self.map.node(node.id).map_or("", |n| &n.address);
             let text = format!("metadata node {} ({address}) is not ready: {why}", node.id);
-            self.found(Kind::NodeNotReady, text);
+            self.report(Kind::NodeNotReady, text);
         }
     }
 
-    /// The disks of metadata nodes.
-    fn disks(&mut self) {
+    /// Finds metadata nodes whose disk hangs or is nearly full.
+    fn check_node_disks(&mut self) {
         for node in self.nodes.clone() {
             let Some(disk) = node.disk else { continue };
             let address = self.map.node(node.id).map_or("", |n| &n.address);
             if disk.hangs {
-                self.found(
+                self.report(
                     Kind::NodeDiskHangs,
                     format!(
-                        "the disk of metadata node {} ({address}) hangs: a write to the node's log \
-                         does not end, and the node takes no changes until the disk answers",
+                        "the disk of metadata node {} ({address}) hangs: a write to the \
+                         node's log has not completed, and the node accepts no changes until \
+                         the disk responds",
                         node.id
                     ),
                 );
@@ -99,197 +104,248 @@ impl Examination<'_> {
             if !disk.low {
                 continue;
             }
-            let mib = |bytes: u64| bytes / (1 << 20);
-            self.found(
+            let resume = DiskStatus::resumes_at(disk.reserve);
+            let [free_mib, reserve, resume_mib] =
+                [disk.free, disk.reserve, resume].map(|bytes| bytes >> 20);
+            let why = match disk.free < resume {
+                true => format!(
+                    "{free_mib} MiB are free, the reserve is {reserve} MiB, and the node \
+                     accepts only deletes until {resume_mib} MiB are free"
+                ),
+                false => format!(
+                    "{free_mib} MiB are free, but the disk is low on inodes (`df -i`) or a \
+                     quota is used up, so the node accepts only deletes"
+                ),
+            };
+            self.report(
                 Kind::NodeDiskLow,
                 format!(
-                    "the disk of metadata node {} ({address}) is nearly full: {} MiB are free, less \
-                     than its reserve of {} MiB, and it takes only deletes; make room on it",
-                    node.id,
-                    mib(disk.free),
-                    mib(disk.reserve)
+                    "the disk of metadata node {} ({address}) is nearly full: {why}; free \
+                     some space on it",
+                    node.id
                 ),
             );
         }
     }
 
-    /// Partitions without a leader. One whose leader was not asked has the leader that its other
-    /// replicas name.
-    fn partitions(&mut self) {
+    /// Finds partitions without a leader. If the leader's node was not queried, a replica that follows it is proof
+    /// enough.
+    fn check_leaders(&mut self) {
         let ids = self.map.partitions.iter().map(|p| p.id);
         for id in [PartitionId::DIRECTORY].into_iter().chain(ids) {
             let mut replicas = self.nodes.iter().flat_map(|n| &n.replicas);
-            let elsewhere = replicas
-                .any(|r| r.partition == id && r.leader.is_some_and(|l| !self.asked.contains(&l)));
-            if self.leaders.contains_key(&id) || elsewhere {
+            let has_unqueried_leader = replicas
+                .any(|r| r.partition == id && r.leader.is_some_and(|l| !self.queried.contains(&l)));
+            if self.leaders.contains_key(&id) || has_unqueried_leader {
                 continue;
             }
             let name = match id {
-                PartitionId::DIRECTORY => "the directory".to_owned(),
+                PartitionId::DIRECTORY => "the cluster partition (partition 0)".to_owned(),
                 PartitionId(number) => format!("partition {number}"),
             };
-            self.found(Kind::NoLeader, format!("{name} has no leader"));
+            self.report(Kind::NoLeader, format!("{name} has no leader"));
         }
     }
 
-    fn volumes(&mut self) {
+    fn check_volumes(&mut self) {
         let map = self.map;
         for volume in map.volumes.iter().filter(|volume| volume.exists()) {
             match (volume.administrative, volume.liveness) {
-                (Administrative::Out, _) => self.out(volume),
+                (Administrative::Out, _) => self.check_out_volume(volume),
                 (_, Liveness::Down) => {
                     let why =
                         volume.trouble.as_ref().map_or(String::new(), |why| format!(": {why}"));
-                    self.found(Kind::VolumeDown, format!("{} is down{why}", name(volume)));
+                    self.report(Kind::VolumeDown, format!("{} is down{why}", volume_label(volume)));
                 }
-                (_, Liveness::Up) => self.up(volume),
+                (_, Liveness::Up) => self.check_up_volume(volume),
             }
         }
     }
 
-    /// Disks that a chunk server was given and does not serve.
-    fn left_out(&mut self) {
-        let told = self.nodes.iter().flat_map(|n| n.left_out.iter().cloned());
-        for why in told.collect::<BTreeSet<String>>() {
-            self.found(Kind::VolumeLeftOut, why);
+    /// Finds configured volumes that their chunk server does not serve ("left out", unrelated to the state "out").
+    fn check_unserved_volumes(&mut self) {
+        let reported = self.nodes.iter().flat_map(|n| n.left_out.iter().cloned());
+        for why in reported.collect::<BTreeSet<String>>() {
+            self.report(Kind::VolumeLeftOut, why);
         }
     }
 
-    /// A volume that is out is needed until its last chunk is on another one.
-    fn out(&mut self, volume: &Volume) {
+    /// Reports an out volume that still has chunks to rebuild elsewhere.
+    fn check_out_volume(&mut self, volume: &Volume) {
         let partitions: Vec<_> =
             self.leaders.keys().copied().filter(|id| *id != PartitionId::DIRECTORY).collect();
-        let rebuild = Rebuild::of(volume.id, &partitions, &self.leaders);
+        let rebuild = RebuildProgress::of(volume.id, &partitions, &self.leaders);
         if rebuild.is_done() {
             return;
         }
-        let mut text = format!("{} is out and not empty yet: ", name(volume));
+        let mut text = format!("{} is out and not empty yet: ", volume_label(volume));
         if rebuild.searching > 0 {
-            let (searching, all) = (rebuild.searching, partitions.len());
-            text.push_str(&format!("{searching} of {all} partitions search for its chunks, "));
+            let (searching, total) = (rebuild.searching, partitions.len());
+            text.push_str(&format!(
+                "{searching} of {total} partitions are searching for its chunks, and "
+            ));
         }
         let left = rebuild.left_text();
-        text.push_str(&format!("{left} chunks that were found are to be rebuilt elsewhere"));
-        self.found(Kind::VolumeNotEmpty, text);
+        text.push_str(&format!("{left} chunks found so far remain to be rebuilt elsewhere"));
+        self.report(Kind::VolumeNotEmpty, text);
     }
 
-    fn up(&mut self, volume: &Volume) {
+    fn check_up_volume(&mut self, volume: &Volume) {
         let unheard = self.nodes.iter().filter(|n| n.unheard.contains(&volume.id)).count();
         if unheard > 0 {
-            let (name, all) = (name(volume), self.nodes.len());
-            self.found(
+            let (name, total) = (volume_label(volume), self.nodes.len());
+            self.report(
                 Kind::VolumeUnheard,
-                format!("{unheard} of {all} metadata nodes have not heard from {name} yet"),
+                format!(
+                    "{unheard} of {total} metadata nodes have had no heartbeat from {name} yet"
+                ),
             );
         } else if let Some(why) = &volume.vitals.trouble {
-            self.found(Kind::BucketTrouble, format!("{} takes no changes: {why}", name(volume)));
+            let state = if volume.score == 0 { "accepts no new chunks" } else { "has a problem" };
+            // The name refers to the provider's bucket behind a remote volume, not to a user's bucket.
+            self.report(Kind::BucketTrouble, format!("{} {state}: {why}", volume_label(volume)));
         } else if volume.score == 0 && volume.administrative == Administrative::In {
-            self.found(Kind::VolumeFull, format!("{} is full: it takes nothing", name(volume)));
+            let why = volume.vitals.shortage.as_deref().unwrap_or("it accepts no new chunks");
+            self.report(Kind::VolumeFull, format!("{} is full: {why}", volume_label(volume)));
         }
     }
 
-    /// Whether contents can be written by the policies in use: the default, those that containers
-    /// name, and those that they have for small objects.
-    fn policies(&mut self) {
+    /// Checks that the policies in use are writable: the default, the containers' policies, and their
+    /// small-object policies.
+    fn check_policies(&mut self) {
         let map = self.map;
         if map.volumes.iter().all(|v| v.administrative == Administrative::Out) {
-            self.found(Kind::NoVolumes, "there are no volumes".to_owned());
+            self.report(Kind::NoVolumes, "there are no volumes".to_owned());
             return;
         }
         if map.is_full() {
-            self.found(
+            self.report(
                 Kind::StoreFull,
-                "the store is full and takes only deletes: delete something, or add volumes"
+                "the store is full and accepts only deletes: delete objects, or add volumes"
                     .to_owned(),
             );
             return;
         }
+        // On a disk that it shares with volumes, a metadata node may reach its reserve first.
+        let low = self.nodes.iter().filter(|node| node.disk.is_some_and(|disk| disk.low)).count();
+        if low > 0 && low == map.nodes.len() {
+            let text = "the store is full and accepts only deletes: delete objects, or free space on \
+             the disks of the metadata nodes";
+            self.report(Kind::StoreFull, text.to_owned());
+        }
         let Ok(default) = map.policy(&map.default_policy) else { return };
         let leaders: Vec<&ReplicaStatus> = self.leaders.values().map(|(_, r)| *r).collect();
-        let named: BTreeSet<&PolicyName> = leaders.iter().flat_map(|r| &r.policies).collect();
-        let named = named.into_iter().filter_map(|name| map.policy(name).ok());
-        let mut examined = BTreeSet::new();
-        for policy in [default].into_iter().chain(named) {
-            let (which, instead) = match policy.name == default.name {
-                true => ("the default policy", "make another the default with `cairn policy set`"),
-                false => {
-                    ("a container's policy", "change that with `cairn container set --policy`")
-                }
+        let used: BTreeSet<&PolicyName> = leaders.iter().flat_map(|r| &r.policies).collect();
+        let used = used.into_iter().filter_map(|name| map.policy(name).ok());
+        let mut checked = BTreeSet::new();
+        for policy in [default].into_iter().chain(used) {
+            let (role, alternative) = match policy.name == default.name {
+                true => ("the default policy", "choose another default with `cairn policy set`"),
+                false => ("a bucket's policy", "choose another with `cairn bucket set --policy`"),
             };
             let small = policy.small.as_ref().and_then(|small| map.policy(&small.policy).ok());
-            let small = small.map(|small| ("the policy of small objects", small));
-            for (which, policy) in [(which, policy)].into_iter().chain(small) {
-                if examined.insert(&policy.name)
-                    && let Some(why) = unwritable(policy, &map.pool_of(&policy.name))
+            let small = small.map(|small| ("the small-object policy", small));
+            for (role, policy) in [(role, policy)].into_iter().chain(small) {
+                if checked.insert(&policy.name)
+                    && let Some(why) = unwritable_reason(policy, &map.pool_of(&policy.name))
                 {
-                    self.found(Kind::PolicyUnwritable, format!("{which} {why}, or {instead}"));
+                    self.report(Kind::PolicyUnwritable, format!("{role} {why}, or {alternative}"));
                 }
             }
         }
     }
 
-    /// Metachunks that lack chunks.
-    fn contents(&mut self) {
+    /// Reports pending repairs, and running searches for lost chunks.
+    fn check_repairs(&mut self) {
         let replicas: Vec<&ReplicaStatus> = self.leaders.values().map(|(_, r)| *r).collect();
         let queued: u64 = replicas.iter().map(|r| r.repairs_queued).sum();
         if queued > 0 {
-            self.found(
+            self.report(
                 Kind::RepairsWaiting,
-                format!("{queued} metachunks have lost chunks and wait for repair"),
+                format!("the lost chunks of {} wait for repair", format_metachunks(queued)),
             );
         }
         let repairs: Vec<&RepairStatus> =
             replicas.iter().filter_map(|r| r.repairs.as_ref()).collect();
-        let count: u64 = repairs.iter().map(|r| r.without_target).sum();
-        if count > 0 {
-            self.found(
-                Kind::RepairsWithoutVolume,
-                format!(
-                    "{count} of them wait for another volume: every one that takes chunks has one \
-                     of theirs already"
-                ),
+        let without_target: u64 = repairs.iter().map(|r| r.without_target).sum();
+        if without_target > 0 {
+            let text = format!(
+                "the repair of {} needs another volume: every writable volume already holds one of their chunks",
+                format_count(without_target, "metachunk")
             );
+            self.report(Kind::RepairsWithoutVolume, text);
         }
-        let count: u64 = repairs.iter().map(|r| r.unreadable).sum();
-        if count > 0 {
-            self.found(
-                Kind::ObjectsLost,
-                format!(
-                    "{count} of them have too few chunks left: unless a volume that is down comes \
-                     back, their objects are lost; `cairn cluster lost` lists them"
-                ),
+        let unreadable: u64 = repairs.iter().map(|r| r.unreadable).sum();
+        if unreadable > 0 {
+            let text = format!(
+                "too few chunks remain of {}: their objects are lost unless a volume that is down comes \
+                 back; `cairn cluster lost` lists them",
+                format_count(unreadable, "metachunk")
             );
+            self.report(Kind::ObjectsLost, text);
         }
-        // Of those that are out it was said already.
         let map = self.map;
-        let is_down = |id| map.volume(id).is_none_or(|v| v.administrative != Administrative::Out);
-        let searches =
-            |r: &&&ReplicaStatus| r.searches.iter().any(|s| !s.done && is_down(s.volume));
-        let count = replicas.iter().filter(searches).count();
-        if count > 0 {
-            let text = format!("{count} partitions search for chunks that wait for repair");
-            self.found(Kind::Searching, text);
+        let suspects: Vec<_> = volumes_being_checked(map, &self.leaders).collect();
+        for volume in &suspects {
+            let text = format!(
+                "{} has lost a chunk: its other chunks count as unavailable until Cairn has \
+                 checked them",
+                volume_label(volume)
+            );
+            self.report(Kind::Searching, text);
+        }
+        // Volumes that are out, or being checked for further lost chunks, were reported above.
+        let is_not_reported_yet = |id| {
+            map.volume(id).is_none_or(|v| v.administrative != Administrative::Out)
+                && suspects.iter().all(|suspect| suspect.id != id)
+        };
+        let searches = |r: &&&ReplicaStatus| {
+            r.searches.iter().any(|s| !s.done && is_not_reported_yet(s.volume))
+        };
+        let searching = replicas.iter().filter(searches).count() as u64;
+        if searching > 0 {
+            let text = format!(
+                "a search for lost chunks is running in {}",
+                format_count(searching, "partition")
+            );
+            self.report(Kind::Searching, text);
         }
         if let Some(why) = repairs.iter().find_map(|r| r.paused.clone()) {
-            self.found(Kind::RepairsPaused, why);
+            self.report(Kind::RepairsPaused, why);
         }
     }
 }
 
-fn name(volume: &Volume) -> String {
+/// The volumes that are up and not out, and that a partition is checking for lost chunks.
+pub(crate) fn volumes_being_checked<'a>(
+    map: &'a ClusterMap,
+    leaders: &Leaders<'_>,
+) -> impl Iterator<Item = &'a Volume> + use<'a> {
+    let searches = leaders.values().flat_map(|(_, replica)| &replica.searches);
+    let searched: BTreeSet<_> =
+        searches.filter(|search| !search.done).map(|search| search.volume).collect();
+    map.volumes.iter().filter(move |volume| {
+        volume.liveness == Liveness::Up
+            && volume.administrative != Administrative::Out
+            && searched.contains(&volume.id)
+    })
+}
+
+fn volume_label(volume: &Volume) -> String {
     format!("volume {} ({})", volume.id, volume.location)
 }
 
-/// Why nothing can be written by a policy: a write needs as many volumes as the policy is wide to
-/// exist, and a quorum of them to take chunks.
-pub(crate) fn unwritable(policy: &Policy, volumes: &[Volume]) -> Option<String> {
+/// Why a policy is unwritable, if it is. A write needs at least as many volumes as the policy's width, and a
+/// write quorum of them must accept chunks.
+pub(crate) fn unwritable_reason(policy: &Policy, volumes: &[Volume]) -> Option<String> {
     let (name, method) = (&policy.name, policy.method);
-    let exist = volumes.iter().filter(|v| v.exists()).count();
-    let take = volumes.iter().filter(|v| v.takes_chunks()).count();
-    let needed = if exist < method.width() {
-        format!("{} volumes, and there are {exist}", method.width())
-    } else if take < method.quorum() {
-        format!("{} volumes that take chunks, and {take} of {exist} do", method.quorum())
+    let existing = volumes.iter().filter(|v| v.exists()).count();
+    let writable = volumes.iter().filter(|v| v.takes_chunks()).count();
+    let needed = if existing < method.width() {
+        format!("{}, and has {existing}", format_count(method.width() as u64, "volume"))
+    } else if writable < method.quorum() {
+        let quorum = format_count(method.quorum() as u64, "writable volume");
+        format!("{quorum}, and has {writable} of {existing}")
     } else {
         return None;
     };

@@ -1,10 +1,10 @@
-//! The report of a metadata node on itself.
+//! The status that a metadata node reports.
 
 use model::{NodeId, PartitionId, PolicyName, VolumeId};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
-/// How the metadata of one node is.
+/// The status of one metadata node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct NodeStatus {
     /// The node.
@@ -15,11 +15,11 @@ pub struct NodeStatus {
     pub replicas: Vec<ReplicaStatus>,
     /// Volumes whose last heartbeat here is too old, or that sent none since this node started.
     pub unheard: Vec<VolumeId>,
-    /// The disk of its data directory, once it was looked at.
+    /// The disk of its data directory, once it has been checked.
     pub disk: Option<DiskStatus>,
-    /// Volumes that chunk servers were given and leave out, a sentence each.
+    /// Configured volumes that chunk servers do not serve, with one message each.
     pub left_out: Vec<String>,
-    /// The highest feature level that its software knows.
+    /// The highest feature level that the node's software supports.
     pub highest_level: u32,
     /// Why the node cannot serve, apart from problems of its partitions.
     pub trouble: Option<String>,
@@ -32,15 +32,22 @@ pub struct NodeStatus {
 pub struct DiskStatus {
     /// Bytes free.
     pub free: u64,
-    /// Bytes that are to stay free.
+    /// The bytes that must stay free.
     pub reserve: u64,
-    /// Whether fewer are free, so that the node takes only deletes.
+    /// Whether the node accepts only deletes: it is short of bytes or inodes, or a quota is used up.
     pub low: bool,
-    /// Whether a write to the node's log does not end.
+    /// Whether a write to the node's log hangs.
     pub hangs: bool,
 }
 
-/// How a replica of a partition is.
+impl DiskStatus {
+    /// The free bytes that a node needs to accept all writes again after falling below `reserve`.
+    pub fn resumes_at(reserve: u64) -> u64 {
+        reserve.saturating_add(reserve / 4)
+    }
+}
+
+/// The status of a partition's replica.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ReplicaStatus {
     /// Its partition.
@@ -49,7 +56,7 @@ pub struct ReplicaStatus {
     pub state: String,
     /// The leader it follows.
     pub leader: Option<NodeId>,
-    /// The term it is in.
+    /// Its Raft term.
     pub term: u64,
     /// The last entry of its log.
     pub last_log: u64,
@@ -61,98 +68,98 @@ pub struct ReplicaStatus {
     pub deletions_queued: u64,
     /// Metachunks that wait to be repaired.
     pub repairs_queued: u64,
-    /// The repairs of a leader since it began to lead.
+    /// On a leader: repair statistics since its election.
     pub repairs: Option<RepairStatus>,
     /// The searches for chunks on lost volumes.
     pub searches: Vec<SearchStatus>,
-    /// The feature level that the partition is at, as this replica has it.
+    /// The partition's feature level, as applied by this replica.
     pub level: u32,
-    /// Of a leader: the policies that its containers name, as far as it has looked.
+    /// On a leader: the policies of the partition's containers, as far as they have been scanned.
     pub policies: Vec<PolicyName>,
-    /// The small contents that wait for a pack, if any do.
+    /// The inline objects that are not packed yet, if any.
     pub waiting: Option<WaitingStatus>,
 }
 
-/// The small contents that wait in the metadata of a partition for a pack.
+/// A partition's packing backlog: inline objects that are not packed yet.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct WaitingStatus {
-    /// Their number.
+    /// The number of unpacked objects.
     pub contents: u64,
-    /// Their bytes.
+    /// Their total size in bytes.
     pub bytes: u64,
     /// How long the oldest has waited.
     pub oldest_seconds: u64,
-    /// Of a leader: why the last pack failed, if it did.
+    /// On a leader: the error of the last pack, if it failed.
     pub trouble: Option<String>,
 }
 
 impl WaitingStatus {
     /// The sum over the replicas of different partitions.
     pub fn sum<'a>(replicas: impl IntoIterator<Item = &'a ReplicaStatus>) -> Self {
-        let all = replicas.into_iter().filter_map(|replica| replica.waiting.as_ref());
-        all.fold(Self::default(), |sum, one| Self {
-            contents: sum.contents + one.contents,
-            bytes: sum.bytes + one.bytes,
-            oldest_seconds: sum.oldest_seconds.max(one.oldest_seconds),
-            trouble: sum.trouble.or_else(|| one.trouble.clone()),
+        let backlogs = replicas.into_iter().filter_map(|replica| replica.waiting.as_ref());
+        backlogs.fold(Self::default(), |sum, backlog| Self {
+            contents: sum.contents + backlog.contents,
+            bytes: sum.bytes + backlog.bytes,
+            oldest_seconds: sum.oldest_seconds.max(backlog.oldest_seconds),
+            trouble: sum.trouble.or_else(|| backlog.trouble.clone()),
         })
     }
 }
 
-/// Repairs by the leader of a partition since it leads.
+/// Repair statistics of a partition's leader since its election.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct RepairStatus {
-    /// Chunks made anew.
+    /// Chunks rebuilt.
     pub repaired: u64,
-    /// Tries that failed.
+    /// Failed attempts.
     pub failed: u64,
-    /// Bytes of the chunks made anew.
+    /// Bytes rebuilt.
     pub bytes: u64,
-    /// The same a second, lately.
+    /// The recent rebuild rate.
     pub bytes_per_second: u64,
-    /// Metachunks at work.
+    /// Metachunks under repair.
     pub active: u64,
-    /// Metachunks that wait for another try, or for a volume.
+    /// Metachunks that wait for a retry or for a volume.
     pub postponed: u64,
-    /// Why nothing is rebuilt, if nothing is.
+    /// Why repairs are paused, if they are.
     pub paused: Option<String>,
-    /// Why the last try failed, if one did.
+    /// The error of the last failed attempt, if any.
     pub trouble: Option<String>,
-    /// Metachunks that no volume can take a chunk of, until another one comes.
+    /// Metachunks with no eligible target volume until another one is available.
     pub without_target: u64,
     /// Metachunks of which too few chunks are left, unless a volume comes back.
     pub unreadable: u64,
 }
 
-/// A partition's search for the chunks of a lost volume.
+/// A partition's search for the chunks of a lost volume, or for further lost chunks on a volume that is up.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct SearchStatus {
     /// The volume.
     pub volume: VolumeId,
-    /// Whether it is done.
+    /// Whether the search is complete.
     pub done: bool,
-    /// How far it is, in thousandths.
+    /// Progress in thousandths.
     pub permille: u32,
-    /// Versions of objects looked at.
+    /// Object versions scanned.
     pub versions: u64,
     /// Chunks found.
     pub chunks: u64,
-    /// Chunks of the volume in the repair queue, as far as the queue was looked through.
+    /// The volume's chunks that remain to be rebuilt, in the part of the repair queue that was scanned.
     pub left: u64,
-    /// Whether the rest of the queue may have more.
+    /// Whether the rest of the queue may hold more of them.
     pub more: bool,
 }
 
-/// The leader of each partition, with its replica there.
+/// The leader of each partition, with the status of the leader's replica.
 pub type Leaders<'a> = BTreeMap<PartitionId, (NodeId, &'a ReplicaStatus)>;
 
-/// Finds the leaders. Of two nodes that both think they lead, the one in the later term does.
+/// Finds the leaders. If two nodes claim to lead a partition, the one with the later term wins.
 pub fn leaders<'a>(nodes: impl IntoIterator<Item = &'a NodeStatus>) -> Leaders<'a> {
     let mut leaders = Leaders::new();
     for node in nodes {
         for replica in node.replicas.iter().filter(|r| r.state == "leader") {
-            let known = leaders.get(&replica.partition);
-            if known.is_none_or(|(_, other)| other.term < replica.term) {
+            let current_leader = leaders.get(&replica.partition);
+            if current_leader.is_none_or(|(_, other)| other.term < replica.term) {
                 leaders.insert(replica.partition, (node.id, replica));
             }
         }

@@ -5,30 +5,31 @@ use model::{Node, NodeId, PartitionId, PolicyName};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
-/// A replica has caught up if it lacks no more entries than this. Nodes are asked at different moments.
-const LAG: u64 = 1000;
+/// A replica has caught up if it lags by at most this many entries. Some lag is normal, because nodes are queried at
+/// different moments.
+const MAX_LAG: u64 = 1000;
 
-/// The answer for one host.
+/// Whether one host may stop.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct StopVerdict {
     /// The host.
     pub host: String,
-    /// The reasons against its stop; none if it may stop.
+    /// The reasons against stopping it; empty if it may stop.
     pub objections: Vec<Objection>,
 }
 
-/// A reason against the stop of a host.
+/// A reason against stopping a host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum Objection {
     /// Partitions would lack a majority of replicas that have caught up.
     Majority {
-        /// How many.
+        /// The number of such partitions.
         partitions: usize,
     },
-    /// No count proves that every object would stay readable.
+    /// The censuses do not prove that every object would stay readable.
     Unreadable,
-    /// Too few volumes would take chunks for a policy that can be written now.
+    /// A policy that is writable now would lose its write quorum.
     Quorum {
         /// The policy.
         policy: PolicyName,
@@ -45,16 +46,17 @@ impl Survey {
         self.map
             .nodes
             .iter()
-            .filter(move |it| it.address == address || machine(&it.address) == address)
+            .filter(move |node| node.address == address || strip_port(&node.address) == address)
     }
 
-    /// The name by which [`Self::may_stop`] knows a host: its address, or the full name of its location.
+    /// Resolves a name for [`Self::may_stop`]: a daemon's address, or the full name of a site, rack or host.
     ///
     /// # Errors
-    /// No daemon is there.
+    /// No daemon or volume has that address or location, or the name is ambiguous.
     pub fn host_named(&self, name: &str) -> Result<String, model::Error> {
-        let has_volumes =
-            self.volumes().any(|it| it.address == name || machine(&it.address) == name);
+        let has_volumes = self
+            .volumes()
+            .any(|volume| volume.address == name || strip_port(&volume.address) == name);
         match has_volumes || self.nodes_at(name).next().is_some() {
             true => Ok(name.to_owned()),
             false => crate::domain(&self.map, name),
@@ -64,42 +66,51 @@ impl Survey {
     /// Whether a host may stop: a site, rack or host by its full name, or a metadata node's address.
     /// The survey must have the status of the nodes.
     pub fn may_stop(&self, host: &str) -> StopVerdict {
-        // A server's buckets go with it, wherever their locations say they are.
-        let is_there = |address: &str| address == host || machine(address) == host;
-        let serves_bucket = |it: &model::Volume| {
-            it.is_remote() && volumes_in(&self.map, host).any(|disk| disk.address == it.address)
+        // A server's remote volumes stop with it, whatever their locations.
+        let is_on_host = |address: &str| address == host || strip_port(address) == host;
+        let is_served_remote = |remote: &model::Volume| {
+            remote.is_remote()
+                && volumes_in(&self.map, host).any(|disk| disk.address == remote.address)
         };
-        let at_address = self.volumes().filter(|it| is_there(&it.address) || serves_bucket(it));
-        let domains: BTreeSet<_> = at_address.map(|it| it.location.host()).chain([host]).collect();
+        let at_address =
+            self.volumes().filter(|volume| is_on_host(&volume.address) || is_served_remote(volume));
+        let domains: BTreeSet<_> =
+            at_address.map(|volume| volume.location.host()).chain([host]).collect();
         let stopping = || domains.iter().flat_map(|domain| volumes_in(&self.map, domain));
         let mut objections = Vec::new();
-        if let partitions @ 1.. =
-            self.without_majority(host, stopping().map(|it| &*it.address).collect())
+        if let partitions @ 1.. = self
+            .partitions_without_majority(host, stopping().map(|volume| &*volume.address).collect())
         {
             objections.push(Objection::Majority { partitions });
         }
-        // The count knows the loss of one domain, and not that of several.
-        let occupied = domains.iter().filter(|it| volumes_in(&self.map, it).next().is_some());
+        // A census covers the loss of one domain, not of several. For several, assume that each volume costs one
+        // chunk.
+        let occupied =
+            domains.iter().filter(|domain| volumes_in(&self.map, domain).next().is_some());
         let health = self.health();
         let stays_readable = match occupied.collect::<Vec<_>>()[..] {
             [] => true,
             [domain] => health.tolerates_without(domain, 0),
             _ => {
                 health.tolerates(0)
-                    && health.policies.iter().all(|it| it.now.losses >= stopping().count() as i32)
+                    && health.policies.iter().all(|row| row.now.losses >= stopping().count() as i32)
             }
         };
         objections.extend((!stays_readable).then_some(Objection::Unreadable));
 
-        let named = leaders(&self.nodes).into_values().flat_map(|(_, replica)| &replica.policies);
+        let configured =
+            leaders(&self.nodes).into_values().flat_map(|(_, replica)| &replica.policies);
         let counted = health.policies.iter().map(|row| &row.policy);
-        let in_use: BTreeSet<_> = named.chain(counted).chain([&self.map.default_policy]).collect();
+        let in_use: BTreeSet<_> =
+            configured.chain(counted).chain([&self.map.default_policy]).collect();
         for policy in in_use.into_iter().filter_map(|name| self.map.policy(name).ok()) {
-            let takers =
-                || self.pool(self.map.classes.get(&policy.name)).filter(|it| it.takes_chunks());
-            let left = takers().filter(|it| stopping().all(|other| other.id != it.id)).count();
-            let (take, needed) = (takers().count(), policy.method.quorum());
-            if left < needed && left < take {
+            let writable = || {
+                self.pool(self.map.classes.get(&policy.name)).filter(|volume| volume.takes_chunks())
+            };
+            let left =
+                writable().filter(|volume| stopping().all(|other| other.id != volume.id)).count();
+            let (writable_now, needed) = (writable().count(), policy.method.quorum());
+            if left < needed && left < writable_now {
                 objections.push(Objection::Quorum { policy: policy.name.clone(), needed, left });
             }
         }
@@ -108,41 +119,61 @@ impl Survey {
 
     /// Whether every partition keeps a majority without a site, rack or host, by its full name.
     pub fn keeps_majority_without(&self, domain: &str) -> bool {
-        self.without_majority(
+        self.partitions_without_majority(
             domain,
-            volumes_in(&self.map, domain).map(|it| &*it.address).collect(),
+            volumes_in(&self.map, domain).map(|volume| &*volume.address).collect(),
         ) == 0
     }
 
-    /// The partitions that would lack a majority. `servers` are the addresses of the host's chunk servers.
-    fn without_majority(&self, host: &str, servers: BTreeSet<&str>) -> usize {
-        // An address that several hosts share, such as that of a proxy, tells nothing.
-        let is_own = |machine_name: &str| {
-            let mut there =
-                self.volumes().filter(|it| machine(&it.address) == machine_name).peekable();
-            there.peek().is_some() && there.all(|it| servers.contains(&*it.address))
+    /// Whether every partition keeps a majority without any one host, including hosts that have no volumes.
+    pub(crate) fn keeps_majority_without_any_host(&self) -> bool {
+        let keeps_majority = |node: &Node| {
+            self.partitions_without_majority(strip_port(&node.address), BTreeSet::new()) == 0
         };
-        let is_there = |it: &&Node| servers.contains(&*it.address) || is_own(machine(&it.address));
-        let there = self.map.nodes.iter().filter(is_there).chain(self.nodes_at(host));
-        let stopping: BTreeSet<NodeId> = there.map(|node| node.id).collect();
-        // Where addresses show none, the host may still have a node under another name.
-        let is_learner = |node: &&NodeStatus| node.replicas.iter().all(|it| it.state == "learner");
+        self.hosts().into_iter().all(|host| self.keeps_majority_without(host))
+            && self.map.nodes.iter().all(keeps_majority)
+    }
+
+    /// The number of partitions that would lack a majority without `host`. `servers` are the addresses of the host's
+    /// chunk servers.
+    fn partitions_without_majority(&self, host: &str, servers: BTreeSet<&str>) -> usize {
+        // An address that several hosts share, such as a proxy's, does not identify a host.
+        let is_host_address = |machine_name: &str| {
+            let mut volumes_at_address = self
+                .volumes()
+                .filter(|volume| strip_port(&volume.address) == machine_name)
+                .peekable();
+            volumes_at_address.peek().is_some()
+                && volumes_at_address.all(|volume| servers.contains(&*volume.address))
+        };
+        let is_on_host = |node: &&Node| {
+            servers.contains(&*node.address) || is_host_address(strip_port(&node.address))
+        };
+        let nodes_on_host = self.map.nodes.iter().filter(is_on_host).chain(self.nodes_at(host));
+        let stopping: BTreeSet<NodeId> = nodes_on_host.map(|node| node.id).collect();
+        // If no node's address matches, the host may still run a node under another name, so assume that one voter
+        // stops.
+        let is_learner =
+            |node: &&NodeStatus| node.replicas.iter().all(|replica| replica.state == "learner");
         let voters = self.map.nodes.len()
             - self.nodes.iter().filter(is_learner).count().min(self.map.nodes.len());
-        let hidden = usize::from(stopping.is_empty() && voters > 2);
+        let unidentified_voters = usize::from(stopping.is_empty() && voters > 2);
 
         let leaders = leaders(&self.nodes);
         let lacks_majority = |id: &PartitionId| {
             let Some((_, leader)) = leaders.get(id) else { return true };
-            let staying =
-                self.nodes.iter().filter(|it| !stopping.contains(&it.id) && it.trouble.is_none());
-            let replicas = staying.flat_map(|node| &node.replicas).filter(|it| it.partition == *id);
-            let caught_up = replicas.filter(|it| {
-                it.state != "learner"
-                    && it.term == leader.term
-                    && it.applied + LAG >= leader.applied
+            let staying = self
+                .nodes
+                .iter()
+                .filter(|node| !stopping.contains(&node.id) && node.trouble.is_none());
+            let replicas =
+                staying.flat_map(|node| &node.replicas).filter(|replica| replica.partition == *id);
+            let caught_up = replicas.filter(|replica| {
+                replica.state != "learner"
+                    && replica.term == leader.term
+                    && replica.applied + MAX_LAG >= leader.applied
             });
-            2 * caught_up.count().saturating_sub(hidden) <= voters
+            2 * caught_up.count().saturating_sub(unidentified_voters) <= voters
         };
         let partitions = self.map.partitions.iter().map(|partition| partition.id);
         partitions.chain([PartitionId::DIRECTORY]).filter(lacks_majority).count()
@@ -150,6 +181,6 @@ impl Survey {
 }
 
 /// An address without its port.
-fn machine(address: &str) -> &str {
+fn strip_port(address: &str) -> &str {
     address.rsplit_once(':').map_or(address, |(machine, _)| machine)
 }

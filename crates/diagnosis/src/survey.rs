@@ -1,19 +1,19 @@
-//! The reports of all metadata nodes on their background work, put together.
+//! The combined reports of all metadata nodes on their censuses and background work.
 
-use crate::{NodeStatus, Problem};
+use crate::{NodeStatus, Problem, leaders, rules::volumes_being_checked};
 use model::{
-    Census, ClusterMap, Error, Load, Method, PartitionId, PartitionReport, PolicyName, Subject,
-    Upkeep, Volume, VolumeId, WorkerReport, WorkerSettings,
+    Administrative, Census, ClusterMap, Error, Liveness, Load, Method, PartitionId,
+    PartitionReport, PolicyName, Subject, Upkeep, Volume, VolumeId, WorkerReport, WorkerSettings,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
-/// The knowledge from which health and plans are computed.
+/// The combined reports of all metadata nodes, from which health and plans are computed.
 #[derive(Debug, Clone)]
 pub struct Survey {
-    /// The map.
+    /// The cluster map.
     pub map: Arc<ClusterMap>,
     /// The cluster's time, in microseconds since 1970.
     pub time: u64,
@@ -21,55 +21,67 @@ pub struct Survey {
     pub settings: WorkerSettings,
     /// The workers of all nodes.
     pub workers: Vec<WorkerReport>,
-    /// The report of each partition's leader, if it has one that answered.
+    /// The report of each partition's leader, if one responded.
     pub partitions: BTreeMap<PartitionId, PartitionReport>,
-    /// The status of each node, if they were asked for that too.
+    /// The status of each node, if it was requested too.
     pub nodes: Vec<NodeStatus>,
-    /// The problems that follow from those.
+    /// The problems found in `nodes`.
     pub problems: Vec<Problem>,
 }
 
 impl Survey {
-    /// Of the reports of the nodes that answered. The first one tells time and settings.
+    /// Combines the reports of the nodes that responded. Time and settings come from the first report.
     pub fn new(map: Arc<ClusterMap>, reports: Vec<Upkeep>) -> Self {
-        let (time, settings) =
-            reports.first().map(|it| (it.time, it.settings.clone())).unwrap_or_default();
+        let (time, settings) = reports
+            .first()
+            .map(|report| (report.time, report.settings.clone()))
+            .unwrap_or_default();
         let (mut workers, mut partitions) = (Vec::new(), BTreeMap::<_, PartitionReport>::new());
         for report in reports {
             workers.extend(report.workers);
-            for led in report.partitions {
-                if partitions.get(&led.partition).is_none_or(|other| other.term < led.term) {
-                    partitions.insert(led.partition, led);
+            for partition_report in report.partitions {
+                if partitions
+                    .get(&partition_report.partition)
+                    .is_none_or(|other| other.term < partition_report.term)
+                {
+                    partitions.insert(partition_report.partition, partition_report);
                 }
             }
         }
         Self { map, time, settings, workers, partitions, nodes: Vec::new(), problems: Vec::new() }
     }
 
-    /// The counts that there are.
+    /// The available censuses.
     pub(crate) fn censuses(&self) -> impl Iterator<Item = &Census> + Clone {
         self.partitions.values().filter_map(|report| report.census.as_ref())
     }
 
-    /// How many partitions have no count.
+    /// The number of partitions without a census.
     pub fn uncounted(&self) -> usize {
         self.map.partitions.len().saturating_sub(self.censuses().count())
     }
 
-    /// Whether every partition has a count, and none that was asked for is under way.
+    /// Whether every partition has a census, and no requested census is still running.
     pub fn is_counted(&self) -> bool {
         self.uncounted() == 0 && self.partitions.values().all(|report| !report.counting)
     }
 
-    /// Whether every partition has a count that is current, and none that was asked for is under way.
+    /// Whether every partition has an up-to-date census, and no requested census is still running.
     pub fn is_exact(&self) -> bool {
-        let is_exact =
-            |report: &PartitionReport| report.current && self.newly_off(report).next().is_none();
+        let is_exact = |report: &PartitionReport| {
+            report.current && self.newly_offline(report).next().is_none()
+        };
         self.is_counted() && self.partitions.values().all(is_exact)
     }
 
-    /// The volumes that a partition's count relied on, and that are off now.
-    pub(crate) fn newly_off<'a>(
+    /// Whether a volume that lost a chunk is being checked for further losses. The survey must have the status of the
+    /// nodes.
+    pub fn is_examining(&self) -> bool {
+        volumes_being_checked(&self.map, &leaders(&self.nodes)).next().is_some()
+    }
+
+    /// The volumes that a partition's census counted as available, and that are offline now.
+    pub(crate) fn newly_offline<'a>(
         &'a self,
         report: &'a PartitionReport,
     ) -> impl Iterator<Item = &'a Volume> {
@@ -84,7 +96,7 @@ impl Survey {
         self.map.volumes.iter().filter(|volume| volume.exists())
     }
 
-    /// Those of a class.
+    /// The volumes of a class.
     pub(crate) fn pool<'a>(
         &'a self,
         class: Option<&'a model::Class>,
@@ -92,54 +104,68 @@ impl Survey {
         self.volumes().filter(move |volume| volume.class() == class)
     }
 
-    /// The chunks that the counts found on a volume.
+    /// The chunks that the censuses found on a volume.
     pub fn load(&self, volume: VolumeId) -> Load {
         let mut sum = Load::default();
-        self.censuses().filter_map(|census| census.volumes.get(&volume)).for_each(|it| sum += *it);
+        self.censuses()
+            .filter_map(|census| census.volumes.get(&volume))
+            .for_each(|load| sum += *load);
         sum
     }
 
-    /// The widest of the methods that objects have, and that of the default policy, within a class.
-    pub(crate) fn widest(&self, class: Option<&model::Class>) -> Option<(PolicyName, Method)> {
+    /// The widest method in a volume class, among those of stored objects and the default policy.
+    pub(crate) fn widest_policy(
+        &self,
+        class: Option<&model::Class>,
+    ) -> Option<(PolicyName, Method)> {
         let counted = self.censuses().flat_map(|census| &census.policies);
-        let default =
-            self.map.policy(&self.map.default_policy).ok().map(|it| (&it.name, it.method));
-        let all = default.into_iter().chain(counted.map(|it| (&it.policy, it.method)));
-        all.filter(|(name, _)| self.map.classes.get(name) == class)
+        let default = self
+            .map
+            .policy(&self.map.default_policy)
+            .ok()
+            .map(|policy| (&policy.name, policy.method));
+        let policies =
+            default.into_iter().chain(counted.map(|count| (&count.policy, count.method)));
+        policies
+            .filter(|(name, _)| self.map.classes.get(name) == class)
             .max_by_key(|(_, method)| method.width())
             .map(|(name, method)| (name.clone(), method))
     }
 
-    /// Whether the counts name no chunk on a volume, and find no lost metachunk: its old chunks may be the
-    /// last ones of that.
+    /// Whether the volume is safe to remove: no chunk on it is in use, and no metachunk is unreadable. A stale
+    /// chunk here could be the last source of an unreadable metachunk.
     pub fn can_spare(&self, id: VolumeId) -> bool {
         self.load(id).chunks == 0
-            && self.censuses().flat_map(|it| &it.policies).all(|it| it.lost == 0)
+            && self.censuses().flat_map(|census| &census.policies).all(|count| count.lost == 0)
     }
 
-    /// Whether every count took less than a second, so that a new one costs little.
+    /// Whether every census took less than a second, so that a new one is cheap.
     pub fn is_cheap(&self) -> bool {
         self.censuses().all(|census| census.took < 1_000_000)
     }
 
-    /// Whether a volume that is down can be removed: counts that began since then find no chunk on
-    /// it, and enough volumes are left for the policies.
+    /// Whether a down volume can be removed: censuses that began after it went down find no chunk on it, and
+    /// enough volumes remain for the policies.
     pub fn may_forget(&self, id: VolumeId) -> bool {
         let since = self.map.volume(id).and_then(|volume| volume.standing.down_since);
         let class = self.map.volume(id).and_then(Volume::class);
-        let proves =
-            |it: &Census| since.is_some_and(|since| it.began >= since) && it.off.contains(&id);
+        let began_while_down = |census: &Census| {
+            since.is_some_and(|since| census.began >= since) && census.off.contains(&id)
+        };
         self.uncounted() == 0
-            && self.censuses().all(proves)
+            && self.censuses().all(began_while_down)
             && self.can_spare(id)
             && self
-                .widest(class)
+                .widest_policy(class)
                 .is_none_or(|(_, method)| self.pool(class).count() > method.width())
     }
 
     /// The hosts that have disks.
     pub(crate) fn hosts(&self) -> BTreeSet<&str> {
-        self.volumes().filter(|it| !it.is_remote()).map(|volume| volume.location.host()).collect()
+        self.volumes()
+            .filter(|volume| !volume.is_remote())
+            .map(|volume| volume.location.host())
+            .collect()
     }
 }
 
@@ -148,23 +174,45 @@ pub(crate) fn is_in(volume: &Volume, domain: &str) -> bool {
     volume.location.host() == domain || volume.location.domains().any(|name| name == domain)
 }
 
-/// The full name of a site, rack or host: as in locations, or its last levels if only one has them.
+/// The volume that replaced a down volume at its path or location. Callers then give no advice about the old volume's
+/// disk, because that advice would point to the new disk.
+pub fn successor<'a>(map: &'a ClusterMap, old: &Volume) -> Option<&'a Volume> {
+    let path = |volume: &Volume| volume.standing.drive.as_ref().map(|drive| drive.path.clone());
+    let is_at_same_place = |volume: &Volume| {
+        volume.location == old.location
+            || (volume.location.host() == old.location.host()
+                && path(volume).is_some_and(|new| !new.is_empty() && Some(new) == path(old)))
+    };
+    let candidates = map.volumes.iter().filter(|_| old.liveness == Liveness::Down);
+    candidates.rev().find(|volume| {
+        volume.administrative != Administrative::Out
+            && (volume.id > old.id || volume.liveness == Liveness::Up)
+            && is_at_same_place(volume)
+    })
+}
+
+/// Resolves the full name of a site, rack or host, from that name or an unambiguous suffix of its dot-separated
+/// components.
 ///
 /// # Errors
-/// No volume is there, or the name fits several.
+/// No volume is in such a domain, or the name is ambiguous.
 pub fn domain(map: &ClusterMap, name: &str) -> Result<String, Error> {
-    let locations = map.volumes.iter().filter(|it| it.exists()).map(|it| &it.location);
-    let all: BTreeSet<_> = locations.flat_map(|it| it.domains().chain([it.host()])).collect();
-    let ends_so = |full: &&str| full.strip_suffix(name).is_some_and(|rest| rest.ends_with('.'));
-    let fitting: Vec<_> = all.iter().copied().filter(ends_so).collect();
-    match fitting[..] {
-        _ if all.contains(name) => Ok(name.to_owned()),
+    let locations =
+        map.volumes.iter().filter(|volume| volume.exists()).map(|volume| &volume.location);
+    let domains: BTreeSet<_> =
+        locations.flat_map(|location| location.domains().chain([location.host()])).collect();
+    let has_suffix = |full: &&str| full.strip_suffix(name).is_some_and(|rest| rest.ends_with('.'));
+    let matching: Vec<_> = domains.iter().copied().filter(has_suffix).collect();
+    match matching[..] {
+        _ if domains.contains(name) => Ok(name.to_owned()),
         [only] => Ok(only.to_owned()),
         [] => Err(Error::not_found(
             Subject::Volume,
             format!("no volume is at {name:?}; `cairn volume list` shows their locations"),
         )),
-        _ => Err(Error::invalid(format!("{name:?} may be {}: name one", fitting.join(" or ")))),
+        _ => {
+            Err(Error::invalid(format!("{name:?} is ambiguous: specify {}", matching.join(" or "))))
+        }
     }
 }
 

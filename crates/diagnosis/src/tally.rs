@@ -1,67 +1,77 @@
-//! Counts the losses that metachunks survive: as they are, and without each host, rack and site.
+//! Counts how many lost volumes the metachunks survive: now, and after the loss of each host, rack and site.
 
 use model::{BlobId, Census, Extent, Load, Margin, PolicyCount, Volume, VolumeId};
-use placement::Domains;
+use placement::FailureDomains;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Most unreadable metachunks that a count names. It counts all of them.
-const MAX_LOST: usize = 65_536;
+/// Maximum number of unreadable metachunks that a census lists. It counts all of them.
+const MAX_LISTED_LOST: usize = 65_536;
 
-/// A count under way.
+/// The accumulator of a running census.
 #[derive(Debug, Clone)]
-pub struct Tally {
-    domains: Domains,
+pub struct CensusBuilder {
+    domains: FailureDomains,
     off: BTreeSet<VolumeId>,
-    /// Each with its margins by the number of the domain.
+    /// Each policy's totals, with its tolerance after the loss of each domain, indexed by the domain's number.
     policies: Vec<(PolicyCount, Vec<Margin>)>,
     volumes: BTreeMap<VolumeId, Load>,
     lost: BTreeSet<(BlobId, u32)>,
 }
 
-impl Tally {
-    /// Begins a count that does without the chunks on the volumes in `off`.
+impl CensusBuilder {
+    /// Starts a census that treats the chunks on the volumes in `off` as unusable.
     pub fn new(volumes: &[Volume], off: BTreeSet<VolumeId>) -> Self {
         let (policies, loads, lost) = Default::default();
-        Self { domains: Domains::new(volumes), off, policies, volumes: loads, lost }
+        Self { domains: FailureDomains::new(volumes), off, policies, volumes: loads, lost }
     }
 
-    /// Counts a chunk table. `queued` has the lost positions of its metachunks, as bits.
+    /// Counts a chunk map. `queued` maps a metachunk's index to the bitmask of its positions that are queued for
+    /// repair.
     pub fn add(&mut self, extent: &Extent, queued: &BTreeMap<u32, u32>) {
-        let (method, at) = (extent.method, self.place_of(extent));
-        let (count, without) = &mut self.policies[at];
+        let (method, policy_index) = (extent.method, self.policy_index(extent));
+        let (count, without) = &mut self.policies[policy_index];
         let mut domains = Vec::new();
-        for (number, row) in (0..).zip(&extent.metachunks) {
-            let (bits, mut usable) = (queued.get(&number).copied().unwrap_or(0), 0);
+        for (metachunk_index, metachunk) in (0..).zip(&extent.metachunks) {
+            let (lost_positions, mut usable) =
+                (queued.get(&metachunk_index).copied().unwrap_or(0), 0);
             domains.clear();
-            for (position, volume) in row.volumes.iter().enumerate() {
+            for (position, volume) in metachunk.volumes.iter().enumerate() {
                 let Some(volume) = *volume else { continue };
-                let load = Load { chunks: 1, bytes: method.chunk_bytes(row.length) };
+                let load = Load { chunks: 1, bytes: method.chunk_bytes(metachunk.length) };
                 *self.volumes.entry(volume).or_default() += load;
-                if bits >> position & 1 == 0 && !self.off.contains(&volume) {
+                if lost_positions >> position & 1 == 0 && !self.off.contains(&volume) {
                     usable += 1;
-                    domains.extend(self.domains.of(volume));
+                    domains.extend(self.domains.domains_of(volume));
                 }
             }
             let losses = usable - method.data() as i32;
             count.metachunks += 1;
             count.now = count.now.with(Margin { losses, metachunks: 1 });
-            count.crowded += u64::from(self.domains.is_crowded(method, &row.volumes));
+            count.crowded += u64::from(self.domains.is_crowded(method, &metachunk.volumes));
             if losses < 0 {
                 count.lost += 1;
-                if self.lost.len() < MAX_LOST {
-                    self.lost.insert((extent.blob, number));
+                if self.lost.len() < MAX_LISTED_LOST {
+                    self.lost.insert((extent.blob, metachunk_index));
                 }
             }
             domains.sort_unstable();
-            for same in domains.chunk_by(PartialEq::eq) {
-                let margin = Margin { losses: losses - same.len() as i32, metachunks: 1 };
-                without[same[0]] = without[same[0]].with(margin);
+            for chunks_in_domain in domains.chunk_by(PartialEq::eq) {
+                let margin =
+                    Margin { losses: losses - chunks_in_domain.len() as i32, metachunks: 1 };
+                without[chunks_in_domain[0]] = without[chunks_in_domain[0]].with(margin);
+            }
+            // An unreadable metachunk stays unreadable after the loss of a domain that holds none of its chunks.
+            for other in (0..without.len()).take_while(|_| losses < 0) {
+                if !domains.contains(&other) {
+                    without[other] = without[other].with(Margin { losses, metachunks: 1 });
+                }
             }
         }
     }
 
-    fn place_of(&mut self, extent: &Extent) -> usize {
-        let is_same = |it: &PolicyCount| it.method == extent.method && it.policy == extent.policy;
+    fn policy_index(&mut self, extent: &Extent) -> usize {
+        let is_same =
+            |count: &PolicyCount| count.method == extent.method && count.policy == extent.policy;
         self.policies.iter().position(|(count, _)| is_same(count)).unwrap_or_else(|| {
             let count = PolicyCount {
                 policy: extent.policy.clone(),
@@ -77,13 +87,29 @@ impl Tally {
         })
     }
 
-    /// The result, and the first metachunks that cannot be read.
-    pub fn finish(self, began: u64, took: u64) -> (Census, BTreeSet<(BlobId, u32)>) {
-        let named = |(count, without): (PolicyCount, Vec<Margin>)| {
+    /// Returns the census, and up to `MAX_LISTED_LOST` unreadable metachunks.
+    pub fn finish(
+        self,
+        began_micros: u64,
+        duration_micros: u64,
+    ) -> (Census, BTreeSet<(BlobId, u32)>) {
+        let with_domain_names = |(count, without): (PolicyCount, Vec<Margin>)| {
             let margins = self.domains.names().iter().cloned().zip(without);
-            PolicyCount { without: margins.filter(|it| it.1 != Margin::NONE).collect(), ..count }
+            PolicyCount {
+                without: margins.filter(|entry| entry.1 != Margin::NONE).collect(),
+                ..count
+            }
         };
-        let policies = self.policies.into_iter().map(named).collect();
-        (Census { began, took, off: self.off, policies, volumes: self.volumes }, self.lost)
+        let policies = self.policies.into_iter().map(with_domain_names).collect();
+        (
+            Census {
+                began: began_micros,
+                took: duration_micros,
+                off: self.off,
+                policies,
+                volumes: self.volumes,
+            },
+            self.lost,
+        )
     }
 }

@@ -1,4 +1,4 @@
-//! Made-up maps and reports, and the problems they have.
+//! Tests of the problem rules, on synthetic cluster maps and reports.
 
 mod health;
 
@@ -88,8 +88,8 @@ fn search(volume: u32, done: bool, left: u64) -> SearchStatus {
     SearchStatus { volume, done, permille, versions: 10, chunks: 8, left, more: false }
 }
 
-fn reports(nodes: &[NodeStatus]) -> Vec<Report<'_>> {
-    nodes.iter().map(|status| Report { node: status.id, status: Ok(status) }).collect()
+fn reports(nodes: &[NodeStatus]) -> Vec<StatusResponse<'_>> {
+    nodes.iter().map(|status| StatusResponse { node: status.id, status: Ok(status) }).collect()
 }
 
 fn kinds(map: &ClusterMap, nodes: &[NodeStatus]) -> Vec<Kind> {
@@ -97,15 +97,19 @@ fn kinds(map: &ClusterMap, nodes: &[NodeStatus]) -> Vec<Kind> {
 }
 
 #[test]
-fn a_whole_cluster_has_no_problems_in_the_eyes_of_all_and_of_each_node() {
+fn healthy_cluster_has_no_problems_from_any_node() {
     assert_eq!(kinds(&map(), &nodes()), []);
     for node in nodes() {
-        assert_eq!(kinds(&map(), &[node]), [], "a node alone knows of leaders elsewhere");
+        assert_eq!(
+            kinds(&map(), &[node]),
+            [],
+            "a single node's report shows that other nodes lead"
+        );
     }
 }
 
 #[test]
-fn small_contents_are_a_problem_once_one_has_waited_for_ten_minutes() {
+fn packing_is_stalled_after_ten_minutes() {
     let mut nodes = nodes();
     let waiting = |oldest_seconds, trouble: Option<&str>| {
         let trouble = trouble.map(str::to_owned);
@@ -115,10 +119,10 @@ fn small_contents_are_a_problem_once_one_has_waited_for_ten_minutes() {
     nodes[1].replicas[1].waiting = waiting(900, None);
     assert_eq!(kinds(&map(), &nodes), [], "a follower may lag");
     nodes[0].replicas[2].waiting = waiting(600, Some("volume 3 is full"));
-    let found = problems(&map(), &reports(&nodes));
-    assert_eq!((found.len(), found[0].kind), (1, PackingStalled));
-    for part in ["4 small contents", "10 minutes", "volume 3 is full"] {
-        assert!(found[0].text.contains(part), "{found:?}");
+    let reported = problems(&map(), &reports(&nodes));
+    assert_eq!((reported.len(), reported[0].kind), (1, PackingStalled));
+    for part in ["4 small objects", "10 minutes", "volume 3 is full"] {
+        assert!(reported[0].text.contains(part), "{reported:?}");
     }
 }
 
@@ -130,33 +134,33 @@ fn a_volume_that_is_out_is_a_problem_until_every_partition_has_rebuilt_its_chunk
     let mut check = |first: Option<SearchStatus>, second: Option<SearchStatus>, text: &str| {
         nodes[0].replicas[1].searches = first.into_iter().collect();
         nodes[0].replicas[2].searches = second.into_iter().collect();
-        let found = problems(&map, &reports(&nodes));
+        let reported = problems(&map, &reports(&nodes));
         if text.is_empty() {
-            assert_eq!(found, []);
+            assert_eq!(reported, []);
         } else {
-            assert_eq!((found.len(), found[0].kind), (1, VolumeNotEmpty), "{found:?}");
-            assert!(found[0].text.contains(text), "{found:?}");
-            assert!(found[0].text.contains("volume 2 (host2.a)"), "{found:?}");
+            assert_eq!((reported.len(), reported[0].kind), (1, VolumeNotEmpty), "{reported:?}");
+            assert!(reported[0].text.contains(text), "{reported:?}");
+            assert!(reported[0].text.contains("volume 2 (host2.a)"), "{reported:?}");
         }
     };
-    check(None, None, "2 of 2 partitions search");
-    check(Some(search(2, true, 0)), None, "1 of 2 partitions search");
-    check(Some(search(2, true, 0)), Some(search(2, false, 0)), "1 of 2 partitions search");
+    check(None, None, "2 of 2 partitions are searching");
+    check(Some(search(2, true, 0)), None, "1 of 2 partitions are searching");
+    check(Some(search(2, true, 0)), Some(search(2, false, 0)), "1 of 2 partitions are searching");
     check(Some(search(2, true, 3)), Some(search(2, true, 4)), "7 chunks");
-    let long = SearchStatus { more: true, ..search(2, true, 0) };
-    check(Some(search(2, true, 0)), Some(long), "more than 0 chunks");
-    // The search for another volume says nothing.
+    let long_queue = SearchStatus { more: true, ..search(2, true, 0) };
+    check(Some(search(2, true, 0)), Some(long_queue), "more than 0 chunks");
+    // A search for another volume does not count.
     check(Some(search(3, true, 0)), Some(search(2, true, 0)), "1 of 2");
     check(Some(search(2, true, 0)), Some(search(2, true, 0)), "");
 }
 
 #[test]
-fn a_volume_must_be_heard_of_by_every_node() {
+fn every_node_needs_a_heartbeat_from_each_volume() {
     let (mut map, mut nodes) = (map(), nodes());
     nodes[2].unheard = vec![VolumeId(4)];
     assert_eq!(kinds(&map, &nodes), [VolumeUnheard]);
     map.volumes[3].liveness = Liveness::Down;
-    assert_eq!(kinds(&map, &nodes), [VolumeDown], "that says it");
+    assert_eq!(kinds(&map, &nodes), [VolumeDown], "a volume that is down is reported only once");
 }
 
 #[test]
@@ -170,24 +174,24 @@ fn a_default_policy_that_cannot_be_written_is_a_problem() {
     assert_eq!(kinds(&map, &nodes()), [VolumeDown, VolumeDown, PolicyUnwritable]);
     map.volumes.truncate(1);
     map.volumes[0].liveness = Liveness::Up;
-    let found = problems(&map, &reports(&nodes()));
-    assert_eq!(found.len(), 1, "{found:?}");
-    assert!(found[0].text.contains("needs 6 volumes, and there are 1"), "{found:?}");
+    let reported = problems(&map, &reports(&nodes()));
+    assert_eq!(reported.len(), 1, "{reported:?}");
+    assert!(reported[0].text.contains("needs 6 volumes, and has 1"), "{reported:?}");
     map.volumes.clear();
     assert_eq!(kinds(&map, &nodes()), [NoVolumes]);
 }
 
 #[test]
-fn disks_that_hang_or_are_left_out_are_named_with_the_reason() {
+fn down_and_unserved_volumes_are_reported_with_the_reason() {
     let (mut map, mut nodes) = (map(), nodes());
     map.volumes[2].liveness = Liveness::Down;
     map.volumes[2].trouble = Some("its disk hangs".to_owned());
-    // Every node heard of it.
+    // Every node reports the same unserved volume.
     nodes.iter_mut().for_each(|node| node.left_out = vec!["another cluster's".to_owned()]);
-    let found = problems(&map, &reports(&nodes));
-    let found: Vec<_> = found.iter().map(|p| (p.kind, p.text.as_str())).collect();
+    let reported = problems(&map, &reports(&nodes));
+    let reported: Vec<_> = reported.iter().map(|p| (p.kind, p.text.as_str())).collect();
     let down = "volume 3 (host3.a) is down: its disk hangs";
-    assert_eq!(found, [(VolumeDown, down), (VolumeLeftOut, "another cluster's")]);
+    assert_eq!(reported, [(VolumeDown, down), (VolumeLeftOut, "another cluster's")]);
 }
 
 #[test]
@@ -199,26 +203,29 @@ fn small_objects_may_have_another_policy_that_cannot_be_written() {
 }
 
 #[test]
-fn a_policy_that_cannot_be_written_is_a_problem_once_a_container_names_it() {
+fn unwritable_policy_is_a_problem_once_a_container_uses_it() {
     let (mut map, mut nodes) = (map(), nodes());
     map.policies.push(Policy::new("WIDER", Method::Erasure { data: 8, parity: 4 }).unwrap());
-    assert_eq!(kinds(&map, &nodes), [], "nobody uses them");
+    assert_eq!(kinds(&map, &nodes), [], "unused policies are ignored");
     let name = |name: &str| vec![name.parse().unwrap()];
-    // Two partitions name it, and it is one problem. A follower's report is old.
+    // Two partitions report the same policy, which is one problem. A follower's report is ignored.
     nodes[0].replicas[1].policies = name("WIDE");
     nodes[0].replicas[2].policies = name("WIDE");
     nodes[1].replicas[2].policies = name("WIDER");
-    let found = problems(&map, &reports(&nodes));
-    assert_eq!((found.len(), found[0].kind), (1, PolicyUnwritable), "{found:?}");
-    assert!(found[0].text.contains("WIDE cannot be written: it needs 7 volumes"), "{found:?}");
-    assert!(found[0].text.contains("cairn container set --policy"), "{found:?}");
+    let reported = problems(&map, &reports(&nodes));
+    assert_eq!((reported.len(), reported[0].kind), (1, PolicyUnwritable), "{reported:?}");
+    assert!(
+        reported[0].text.contains("WIDE cannot be written: it needs 7 volumes"),
+        "{reported:?}"
+    );
+    assert!(reported[0].text.contains("cairn bucket set --policy"), "{reported:?}");
     nodes[0].replicas[2].policies = name("EC42");
     nodes[0].replicas[1].policies = name("GONE");
     assert_eq!(kinds(&map, &nodes), []);
 }
 
 #[test]
-fn a_map_alone_tells_what_cannot_be_written() {
+fn write_problems_need_only_the_map() {
     let mut map = map();
     let kinds = |map: &ClusterMap| -> Vec<Kind> {
         write_problems(map).into_iter().map(|problem| problem.kind).collect()
@@ -234,23 +241,26 @@ fn a_map_alone_tells_what_cannot_be_written() {
 fn metadata_nodes_that_are_silent_not_ready_or_have_a_bad_disk_are_problems() {
     let mut nodes = nodes();
     nodes[2].trouble = Some("its clock is off".to_owned());
-    let found = problems(&map(), &reports(&nodes));
-    assert_eq!((found.len(), found[0].kind), (1, NodeNotReady), "{found:?}");
-    assert_eq!(found[0].text, "metadata node 3 (10.0.1.3:6000) is not ready: its clock is off");
+    let reported = problems(&map(), &reports(&nodes));
+    assert_eq!((reported.len(), reported[0].kind), (1, NodeNotReady), "{reported:?}");
+    assert_eq!(reported[0].text, "metadata node 3 (10.0.1.3:6000) is not ready: its clock is off");
     nodes[2].trouble = None;
 
     nodes[1].disk = Some(DiskStatus { free: 1 << 20, reserve: 1 << 30, low: true, hangs: false });
     assert_eq!(kinds(&map(), &nodes), [NodeDiskLow]);
+    let all_low: Vec<_> =
+        nodes.iter().map(|node| NodeStatus { disk: nodes[1].disk, ..node.clone() }).collect();
+    assert_eq!(kinds(&map(), &all_low), [NodeDiskLow, NodeDiskLow, NodeDiskLow, StoreFull]);
     nodes[1].disk = Some(DiskStatus { free: 1 << 34, reserve: 1 << 30, low: false, hangs: true });
-    let found = problems(&map(), &reports(&nodes));
-    assert_eq!((found.len(), found[0].kind), (1, NodeDiskHangs), "{found:?}");
-    assert!(found[0].text.contains("node 2 (10.0.1.2:6000) hangs"), "{found:?}");
+    let reported = problems(&map(), &reports(&nodes));
+    assert_eq!((reported.len(), reported[0].kind), (1, NodeDiskHangs), "{reported:?}");
+    assert!(reported[0].text.contains("node 2 (10.0.1.2:6000) hangs"), "{reported:?}");
 
     nodes[1].disk = None;
     let mut reports = reports(&nodes);
     reports[0].status = Err("metadata node 1 hangs".to_owned());
-    let found: Vec<_> = problems(&map(), &reports).into_iter().map(|p| p.kind).collect();
-    assert_eq!(found, [NodeSilent, NoLeader, NoLeader, NoLeader], "it led them all");
+    let reported: Vec<_> = problems(&map(), &reports).into_iter().map(|p| p.kind).collect();
+    assert_eq!(reported, [NodeSilent, NoLeader, NoLeader, NoLeader], "node 1 led all partitions");
 }
 
 #[test]
@@ -259,19 +269,19 @@ fn metachunks_that_lack_chunks_are_problems() {
     nodes[0].replicas[1].repairs_queued = 5;
     let repairs = RepairStatus { without_target: 1, unreadable: 2, ..Default::default() };
     nodes[0].replicas[1].repairs = Some(repairs);
-    // Of two that think they lead, the later term is right.
+    // A deposed leader with an earlier term is ignored.
     nodes[1].replicas[1].state = "leader".to_owned();
     nodes[1].replicas[1].term = 3;
     nodes[1].replicas[1].repairs_queued = 70;
-    let found = problems(&map(), &reports(&nodes));
-    let kinds: Vec<_> = found.iter().map(|p| p.kind).collect();
+    let reported = problems(&map(), &reports(&nodes));
+    let kinds: Vec<_> = reported.iter().map(|p| p.kind).collect();
     assert_eq!(kinds, [RepairsWaiting, RepairsWithoutVolume, ObjectsLost]);
-    assert!(found[0].text.starts_with("5 metachunks"), "{found:?}");
-    assert!(found[2].text.contains("`cairn cluster lost`"), "{found:?}");
+    assert!(reported[0].text.contains("of 5 metachunks"), "{reported:?}");
+    assert!(reported[2].text.contains("`cairn cluster lost`"), "{reported:?}");
 }
 
 #[test]
-fn every_kind_has_a_name_of_its_own() {
+fn problem_kinds_have_unique_names() {
     let names: std::collections::BTreeSet<_> = Kind::ALL.iter().map(|kind| kind.name()).collect();
     assert_eq!(names.len(), Kind::ALL.len());
 }

@@ -1,7 +1,7 @@
-//! Sizes, counts and spans of time for people.
+//! Human-readable sizes, counts and durations.
 
-/// A number of bytes with a binary unit: exact below 1 KiB, three significant digits above.
-pub fn human(bytes: u64) -> String {
+/// Formats bytes with a binary unit: exact below 1000 bytes, and with up to three significant digits from there on.
+pub fn format_bytes(bytes: u64) -> String {
     const UNITS: [&str; 7] = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
     let mut value = bytes as f64;
     let mut unit = 0;
@@ -18,22 +18,35 @@ pub fn human(bytes: u64) -> String {
     }
 }
 
-/// A number of things: `1 chunk`, `2 chunks`.
-pub fn count(number: u64, thing: &str) -> String {
-    let plural = if number == 1 { "" } else { "s" };
-    format!("{number} {thing}{plural}")
+/// Formats a number with thousands separators: `41,208`.
+pub fn format_number(number: u64) -> String {
+    let digits = number.to_string();
+    let groups: Vec<_> = digits.as_bytes().rchunks(3).rev().map(String::from_utf8_lossy).collect();
+    groups.join(",")
 }
 
-/// A share as a percentage; `-` of nothing.
-pub fn percent(part: u64, whole: u64) -> String {
-    match whole {
+/// Formats a number with its noun: `1 chunk`, `41,208 chunks`.
+pub fn format_count(number: u64, noun: &str) -> String {
+    let plural = if number == 1 { "" } else { "s" };
+    format!("{} {noun}{plural}", format_number(number))
+}
+
+/// Formats a number of metachunks, and explains the term: `3 metachunks (pieces of objects)`.
+pub(crate) fn format_metachunks(number: u64) -> String {
+    let meaning = if number == 1 { "a piece of an object" } else { "pieces of objects" };
+    format!("{} ({meaning})", format_count(number, "metachunk"))
+}
+
+/// Formats a share as a percentage; `-` if `total` is 0.
+pub fn format_percent(part: u64, total: u64) -> String {
+    match total {
         0 => "-".to_owned(),
-        _ => format!("{:.0} %", part as f64 * 100.0 / whole as f64),
+        _ => format!("{:.0} %", part as f64 * 100.0 / total as f64),
     }
 }
 
-/// So many seconds, to two units.
-pub fn span(seconds: u64) -> String {
+/// Formats a duration with at most two units, such as `3h 20m`.
+pub fn format_duration(seconds: u64) -> String {
     match (seconds / 86_400, seconds % 86_400 / 3600, seconds % 3600 / 60, seconds % 60) {
         (0, 0, 0, s) => format!("{s}s"),
         (0, 0, m, s) => format!("{m}m {s}s"),
@@ -60,9 +73,15 @@ mod tests {
             (u64::MAX, "16.0 EiB"),
         ];
         for (bytes, text) in table {
-            assert_eq!(human(bytes), text);
+            assert_eq!(format_bytes(bytes), text);
         }
-        assert_eq!((count(1, "chunk"), count(0, "chunk")), ("1 chunk".into(), "0 chunks".into()));
-        assert_eq!((percent(1, 4), percent(1, 0)), ("25 %".to_owned(), "-".to_owned()));
+        assert_eq!(
+            (format_count(1, "chunk"), format_count(0, "chunk")),
+            ("1 chunk".into(), "0 chunks".into())
+        );
+        assert_eq!(
+            (format_percent(1, 4), format_percent(1, 0)),
+            ("25 %".to_owned(), "-".to_owned())
+        );
     }
 }

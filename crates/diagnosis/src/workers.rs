@@ -11,41 +11,42 @@ use serde::Serialize;
 pub struct WorkerHealth {
     /// The worker.
     pub worker: Worker,
-    /// Whether it has work.
+    /// Whether the worker has work to do.
     pub busy: bool,
-    /// The end of its pause.
+    /// When the worker's pause ends, if it is paused.
     pub paused_until: Option<u64>,
-    /// Its last error or panic, until it has recovered.
+    /// The worker's last error or panic, until it has recovered.
     pub trouble: Option<String>,
     /// The unit of its rates.
     pub unit: Option<Unit>,
-    /// Units a second, lately.
+    /// The recent rate in units per second.
     pub per_second: u64,
-    /// Its limit in units a second; 0 is none.
+    /// The rate limit in units per second; 0 is unlimited.
     pub rate: u64,
-    /// Its period.
+    /// The interval between passes.
     pub period_seconds: Option<u64>,
-    /// Thousandths of the pass under way, if that is known.
+    /// The progress of the current pass in thousandths, if known.
     pub permille: Option<u32>,
-    /// Whether a pass that an operator asked for is not complete.
+    /// Whether a pass that an operator requested is still incomplete.
     pub requested: bool,
     /// Whether a pass takes longer than the period allows.
     pub late: bool,
-    /// It has seen everything since this time; absent until all of its first passes are complete.
+    /// When the last complete pass began, on the partition or volume that is furthest behind. `None` until each has
+    /// completed a pass.
     pub proof: Option<u64>,
-    /// Volumes that this proof does not cover, or that the scrub is late on.
+    /// Volumes that the last pass skipped, or whose scrub is overdue.
     pub volumes: Vec<VolumeId>,
-    /// The work of its last passes.
+    /// The counts of its last passes.
     pub last: Option<PassCounts>,
 }
 
 impl Survey {
-    /// Every worker.
+    /// The health of every worker.
     pub fn worker_health(&self) -> Vec<WorkerHealth> {
         Worker::ALL.into_iter().map(|worker| self.worker(worker)).collect()
     }
 
-    /// One worker.
+    /// The health of one worker.
     pub fn worker(&self, worker: Worker) -> WorkerHealth {
         let reports = || self.workers.iter().filter(|report| report.worker == worker);
         let mut health = WorkerHealth {
@@ -68,51 +69,63 @@ impl Survey {
         };
         match worker {
             Worker::Census => {
-                health.proof =
-                    self.censuses().map(|it| it.began).min().filter(|_| self.uncounted() == 0);
+                health.proof = self
+                    .censuses()
+                    .map(|census| census.began)
+                    .min()
+                    .filter(|_| self.uncounted() == 0);
                 health.requested = self.settings.of(worker).requested > 0 && !self.is_exact();
                 health.late =
-                    self.censuses().any(|it| it.took > self.settings.period_micros(worker));
+                    self.censuses().any(|census| census.took > self.settings.period_micros(worker));
             }
             Worker::Moves => self.add_passes(&mut health, |report| &report.moves),
             Worker::Comparison => {
                 self.add_passes(&mut health, |report| &report.comparison);
-                health.permille = self.compared_permille();
+                health.permille = self.reconciliation_permille();
             }
             Worker::Scrub => self.add_scrubs(&mut health),
+            Worker::Backup => {
+                health.proof = reports().filter_map(|report| report.last_backup).max();
+                health.requested = reports().any(|report| report.backup_ordered);
+            }
             _ => {}
         }
         health
     }
 
-    fn add_passes(&self, health: &mut WorkerHealth, of: fn(&PartitionReport) -> &Passes) {
-        let all = || self.partitions.values().map(of);
-        let last: Vec<_> = all().filter_map(|passes| passes.last.as_ref()).collect();
-        let is_complete = last.len() == self.map.partitions.len();
+    fn add_passes(&self, health: &mut WorkerHealth, passes_of: fn(&PartitionReport) -> &Passes) {
+        let all_passes = || self.partitions.values().map(passes_of);
+        let last_passes: Vec<_> = all_passes().filter_map(|passes| passes.last.as_ref()).collect();
+        let is_complete = last_passes.len() == self.map.partitions.len();
         let requested = self.settings.of(health.worker).requested;
-        health.requested =
-            requested > 0 && (!is_complete || last.iter().any(|it| it.epoch < requested));
-        health.proof = last.iter().map(|pass| pass.began).min().filter(|_| is_complete);
+        health.requested = requested > 0
+            && (!is_complete || last_passes.iter().any(|pass| pass.epoch < requested));
+        health.proof = last_passes.iter().map(|pass| pass.began).min().filter(|_| is_complete);
         let period = self.settings.period_micros(health.worker);
-        let mut current = all().filter_map(|passes| passes.current.as_ref());
+        let mut current = all_passes().filter_map(|passes| passes.current.as_ref());
         health.late = current.any(|pass| self.time.saturating_sub(pass.began) > period);
-        let is_skipped = |id: &VolumeId| last.iter().any(|pass| pass.skipped.contains(id));
-        let needed = self.volumes().map(|it| it.id).filter(|id| self.load(*id).chunks > 0);
+        let is_skipped = |id: &VolumeId| last_passes.iter().any(|pass| pass.skipped.contains(id));
+        let needed = self.volumes().map(|volume| volume.id).filter(|id| self.load(*id).chunks > 0);
         health.volumes = needed.filter(is_skipped).collect();
-        for pass in &last {
+        for pass in &last_passes {
             *health.last.get_or_insert_default() += pass.counts;
         }
     }
 
-    /// Blobs are spread over a partition's slots, and a pass goes through them in their order.
-    fn compared_permille(&self) -> Option<u32> {
+    /// Estimates the reconciliation's progress. Blobs are spread evenly over the slots, and a pass visits the slots in
+    /// order.
+    fn reconciliation_permille(&self) -> Option<u32> {
         let ranges = self.map.slots.ranges();
+        // A slot is a 16-bit number, so the last range ends at 65,536.
         let ends = ranges.iter().skip(1).map(|(first, _)| u32::from(first.0)).chain([65_536]);
-        let (mut done, mut any) = (0, false);
+        let (mut done, mut is_running) = (0, false);
         for ((first, partition), end) in ranges.iter().zip(ends) {
             let first = u32::from(first.0);
-            let pass = self.partitions.get(partition).and_then(|it| it.comparison.current.as_ref());
-            any |= pass.is_some();
+            let pass = self
+                .partitions
+                .get(partition)
+                .and_then(|report| report.comparison.current.as_ref());
+            is_running |= pass.is_some();
             done += match pass {
                 Some(pass) if pass.stage == Stage::Walk => {
                     u32::from(pass.position.slot().0).clamp(first, end) - first
@@ -121,28 +134,32 @@ impl Survey {
                 None => end - first,
             };
         }
-        any.then_some(done * 1000 / 65_536)
+        is_running.then_some(done * 1000 / 65_536)
     }
 
     fn add_scrubs(&self, health: &mut WorkerHealth) {
         let up =
             self.volumes().filter(|volume| volume.liveness == Liveness::Up && !volume.is_remote());
-        let scrubs: Vec<(VolumeId, &ScrubStatus)> =
-            up.clone().filter_map(|it| Some((it.id, it.vitals.scrub.as_ref()?))).collect();
-        let all = || scrubs.iter().map(|(_, scrub)| scrub);
-        if all().any(|scrub| scrub.permille.is_some()) {
+        let scrubs: Vec<(VolumeId, &ScrubStatus)> = up
+            .clone()
+            .filter_map(|volume| Some((volume.id, volume.vitals.scrub.as_ref()?)))
+            .collect();
+        let statuses = || scrubs.iter().map(|(_, scrub)| scrub);
+        if statuses().any(|scrub| scrub.permille.is_some()) {
             health.busy = true;
-            let done: u32 = all().map(|scrub| scrub.permille.unwrap_or(1000)).sum();
+            let done: u32 = statuses().map(|scrub| scrub.permille.unwrap_or(1000)).sum();
             health.permille = Some(done / scrubs.len() as u32);
         }
-        health.per_second = all().map(|scrub| scrub.bytes_per_second).sum();
-        health.trouble = health.trouble.take().or_else(|| all().find_map(|it| it.trouble.clone()));
-        health.requested = all().any(|it| it.requested < self.settings.of(Worker::Scrub).requested);
-        health.volumes = scrubs.iter().filter(|(_, it)| it.late).map(|(id, _)| *id).collect();
+        health.per_second = statuses().map(|scrub| scrub.bytes_per_second).sum();
+        health.trouble =
+            health.trouble.take().or_else(|| statuses().find_map(|scrub| scrub.trouble.clone()));
+        health.requested =
+            statuses().any(|scrub| scrub.requested < self.settings.of(Worker::Scrub).requested);
+        health.volumes = scrubs.iter().filter(|(_, scrub)| scrub.late).map(|(id, _)| *id).collect();
         health.late = !health.volumes.is_empty();
-        // `None` is the least: one volume without a pass leaves no proof.
-        health.proof = up.map(|it| it.vitals.scrub.as_ref()?.read_since).min().flatten();
-        let missing = all().map(|scrub| scrub.damaged).sum();
+        // `None` sorts first, so one volume without a complete pass makes the result `None`.
+        health.proof = up.map(|volume| volume.vitals.scrub.as_ref()?.read_since).min().flatten();
+        let missing = statuses().map(|scrub| scrub.damaged).sum();
         health.last = health.proof.map(|_| PassCounts { missing, ..PassCounts::default() });
     }
 }

@@ -1,48 +1,54 @@
-//! The words for findings.
+//! Renders findings as text.
 
-use super::{Note, ago, disk, name, note, numbers};
+use super::{Note, age_text, disk_label, note, volume_label, volume_list};
 use crate::{
     Finding, Health,
-    words::{count, span},
+    words::{format_count, format_duration, format_metachunks},
 };
 
-/// `None` for a finding that the note on room tells.
+/// Renders a finding. Returns `None` for `NoRoom`, which the note on free space already covers.
 pub(super) fn note_of(finding: &Finding, health: &Health) -> Option<Note> {
-    let left = |until: &u64| span(until.saturating_sub(health.time) / 1_000_000);
+    let time_left = |until: &u64| format_duration(until.saturating_sub(health.time) / 1_000_000);
     Some(match finding {
         Finding::NamedInTrash { volume } => note(
             "trash",
             format!(
-                "a chunk in use was in the trash of {}: it is back, and nothing is purged",
-                name(volume)
+                "a chunk that is still in use was found in the trash of {}; Cairn restored \
+                 it and stopped purging",
+                volume_label(volume)
             ),
-            format!(
-                "report this as a defect; `cairn garbage allow {}` lets purging go on",
-                volume.id
-            ),
+            format!("report this as a bug; `cairn garbage allow {}` resumes purging", volume.id),
         ),
-        Finding::WorkerFailing { worker, why } => {
-            note("worker", format!("{worker} fails: {why}"), "see the daemons' logs".to_owned())
-        }
+        Finding::WorkerFailing { worker, why } => note(
+            "worker",
+            format!("the {worker} worker is failing: {why}"),
+            "see the daemons' logs".to_owned(),
+        ),
         Finding::DiskNeeded { policy, lacking } => note(
             "disks",
-            format!("{policy} lacks {} for all its chunks", count(*lacking as u64, "volume")),
-            "bring volumes back, or add disks and reload their chunk server".to_owned(),
+            format!(
+                "policy {policy} needs {} for full redundancy",
+                format_count(*lacking as u64, "more volume")
+            ),
+            "bring back the volumes that are down, or add disks and reload their chunk \
+             server"
+                .to_owned(),
         ),
         Finding::VolumeDown { volume, out, since, chunks, why } => {
-            let since = since.map_or(String::new(), |since| format!(" for {}", ago(health, since)));
+            let since =
+                since.map_or(String::new(), |since| format!(" (for {})", age_text(health, since)));
             let why = why.as_ref().map_or(String::new(), |why| format!(": {why}"));
             let text = format!(
-                "{} is down{since}, with {} in use{why}",
-                name(volume),
-                count(*chunks, "chunk")
+                "{} is down{since} and holds {} in use{why}",
+                volume_label(volume),
+                format_count(*chunks, "chunk")
             );
-            let (disk, id) = (disk(volume), volume.id);
+            let (disk, id) = (disk_label(volume), volume.id);
             let step = match out {
-                true => format!("replace {disk}: mount the new one, and reload its chunk server"),
+                true => format!("replace {disk}: mount the new one at its path"),
                 false => format!(
-                    "bring back {disk}; to replace it, run `cairn volume rebuild {id}`, mount the new one \
-     and reload its chunk server"
+                    "bring back {disk}; if it is dead, run `cairn volume rebuild {id}` and \
+                     mount a new disk at its path"
                 ),
             };
             note("down", text, step)
@@ -51,77 +57,96 @@ pub(super) fn note_of(finding: &Finding, health: &Health) -> Option<Note> {
         Finding::OlderCopy { volume } => note(
             "old copy",
             format!(
-                "{} is an older copy of itself: it counts again once it is compared",
-                name(volume)
+                "{} was rolled back to an older state; its chunks count as unavailable until \
+                 the next comparison with the metadata",
+                volume_label(volume)
             ),
             None,
         ),
         Finding::WorkerPaused { worker, until } => note(
             "worker",
-            format!("{worker} is paused for another {}", left(until)),
-            format!("`cairn worker set {worker} --resume` ends the pause"),
+            format!("the {worker} worker is paused for another {}", time_left(until)),
+            format!("`cairn worker set {worker} --resume` resumes it"),
         ),
         Finding::WorkerLate { worker, volumes } => {
-            let on = Some(volumes).filter(|it| !it.is_empty() && *worker == model::Worker::Scrub);
-            let on = on.map_or(String::new(), |volumes| format!(" on {}", numbers(volumes)));
-            let step = format!("raise its rate or its period with `cairn worker set {worker}`");
-            note("worker", format!("{worker} is late{on}"), step)
+            let volumes_suffix =
+                Some(volumes).filter(|ids| !ids.is_empty() && *worker == model::Worker::Scrub);
+            let volumes_suffix = volumes_suffix
+                .map_or(String::new(), |volumes| format!(" on {}", volume_list(volumes)));
+            let step =
+                format!("raise its rate limit or its period with `cairn worker set {worker}`");
+            note("worker", format!("the {worker} worker is behind schedule{volumes_suffix}"), step)
         }
         Finding::GarbageHeld { volume, chunks } => note(
             "garbage",
             format!(
-                "{} has suspiciously many chunks without an owner: {chunks} stay",
-                name(volume)
+                "{} has suspiciously many orphan chunks, so garbage collection is keeping \
+                 {chunks} of them",
+                volume_label(volume)
             ),
             format!(
-                "look with `cairn garbage list {0}`, then run `cairn garbage allow {0}`",
+                "review them with `cairn garbage list {0}`, then run `cairn garbage allow \
+                 {0}`",
                 volume.id
             ),
         ),
         Finding::SlowVolume { volume, latency_micros } => note(
             "slow",
             format!(
-                "{} takes {} ms for a read or sync, and gets hardly any chunks",
-                name(volume),
+                "{} needs {} ms per read or sync, so it receives almost no new chunks",
+                volume_label(volume),
                 latency_micros / 1000
             ),
-            format!("check {}; `cairn volume drain {}` empties it", disk(volume), volume.id),
+            format!("check {}; `cairn volume drain {}` empties it", disk_label(volume), volume.id),
         ),
         Finding::ClockOff { address, ahead_seconds } => {
             let side = if *ahead_seconds > 0 { "ahead" } else { "behind" };
             let text = format!(
                 "the clock of chunk server {address} is {} {side}",
-                span(ahead_seconds.unsigned_abs())
+                format_duration(ahead_seconds.unsigned_abs())
             );
-            note("clock", text, "synchronise the clocks".to_owned())
+            note("clock", text, "synchronize the clocks".to_owned())
         }
         Finding::Crowded { metachunks } => note(
             "places",
             format!(
-                "{} would not survive the loss of a host or rack, and could",
-                count(*metachunks, "metachunk")
+                "a single host or rack holds too many chunks of {}, so some objects would not \
+                 survive its loss",
+                format_metachunks(*metachunks)
             ),
-            "run `cairn rebalance`".to_owned(),
+            "wait while Cairn spreads the chunks; `cairn rebalance --wait 1h` reports any \
+             that cannot move"
+                .to_owned(),
         ),
         Finding::NoRoom { .. } => return None,
         Finding::HostPaused { host, until } => note(
             "paused",
-            format!("{host} counts as off, without repair, for another {}", left(until)),
+            format!(
+                "host {host} is paused for another {}: its chunks count as unavailable, but are \
+             not rebuilt",
+                time_left(until)
+            ),
             format!("`cairn host resume {host}` ends the pause"),
         ),
-        Finding::Draining { volume, chunks } => {
-            note("draining", format!("{} has {} left", name(volume), count(*chunks, "chunk")), None)
-        }
+        Finding::Draining { volume, chunks } => note(
+            "draining",
+            format!(
+                "{} is draining, with {} left",
+                volume_label(volume),
+                format_count(*chunks, "chunk")
+            ),
+            None,
+        ),
         Finding::VolumeEmpty { volume, out } => {
-            let first = if *out {
+            let remove_step = if *out {
                 String::new()
             } else {
                 format!("run `cairn volume remove {}`, then ", volume.id)
             };
             note(
                 "empty",
-                format!("nothing on {} is needed", name(volume)),
-                format!("{first}pull {}", disk(volume)),
+                format!("{} holds no data that is still needed", volume_label(volume)),
+                format!("{remove_step}pull {}", disk_label(volume)),
             )
         }
     })

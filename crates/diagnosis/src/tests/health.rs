@@ -1,7 +1,7 @@
-//! Health and plans of made-up counts.
+//! Tests of health, plans and their text, on synthetic censuses.
 
 use super::{map, volume};
-use crate::{Finding, Obstacle, Room, Survey, Tally, Topic, Verdict, advice};
+use crate::{CensusBuilder, Finding, Obstacle, Room, Survey, Topic, Verdict, advice};
 use model::{
     BlobId, ClusterMap, Drive, Extent, Liveness, Metachunk, Method, PartitionReport, Upkeep,
     Volume, VolumeId, WriteId,
@@ -9,7 +9,7 @@ use model::{
 use std::{collections::BTreeMap, sync::Arc};
 
 /// Eight volumes on four hosts.
-fn hosts() -> ClusterMap {
+fn four_hosts() -> ClusterMap {
     let on_host = |id: u32| Volume {
         location: format!("host{}.v{id}", id.div_ceil(2)).parse().unwrap(),
         ..volume(id)
@@ -17,20 +17,22 @@ fn hosts() -> ClusterMap {
     ClusterMap { volumes: (1..=8).map(on_host).collect(), ..map() }
 }
 
+/// [`four_hosts`] with some volumes down: bit 0 of `mask` stands for volume 1.
 fn with_down(mask: u32) -> ClusterMap {
-    let mut map = hosts();
+    let mut map = four_hosts();
     map.volumes
         .iter_mut()
-        .filter(|it| mask >> (it.id.0 - 1) & 1 == 1)
-        .for_each(|it| it.liveness = Liveness::Down);
+        .filter(|volume| mask >> (volume.id.0 - 1) & 1 == 1)
+        .for_each(|volume| volume.liveness = Liveness::Down);
     map
 }
 
-/// Rows of EC42, counted with one map, as they are judged with another.
-fn survey(counted: &ClusterMap, now: &ClusterMap) -> Survey {
-    let off =
-        |map: &ClusterMap| map.volumes.iter().filter(|it| it.is_off(0)).map(|it| it.id).collect();
-    let row = |ids: [u32; 6]| Metachunk {
+/// A survey of three EC42 metachunks per partition. `census_map` is the map at the time of the census.
+fn survey(census_map: &ClusterMap, current_map: &ClusterMap) -> Survey {
+    let off = |map: &ClusterMap| {
+        map.volumes.iter().filter(|volume| volume.is_off(0)).map(|volume| volume.id).collect()
+    };
+    let metachunk = |ids: [u32; 6]| Metachunk {
         length: 4 << 30,
         write: WriteId(1),
         volumes: ids.map(|id| Some(VolumeId(id))).into(),
@@ -42,33 +44,37 @@ fn survey(counted: &ClusterMap, now: &ClusterMap) -> Survey {
         policy: "EC42".parse().unwrap(),
         method: Method::Erasure { data: 4, parity: 2 },
         chunk_blocks: 1,
-        metachunks: [[1, 2, 3, 4, 5, 7], [1, 3, 5, 6, 7, 8], [2, 3, 4, 6, 7, 8]].map(row).into(),
+        metachunks: [[1, 2, 3, 4, 5, 7], [1, 3, 5, 6, 7, 8], [2, 3, 4, 6, 7, 8]]
+            .map(metachunk)
+            .into(),
     };
     let report = |partition: &model::Partition| {
-        let mut tally = Tally::new(&counted.volumes, off(counted));
+        let mut tally = CensusBuilder::new(&census_map.volumes, off(census_map));
         tally.add(&extent, &BTreeMap::new());
-        let (census, current) = (Some(tally.finish(0, 0).0), counted == now);
+        let (census, current) = (Some(tally.finish(0, 0).0), census_map == current_map);
         PartitionReport {
             partition: partition.id,
             census,
             current,
-            off: off(now),
+            off: off(current_map),
             ..Default::default()
         }
     };
-    let partitions = now.partitions.iter().map(report).collect();
-    Survey::new(Arc::new(now.clone()), vec![Upkeep { partitions, ..Default::default() }])
+    let partitions = current_map.partitions.iter().map(report).collect();
+    Survey::new(Arc::new(current_map.clone()), vec![Upkeep { partitions, ..Default::default() }])
 }
 
 #[test]
-fn an_earlier_count_never_claims_more_than_a_new_one() {
+fn outdated_census_never_claims_more_than_a_new_one() {
     for (before, after) in [0, 1, 0b11, 0b1000_0100]
         .into_iter()
         .flat_map(|before| (0..256).map(move |after| (before, after)))
     {
-        let now = with_down(after);
-        let (bound, exact) =
-            (survey(&with_down(before), &now).health(), survey(&now, &now).health());
+        let current_map = with_down(after);
+        let (bound, exact) = (
+            survey(&with_down(before), &current_map).health(),
+            survey(&current_map, &current_map).health(),
+        );
         assert_eq!(bound.exact, before == after);
         assert!(
             bound.policies[0].now.losses <= exact.policies[0].now.losses,
@@ -81,15 +87,15 @@ fn an_earlier_count_never_claims_more_than_a_new_one() {
 }
 
 #[test]
-fn the_loss_of_a_host_is_answered_before_a_new_count() {
-    let health = survey(&hosts(), &with_down(0b11)).health();
+fn host_loss_is_reported_before_a_new_census() {
+    let health = survey(&four_hosts(), &with_down(0b11)).health();
     assert_eq!(health.verdict, Verdict::Reduced { survives: 0 });
     assert!(advice(Topic::Health(&health)).verdict.contains("lower bound"));
 }
 
 #[test]
-fn a_partition_without_a_count_proves_nothing() {
-    let mut survey = survey(&hosts(), &hosts());
+fn partition_without_a_census_proves_nothing() {
+    let mut survey = survey(&four_hosts(), &four_hosts());
     assert!(survey.health().tolerates(2));
     survey.partitions.values_mut().for_each(|report| report.counting = true);
     assert!(survey.health().is_readable() && !survey.health().tolerates_without("host1", 0));
@@ -100,7 +106,7 @@ fn a_partition_without_a_count_proves_nothing() {
 }
 
 #[test]
-fn missing_chunks_are_proved_by_one_partition() {
+fn one_partitions_census_suffices_to_report_missing_chunks() {
     let mut survey = survey(&with_down(1), &with_down(1));
     survey.partitions.pop_first();
     assert_eq!(survey.health().proved().map(|row| row.now.losses).collect::<Vec<_>>(), [1]);
@@ -113,7 +119,7 @@ fn an_empty_volume_is_kept_while_a_metachunk_is_lost() {
 }
 
 #[test]
-fn steps_name_the_disk_and_findings_the_clock_and_the_slow_volume() {
+fn findings_report_a_down_disk_a_slow_volume_and_a_wrong_clock() {
     let mut map = with_down(1);
     let [path, device, model, serial] = ["/disks/a", "8:0", "ST8000", "ZA1"].map(Into::into);
     map.volumes[0].standing.drive = Some(Drive { path, device, model, serial });
@@ -129,8 +135,8 @@ fn steps_name_the_disk_and_findings_the_clock_and_the_slow_volume() {
 }
 
 #[test]
-fn full_volumes_can_neither_take_a_drain_nor_repair_a_host() {
-    let mut map = hosts();
+fn full_volumes_block_drains_and_host_repair() {
+    let mut map = four_hosts();
     assert_eq!(survey(&map, &map).health().room, Room::Enough { hosts: true });
     map.volumes.iter_mut().for_each(|volume| volume.free = 1 << 20);
     let survey = survey(&map, &map);
@@ -139,7 +145,7 @@ fn full_volumes_can_neither_take_a_drain_nor_repair_a_host() {
 }
 
 #[test]
-fn a_rebuild_warns_of_a_living_volume_and_of_missing_ones() {
+fn rebuild_plan_warns_of_an_up_volume_and_of_too_few_targets() {
     let warnings = |down| {
         let map = with_down(down);
         let plan = survey(&map, &map).rebuild_plan(&map.volumes[0]);
@@ -147,6 +153,197 @@ fn a_rebuild_warns_of_a_living_volume_and_of_missing_ones() {
         advice(Topic::Rebuild(&plan)).notes.into_iter().map(|note| note.text).collect::<Vec<_>>()
     };
     assert!(warnings(0b11).is_empty());
-    assert!(warnings(0)[0].starts_with("volume 1 answers"));
-    assert_eq!(warnings(0b111), ["EC42 needs 6 volumes, and 5 would be left: its repairs wait"]);
+    assert!(warnings(0)[0].starts_with("volume 1 is still up"));
+    assert_eq!(
+        warnings(0b111),
+        ["EC42 needs 6 volumes, and 5 would be left: its repairs must wait"]
+    );
+}
+
+/// The eight volumes of [`four_hosts`], placed on the hosts with the given numbers.
+fn on_hosts(numbers: [u32; 8]) -> ClusterMap {
+    let mut map = four_hosts();
+    for (volume, host) in map.volumes.iter_mut().zip(numbers) {
+        volume.location = format!("host{host}.v{}", volume.id).parse().unwrap();
+    }
+    map
+}
+
+/// The text and the step of each note of `cairn cluster health`.
+fn notes(survey: &Survey) -> String {
+    let health = survey.health();
+    let notes = health.advice(&survey.warnings(&health)).notes.into_iter();
+    notes.map(|note| format!("{}; {}\n", note.text, note.step.unwrap_or_default())).collect()
+}
+
+#[test]
+fn a_provider_with_too_many_chunks_counts_as_a_host() {
+    let mut map = on_hosts([1, 1, 1, 1, 1, 1, 2, 3]);
+    map.volumes[..6].iter_mut().for_each(|volume| volume.standing.kind.remote = true);
+    assert!(survey(&map, &map).health().policies[0].without_host.losses < 0);
+}
+
+#[test]
+fn every_unreadable_metachunk_is_counted_however_many_chunks_it_lacks() {
+    // The three metachunks have 5, 4 and 4 chunks on the first six volumes.
+    let map = on_hosts([1, 1, 1, 1, 1, 1, 2, 3]);
+    let health = survey(&map, &map).health();
+    let row = &health.policies[0];
+    assert_eq!((row.without_host.losses, row.without_host.metachunks), (-3, row.metachunks));
+    assert_eq!(health.margin_text(row, row.without_host), "lost");
+
+    let map = with_down(0b1111);
+    let health = survey(&map, &map).health();
+    let row = &health.policies[0];
+    assert_eq!(health.verdict, Verdict::Lost { metachunks: 4 });
+    assert_eq!(health.margin_text(row, row.now), "lost (4 of them)");
+}
+
+#[test]
+fn host_warning_lists_the_disks_to_add() {
+    let text = |numbers| notes(&survey(&on_hosts(numbers), &on_hosts(numbers)));
+    let grown = text([1, 1, 1, 1, 1, 1, 2, 3]);
+    let step = "EC42 objects do not survive the loss of host host1; add 1 disk to host2 and 1 disk to \
+     host3;";
+    assert!(grown.contains(step) && !grown.contains("regain"), "{grown}");
+    let two_hosts = text([1, 1, 1, 1, 2, 2, 2, 2]);
+    assert!(two_hosts.contains("host1 or host2; add 1 host with 2 disks;"), "{two_hosts}");
+    assert!(!text([1; 8]).contains("do not survive"));
+}
+
+#[test]
+fn rejected_stop_reports_its_cause() {
+    let causes = |map: ClusterMap| {
+        let survey = survey(&map, &map);
+        format!("{:?}", survey.stop_advice(&survey.may_stop("host2")).notes)
+    };
+    assert!(causes(with_down(0b11)).contains("the chunks on volumes 1, 2 are unavailable"));
+    assert!(causes(on_hosts([1, 1, 2, 2, 2, 3, 3, 4])).contains("holds too many chunks of"));
+    assert!(causes(on_hosts([1, 2, 2, 2, 2, 2, 2, 3])).contains("add 1 disk to host1"));
+}
+
+#[test]
+fn object_text_reports_its_tolerance() {
+    let text = |survives| {
+        let (spare_hosts, needs) = (Vec::new(), vec!["host1".to_owned()]);
+        advice(Topic::Object(&crate::Explanation { survives, spare_hosts, needs })).verdict
+    };
+    assert_eq!(text(0), "The object would not survive the loss of a volume.");
+    assert_eq!(
+        text(1),
+        "The object survives the loss of any one volume. It cannot be read without host host1."
+    );
+}
+
+#[test]
+fn volumes_on_one_disk_are_reported() {
+    let text = |sharing: usize| {
+        let mut map = four_hosts();
+        for volume in &mut map.volumes[..sharing] {
+            volume.address = "10.0.0.1:7000".to_owned();
+            volume.standing.drive = Some(Drive { device: "8:0".into(), ..Drive::default() });
+        }
+        notes(&survey(&map, &map))
+    };
+    assert!(text(8).contains("all volumes are on one disk"));
+    assert!(text(2).contains("volumes 1, 2 are on one disk"));
+    assert!(!text(1).contains("one disk"));
+}
+
+#[test]
+fn advice_never_says_to_pull_a_replacement_disk() {
+    let volume_at = |id: u32, location: &str, path: &str| {
+        let mut located = Volume { location: location.parse().unwrap(), ..volume(id) };
+        located.standing.drive = Some(Drive { path: path.into(), ..Drive::default() });
+        located
+    };
+    let text = |new: Volume| {
+        let (mut map, old) = (four_hosts(), volume_at(9, "host1.a", "/disks/a"));
+        let (liveness, administrative) = (Liveness::Down, model::Administrative::Out);
+        map.volumes.extend([Volume { liveness, administrative, ..old }, new]);
+        notes(&survey(&map, &map))
+    };
+    assert!(
+        text(volume_at(10, "host2.a", "/disks/a")).contains("pull the disk (/disks/a on host1)")
+    );
+    assert!(!text(volume_at(10, "host1.b", "/disks/a")).contains("/disks/a"));
+    assert!(!text(volume_at(10, "host1.a", "/mnt/a")).contains("/disks/a"));
+}
+
+#[test]
+fn suspect_volumes_lower_the_tolerance_but_prove_no_loss() {
+    let mut survey = survey(&four_hosts(), &four_hosts());
+    let mut suspect = |id| {
+        survey.partitions.values_mut().for_each(|report| _ = report.off.insert(VolumeId(id)));
+        survey.health()
+    };
+    let health = suspect(1);
+    assert!(health.tolerates(1) && !health.tolerates(2) && !health.exact);
+    suspect(3);
+    assert_eq!(suspect(5).verdict, Verdict::Unknown { uncounted: 0 });
+}
+
+/// The verdict for a map, with three healthy metadata nodes.
+fn verdict(map: &ClusterMap) -> String {
+    crate::SafetyReport::new(&Survey { nodes: super::nodes(), ..survey(map, map) }).advice.verdict
+}
+
+#[test]
+fn verdict_states_readability_tolerance_and_next_step() {
+    let intact =
+        "All objects are readable, with no known damage. Each survives the loss of any 2 volumes";
+    assert_eq!(verdict(&four_hosts()), format!("{intact}, or of any one host."));
+    assert_eq!(verdict(&on_hosts([1; 8])), format!("{intact}, but all volumes are on one host."));
+    assert_eq!(
+        verdict(&on_hosts([1, 1, 1, 1, 2, 2, 2, 2])),
+        format!(
+            "{intact}, but some objects depend on a single host. Next: add 1 host with 2 disks."
+        )
+    );
+    assert_eq!(
+        verdict(&with_down(0b11)),
+        "All objects are readable, but some lack chunks. The weakest would not survive the loss of another \
+         volume. Next: bring back or replace volume 1."
+    );
+    let lost = verdict(&with_down(0b1111));
+    assert!(
+        lost.starts_with("Some objects cannot be read") && lost.contains("cluster lost"),
+        "{lost}"
+    );
+}
+
+#[test]
+fn verdict_claims_host_tolerance_only_if_the_metadata_keeps_a_majority() {
+    let mut survey = Survey { nodes: super::nodes(), ..survey(&four_hosts(), &four_hosts()) };
+    survey.nodes.pop();
+    let verdict = crate::SafetyReport::new(&survey).advice.verdict;
+    assert!(verdict.ends_with("but the metadata may depend on a single host."), "{verdict}");
+}
+
+#[test]
+fn single_disk_store_gets_one_setup_note_and_no_alarm() {
+    let mut map = on_hosts([1; 8]);
+    for volume in &mut map.volumes {
+        volume.address = "10.0.0.1:7000".to_owned();
+        volume.standing.drive = Some(Drive { device: "8:0".into(), ..Drive::default() });
+    }
+    let report = crate::SafetyReport::new(&survey(&map, &map));
+    assert!(report.advice.verdict.ends_with("but all volumes share one disk."), "{report:?}");
+    let with_steps: Vec<_> =
+        report.advice.notes.iter().filter(|note| note.step.is_some()).collect();
+    assert!(with_steps.len() == 1 && report.is_setup_note(with_steps[0]) && !report.is_critical());
+    let row = &report.rows()[0];
+    assert_eq!(
+        [&row.encoding, &row.redundancy, &row.volume_failures, &row.host_failures],
+        ["4 data + 2 parity", "full", "survives 2", "survives none"]
+    );
+}
+
+#[test]
+fn object_text_distinguishes_hosts_racks_and_sites() {
+    for (needed, kind) in [("paris.r2.c", "host"), ("paris.r1", "rack"), ("paris", "site")] {
+        let (spare_hosts, needs) = (vec!["paris.r1.a".to_owned()], vec![needed.to_owned()]);
+        let text = advice(Topic::Object(&crate::Explanation { survives: 2, spare_hosts, needs }));
+        assert!(text.verdict.ends_with(&format!("without {kind} {needed}.")), "{text:?}");
+    }
 }

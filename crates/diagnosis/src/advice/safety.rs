@@ -1,0 +1,300 @@
+//! The answer to "is my data safe?": the verdict that `cairn cluster health`, `cairn cluster status` and the console
+//! all begin with, and the table of policies below it.
+
+use super::{Advice, Note, health_advice, tolerance_text, warnings::hardware_to_add};
+use crate::{
+    Finding, Health, Kind, PolicyHealth, Survey, Verdict, Warning,
+    words::{format_count, format_metachunks, format_number},
+};
+use model::Method;
+use std::collections::BTreeSet;
+
+/// Everything that a front end shows about the safety of a cluster's data.
+#[derive(Debug, Clone)]
+pub struct SafetyReport {
+    /// The health, as values.
+    pub health: Health,
+    /// The weaknesses of the layout.
+    pub warnings: Vec<Warning>,
+    /// The verdict and the details, as text.
+    pub advice: Advice,
+}
+
+/// One row of the table of policies, as text.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PolicyRow {
+    /// The policy's name.
+    pub policy: String,
+    /// Its method, such as `4 data + 2 parity`.
+    pub encoding: String,
+    /// Whether its objects have all their chunks, such as `full` or `reduced`.
+    pub redundancy: String,
+    /// The further volume failures that its weakest object survives, such as `survives 2`.
+    pub volume_failures: String,
+    /// Whether its objects keep enough chunks after the failure of any one host.
+    pub host_failures: String,
+    /// Whether its objects may have lost chunks.
+    pub is_degraded: bool,
+}
+
+/// The effect of the loss of one host.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum HostLoss {
+    /// All objects stay readable, and the metadata keeps a majority.
+    Survived,
+    /// The cluster has only one host.
+    OnlyHost,
+    /// Some objects become unreadable.
+    ObjectsLost,
+    /// The objects keep enough chunks, but the metadata may lose its majority.
+    MetadataAtRisk,
+    /// The available data proves none of these.
+    Unknown,
+}
+
+impl SafetyReport {
+    /// Evaluates a survey, which must include the status of the nodes.
+    pub fn new(survey: &Survey) -> Self {
+        let health = survey.health();
+        let warnings = survey.warnings(&health);
+        let advice = health_advice(&health, &warnings, host_loss(survey, &health));
+        Self { health, warnings, advice }
+    }
+
+    /// The table of policies.
+    pub fn rows(&self) -> Vec<PolicyRow> {
+        self.health.proved().map(|row| PolicyRow::new(row, self.health.exact)).collect()
+    }
+
+    /// Whether objects are unreadable, or would be after one more failure of a volume.
+    pub fn is_critical(&self) -> bool {
+        matches!(self.health.verdict, Verdict::Lost { .. } | Verdict::Reduced { survives: 0 })
+            || has_problem(&self.health, Kind::ObjectsLost)
+    }
+
+    /// Whether a note only describes how the cluster is set up, and reports no failure.
+    pub fn is_setup_note(&self, note: &Note) -> bool {
+        let is_shared_disk = |warning: &&Warning| matches!(warning, Warning::SharedDisk { .. });
+        self.warnings.iter().filter(is_shared_disk).any(|warning| warning.note() == *note)
+    }
+}
+
+/// The heading that people see for a [note's label](Note::label). The labels themselves are part of the JSON output.
+pub fn note_heading(label: &str) -> &str {
+    match label {
+        "room" => "repairs",
+        "proof" => "checks",
+        "count" => "scan",
+        "places" => "layout",
+        "small" => "packing",
+        "old copy" => "rollback",
+        other => other,
+    }
+}
+
+impl PolicyRow {
+    fn new(row: &PolicyHealth, exact: bool) -> Self {
+        let encoding = match row.method {
+            Method::Copies { copies: 1 } => "1 copy".to_owned(),
+            Method::Copies { copies } => format!("{copies} copies"),
+            Method::Erasure { data, parity } => format!("{data} data + {parity} parity"),
+        };
+        let (tolerance, is_degraded) = (row.now.losses, row.now.losses < row.at_best);
+        let redundancy = match (tolerance, exact) {
+            (..0, true) => format!(
+                "{} of {} unreadable",
+                format_number(row.now.metachunks),
+                format_count(row.metachunks, "metachunk")
+            ),
+            (..0, false) => "may be unreadable".to_owned(),
+            (_, true) if is_degraded => "reduced".to_owned(),
+            (_, false) if is_degraded => "may be reduced".to_owned(),
+            (0, _) => "none".to_owned(),
+            _ => "full".to_owned(),
+        };
+        // The numbers of an outdated census are lower bounds, so they cannot prove a tolerance of zero.
+        let zero_tolerance_text = || if exact { "survives none" } else { "unknown" }.to_owned();
+        Self {
+            policy: row.policy.to_string(),
+            encoding,
+            redundancy,
+            volume_failures: if tolerance > 0 {
+                format!("survives {tolerance}")
+            } else {
+                zero_tolerance_text()
+            },
+            host_failures: match row.without_host.losses {
+                ..0 => zero_tolerance_text(),
+                0 => "survives 1".to_owned(),
+                more => format!(
+                    "survives 1, plus {}",
+                    format_count(more.unsigned_abs().into(), "volume")
+                ),
+            },
+            is_degraded,
+        }
+    }
+}
+
+fn host_loss(survey: &Survey, health: &Health) -> HostLoss {
+    let hosts: BTreeSet<_> = survey.volumes().map(|volume| volume.location.host()).collect();
+    let loses_objects = health.policies.iter().any(|row| row.without_host.losses < 0);
+    match loses_objects {
+        _ if hosts.len() == 1 => HostLoss::OnlyHost,
+        true if health.exact => HostLoss::ObjectsLost,
+        // A remote volume has a location of its own, but stops with the host that serves it.
+        false if survey.volumes().any(|volume| volume.is_remote()) => HostLoss::Unknown,
+        false if health.counted && survey.keeps_majority_without_any_host() => HostLoss::Survived,
+        false if health.counted => HostLoss::MetadataAtRisk,
+        _ => HostLoss::Unknown,
+    }
+}
+
+fn has_problem(health: &Health, kind: Kind) -> bool {
+    let matches =
+        |finding: &Finding| matches!(finding, Finding::Problem { problem, .. } if *problem == kind);
+    health.findings.iter().any(matches)
+}
+
+/// The verdict as text: whether everything is readable, which further failures the objects survive, and the next step
+/// if there is one.
+pub(super) fn verdict(health: &Health, warnings: &[Warning], hosts: HostLoss) -> String {
+    let state = state(health, warnings, hosts);
+    match next_step(health, warnings) {
+        Some(step) => format!("{state} Next: {step}."),
+        None => state,
+    }
+}
+
+fn state(health: &Health, warnings: &[Warning], hosts: HostLoss) -> String {
+    const INTACT: &str = "All objects are readable, with no known damage.";
+    let pending = match has_problem(health, Kind::Searching) {
+        true => "a search for lost chunks is running",
+        false => "a redundancy scan is running",
+    };
+    let limit = layout_limit(warnings, hosts);
+    match health.verdict {
+        Verdict::Lost { metachunks } => format!(
+            "Some objects cannot be read: too few chunks remain to reconstruct {}.",
+            format_metachunks(metachunks)
+        ),
+        // A repair reads the chunks, so it can find a loss that the census does not know of.
+        _ if has_problem(health, Kind::ObjectsLost) => {
+            "Some objects may be unreadable: their repair found too few chunks.".to_owned()
+        }
+        Verdict::Unknown { uncounted: 0 } => {
+            format!("It is not known yet whether all objects are readable: {pending}.")
+        }
+        Verdict::Unknown { uncounted } => format!(
+            "It is not known whether all objects are readable: the redundancy scan has no result for {} of \
+             the metadata.",
+            format_count(uncounted as u64, "partition")
+        ),
+        Verdict::Empty if health.waiting > 0 => {
+            "Only small objects are stored so far. Until they are packed, they are as safe as the metadata."
+                .to_owned()
+        }
+        Verdict::Empty => "No object data is stored on the volumes yet.".to_owned(),
+        Verdict::Whole { survives: 0 } => {
+            format!("{INTACT} Some have no redundancy, and would not survive the loss of a volume.")
+        }
+        Verdict::Whole { survives } => {
+            format!("{INTACT} Each {}{limit}.", tolerance_text(survives, ""))
+        }
+        Verdict::Reduced { survives } => {
+            let (verb, bound) = match health.exact {
+                true => ("lack", String::new()),
+                false => ("may lack", format!(" (a lower bound: {pending})")),
+            };
+            let limit = if survives > 0 { limit } else { "" };
+            format!(
+                "All objects are readable, but some {verb} chunks. The weakest {}{limit}{bound}.",
+                tolerance_text(survives, "more ")
+            )
+        }
+    }
+}
+
+/// Completes the sentence "survives the loss of any 2 volumes" with a clause about shared disks and host failures.
+fn layout_limit(warnings: &[Warning], hosts: HostLoss) -> &'static str {
+    let shared_disk = warnings.iter().find_map(|warning| match warning {
+        Warning::SharedDisk { all, .. } => Some(*all),
+        Warning::HostNeeded { .. } => None,
+    });
+    match (shared_disk, hosts) {
+        (Some(true), _) => ", but all volumes share one disk",
+        (_, HostLoss::ObjectsLost) => ", but some objects depend on a single host",
+        (Some(false), _) => ", but some volumes share a disk",
+        (None, HostLoss::OnlyHost) => ", but all volumes are on one host",
+        (None, HostLoss::MetadataAtRisk) => ", but the metadata may depend on a single host",
+        (None, HostLoss::Survived) => ", or of any one host",
+        (None, HostLoss::Unknown) => "",
+    }
+}
+
+/// The most urgent step, in a few words. The notes have all steps in full.
+fn next_step(health: &Health, warnings: &[Warning]) -> Option<String> {
+    if matches!(health.verdict, Verdict::Lost { .. }) || has_problem(health, Kind::ObjectsLost) {
+        let step = "bring back any volumes that are down; `cairn cluster lost` lists the objects";
+        return Some(step.to_owned());
+    }
+    let findings = || health.findings.iter();
+    let down = findings().filter(|finding| matches!(finding, Finding::VolumeDown { .. }));
+    let repairing = has_problem(health, Kind::RepairsWaiting);
+    down.chain(findings())
+        .find_map(short_step)
+        .or_else(|| warnings.iter().find_map(hardware_to_add))
+        .or_else(|| repairing.then(|| "wait for the repairs".to_owned()))
+}
+
+/// The next step for a finding. `None` if the finding needs no action, or an operator caused it on purpose.
+fn short_step(finding: &Finding) -> Option<String> {
+    Some(match finding {
+        Finding::VolumeDown { volume, out: true, .. } => {
+            format!("replace the disk of volume {}", volume.id)
+        }
+        Finding::VolumeDown { volume, .. } => format!("bring back or replace volume {}", volume.id),
+        Finding::NamedInTrash { volume } => format!("check the trash of volume {}", volume.id),
+        Finding::WorkerFailing { worker, .. } => format!("check why the {worker} worker fails"),
+        Finding::DiskNeeded { lacking, .. } => {
+            format!("add {}", format_count(*lacking as u64, "volume"))
+        }
+        Finding::Problem { problem, .. } => problem_step(*problem)?.to_owned(),
+        Finding::WorkerLate { worker, .. } => format!("check why the {worker} worker is late"),
+        Finding::GarbageHeld { volume, .. } => {
+            format!("review the orphan chunks on volume {}", volume.id)
+        }
+        Finding::SlowVolume { volume, .. } => format!("check the slow volume {}", volume.id),
+        Finding::ClockOff { .. } => "synchronize the clocks".to_owned(),
+        Finding::NoRoom { .. } => {
+            "add disks or delete objects, to leave space for repairs".to_owned()
+        }
+        Finding::OlderCopy { .. }
+        | Finding::WorkerPaused { .. }
+        | Finding::Crowded { .. }
+        | Finding::HostPaused { .. }
+        | Finding::Draining { .. }
+        | Finding::VolumeEmpty { .. } => return None,
+    })
+}
+
+fn problem_step(kind: Kind) -> Option<&'static str> {
+    Some(match kind {
+        Kind::NodeSilent | Kind::NodeNotReady | Kind::NodeDiskHangs | Kind::NoLeader => {
+            "check the metadata nodes"
+        }
+        Kind::NodeDiskLow => "free some space on the disks of the metadata nodes",
+        Kind::VolumeFull | Kind::StoreFull => "add disks or delete objects",
+        Kind::NoVolumes | Kind::PolicyUnwritable | Kind::RepairsWithoutVolume => "add volumes",
+        Kind::VolumeDown | Kind::RepairsPaused | Kind::ObjectsLost => {
+            "bring back the volumes that are down"
+        }
+        Kind::VolumeLeftOut => "check the volume that a chunk server cannot open",
+        Kind::BucketTrouble => "check the provider of the remote volume",
+        Kind::PackingStalled => "check why small objects are not being packed",
+        Kind::Recovering => "finish the recovery, starting with `cairn recovery show`",
+        Kind::VolumeUnheard | Kind::VolumeNotEmpty | Kind::RepairsWaiting | Kind::Searching => {
+            return None;
+        }
+    })
+}

@@ -1,0 +1,108 @@
+//! Weaknesses in a cluster's layout that only a hardware change can fix.
+
+use crate::{Health, PolicyHealth, Survey};
+use model::{Administrative, PolicyName, Volume, VolumeId};
+use serde::Serialize;
+use std::collections::BTreeMap;
+
+/// A layout weakness, reported beside the [findings](crate::Finding). New kinds are added here.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Warning {
+    /// Several volumes are on one disk, and fail together.
+    #[non_exhaustive]
+    SharedDisk {
+        /// The volumes.
+        volumes: Vec<VolumeId>,
+        /// Whether these are all of the cluster's volumes.
+        all: bool,
+    },
+    /// The hosts have too few volumes to place a policy so that it survives the loss of any one host.
+    #[non_exhaustive]
+    HostNeeded {
+        /// The policy.
+        policy: PolicyName,
+        /// The hosts whose loss would make some of its objects unreadable.
+        hosts: Vec<String>,
+        /// The number of disks to add to each existing host.
+        add_disks: BTreeMap<String, usize>,
+        /// The number of new hosts that are needed in addition.
+        add_hosts: usize,
+        /// The disks that each new host needs.
+        disks_per_host: usize,
+    },
+}
+
+impl Warning {
+    /// The names of all kinds.
+    pub const KINDS: &'static [&'static str] = &["shared_disk", "host_needed"];
+
+    /// The name of its kind in JSON and in metrics.
+    pub fn kind(&self) -> &'static str {
+        match self {
+            Self::SharedDisk { .. } => "shared_disk",
+            Self::HostNeeded { .. } => "host_needed",
+        }
+    }
+}
+
+impl Survey {
+    /// The layout warnings that accompany the [health](Self::health) of this survey.
+    pub fn warnings(&self, health: &Health) -> Vec<Warning> {
+        let rows = health.policies.iter().enumerate();
+        let hosts = rows.filter_map(|(index, row)| self.host_needed(health, index, row));
+        self.shared_disks().into_iter().chain(hosts).collect()
+    }
+
+    fn shared_disks(&self) -> Vec<Warning> {
+        let serving = self.volumes().filter(|volume| volume.administrative != Administrative::Out);
+        let mut disks = BTreeMap::<_, Vec<_>>::new();
+        // The device number of a disk that is down may belong to another disk by now.
+        for volume in serving.clone().filter(|volume| volume.liveness == model::Liveness::Up) {
+            if let Some(drive) =
+                volume.standing.drive.as_ref().filter(|drive| !drive.device.is_empty())
+            {
+                disks.entry((&volume.address, &drive.device)).or_default().push(volume.id);
+            }
+        }
+        let count = serving.count();
+        let shared = disks.into_values().filter(|volumes| volumes.len() > 1);
+        shared.map(|volumes| Warning::SharedDisk { all: volumes.len() == count, volumes }).collect()
+    }
+
+    /// Warns if the policy `row`, at `index` in `health.policies`, cannot survive a host loss for lack of disks. A host
+    /// may hold as many chunks of a metachunk as the policy has parity chunks. A cluster with one host gets no warning:
+    /// nobody expects it to survive the loss of that host.
+    fn host_needed(&self, health: &Health, index: usize, row: &PolicyHealth) -> Option<Warning> {
+        let is_in_service = |volume: &&Volume| {
+            matches!(volume.administrative, Administrative::In | Administrative::Locked)
+        };
+        let mut volumes_per_host = BTreeMap::<&str, usize>::new();
+        for volume in self.pool(self.map.classes.get(&row.policy)).filter(is_in_service) {
+            *volumes_per_host.entry(volume.location.host()).or_default() += 1;
+        }
+        let parity = row.method.parity();
+        let safe_slots: usize = volumes_per_host.values().map(|size| parity.min(*size)).sum();
+        let mut lacking = row.method.width().saturating_sub(safe_slots);
+        let critical_hosts = health.domains.iter().filter(|domain| {
+            volumes_per_host.get(&*domain.name).is_some_and(|size| *size > parity)
+                && domain.survives.get(index).is_some_and(|losses| *losses < 0)
+        });
+        let hosts: Vec<_> = critical_hosts.map(|domain| domain.name.clone()).collect();
+        if parity == 0 || lacking == 0 || volumes_per_host.len() < 2 || hosts.is_empty() {
+            return None;
+        }
+        let mut add_disks = BTreeMap::new();
+        for (host, size) in volumes_per_host {
+            if let more @ 1.. = parity.saturating_sub(size).min(lacking) {
+                add_disks.insert(host.to_owned(), more);
+                lacking -= more;
+            }
+        }
+        let add_hosts = lacking.div_ceil(parity);
+        let disks_per_host = lacking.div_ceil(add_hosts.max(1));
+        let policy = row.policy.clone();
+        Some(Warning::HostNeeded { policy, hosts, add_disks, add_hosts, disks_per_host })
+    }
+}
