@@ -1,52 +1,53 @@
-//! The contents that wait in one partition, by policy, and when they are packed. No I/O.
+//! The inline objects of one partition, by policy, and when to pack them. No I/O.
 //!
-//! The backlog holds numbers and no bytes. It does not hear of removals: a pack
-//! goes without the contents that are gone by then. Times are log time in microseconds.
+//! The backlog holds the objects' sequence numbers, not their data. It is not notified of deletions: a pack simply
+//! omits the objects that are gone by then. Times are Raft log timestamps, in microseconds. A *weight* is a size in
+//! bytes that includes the objects' names; see [`crate::draft::weight`].
 
 use crate::config::{Config, after};
 use model::PolicyName;
 use std::collections::BTreeMap;
 
-/// The pause after a failure doubles so many times.
-const DOUBLINGS: u32 = 4;
+/// How many times the backoff after a failure doubles.
+const MAX_DOUBLINGS: u32 = 4;
 
 #[derive(Default)]
-pub(crate) struct Backlog {
-    /// The highest number that was added.
-    last: u64,
-    /// No queue is empty.
-    queues: BTreeMap<PolicyName, Queue>,
+pub(crate) struct PackBacklog {
+    /// The highest sequence number that was added.
+    last_number: u64,
+    /// The queue of each policy that has inline objects. No queue is empty.
+    queues: BTreeMap<PolicyName, PolicyQueue>,
 }
 
 #[derive(Default)]
-struct Queue {
-    /// By number, and so by age.
-    contents: BTreeMap<u64, Waiting>,
+struct PolicyQueue {
+    /// The objects by sequence number, and therefore by age.
+    objects: BTreeMap<u64, QueuedObject>,
     weight: u64,
-    failure: Option<Failure>,
+    failure: Option<PackFailure>,
 }
 
-struct Waiting {
-    since: u64,
+struct QueuedObject {
+    stored_at: u64,
     weight: u64,
 }
 
-struct Failure {
-    /// The failures in a row before this one.
-    earlier: u32,
+struct PackFailure {
+    /// The number of consecutive failures before this one.
+    earlier_failures: u32,
     at: u64,
     reason: String,
 }
 
-/// The waiting contents for one pack.
+/// The inline objects for one pack.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Batch {
+pub(crate) struct PackBatch {
     pub(crate) policy: PolicyName,
     pub(crate) numbers: Vec<u64>,
     pub(crate) weight: u64,
 }
 
-/// When contents of so much weight are packed, the oldest of which waits since `oldest`.
+/// When objects with this total `weight` are due, if the oldest was stored at the time `oldest`.
 fn due(config: &Config, weight: u64, oldest: u64) -> u64 {
     match weight {
         _ if weight >= config.pack_bytes => oldest,
@@ -55,26 +56,26 @@ fn due(config: &Config, weight: u64, oldest: u64) -> u64 {
     }
 }
 
-impl Backlog {
-    pub(crate) fn last(&self) -> u64 {
-        self.last
+impl PackBacklog {
+    pub(crate) fn last_number(&self) -> u64 {
+        self.last_number
     }
 
-    /// Adds a content with a number above [`Self::last`].
-    pub(crate) fn add(&mut self, policy: PolicyName, number: u64, since: u64, weight: u64) {
+    /// Adds an object whose sequence number is above [`Self::last_number`].
+    pub(crate) fn add(&mut self, policy: PolicyName, number: u64, stored_at: u64, weight: u64) {
         let queue = self.queues.entry(policy).or_default();
-        queue.contents.insert(number, Waiting { since, weight });
+        queue.objects.insert(number, QueuedObject { stored_at, weight });
         queue.weight += weight;
-        self.last = number;
+        self.last_number = number;
     }
 
-    /// Forgets contents and failures, because nothing waits.
+    /// Forgets all objects and failures. Called when the partition has no inline data.
     pub(crate) fn clear(&mut self) {
         self.queues.clear();
     }
 
-    /// Keeps a clock that was set back from prolonging the pauses after failures.
-    pub(crate) fn follow_clock(&mut self, now: u64) {
+    /// Keeps a clock that was set back from prolonging the backoff after failures.
+    pub(crate) fn clamp_failure_times(&mut self, now: u64) {
         let failures = self.queues.values_mut().filter_map(|queue| queue.failure.as_mut());
         failures.for_each(|failure| failure.at = failure.at.min(now));
     }
@@ -84,8 +85,8 @@ impl Backlog {
         self.queues.values().filter_map(|queue| queue.due(config)).min()
     }
 
-    /// At most `limit` batches that are due at `now`, of the policy that has been due longest first.
-    pub(crate) fn batches(&self, config: &Config, now: u64, limit: usize) -> Vec<Batch> {
+    /// At most `limit` batches that are due at `now`. The policy that has been due longest comes first.
+    pub(crate) fn batches(&self, config: &Config, now: u64, limit: usize) -> Vec<PackBatch> {
         let mut queues: Vec<_> = self.queues.iter().collect();
         queues.retain(|(_, queue)| queue.due(config).is_some_and(|due| due <= now));
         queues.sort_by_key(|(_, queue)| queue.due(config));
@@ -93,56 +94,59 @@ impl Backlog {
         batches.take(limit).collect()
     }
 
-    /// Notes that the contents of a batch need no pack any more.
-    pub(crate) fn packed(&mut self, policy: &PolicyName, numbers: &[u64]) {
+    /// Removes the objects of a batch that has been packed.
+    pub(crate) fn remove_packed(&mut self, policy: &PolicyName, numbers: &[u64]) {
         let Some(queue) = self.queues.get_mut(policy) else { return };
-        let gone = numbers.iter().filter_map(|number| queue.contents.remove(number));
-        queue.weight -= gone.map(|content| content.weight).sum::<u64>();
+        let removed = numbers.iter().filter_map(|number| queue.objects.remove(number));
+        queue.weight -= removed.map(|object| object.weight).sum::<u64>();
         queue.failure = None;
-        if queue.contents.is_empty() {
+        if queue.objects.is_empty() {
             self.queues.remove(policy);
         }
     }
 
-    /// Notes that a pack failed. Its contents stay.
-    pub(crate) fn failed(&mut self, policy: &PolicyName, at: u64, reason: String) {
+    /// Records that a pack failed. Its objects stay in the backlog.
+    pub(crate) fn record_failure(&mut self, policy: &PolicyName, at: u64, reason: String) {
         let Some(queue) = self.queues.get_mut(policy) else { return };
-        let earlier = queue.failure.as_ref().map_or(0, |last| last.earlier.saturating_add(1));
-        queue.failure = Some(Failure { earlier, at, reason });
+        let earlier =
+            queue.failure.as_ref().map_or(0, |last| last.earlier_failures.saturating_add(1));
+        queue.failure = Some(PackFailure { earlier_failures: earlier, at, reason });
     }
 
     /// The policies whose last pack failed, with the reasons.
     pub(crate) fn failures(&self) -> Vec<(PolicyName, String)> {
         let queues = self.queues.iter();
         queues
-            .filter_map(|(policy, it)| Some((policy.clone(), it.failure.as_ref()?.reason.clone())))
+            .filter_map(|(policy, queue)| {
+                Some((policy.clone(), queue.failure.as_ref()?.reason.clone()))
+            })
             .collect()
     }
 }
 
-impl Queue {
+impl PolicyQueue {
     fn due(&self, config: &Config) -> Option<u64> {
         Some(match &self.failure {
-            Some(Failure { earlier, at, .. }) => {
-                after(*at, config.retry_pause.saturating_mul(1 << DOUBLINGS.min(*earlier)))
+            Some(PackFailure { earlier_failures: earlier, at, .. }) => {
+                after(*at, config.retry_pause.saturating_mul(1 << MAX_DOUBLINGS.min(*earlier)))
             }
-            None => due(config, self.weight, self.contents.values().next()?.since),
+            None => due(config, self.weight, self.objects.values().next()?.stored_at),
         })
     }
 
-    /// The oldest contents, and then further full batches unless the last pack failed.
-    fn batches(&self, config: &Config, policy: &PolicyName) -> impl Iterator<Item = Batch> {
-        let mut contents = self.contents.iter();
-        (0..).map_while(move |earlier| {
-            let mut batch = Batch { policy: policy.clone(), numbers: Vec::new(), weight: 0 };
+    /// A batch of the oldest objects, followed by further full batches unless the last pack failed.
+    fn batches(&self, config: &Config, policy: &PolicyName) -> impl Iterator<Item = PackBatch> {
+        let mut objects = self.objects.iter();
+        (0..).map_while(move |index| {
+            let mut batch = PackBatch { policy: policy.clone(), numbers: Vec::new(), weight: 0 };
             while batch.weight < config.pack_bytes
-                && let Some((number, content)) = contents.next()
+                && let Some((number, object)) = objects.next()
             {
                 batch.numbers.push(*number);
-                batch.weight += content.weight;
+                batch.weight += object.weight;
             }
-            let follows = batch.weight >= config.pack_bytes && self.failure.is_none();
-            (earlier == 0 || follows).then_some(batch)
+            let may_follow = batch.weight >= config.pack_bytes && self.failure.is_none();
+            (index == 0 || may_follow).then_some(batch)
         })
     }
 }

@@ -3,31 +3,32 @@
 use crate::format;
 use bytes::Bytes;
 use client::{
-    Client,
+    Client, DamageKind,
     pack::{BlobReader, NewBlob, WrittenBlob},
 };
-use meta::packs::{Door, Placing, SmallContent};
+use meta::packs::{BlobPlacer, PartitionHandle, SmallObjectInfo};
 use model::{Error, ErrorKind, Extent, ObjectName, Policy, PolicyName, SmallPlace, Subject};
 use std::ops::Range;
 
-/// The blobs of one partition.
-pub(crate) struct Blobs {
+/// Reads and writes blobs for one partition.
+pub(crate) struct BlobAccess {
     pub(crate) client: Client,
-    pub(crate) door: Door,
+    pub(crate) partition: PartitionHandle,
 }
 
-impl Blobs {
-    /// The policy that waiting contents get now, in the form of [`policy_of`].
-    pub(crate) fn present_policy(&self, name: &PolicyName) -> Result<Policy, Error> {
-        Ok(Policy { small: None, ..self.door.policy(name)? })
+impl BlobAccess {
+    /// The current definition of a policy, for packing inline data. `small` is cleared, so that the result compares
+    /// equal to those of [`policy_of`].
+    pub(crate) fn current_policy(&self, name: &PolicyName) -> Result<Policy, Error> {
+        Ok(Policy { small: None, ..self.partition.policy(name)? })
     }
 
-    /// Writes a blob in the slot of `first`, reads it back, and finds each part at its offset. Without
-    /// `object` it is a pack.
+    /// Writes a blob in the hash slot of the container of `first`, reads it back, and checks each part at its offset.
+    /// The blob holds the one unpacked `object`, or is a pack if that is `None`.
     pub(crate) async fn write(
         &self,
-        placing: Placing,
-        first: &SmallContent,
+        placer: BlobPlacer,
+        first: &SmallObjectInfo,
         object: Option<ObjectName>,
         parts: Vec<(u64, Bytes)>,
     ) -> Result<WrittenBlob, Error> {
@@ -37,12 +38,12 @@ impl Blobs {
             container: first.container.clone(),
             object,
             pieces: format::padded(&parts),
-            place: Box::new(move |count, avoid| placing.place(slot, count, avoid)),
+            place: Box::new(move |count, avoid| placer.place(slot, count, avoid)),
         };
         let mut written = blob.write(&self.client).await?;
-        // The contents are safe in their old places, so this is never *corrupt*.
+        // The data is still intact at its old location, so report any error here as unavailable, never as corrupt.
         self.verify(&mut written, parts).await.map_err(|error| {
-            Error::unavailable(format!("reading new chunks back failed: {error}"))
+            Error::unavailable(format!("cannot read back the new chunks: {error}"))
         })?;
         Ok(written)
     }
@@ -56,28 +57,39 @@ impl Blobs {
         for (offset, bytes) in parts {
             if !reader.has(offset, &bytes).await? {
                 return Err(Error::internal(format!(
-                    "other bytes were written at offset {offset}"
+                    "the data at offset {offset} differs from what was written"
                 )));
             }
         }
         written.leave_out(&reader.damages())
     }
 
-    /// Reads contents of a pack, given by rising offset, in one pass. Their hashes are not checked.
+    /// Reads objects from a pack in one pass. They must be sorted by offset. Their hashes are not checked.
     pub(crate) async fn read(
         &self,
         pack: &Extent,
-        contents: &[SmallContent],
+        objects: &[SmallObjectInfo],
     ) -> Result<Vec<Bytes>, Error> {
-        let (Some(first), Some(last)) = (contents.first(), contents.last()) else {
+        let (Some(first), Some(last)) = (objects.first(), objects.last()) else {
             return Ok(Vec::new());
         };
         let mut reader = self.open(pack, offset(first)?..offset(last)? + last.size)?;
-        let mut all = Vec::with_capacity(contents.len());
-        for content in contents {
-            all.push(reader.read(offset(content)?, content.size).await?);
+        let reading = async {
+            let mut data = Vec::with_capacity(objects.len());
+            for object in objects {
+                data.push(reader.read(offset(object)?, object.size).await?);
+            }
+            Ok::<_, Error>(data)
+        };
+        let data = reading.await;
+        // Report damage before the objects move. Once the pack is deleted, the damage cannot be confirmed, and its
+        // volume would not be checked.
+        let damaged = reader.damages().into_iter().filter(|damage| damage.kind != DamageKind::Slow);
+        let chunks: Vec<_> = damaged.map(|damage| (damage.chunk, damage.volume)).collect();
+        if let Err(error) = self.partition.report_damage(&chunks).await {
+            tracing::debug!(%error, "cannot report damaged chunks");
         }
-        Ok(all)
+        data
     }
 
     /// Reads a whole blob.
@@ -86,35 +98,35 @@ impl Blobs {
     }
 
     fn open(&self, extent: &Extent, range: Range<u64>) -> Result<BlobReader, Error> {
-        BlobReader::open(&self.client, extent, self.door.volumes(extent)?, range)
+        BlobReader::open(&self.client, extent, self.partition.volumes(extent)?, range)
     }
 }
 
-/// The policy as it was defined when a pack was written. The pack's contents keep it wherever they move.
+/// The policy as it was defined when a pack was written. The pack's objects keep it wherever they move.
 pub(crate) fn policy_of(pack: &Extent) -> Policy {
     let Extent { method, chunk_blocks, .. } = *pack;
     Policy { name: pack.policy.clone(), method, chunk_blocks, small: None }
 }
 
-fn offset(content: &SmallContent) -> Result<u64, Error> {
-    match content.at.place {
+fn offset(object: &SmallObjectInfo) -> Result<u64, Error> {
+    match object.at.location {
         SmallPlace::Packed { offset, .. } => Ok(offset),
         SmallPlace::Waiting { .. } => {
-            Err(Error::internal("a waiting content was looked for in a pack"))
+            Err(Error::internal("an inline object was requested from a pack"))
         }
     }
 }
 
-/// Refuses bytes that are not those of a content.
-pub(crate) fn check_hash(content: &SmallContent, bytes: &[u8]) -> Result<(), Error> {
-    if bytes.len() as u64 == content.size && blake3::hash(bytes) == content.hash.0 {
+/// Checks data against the size and the hash of a small object.
+pub(crate) fn check_hash(object: &SmallObjectInfo, bytes: &[u8]) -> Result<(), Error> {
+    if bytes.len() as u64 == object.size && blake3::hash(bytes) == object.hash.0 {
         return Ok(());
     }
     metrics::counter!("cairn_pack_damaged_contents_total").increment(1);
-    let SmallContent { account, container, at, .. } = content;
+    let SmallObjectInfo { account, container, at, .. } = object;
     let message = format!(
-        "version {} of {account}/{container}/{} does not have the hash it was stored with: store the \
-         object again, and delete this version",
+        "version {} of {account}/{container}/{} does not match the hash that it was stored \
+         with: upload the object again, and delete this version",
         at.version, at.object
     );
     Err(Error::new(ErrorKind::Corrupt, Subject::Object, message))

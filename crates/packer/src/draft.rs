@@ -1,66 +1,70 @@
-//! The contents of a pack that is not written yet. No I/O.
+//! The objects of a pack that is not written yet. No I/O.
 
 use crate::{
     blobs::check_hash,
     config::MIN_WEIGHT,
-    format::{self, ENTRY_BYTES, Entry},
+    format::{self, ENTRY_BYTES, PackEntry},
 };
 use bytes::Bytes;
-use meta::packs::SmallContent;
+use meta::packs::SmallObjectInfo;
 use model::Error;
 
-/// The bytes that a content counts as. Its names can be far longer than the content itself.
-pub(crate) fn weight(content: &SmallContent) -> u64 {
-    let SmallContent { at, account, container, size, media_type, .. } = content;
+/// An object's size for the limits of a pack: its data and its directory entry, whose names can be far longer than the
+/// data.
+pub(crate) fn weight(object: &SmallObjectInfo) -> u64 {
+    let SmallObjectInfo { at, account, container, size, media_type, .. } = object;
     let texts = [account.as_str(), container.as_str(), at.object.as_str(), media_type];
     let texts: usize = texts.map(str::len).iter().sum();
     MIN_WEIGHT.max(size + ENTRY_BYTES + texts as u64)
 }
 
-/// Contents with the right hashes, each with its offset in the new pack.
+/// Objects with verified hashes, each with its offset in the new pack.
 #[derive(Default)]
-pub(crate) struct Draft {
-    contents: Vec<(u64, SmallContent)>,
+pub(crate) struct PackDraft {
+    objects: Vec<(u64, SmallObjectInfo)>,
     parts: Vec<(u64, Bytes)>,
     end: u64,
     weight: u64,
 }
 
-impl Draft {
-    /// Adds a content. A damaged one is reported, and stays in its place.
-    pub(crate) fn add(&mut self, content: SmallContent, bytes: Bytes) {
-        if let Err(error) = check_hash(&content, &bytes) {
-            tracing::error!(%error, "a damaged small content is left out of a new pack");
+impl PackDraft {
+    /// Adds an object. A corrupt one is logged, and stays where it is.
+    pub(crate) fn add(&mut self, object: SmallObjectInfo, bytes: Bytes) {
+        if let Err(error) = check_hash(&object, &bytes) {
+            tracing::error!(%error, "a corrupt small object is omitted from a new pack");
             return;
         }
-        let offset = format::next_offset(self.end, content.size);
-        self.end = offset + content.size;
-        self.weight += weight(&content);
-        self.contents.push((offset, content));
+        let offset = format::next_offset(self.end, object.size);
+        self.end = offset + object.size;
+        self.weight += weight(&object);
+        self.objects.push((offset, object));
         self.parts.push((offset, bytes));
     }
 
-    /// Whether all contents of a pack fit beside those it has. An empty draft takes any pack.
-    pub(crate) fn has_room(&self, contents: &[SmallContent], pack_bytes: u64) -> bool {
-        self.weight == 0 || self.weight + contents.iter().map(weight).sum::<u64>() <= pack_bytes
+    /// Whether all objects of a pack fit into the draft. An empty draft accepts any pack.
+    pub(crate) fn fits(&self, objects: &[SmallObjectInfo], pack_bytes: u64) -> bool {
+        self.weight == 0 || self.weight + objects.iter().map(weight).sum::<u64>() <= pack_bytes
     }
 
     pub(crate) fn weight(&self) -> u64 {
         self.weight
     }
 
-    pub(crate) fn contents(&self) -> &[(u64, SmallContent)] {
-        &self.contents
+    pub(crate) fn objects(&self) -> &[(u64, SmallObjectInfo)] {
+        &self.objects
     }
 
-    /// Gives up the bytes: those of each content and of the pack's ending, with their offsets.
+    /// Removes and returns the data of each object and the pack's trailer, with their offsets.
     pub(crate) fn take_parts(&mut self) -> Result<Vec<(u64, Bytes)>, Error> {
-        let entries = self.contents.iter().cloned().map(|(offset, content)| {
-            let SmallContent { at, account, container, size, hash, media_type, .. } = content;
+        let entries = self.objects.iter().cloned().map(|(offset, small_object)| {
+            let SmallObjectInfo {
+                at, account, container, size, hash, media_type, encrypted, ..
+            } = small_object;
+            let media_type = if encrypted { format::ENCRYPTED.to_owned() } else { media_type };
             let (object, version) = (at.object, at.version);
-            Entry { account, container, object, version, offset, size, hash, media_type }
+            PackEntry { account, container, object, version, offset, size, hash, media_type }
         });
-        self.parts.push((self.end, format::ending(entries)?));
+        self.parts.push((self.end, format::encode_trailer(entries)?));
         Ok(std::mem::take(&mut self.parts))
     }
 }
@@ -71,37 +75,37 @@ mod tests {
     use meta::packs::SmallVersion;
     use model::{ContainerId, Hash, SmallPlace, Version};
 
-    /// The content whose bytes are its name.
-    fn content(name: &str) -> SmallContent {
+    /// An object whose data is its name.
+    fn small_object(name: &str) -> SmallObjectInfo {
         let (account, container) = ("a".parse().unwrap(), "c".parse().unwrap());
         let at = SmallVersion {
             container: ContainerId::of(&account, &container),
             object: name.parse().unwrap(),
             version: Version(1),
-            place: SmallPlace::Waiting { number: 1 },
+            location: SmallPlace::Waiting { number: 1 },
         };
         let (size, hash) = (name.len() as u64, Hash(blake3::hash(name.as_bytes()).into()));
         let (media_type, policy) = ("t".into(), "P".parse().unwrap());
-        SmallContent { at, account, container, size, hash, media_type, policy }
+        SmallObjectInfo { at, account, container, size, hash, media_type, policy, encrypted: false }
     }
 
     #[test]
-    fn a_damaged_content_is_left_out() {
-        let mut draft = Draft::default();
+    fn a_corrupt_object_is_omitted() {
+        let mut draft = PackDraft::default();
         for (name, bytes) in [("one", "one"), ("two", "tw0"), ("three", "three")] {
-            draft.add(content(name), bytes.into());
+            draft.add(small_object(name), bytes.into());
         }
         let pack = format::padded(&draft.take_parts().unwrap()).concat();
         assert!(pack.starts_with(b"onethree"));
-        assert_eq!(draft.contents(), [(0, content("one")), (3, content("three"))]);
+        assert_eq!(draft.objects(), [(0, small_object("one")), (3, small_object("three"))]);
         assert_eq!(format::directory(&pack).unwrap().len(), 2);
     }
 
     #[test]
     fn names_count_against_the_size_of_a_pack() {
-        let (mut draft, long) = (Draft::default(), [content(&"n".repeat(1000))]);
-        assert!(draft.has_room(&long, 1));
-        draft.add(content("x"), "x".into());
-        assert!(draft.has_room(&long, 3100) && !draft.has_room(&long, 3000));
+        let (mut draft, long) = (PackDraft::default(), [small_object(&"n".repeat(1000))]);
+        assert!(draft.fits(&long, 1));
+        draft.add(small_object("x"), "x".into());
+        assert!(draft.fits(&long, 3100) && !draft.fits(&long, 3000));
     }
 }

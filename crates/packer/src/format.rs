@@ -9,42 +9,46 @@ use std::collections::BTreeMap;
 
 const MAGIC: &[u8; 8] = b"CAIRNPK1";
 
-/// The padding before a content is shorter than this.
+/// The padding before an object is shorter than this.
 const PADDING: &[u8] = &[0; BLOCK_BYTES as usize / 16];
 
-/// Most bytes that a content takes in the directory beside its texts.
+/// Maximum bytes of an object's directory entry, excluding its strings.
 pub(crate) const ENTRY_BYTES: u64 = 64;
 
-/// A content in the directory of a pack.
+/// Replaces the media type of an encrypted object.
+pub const ENCRYPTED: &str = "\0encrypted";
+
+/// An object in the directory of a pack.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Entry {
+pub struct PackEntry {
     /// The account.
     pub account: AccountName,
     /// The container.
     pub container: ContainerName,
-    /// The object.
+    /// The object's name.
     pub object: ObjectName,
-    /// Its version.
+    /// The object's version.
     pub version: Version,
-    /// The content's first byte in the pack.
+    /// The offset of the object's data in the pack.
     pub offset: u64,
-    /// Bytes of content.
+    /// The length of the data.
     pub size: u64,
-    /// Their BLAKE3.
+    /// The BLAKE3 of the data.
     pub hash: Hash,
-    /// The media type.
+    /// The media type, or [`ENCRYPTED`].
     pub media_type: String,
 }
 
 #[derive(Default, Serialize, Deserialize)]
-struct Directory {
+struct PackDirectory {
     groups: Vec<(AccountName, ContainerName, String)>,
-    rows: Vec<Row>,
+    /// One entry per object, in the order of their offsets.
+    rows: Vec<StoredEntry>,
 }
 
-/// An entry as it is stored.
+/// An entry as it is stored. `group` indexes the directory's list of (account, container, media type).
 #[derive(Serialize, Deserialize)]
-struct Row {
+struct StoredEntry {
     group: usize,
     object: ObjectName,
     version: u64,
@@ -53,14 +57,15 @@ struct Row {
     hash: [u8; 32],
 }
 
-/// The offset of a content of `size` bytes behind contents that end at `end`.
+/// The offset for an object of `size` bytes, if the previous object ends at `end`. An object that would straddle a
+/// block boundary starts at that boundary instead, if it fits in one block and the padding is short.
 pub(crate) fn next_offset(end: u64, size: u64) -> u64 {
     let gap = end.next_multiple_of(BLOCK_BYTES) - end;
     let skips = gap < size && size <= BLOCK_BYTES && gap < PADDING.len() as u64;
     if skips { end + gap } else { end }
 }
 
-/// The bytes of a blob whose parts lie at offsets that [`next_offset`] gave. No part is copied.
+/// The slices of a blob whose parts are at offsets from [`next_offset`], with padding. No part is copied.
 pub(crate) fn padded(parts: &[(u64, Bytes)]) -> Vec<Bytes> {
     let (mut pieces, mut end) = (Vec::with_capacity(parts.len()), 0);
     for (offset, bytes) in parts {
@@ -73,15 +78,24 @@ pub(crate) fn padded(parts: &[(u64, Bytes)]) -> Vec<Bytes> {
     pieces
 }
 
-/// The directory and the tail of a pack.
-pub(crate) fn ending(entries: impl IntoIterator<Item = Entry>) -> Result<Bytes, Error> {
-    let (mut directory, mut known) = (Directory::default(), BTreeMap::new());
-    for Entry { account, container, object, version, offset, size, hash, media_type } in entries {
-        let group = *known.entry((account, container, media_type)).or_insert_with_key(|group| {
-            directory.groups.push(group.clone());
-            directory.groups.len() - 1
+/// Encodes the directory and the tail of a pack.
+pub(crate) fn encode_trailer(entries: impl IntoIterator<Item = PackEntry>) -> Result<Bytes, Error> {
+    let (mut directory, mut group_numbers) = (PackDirectory::default(), BTreeMap::new());
+    for PackEntry { account, container, object, version, offset, size, hash, media_type } in entries
+    {
+        let group =
+            *group_numbers.entry((account, container, media_type)).or_insert_with_key(|group| {
+                directory.groups.push(group.clone());
+                directory.groups.len() - 1
+            });
+        directory.rows.push(StoredEntry {
+            group,
+            object,
+            version: version.0,
+            offset,
+            size,
+            hash: hash.0,
         });
-        directory.rows.push(Row { group, object, version: version.0, offset, size, hash: hash.0 });
     }
     let mut bytes = postcard::to_stdvec(&directory).map_err(|error| {
         Error::internal(format!("cannot encode the directory of a pack: {error}"))
@@ -91,19 +105,19 @@ pub(crate) fn ending(entries: impl IntoIterator<Item = Entry>) -> Result<Bytes, 
     Ok(bytes.into())
 }
 
-/// The entries of a whole pack. Each lies within the pack; the contents' hashes are not checked.
+/// Parses the directory of a whole pack. Each entry lies within the pack; the objects' hashes are not checked.
 ///
 /// # Errors
-/// *Corrupt* if the bytes are no pack, or its directory is damaged.
-pub fn directory(pack: &[u8]) -> Result<Vec<Entry>, Error> {
+/// *Corrupt* if the bytes are not a pack, or its directory is damaged.
+pub fn directory(pack: &[u8]) -> Result<Vec<PackEntry>, Error> {
     let corrupt = |why| Error::new(ErrorKind::Corrupt, Subject::Chunk, why);
-    let (contents, directory) = split(pack)
-        .ok_or_else(|| corrupt("the bytes do not end with an intact directory of a pack"))?;
-    decode(directory, contents.len() as u64)
-        .ok_or_else(|| corrupt("the directory of the pack does not describe its contents"))
+    let (data, directory) = split(pack)
+        .ok_or_else(|| corrupt("the data does not end with an intact pack directory"))?;
+    decode(directory, data.len() as u64)
+        .ok_or_else(|| corrupt("the pack's directory does not match its data"))
 }
 
-/// The contents and the directory, if the tail fits them.
+/// Splits a pack into data and directory, if the tail is valid.
 fn split(pack: &[u8]) -> Option<(&[u8], &[u8])> {
     let (rest, crc) = pack.strip_suffix(MAGIC)?.split_last_chunk()?;
     let (rest, length) = rest.split_last_chunk()?;
@@ -111,16 +125,26 @@ fn split(pack: &[u8]) -> Option<(&[u8], &[u8])> {
     (crc32fast::hash(parts.1) == u32::from_le_bytes(*crc)).then_some(parts)
 }
 
-fn decode(directory: &[u8], content_bytes: u64) -> Option<Vec<Entry>> {
-    let (Directory { groups, rows }, rest) = postcard::take_from_bytes(directory).ok()?;
-    let (mut entries, mut end) = (Vec::with_capacity(rows.len()), 0);
-    for Row { group, object, version, offset, size, hash } in rows {
+fn decode(directory: &[u8], data_bytes: u64) -> Option<Vec<PackEntry>> {
+    let (PackDirectory { groups, rows: stored_entries }, rest) =
+        postcard::take_from_bytes(directory).ok()?;
+    let (mut entries, mut end) = (Vec::with_capacity(stored_entries.len()), 0);
+    for StoredEntry { group, object, version, offset, size, hash } in stored_entries {
         end = offset.checked_add(size).filter(|_| offset >= end)?;
         let (account, container, media_type) = groups.get(group)?.clone();
         let (version, hash) = (Version(version), Hash(hash));
-        entries.push(Entry { account, container, object, version, offset, size, hash, media_type });
+        entries.push(PackEntry {
+            account,
+            container,
+            object,
+            version,
+            offset,
+            size,
+            hash,
+            media_type,
+        });
     }
-    (rest.is_empty() && end == content_bytes).then_some(entries)
+    (rest.is_empty() && end == data_bytes).then_some(entries)
 }
 
 #[cfg(test)]

@@ -1,97 +1,99 @@
-//! Making one pack: gather, write, read back, store.
+//! Creates one pack: gathers the objects, writes the pack, reads it back, and commits it.
 
 use crate::{
     Config,
-    blobs::Blobs,
-    draft::Draft,
-    wear::{self, Due},
+    blobs::BlobAccess,
+    compaction::{self, CompactionBatch},
+    draft::PackDraft,
 };
-use meta::packs::{Door, Move, Purpose, SmallContent, StoredPack};
+use meta::packs::{BlobPurpose, PackMove, PartitionHandle, SmallObjectInfo, StoredPack};
 use model::{BlobId, Error, Extent, Policy, SmallPlace};
 use std::{collections::BTreeSet, time::Duration};
 use tokio::time::Instant;
 
-/// After this time a job reads no further pack: the partition's next contents wait for its end.
-const READING: Duration = Duration::from_secs(10);
+/// After this time a job reads no further source pack, because the partition's next inline objects wait for the job.
+const READ_TIME_LIMIT: Duration = Duration::from_secs(10);
 
-/// Waiting contents that are read and hashed before other tasks get their turn.
-const READ_AT_ONCE: usize = 32;
+/// Inline objects that are read and hashed before the task yields.
+const READ_BATCH: usize = 32;
 
 /// The sources of a new pack.
-pub(crate) struct Job {
-    /// The definition that all its packs were written with.
+pub(crate) struct PackJob {
+    /// The policy definition with which all source packs were written.
     pub(crate) policy: Policy,
-    pub(crate) purpose: Purpose,
-    /// The numbers of waiting contents.
-    pub(crate) waiting: Vec<u64>,
-    /// Packs to empty. One that cannot be read or does not fit is left to a later review.
+    pub(crate) purpose: BlobPurpose,
+    /// The sequence numbers of inline objects.
+    pub(crate) inline: Vec<u64>,
+    /// Packs to compact. A pack that cannot be read or does not fit is deferred to a later review.
     pub(crate) packs: Vec<BlobId>,
-    /// Thin packs, smallest first. Each joins only if as much was gathered before it.
+    /// Thin packs, smallest first. Each is merged only if at least as much data was gathered before it.
     pub(crate) thin: Vec<BlobId>,
 }
 
-impl From<Due> for Job {
-    fn from(Due { policy, packs, weight, makes_room }: Due) -> Self {
-        let purpose = if makes_room { Purpose::MakeRoom { bytes: weight } } else { Purpose::Pack };
-        Self { policy, purpose, waiting: Vec::new(), packs, thin: Vec::new() }
+impl From<CompactionBatch> for PackJob {
+    fn from(CompactionBatch { policy, packs, weight, frees_space }: CompactionBatch) -> Self {
+        let purpose =
+            if frees_space { BlobPurpose::FreeSpace { bytes: weight } } else { BlobPurpose::Pack };
+        Self { policy, purpose, inline: Vec::new(), packs, thin: Vec::new() }
     }
 }
 
-impl Job {
-    pub(crate) fn of_waiting(policy: Policy, waiting: Vec<u64>) -> Self {
-        Self { policy, purpose: Purpose::Pack, waiting, packs: Vec::new(), thin: Vec::new() }
+impl PackJob {
+    pub(crate) fn for_inline(policy: Policy, inline: Vec<u64>) -> Self {
+        Self { policy, purpose: BlobPurpose::Pack, inline, packs: Vec::new(), thin: Vec::new() }
     }
 
-    /// Answers the new pack, unless no content was left for it. After a success none of the job's contents
-    /// waits, except damaged ones.
+    /// Returns the new pack's ID, unless no object remained for it. After a success, none of the job's objects is still
+    /// inline, except corrupt ones.
     pub(crate) async fn run(
         &self,
-        blobs: &Blobs,
+        blobs: &BlobAccess,
         config: &Config,
     ) -> Result<Option<BlobId>, Error> {
-        let placing = blobs.door.begin(self.policy.clone(), self.purpose).await?;
+        let placer = blobs.partition.begin_blob(self.policy.clone(), self.purpose).await?;
         let mut draft = self.gather(blobs, config).await?;
         let parts = draft.take_parts()?;
-        let Some((_, first)) = draft.contents().first() else { return Ok(None) };
-        let written = blobs.write(placing, first, None, parts).await?;
+        let Some((_, first)) = draft.objects().first() else { return Ok(None) };
+        let written = blobs.write(placer, first, None, parts).await?;
         let extent = written.extent().clone();
         let storing = async {
-            check_redundancy(&blobs.door, draft.contents(), &extent)?;
-            store(&blobs.door, config, &extent, draft.contents()).await
+            check_redundancy(&blobs.partition, draft.objects(), &extent)?;
+            store(&blobs.partition, config, &extent, draft.objects()).await
         };
         let stored = written.conclude(storing).await?;
         if stored {
-            count(draft.contents());
-            let (partition, contents) = (blobs.door.id(), draft.contents().len());
-            tracing::debug!(%partition, pack = %extent.blob, contents, "a pack is stored");
+            record_metrics(draft.objects());
+            let (partition, objects) = (blobs.partition.id(), draft.objects().len());
+            tracing::debug!(%partition, pack = %extent.blob, contents = objects, "a pack was stored");
         }
         Ok(stored.then_some(extent.blob))
     }
 
-    async fn gather(&self, blobs: &Blobs, config: &Config) -> Result<Draft, Error> {
-        let mut draft = Draft::default();
-        for numbers in self.waiting.chunks(READ_AT_ONCE) {
-            for waiting in blobs.door.waiting_among(numbers)? {
-                draft.add(waiting.content, waiting.bytes.0);
+    async fn gather(&self, blobs: &BlobAccess, config: &Config) -> Result<PackDraft, Error> {
+        let mut draft = PackDraft::default();
+        for numbers in self.inline.chunks(READ_BATCH) {
+            for inline in blobs.partition.unpacked_among(numbers)? {
+                draft.add(inline.object, inline.bytes.0);
             }
             tokio::task::yield_now().await;
         }
-        let (began, offered) = (Instant::now(), blobs.door.redundancy_for(&self.policy)?);
+        let (began, achievable) = (Instant::now(), blobs.partition.redundancy_for(&self.policy)?);
         for id in self.packs.iter().chain(&self.thin) {
-            let Some(pack) = blobs.door.pack(id)? else { continue };
-            if self.thin.contains(id) && wear::weight(&pack) > draft.weight() {
+            let Some(pack) = blobs.partition.pack(id)? else { continue };
+            if self.thin.contains(id) && compaction::weight(&pack) > draft.weight() {
                 continue;
             }
-            // Waiting contents must not fail for a pack that cannot be replaced now.
-            if self.purpose == Purpose::Pack
-                && !offered.covers(blobs.door.redundancy_of(&pack.extent)?)
+            // Skip a pack that has more redundancy than the new pack can get now. `check_redundancy` would reject the
+            // whole job, including its inline objects.
+            if self.purpose == BlobPurpose::Pack
+                && !achievable.covers(blobs.partition.redundancy_of(&pack.extent)?)
             {
                 continue;
             }
             if let Err(error) = add_pack(&mut draft, blobs, config, &pack).await {
-                tracing::warn!(pack = %id, %error, "a worn pack cannot be read: it is emptied later");
+                tracing::warn!(pack = %id, %error, "cannot read a fragmented pack; it will be compacted later");
             }
-            if began.elapsed() >= READING {
+            if began.elapsed() >= READ_TIME_LIMIT {
                 break;
             }
         }
@@ -99,23 +101,25 @@ impl Job {
     }
 }
 
-/// No pack is replaced by a weaker one: a store that is full or short of hosts or volumes mends nothing.
+/// Rejects a new pack with less redundancy than a pack that it replaces. A cluster that is full, or short of hosts or
+/// volumes, could not repair it.
 fn check_redundancy(
-    door: &Door,
-    contents: &[(u64, SmallContent)],
+    partition: &PartitionHandle,
+    objects: &[(u64, SmallObjectInfo)],
     new: &Extent,
 ) -> Result<(), Error> {
-    let packs = contents.iter().filter_map(|(_, content)| match content.at.place {
+    let packs = objects.iter().filter_map(|(_, object)| match object.at.location {
         SmallPlace::Packed { pack, .. } => Some(pack),
         SmallPlace::Waiting { .. } => None,
     });
-    let new = door.redundancy_of(new)?;
+    let new = partition.redundancy_of(new)?;
     for id in packs.collect::<BTreeSet<_>>() {
-        if let Some(old) = door.pack(&id)?
-            && !new.covers(door.redundancy_of(&old.extent)?)
+        if let Some(old) = partition.pack(&id)?
+            && !new.covers(partition.redundancy_of(&old.extent)?)
         {
             return Err(Error::unavailable(format!(
-                "pack {id} would have fewer chunks or hosts than before: add a volume, or bring one back"
+                "pack {id} would have fewer chunks or hosts than before: add a volume, or \
+                 bring one back"
             )));
         }
     }
@@ -123,38 +127,38 @@ fn check_redundancy(
 }
 
 async fn add_pack(
-    draft: &mut Draft,
-    blobs: &Blobs,
+    draft: &mut PackDraft,
+    blobs: &BlobAccess,
     config: &Config,
     pack: &StoredPack,
 ) -> Result<(), Error> {
-    let contents = blobs.door.pack_contents(&pack.extent.blob)?;
-    if draft.has_room(&contents, config.pack_bytes) {
-        let bytes = blobs.read(&pack.extent, &contents).await?;
-        contents.into_iter().zip(bytes).for_each(|(content, bytes)| draft.add(content, bytes));
+    let objects = blobs.partition.pack_objects(&pack.extent.blob)?;
+    if draft.fits(&objects, config.pack_bytes) {
+        let bytes = blobs.read(&pack.extent, &objects).await?;
+        objects.into_iter().zip(bytes).for_each(|(object, bytes)| draft.add(object, bytes));
     }
     Ok(())
 }
 
-/// Tells the contents their new places, one command after the other, so that users' commands get between
-/// them. Answers whether any content was moved.
+/// Commits the objects' new locations, one command at a time, so that users' commands can run in between. Returns
+/// whether any object was moved.
 async fn store(
-    door: &Door,
+    partition: &PartitionHandle,
     config: &Config,
     extent: &Extent,
-    contents: &[(u64, SmallContent)],
+    objects: &[(u64, SmallObjectInfo)],
 ) -> Result<bool, Error> {
-    let content_bytes = contents.iter().map(|(_, content)| content.size).sum();
+    let data_bytes = objects.iter().map(|(_, object)| object.size).sum();
     let mut stored = false;
-    for piece in contents.chunks(config.moves_per_command) {
-        let moves: Vec<_> = piece
+    for batch in objects.chunks(config.moves_per_command) {
+        let moves: Vec<_> = batch
             .iter()
-            .map(|(offset, it)| Move { from: it.at.clone(), offset: *offset })
+            .map(|(offset, object)| PackMove { from: object.at.clone(), offset: *offset })
             .collect();
-        let moved = door.store_pack(extent, content_bytes, &moves).await?;
-        if moved < moves.len() && any_waits(door, &moves)? {
+        let moved = partition.store_pack(extent, data_bytes, &moves).await?;
+        if moved < moves.len() && any_still_inline(partition, &moves)? {
             return Err(Error::unavailable(format!(
-                "pack {} was closed before all its contents were moved",
+                "pack {} was closed before all its objects were moved",
                 extent.blob
             )));
         }
@@ -163,23 +167,23 @@ async fn store(
     Ok(stored)
 }
 
-fn any_waits(door: &Door, moves: &[Move]) -> Result<bool, Error> {
-    let numbers = moves.iter().filter_map(|it| match it.from.place {
+fn any_still_inline(partition: &PartitionHandle, moves: &[PackMove]) -> Result<bool, Error> {
+    let numbers = moves.iter().filter_map(|pack_move| match pack_move.from.location {
         SmallPlace::Waiting { number } => Some(number),
         SmallPlace::Packed { .. } => None,
     });
-    Ok(!door.waiting_among(&numbers.collect::<Vec<_>>())?.is_empty())
+    Ok(!partition.unpacked_among(&numbers.collect::<Vec<_>>())?.is_empty())
 }
 
-fn count(contents: &[(u64, SmallContent)]) {
-    let (mut waiting, mut packed) = (0, 0);
-    for (_, content) in contents {
-        match content.at.place {
-            SmallPlace::Waiting { .. } => waiting += content.size,
-            SmallPlace::Packed { .. } => packed += content.size,
+fn record_metrics(objects: &[(u64, SmallObjectInfo)]) {
+    let (mut inline, mut packed) = (0, 0);
+    for (_, object) in objects {
+        match object.at.location {
+            SmallPlace::Waiting { .. } => inline += object.size,
+            SmallPlace::Packed { .. } => packed += object.size,
         }
     }
     metrics::counter!("cairn_packs_written_total").increment(1);
-    metrics::counter!("cairn_packed_bytes_total", "from" => "waiting").increment(waiting);
+    metrics::counter!("cairn_packed_bytes_total", "from" => "waiting").increment(inline);
     metrics::counter!("cairn_packed_bytes_total", "from" => "pack").increment(packed);
 }

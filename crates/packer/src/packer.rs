@@ -2,15 +2,15 @@
 
 use crate::{
     Config,
-    blobs::Blobs,
-    service::Service,
-    worker::{PACKS_AT_ONCE, Worker},
+    blobs::BlobAccess,
+    service::PackService,
+    worker::{MAX_CONCURRENT_PACKS, PackWorker},
 };
 use client::Client;
 
 use meta::{
     Node,
-    packs::{Attachment, Door},
+    packs::{PackerAttachment, PartitionHandle},
 };
 use model::Error;
 use std::{future::Future, sync::Arc, time::Duration};
@@ -19,22 +19,22 @@ use tokio::{
     task::JoinSet,
     time::{sleep, timeout},
 };
-use work::{Meter, Next, Work};
+use work::{BackgroundTask, NextStep, WorkMeter};
 
-/// The packer of a metadata node. The node takes small contents until it is dropped.
+/// The packer of a metadata node. The node accepts inline data until the packer is dropped.
 pub struct Packer {
-    attachment: Attachment,
-    handle: Handle,
-    look_every: Duration,
+    attachment: PackerAttachment,
+    handle: PackerHandle,
+    check_interval: Duration,
 }
 
-/// Makes a packer work before its periods are over.
+/// Triggers a packer's work ahead of its schedule.
 #[derive(Clone)]
-pub struct Handle(Vec<Arc<Partition>>);
+pub struct PackerHandle(Vec<Arc<PartitionPacker>>);
 
-struct Partition {
-    door: Door,
-    worker: Mutex<Worker>,
+struct PartitionPacker {
+    handle: PartitionHandle,
+    worker: Mutex<PackWorker>,
 }
 
 impl Packer {
@@ -42,98 +42,98 @@ impl Packer {
     /// be connected yet.
     #[must_use = "nothing is packed until it runs"]
     pub fn attach(node: &Node, client: Client, config: Config) -> Self {
-        let attachment = node.attach(Arc::new(Service::new(client.clone())));
-        let (config, turns) = (config.bounded(), Arc::new(Semaphore::new(PACKS_AT_ONCE)));
-        let partition = |door: Door| {
-            let blobs = Blobs { client: client.clone(), door: door.clone() };
-            let worker = Mutex::new(Worker::new(blobs, config.clone(), turns.clone()));
-            Arc::new(Partition { door, worker })
+        let attachment = node.attach(Arc::new(PackService::new(client.clone())));
+        let (config, permits) = (config.bounded(), Arc::new(Semaphore::new(MAX_CONCURRENT_PACKS)));
+        let partition = |partition_handle: PartitionHandle| {
+            let blobs = BlobAccess { client: client.clone(), partition: partition_handle.clone() };
+            let worker = Mutex::new(PackWorker::new(blobs, config.clone(), permits.clone()));
+            Arc::new(PartitionPacker { handle: partition_handle, worker })
         };
-        let handle = Handle(node.doors().into_iter().map(partition).collect());
-        // An alert on an increase needs the zero before it.
+        let handle = PackerHandle(node.partition_handles().into_iter().map(partition).collect());
+        // Publish the counters as zero, or an alert on their increase would miss the first event.
         metrics::counter!("cairn_pack_failures_total").increment(0);
         metrics::counter!("cairn_pack_damaged_contents_total").increment(0);
-        Self { attachment, handle, look_every: config.look_every }
+        Self { attachment, handle, check_interval: config.check_interval }
     }
 
     /// A handle on this packer.
-    pub fn handle(&self) -> Handle {
+    pub fn handle(&self) -> PackerHandle {
         self.handle.clone()
     }
 
-    /// Packs and empties until `shutdown` is ready. Contents that wait then are left to the next leader.
+    /// Packs and compacts until `shutdown` resolves. The next leader packs any remaining inline data.
     pub async fn run(self, shutdown: impl Future<Output = ()>) {
-        let mut tasks = self.handle.start(self.look_every);
+        let mut tasks = self.handle.start(self.check_interval);
         shutdown.await;
         tasks.shutdown().await;
         drop(self.attachment);
     }
 }
 
-impl Handle {
+impl PackerHandle {
     /// Not generic, or the packer would be compiled in the caller's crate.
     #[inline(never)]
-    fn start(self, look_every: Duration) -> JoinSet<()> {
-        self.0.into_iter().map(|partition| partition.serve(look_every)).collect()
+    fn start(self, check_interval: Duration) -> JoinSet<()> {
+        self.0.into_iter().map(|partition| partition.serve(check_interval)).collect()
     }
 
-    /// Packs all contents that wait in the partitions which the node leads.
+    /// Packs all inline objects in the partitions that the node leads.
     ///
     /// # Errors
-    /// That of the first pack that fails.
+    /// The error of the first pack that fails.
     pub async fn pack_now(&self) -> Result<(), Error> {
-        for partition in self.led() {
+        for partition in self.led_partitions() {
             partition.worker.lock().await.pack_all().await?;
         }
         Ok(())
     }
 
-    /// Empties the packs of those partitions that hold unused contents and can be read.
+    /// Compacts all readable packs with unused data, in the partitions that the node leads.
     ///
     /// # Errors
-    /// That of the first new pack that fails.
-    pub async fn empty_now(&self) -> Result<(), Error> {
-        for partition in self.led() {
-            partition.worker.lock().await.empty_all().await?;
+    /// The error of the first new pack that fails.
+    pub async fn compact_now(&self) -> Result<(), Error> {
+        for partition in self.led_partitions() {
+            partition.worker.lock().await.compact_all().await?;
         }
         Ok(())
     }
 
-    fn led(&self) -> Vec<&Arc<Partition>> {
-        self.0.iter().filter(|partition| partition.door.is_open()).collect()
+    fn led_partitions(&self) -> Vec<&Arc<PartitionPacker>> {
+        self.0.iter().filter(|partition| partition.handle.can_pack()).collect()
     }
 }
 
-impl Partition {
-    async fn serve(self: Arc<Self>, look_every: Duration) {
-        let new = || Packing { partition: self.clone(), look_every, is_new: true };
-        self.door.employ(new).await;
+impl PartitionPacker {
+    async fn serve(self: Arc<Self>, check_interval: Duration) {
+        let new = || PackingWork { partition: self.clone(), check_interval, needs_reset: true };
+        self.handle.run_worker(new).await;
     }
 }
 
 /// The packer's steps in one partition.
-struct Packing {
-    partition: Arc<Partition>,
-    look_every: Duration,
-    /// Whether it follows a pause or a panic, after which the worker's knowledge is out of date.
-    is_new: bool,
+struct PackingWork {
+    partition: Arc<PartitionPacker>,
+    check_interval: Duration,
+    /// Whether this step follows a pause or a panic, after which the worker's state is out of date.
+    needs_reset: bool,
 }
 
-impl Work for Packing {
-    /// Works on the jobs that are due, or sleeps until the next one is or a command is applied.
-    async fn step(&mut self, _: &Meter) -> Result<Next, Error> {
-        let mut applied = self.partition.door.applied();
+impl BackgroundTask for PackingWork {
+    /// Runs the jobs that are due, or sleeps until the next job is due or a command is applied.
+    async fn step(&mut self, _: &WorkMeter) -> Result<NextStep, Error> {
+        let mut applied = self.partition.handle.applied();
         applied.mark_unchanged();
         let mut worker = self.partition.worker.lock().await;
-        if std::mem::take(&mut self.is_new) {
-            worker.forget();
+        if std::mem::take(&mut self.needs_reset) {
+            worker.reset();
         }
-        let Some(quiet) = worker.look().await? else { return Ok(Next::More) };
+        let Some(idle) = worker.run_due().await? else { return Ok(NextStep::More) };
         drop(worker);
-        sleep(self.look_every).await;
-        match timeout(quiet.saturating_sub(self.look_every), applied.changed()).await {
+        sleep(self.check_interval).await;
+        match timeout(idle.saturating_sub(self.check_interval), applied.changed()).await {
             Ok(Err(_)) => Err(Error::unavailable("the replica has stopped")),
-            _ => Ok(Next::Wait(Duration::ZERO)),
+            _ => Ok(NextStep::Wait(Duration::ZERO)),
         }
     }
 }

@@ -1,78 +1,88 @@
-//! After a restore: small contents that moved to a pack, or to chunks of their own, which the backup does not know.
+//! After a restore: recovers small objects that moved, after the backup, to another pack or to their own chunks.
 //!
-//! Their heads name a pack that may be gone. They are read from the unknown blob and packed anew, so no command
-//! has to name old chunks.
+//! Their restored version records reference an old pack that may be deleted. The objects are read from the newer blob,
+//! which the restored metadata does not know, and packed again, so that no command has to reference that blob's chunks.
 
 use crate::{
-    blobs::{Blobs, check_hash, policy_of},
-    draft::Draft,
+    blobs::{BlobAccess, check_hash, policy_of},
+    draft::PackDraft,
     format,
 };
 use bytes::Bytes;
-use meta::packs::{Move, Purpose, SmallContent};
+use meta::packs::{BlobPurpose, PackMove, SmallObjectInfo};
 use model::{ContainerId, Error, Extent, SmallPlace};
 use std::collections::BTreeSet;
 
-/// Far more than a pack has. The length comes from footers.
+/// A sanity limit, far above the size of any pack. The length comes from chunk footers.
 const MAX_BYTES: u64 = 256 << 20;
 
 pub(crate) async fn recover(
-    blobs: &Blobs,
+    blobs: &BlobAccess,
     blob: &Extent,
-    only: Option<SmallContent>,
-    restored: u64,
+    unpacked_object: Option<SmallObjectInfo>,
+    restored_at: u64,
 ) -> Result<BTreeSet<ContainerId>, Error> {
     if blob.length() > MAX_BYTES {
-        return Err(Error::invalid("it is too large for a pack"));
+        return Err(Error::invalid("the blob is too large to be a pack"));
     }
-    let (bytes, mut unknown) = (blobs.read_all(blob).await?, BTreeSet::new());
-    let mut found = Vec::from_iter(
-        only.filter(|it| check_hash(it, &bytes).is_ok()).map(|it| (it, bytes.clone())),
+    let (bytes, mut unknown_containers) = (blobs.read_all(blob).await?, BTreeSet::new());
+    let mut recovered = Vec::from_iter(
+        unpacked_object
+            .filter(|object| check_hash(object, &bytes).is_ok())
+            .map(|object| (object, bytes.clone())),
     );
     if blob.blob.is_pack() {
         for entry in format::directory(&bytes)? {
             let container = ContainerId::of(&entry.account, &entry.container);
             match blobs
-                .door
-                .content(&container, &entry.object, entry.version)?
-                .filter(|it| it.hash == entry.hash)
+                .partition
+                .small_object(&container, &entry.object, entry.version)?
+                .filter(|object| object.hash == entry.hash)
             {
-                Some(content) => found.push((content, slice(&bytes, &entry))),
-                None => drop(unknown.insert(container)),
+                Some(object) => recovered.push((object, slice(&bytes, &entry))),
+                None => drop(unknown_containers.insert(container)),
             }
         }
     }
-    repack(blobs, found, restored).await?;
-    Ok(unknown)
+    repack(blobs, recovered, restored_at).await?;
+    Ok(unknown_containers)
 }
 
 async fn repack(
-    blobs: &Blobs,
-    found: Vec<(SmallContent, Bytes)>,
-    restored: u64,
+    blobs: &BlobAccess,
+    recovered: Vec<(SmallObjectInfo, Bytes)>,
+    restored_at: u64,
 ) -> Result<(), Error> {
-    let (door, mut draft, mut policy) = (&blobs.door, Draft::default(), None);
-    for (content, bytes) in found {
-        let SmallPlace::Packed { pack: named, .. } = content.at.place else { continue };
-        let Some(named) = door.pack(&named)?.filter(|it| it.created < restored) else { continue };
-        policy = Some(policy_of(&named.extent));
-        draft.add(content, bytes);
+    let (partition, mut draft, mut policy) = (&blobs.partition, PackDraft::default(), None);
+    for (object, bytes) in recovered {
+        let SmallPlace::Packed { pack: referenced, .. } = object.at.location else { continue };
+        let Some(referenced) =
+            partition.pack(&referenced)?.filter(|pack| pack.created < restored_at)
+        else {
+            continue;
+        };
+        policy = Some(policy_of(&referenced.extent));
+        draft.add(object, bytes);
     }
     let parts = draft.take_parts()?;
-    let (Some(policy), Some((_, first))) = (policy, draft.contents().first()) else {
+    let (Some(policy), Some((_, first))) = (policy, draft.objects().first()) else {
         return Ok(());
     };
-    let written = blobs.write(door.begin(policy, Purpose::Pack).await?, first, None, parts).await?;
-    let moves =
-        draft.contents().iter().map(|(offset, it)| Move { from: it.at.clone(), offset: *offset });
+    let written = blobs
+        .write(partition.begin_blob(policy, BlobPurpose::Pack).await?, first, None, parts)
+        .await?;
+    let moves = draft
+        .objects()
+        .iter()
+        .map(|(offset, object)| PackMove { from: object.at.clone(), offset: *offset });
     let (moves, extent): (Vec<_>, _) = (moves.collect(), written.extent().clone());
-    let content_bytes = draft.contents().iter().map(|(_, it)| it.size).sum();
+    let data_bytes = draft.objects().iter().map(|(_, object)| object.size).sum();
     written
-        .conclude(async { Ok(door.store_pack(&extent, content_bytes, &moves).await? > 0) })
+        .conclude(async { Ok(partition.store_pack(&extent, data_bytes, &moves).await? > 0) })
         .await
         .map(drop)
 }
 
-fn slice(pack: &Bytes, entry: &format::Entry) -> Bytes {
+fn slice(pack: &Bytes, entry: &format::PackEntry) -> Bytes {
     pack.slice(entry.offset as usize..(entry.offset + entry.size) as usize)
 }

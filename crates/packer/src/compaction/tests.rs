@@ -19,23 +19,23 @@ fn pack(n: u64, policy: &str, kib: u64) -> StoredPack {
         metachunks: Vec::new(),
     };
     let used =
-        PackUse { contents: 1, bytes: kib << 10, content_bytes: kib << 10, ..PackUse::default() };
-    StoredPack { extent, created: 100 * HOUR, used }
+        PackUse { objects: 1, bytes: kib << 10, content_bytes: kib << 10, ..PackUse::default() };
+    StoredPack { extent, created: 100 * HOUR, usage: used }
 }
 
-/// Packs of the policy A with so many KiB in use, numbered from 0.
-fn wear(kibs: impl IntoIterator<Item = u64>) -> Wear {
-    let mut wear = Wear::default();
+/// Packs of the policy A with these amounts of KiB in use, numbered from 0.
+fn queue_of(kibs: impl IntoIterator<Item = u64>) -> CompactionQueue {
+    let mut queue = CompactionQueue::default();
     (0..)
         .zip(kibs)
-        .for_each(|(n, kib)| wear.note(&Config::default(), &pack(n, "A", kib), 0, false));
-    wear
+        .for_each(|(n, kib)| queue.track(&Config::default(), &pack(n, "A", kib), 0, false));
+    queue
 }
 
 #[test]
 fn unused_bytes_make_a_pack_due() {
-    // The hours of the first removal, of falling below half, and of emptying.
-    let table = [
+    // Each case: the hour of the first deletion, the hour of falling below half, and the expected hour of compaction.
+    let cases = [
         (None, None, None),
         (Some(101), None, Some(821)),
         (Some(100), Some(100), Some(100)),
@@ -44,16 +44,16 @@ fn unused_bytes_make_a_pack_due() {
         (Some(101), Some(810), Some(821)),
     ];
     let time = |hour: Option<u64>| hour.map(|hour| hour * HOUR);
-    for (removed, sparse, expected) in table {
+    for (removed, sparse, expected) in cases {
         let mut pack = pack(0, "A", 1);
-        (pack.used.first_removed, pack.used.below_half) = (time(removed), time(sparse));
+        (pack.usage.first_removed, pack.usage.below_half) = (time(removed), time(sparse));
         assert_eq!(due(&Config::default(), &pack), time(expected), "{removed:?}, {sparse:?}");
     }
 }
 
 #[test]
 fn a_thin_pack_joins_a_new_one_that_is_not_smaller() {
-    let table: [(&[u64], &str, u64, &[u64]); 6] = [
+    let cases: [(&[u64], &str, u64, &[u64]); 6] = [
         (&[5], "A", 4, &[]),
         (&[4], "A", 4, &[0]),
         (&[4], "B", 4, &[]),
@@ -61,42 +61,44 @@ fn a_thin_pack_joins_a_new_one_that_is_not_smaller() {
         (&[4096], "A", 4096, &[]),
         (&[3000, 3000], "A", 3000, &[0]),
     ];
-    for (thin, policy, kib, expected) in table {
+    for (thin, policy, kib, expected) in cases {
         let policy = policy_of(&pack(0, policy, 1).extent);
-        let taken = wear(thin.to_vec()).take_thin(&Config::default(), &policy, kib << 10);
+        let taken = queue_of(thin.to_vec()).take_thin(&Config::default(), &policy, kib << 10);
         assert_eq!(taken, Vec::from_iter(expected.iter().copied().map(id)), "{thin:?} into {kib}");
     }
 }
 
 #[test]
 fn due_packs_of_one_policy_share_a_new_pack() {
-    let (config, mut wear) = (Config::default(), Wear::default());
+    let (config, mut queue) = (Config::default(), CompactionQueue::default());
     for (n, (policy, kib)) in (0..).zip([("A", 5000), ("B", 1), ("A", 9000), ("A", 3000)]) {
         let mut pack = pack(n, policy, kib);
-        pack.used.first_removed = Some(0);
-        wear.note(&config, &pack, 720 * HOUR, false);
+        pack.usage.first_removed = Some(0);
+        queue.track(&config, &pack, 720 * HOUR, false);
     }
-    let taken: Vec<_> = std::iter::from_fn(|| wear.take_due(&config)).map(|it| it.packs).collect();
+    let taken: Vec<_> =
+        std::iter::from_fn(|| queue.take_due(&config)).map(|batch| batch.packs).collect();
     assert_eq!(taken, [vec![id(0), id(3)], vec![id(1)], vec![id(2)]]);
 }
 
 #[test]
-fn the_memory_of_thin_packs_is_bounded_and_renewed_by_reviews() {
-    let mut wear = wear(1..1030);
-    assert_eq!(wear.thin.len(), MAX_THIN);
-    wear.forget_thin(Some(id(3)), None);
-    wear.forget_thin(None, Some(id(1)));
-    assert_eq!(Vec::from_iter(wear.thin.into_keys()), [id(2), id(3)]);
+fn tracked_thin_packs_are_bounded_and_refreshed_by_reviews() {
+    let mut queue = queue_of(1..1030);
+    assert_eq!(queue.thin.len(), MAX_THIN_PACKS);
+    queue.forget_thin(Some(id(3)), None);
+    queue.forget_thin(None, Some(id(1)));
+    assert_eq!(Vec::from_iter(queue.thin.into_keys()), [id(2), id(3)]);
 }
 
 #[test]
-fn a_full_store_empties_the_sparsest_packs_first_into_short_ones() {
-    let (config, mut wear) = (Config::default(), Wear::default());
+fn a_full_cluster_compacts_the_sparsest_packs_first_into_small_ones() {
+    let (config, mut queue) = (Config::default(), CompactionQueue::default());
     for (n, kib) in (0..).zip([7100, 7000, 1500, 900, 800]) {
         let mut pack = pack(n, "A", kib);
-        pack.used.content_bytes = 8000 << 10;
-        wear.note(&config, &pack, 0, true);
+        pack.usage.content_bytes = 8000 << 10;
+        queue.track(&config, &pack, 0, true);
     }
-    let taken: Vec<_> = std::iter::from_fn(|| wear.take_due(&config)).map(|it| it.packs).collect();
+    let taken: Vec<_> =
+        std::iter::from_fn(|| queue.take_due(&config)).map(|batch| batch.packs).collect();
     assert_eq!(taken, [vec![id(4), id(3)], vec![id(2)], vec![id(1)]]);
 }
