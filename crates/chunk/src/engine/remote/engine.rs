@@ -1,33 +1,33 @@
-//! The calls of a volume, in a bucket. A chunk in the trash stays in its place, and has a mark in the directory.
+//! The engine of a remote volume. A trashed chunk stays in place, and has a marker in the local directory.
 
-use super::{CHUNKS, Remote, key, reader::Reader, writer::Upload};
+use super::{CHUNKS, RemoteEngine, reader::RemoteReader, writer::UploadReservation};
 use crate::{
     VolumeError,
-    engine::{ChunkReader, ChunkWriter, Engine, TrashOrder},
+    engine::{ChunkReader, ChunkWriter, StorageEngine, TrashOperation},
 };
 use async_trait::async_trait;
 use bytes::Bytes;
-use disk::{Mode, Space};
+use disk::{DiskSpace, OpenMode};
 use futures::{StreamExt, stream};
 use model::ChunkName;
 use std::{ops::Bound, sync::Arc};
 
-/// Blobs that are deleted at a time, and chunks of each.
-const BLOBS: usize = 16;
-const OF_BLOB: usize = 4;
+/// Concurrency of deletions: blobs, and chunks per blob.
+const CONCURRENT_BLOBS: usize = 16;
+const CONCURRENT_CHUNKS_PER_BLOB: usize = 4;
 
 #[async_trait]
-impl Engine for Remote {
+impl StorageEngine for RemoteEngine {
     async fn put(
         &self,
         name: &ChunkName,
         bytes: Option<u64>,
     ) -> Result<Box<dyn ChunkWriter>, VolumeError> {
-        Ok(Box::new(Upload::begin(self, name, bytes.unwrap_or(0)).await?.spool().await?))
+        Ok(Box::new(UploadReservation::begin(self, name, bytes.unwrap_or(0)).await?.spool().await?))
     }
 
     async fn get(&self, name: &ChunkName) -> Result<Arc<dyn ChunkReader>, VolumeError> {
-        Ok(Arc::new(Reader::new(self.clone(), *name, self.stat(name).await?)))
+        Ok(Arc::new(RemoteReader::new(self.clone(), *name, self.stat(name).await?)))
     }
 
     async fn read_short(
@@ -38,39 +38,40 @@ impl Engine for Remote {
     ) -> Result<(Bytes, u64), VolumeError> {
         let reader = self.get(name).await?;
         let end = offset.saturating_add(bytes as u64).min(reader.bytes());
-        reader.expect(end);
+        reader.hint_read_end(end);
         Ok((reader.read(offset, end.saturating_sub(offset) as usize).await?, reader.bytes()))
     }
 
-    fn tidy(&self) {}
+    fn close_expired_files(&self) {}
 
     async fn clone_chunk(&self, from: &ChunkName, to: &ChunkName) -> Result<u64, VolumeError> {
         if (from.metachunk, from.position) != (to.metachunk, to.position) {
-            return Err(VolumeError::OtherPlace { from: *from, to: *to });
+            return Err(VolumeError::PositionMismatch { from: *from, to: *to });
         }
         let bytes = self.stat(from).await?;
-        Upload::begin(self, to, bytes).await?.copy(*from, bytes).await?;
+        UploadReservation::begin(self, to, bytes).await?.copy(*from, bytes).await?;
         Ok(bytes)
     }
 
     async fn delete(&self, names: Vec<ChunkName>) -> Vec<Result<bool, VolumeError>> {
-        let mut answers = Vec::with_capacity(names.len());
+        let mut results = Vec::with_capacity(names.len());
         let blobs: Vec<_> =
             names.chunk_by(|a, b| a.blob == b.blob).map(<[ChunkName]>::to_vec).collect();
-        let mut deleted =
-            stream::iter(blobs).map(|names| self.delete_of_blob(names)).buffered(BLOBS);
-        while let Some(of_blob) = deleted.next().await {
-            answers.extend(of_blob);
+        let mut deleted = stream::iter(blobs)
+            .map(|names| self.delete_blob_chunks(names))
+            .buffered(CONCURRENT_BLOBS);
+        while let Some(blob_results) = deleted.next().await {
+            results.extend(blob_results);
         }
-        answers
+        results
     }
 
     async fn list(&self, after: &str, limit: usize) -> Result<Vec<ChunkName>, VolumeError> {
-        let (mut names, mut after) = (Vec::new(), format!("{CHUNKS}{after}"));
+        let (mut names, mut after) = (Vec::new(), self.0.layout.prefix(after));
         loop {
             let listed = self.bucket().list(CHUNKS, &after, limit - names.len()).await;
             let (mut files, more) = listed.map_err(|error| self.fail(error))?;
-            let chunks = files.iter().filter_map(|it| it.name.strip_prefix(CHUNKS)?.parse().ok());
+            let chunks = files.iter().filter_map(|file| self.0.layout.name(&file.name));
             names.extend(
                 chunks.filter(|name: &ChunkName| !self.0.state.lock().trash.contains(name)),
             );
@@ -79,24 +80,25 @@ impl Engine for Remote {
                 None => break,
             }
         }
-        // An emptied bucket lists nothing.
+        // A short listing could also mean that somebody emptied the provider bucket, so check that its identity file
+        // exists.
         if names.len() < limit {
-            self.confirm().await?;
+            self.confirm_identity().await?;
         }
         names.truncate(limit);
         Ok(names)
     }
 
     async fn stat(&self, name: &ChunkName) -> Result<u64, VolumeError> {
-        match self.bucket().head(&key(name)).await {
+        match self.bucket().head(&self.key(name)).await {
             Ok(Some(bytes)) => Ok(bytes),
-            Ok(None) => Err(self.missing(name).await),
-            Err(error) => Err(self.judge(name, error).await),
+            Ok(None) => Err(self.not_found_error(name).await),
+            Err(error) => Err(self.classify_error(name, error).await),
         }
     }
 
-    /// The provider's listing is complete.
-    async fn complete_list(&self) -> Result<(), VolumeError> {
+    /// Does nothing: a remote volume has no index, and lists its chunks at the provider.
+    async fn index_unlisted_chunks(&self) -> Result<(), VolumeError> {
         Ok(())
     }
 
@@ -106,15 +108,15 @@ impl Engine for Remote {
 
     async fn trash(
         &self,
-        order: TrashOrder,
+        operation: TrashOperation,
         mut names: Vec<ChunkName>,
     ) -> Result<u64, VolumeError> {
-        self.check_held()?;
-        if order != TrashOrder::Purge {
-            return self.mark(names, order == TrashOrder::Trash).await;
+        self.check_lease()?;
+        if operation != TrashOperation::Purge {
+            return self.set_trashed(names, operation == TrashOperation::Trash).await;
         }
         names.retain(|name| self.0.state.lock().trash.contains(name));
-        self.delete(names).await.into_iter().map(|it| it.map(u64::from)).sum()
+        self.delete(names).await.into_iter().map(|result| result.map(u64::from)).sum()
     }
 
     fn list_trash(&self, from: Bound<ChunkName>, limit: usize) -> Vec<ChunkName> {
@@ -122,85 +124,102 @@ impl Engine for Remote {
     }
 
     fn chunks(&self) -> u64 {
-        self.0.state.lock().used.0
+        self.0.state.lock().usage.totals.chunks
     }
 
-    async fn space(&self) -> Result<Space, VolumeError> {
-        Ok(Space { total: self.0.config.capacity, free: self.free(), read_only: false })
+    async fn space(&self) -> Result<DiskSpace, VolumeError> {
+        Ok(DiskSpace {
+            total: self.0.config.capacity,
+            free: self.free(),
+            read_only: false,
+            inodes: None,
+        })
     }
 
     async fn close(&self) {
-        self.release().await;
+        self.release_lease().await;
     }
 }
 
-impl Remote {
+impl RemoteEngine {
     pub(super) fn free(&self) -> u64 {
-        self.0.config.capacity.saturating_sub(self.0.state.lock().used.1)
+        self.0.config.capacity.saturating_sub(self.0.state.lock().usage.totals.bytes)
     }
 
-    /// One listing serves all chunks of a blob, unless it has very many.
-    async fn delete_of_blob(&self, names: Vec<ChunkName>) -> Vec<Result<bool, VolumeError>> {
+    /// Deletes chunks of one blob. One listing serves all of them, unless the blob has very many.
+    async fn delete_blob_chunks(&self, names: Vec<ChunkName>) -> Vec<Result<bool, VolumeError>> {
         for name in &names {
             self.wait_for_upload(name).await;
         }
         let listed = match &names[..] {
-            [first, _, ..] if self.check_held().is_ok() => {
-                self.bucket().versions(&format!("{CHUNKS}{}.", first.blob)).await.ok()
-            }
+            [first, _, ..] if self.check_lease().is_ok() => self
+                .bucket()
+                .versions(&self.0.layout.prefix(&format!("{}.", first.blob)))
+                .await
+                .ok(),
             _ => None,
         };
         let listed = listed.and_then(|(versions, more)| (!more).then_some(versions));
         let listed = listed.as_deref();
         let delete = |name| async move {
-            let was_there = self.remove(&name, listed).await?;
-            self.mark(vec![name], false).await?;
-            Ok(was_there)
+            let existed = self.remove(&name, listed).await?;
+            self.set_trashed(vec![name], false).await?;
+            Ok(existed)
         };
-        stream::iter(names).map(delete).buffered(OF_BLOB).collect().await
+        stream::iter(names).map(delete).buffered(CONCURRENT_CHUNKS_PER_BLOB).collect().await
     }
 
-    /// Deletes every version of a chunk, and answers whether there was one. They are listed unless that is done.
+    /// Deletes every version of a chunk, and returns whether any existed. Lists the versions unless `listed`
+    /// has them.
     pub(super) async fn remove(
         &self,
         name: &ChunkName,
-        listed: Option<&[bucket::File]>,
+        listed: Option<&[provider::ProviderFile]>,
     ) -> Result<bool, VolumeError> {
-        self.check_held()?;
-        let whole = key(name);
+        self.check_lease()?;
+        let key = self.key(name);
         let mut versions = match listed {
-            Some(listed) => listed.iter().filter(|it| it.name == whole).cloned().collect(),
-            None => match self.bucket().versions(&whole).await {
+            Some(listed) => listed.iter().filter(|file| file.name == key).cloned().collect(),
+            None => match self.bucket().versions(&key).await {
                 Ok((versions, _)) => versions,
-                Err(error) => return Err(self.judge(name, error).await),
+                Err(error) => return Err(self.deletion_error(name, error).await),
             },
         };
-        versions.retain(|it| it.name == whole);
+        versions.retain(|file| file.name == key);
         for version in &versions {
-            self.check_held()?;
+            self.check_lease()?;
             if let Err(error) = self.bucket().delete(version).await {
-                return Err(self.judge(name, error).await);
+                return Err(self.deletion_error(name, error).await);
             }
         }
+        self.note_deletion(|failures| failures.note(*name, None));
         let Some(newest) = versions.first() else { return Ok(false) };
-        let (chunks, bytes) = &mut self.0.state.lock().used;
-        (*chunks, *bytes) = (chunks.saturating_sub(1), bytes.saturating_sub(newest.bytes));
+        self.0.state.lock().usage.change(&key, |totals| totals.remove(newest.bytes));
         Ok(true)
     }
 
-    /// Sets or removes marks of the trash, and answers how many have changed.
-    async fn mark(&self, mut names: Vec<ChunkName>, is_trash: bool) -> Result<u64, VolumeError> {
+    async fn deletion_error(&self, name: &ChunkName, error: provider::Error) -> VolumeError {
+        self.note_deletion(|failures| failures.note(*name, Some(&error)));
+        self.classify_error(name, error).await
+    }
+
+    /// Sets or removes trash markers, and returns how many changed.
+    async fn set_trashed(
+        &self,
+        mut names: Vec<ChunkName>,
+        is_trash: bool,
+    ) -> Result<u64, VolumeError> {
         names.retain(|name| self.0.state.lock().trash.contains(name) != is_trash);
         if names.is_empty() {
             return Ok(0);
         }
         let (remote, count) = (self.clone(), names.len() as u64);
-        self.on_disk("mark the trash", move |disk, dir| {
+        self.in_local_dir("update the trash", move |disk, dir| {
             let (dir, state) = (dir.join("trash"), &remote.0.state);
             for name in names {
                 let file = dir.join(name.to_string());
                 match (is_trash, disk.exists(&file)?) {
-                    (true, false) => drop(disk.open(&file, Mode::CreateNew)?),
+                    (true, false) => drop(disk.open(&file, OpenMode::CreateNew)?),
                     (false, true) => disk.remove_file(&file)?,
                     _ => {}
                 }

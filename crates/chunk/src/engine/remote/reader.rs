@@ -1,74 +1,80 @@
-//! Reads of a chunk in a bucket. Reads in order go on in one request.
+//! Reads of a remote chunk. Sequential reads share one request.
 
-use super::{Remote, key};
+use super::RemoteEngine;
 use crate::{VolumeError, engine::ChunkReader};
 use async_trait::async_trait;
-use bucket::{Download, Kind};
 use bytes::{Bytes, BytesMut};
 use model::ChunkName;
+use provider::{DownloadStream, FailureKind};
 use std::{
     ops::Range,
     sync::atomic::{AtomicU64, Ordering::Relaxed},
 };
 use tokio::sync::Mutex;
 
-pub(super) struct Reader {
-    remote: Remote,
+pub(super) struct RemoteReader {
+    remote: RemoteEngine,
     name: ChunkName,
     bytes: u64,
-    /// A request asks for the bytes up to here.
+    /// The offset up to which a request to the provider reads.
     end: AtomicU64,
-    /// The request under way. The lock is fair, so reads keep their order.
-    open: Mutex<Option<Open>>,
+    /// The request in flight. The lock is fair, so reads keep their order.
+    open: Mutex<Option<OpenDownload>>,
 }
 
-struct Open {
-    download: Download,
-    /// The bytes that were not read yet, and the first of them.
-    left: Range<u64>,
+struct OpenDownload {
+    download: DownloadStream,
+    /// The range that the caller has not read yet; `received` holds its first bytes.
+    remaining: Range<u64>,
     received: BytesMut,
 }
 
-impl Reader {
-    pub(super) fn new(remote: Remote, name: ChunkName, bytes: u64) -> Self {
+impl RemoteReader {
+    pub(super) fn new(remote: RemoteEngine, name: ChunkName, bytes: u64) -> Self {
         Self { remote, name, bytes, end: AtomicU64::new(bytes), open: Mutex::default() }
     }
 
     async fn next(
         &self,
-        slot: &mut Option<Open>,
+        slot: &mut Option<OpenDownload>,
         offset: u64,
         bytes: usize,
-    ) -> Result<Bytes, bucket::Error> {
+    ) -> Result<Bytes, provider::Error> {
         let end = offset + bytes as u64;
-        let mut open = match slot.take().filter(|it| it.left.start == offset && it.left.end >= end)
+        let mut open = match slot
+            .take()
+            .filter(|current| current.remaining.start == offset && current.remaining.end >= end)
         {
             Some(open) => open,
             None => {
-                let left = offset..self.end.load(Relaxed).max(end);
-                let download = self.remote.bucket().get(&key(&self.name), left.clone()).await?;
-                Open { download, left, received: BytesMut::new() }
+                let remaining = offset..self.end.load(Relaxed).max(end);
+                let download = self
+                    .remote
+                    .bucket()
+                    .get(&self.remote.key(&self.name), remaining.clone())
+                    .await?;
+                OpenDownload { download, remaining, received: BytesMut::new() }
             }
         };
         while open.received.len() < bytes {
-            let short = || bucket::Error {
-                kind: Kind::Other,
+            let short = || provider::Error {
+                kind: FailureKind::Other,
                 message: "the provider sent too few bytes".to_owned(),
             };
             open.received.extend_from_slice(&open.download.next().await?.ok_or_else(short)?);
         }
-        open.left.start = end;
+        open.remaining.start = end;
         Ok(slot.insert(open).received.split_to(bytes).freeze())
     }
 }
 
 #[async_trait]
-impl ChunkReader for Reader {
+impl ChunkReader for RemoteReader {
     fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    fn expect(&self, end: u64) {
+    fn hint_read_end(&self, end: u64) {
         self.end.store(end, Relaxed);
     }
 
@@ -81,13 +87,13 @@ impl ChunkReader for Reader {
         let mut slot = self.open.lock().await;
 
         let mut read = self.next(&mut slot, offset, bytes).await;
-        // The connection may have broken, or been closed while it stood.
+        // The connection may have broken, or been closed while idle.
         if read.is_err() {
             read = self.next(&mut slot, offset, bytes).await;
         }
         match read {
             Ok(bytes) => Ok(bytes),
-            Err(error) => Err(self.remote.judge(&self.name, error).await),
+            Err(error) => Err(self.remote.classify_error(&self.name, error).await),
         }
     }
 }

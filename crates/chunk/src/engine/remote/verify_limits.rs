@@ -1,98 +1,106 @@
-//! Verifications of chunks in a bucket: reading one costs money, and so does uploading it again for ever.
+//! Limits on verifying remote chunks, because reads and endless re-uploads cost money.
 
-use super::Remote;
-use crate::{VolumeError, engine::Engine, verify::Unverified};
+use super::RemoteEngine;
+use crate::{VolumeError, engine::StorageEngine, error::VerifyFailure};
 use model::ChunkName;
 use std::{collections::BTreeSet, time::Duration};
 use tokio::time::Instant;
 
-/// The file that keeps the brake on until an operator removes it.
-pub(super) const BRAKE: &str = "brake";
+/// The file that keeps the circuit breaker tripped until an operator removes it.
+pub(super) const BREAKER_FILE: &str = "brake";
 
-/// So many chunks do not go missing in a day unless somebody deletes them.
+/// If more chunks than this go missing in a day, the circuit breaker trips, because something must be deleting them.
 const MAX_MISSING: usize = 100;
 
-const MAX_WHOLE: usize = 100_000;
+const MAX_VERIFIED: usize = 100_000;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
-/// The verdicts of one day.
-pub(super) struct Doubts {
+/// One day's verification results, and the state of the circuit breaker.
+pub(super) struct VerifyHistory {
     since: Instant,
-    whole: BTreeSet<ChunkName>,
+    verified: BTreeSet<ChunkName>,
     missing: BTreeSet<ChunkName>,
-    is_braked: bool,
+    is_tripped: bool,
 }
 
-impl Doubts {
-    pub(super) fn new(is_braked: bool) -> Self {
-        Self { since: Instant::now(), whole: BTreeSet::new(), missing: BTreeSet::new(), is_braked }
+impl VerifyHistory {
+    pub(super) fn new(is_tripped: bool) -> Self {
+        Self {
+            since: Instant::now(),
+            verified: BTreeSet::new(),
+            missing: BTreeSet::new(),
+            is_tripped,
+        }
     }
 }
 
-impl Remote {
-    /// Verifies a chunk by `read`, or only looks for it if it was found whole today.
+impl RemoteEngine {
+    /// Verifies a chunk with `read`, or only checks that it exists if it was verified today.
     pub(crate) async fn verify<T>(
         &self,
         name: &ChunkName,
-        read: impl Future<Output = Result<T, Unverified>>,
-    ) -> Result<(), Unverified> {
-        let was_whole = {
-            let doubts = &mut self.0.state.lock().doubts;
-            if doubts.since.elapsed() > DAY {
-                *doubts = Doubts::new(doubts.is_braked);
+        read: impl Future<Output = Result<T, VerifyFailure>>,
+    ) -> Result<(), VerifyFailure> {
+        let was_verified = {
+            let history = &mut self.0.state.lock().verify_history;
+            if history.since.elapsed() > DAY {
+                *history = VerifyHistory::new(history.is_tripped);
             }
-            doubts.whole.contains(name)
+            history.verified.contains(name)
         };
-        let verdict = if was_whole {
+        let verdict = if was_verified {
             self.stat(name).await.map(drop).map_err(Into::into)
         } else {
             read.await.map(drop)
         };
         match &verdict {
             Ok(()) => {
-                let whole = &mut self.0.state.lock().doubts.whole;
-                whole.extend((whole.len() < MAX_WHOLE).then_some(*name));
+                let verified = &mut self.0.state.lock().verify_history.verified;
+                verified.extend((verified.len() < MAX_VERIFIED).then_some(*name));
             }
-            Err(Unverified::Volume(VolumeError::NotFound(_))) => self.note_missing(name).await?,
+            Err(VerifyFailure::Volume(VolumeError::NotFound(_))) => self.note_missing(name).await?,
             Err(_) => {}
         }
         verdict
     }
 
     async fn note_missing(&self, name: &ChunkName) -> Result<(), VolumeError> {
-        self.check_brake()?;
-        let is_much = {
-            let missing = &mut self.0.state.lock().doubts.missing;
+        self.check_breaker()?;
+        let is_too_many = {
+            let missing = &mut self.0.state.lock().verify_history.missing;
             missing.insert(*name);
             missing.len() > MAX_MISSING
         };
-        if is_much {
-            self.on_disk("set the brake", |disk, dir| {
-                disk::replace_file(disk, &dir.join(BRAKE), b"")
+        if is_too_many {
+            self.in_local_dir("trip the circuit breaker", |disk, dir| {
+                disk::replace_file(disk, &dir.join(BREAKER_FILE), b"")
             })
             .await?;
-            self.0.state.lock().doubts = Doubts::new(true);
+            self.0.state.lock().verify_history = VerifyHistory::new(true);
         }
-        self.check_brake()
+        self.check_breaker()
     }
 
-    pub(super) fn check_brake(&self) -> Result<(), VolumeError> {
-        if !self.0.state.lock().doubts.is_braked {
+    pub(super) fn check_breaker(&self) -> Result<(), VolumeError> {
+        if !self.0.state.lock().verify_history.is_tripped {
             return Ok(());
         }
-        Err(self.unreachable(format_args!(
-            "over {MAX_MISSING} chunks went missing in a day: look for a lifecycle rule or somebody who deletes them. \
-             Then remove {} on its server, and repairs go on",
-            self.0.dir.join(BRAKE).display()
+        Err(self.unreachable_error(format_args!(
+            "over {MAX_MISSING} chunks went missing in a day: check for a lifecycle rule or \
+             a program that deletes them. Then remove {} on its server to resume repairs",
+            self.0.dir.join(BREAKER_FILE).display()
         )))
     }
 
-    pub(super) async fn look_at_brake(&self) {
-        let is_removed =
-            || self.on_disk("look at the brake", |disk, dir| Ok(!disk.exists(&dir.join(BRAKE))?));
-        if self.check_brake().is_err() && is_removed().await.unwrap_or(false) {
-            self.0.state.lock().doubts.is_braked = false;
+    pub(super) async fn poll_breaker_reset(&self) {
+        let is_removed = || {
+            self.in_local_dir("check the circuit breaker", |disk, dir| {
+                Ok(!disk.exists(&dir.join(BREAKER_FILE))?)
+            })
+        };
+        if self.check_breaker().is_err() && is_removed().await.unwrap_or(false) {
+            self.0.state.lock().verify_history.is_tripped = false;
         }
     }
 }

@@ -1,45 +1,48 @@
-//! New chunks in a bucket. Their bytes gather in an unsynced file, and go to the provider in one request before
-//! anybody is answered.
+//! Writes of remote chunks. The data is spooled to an unsynced file, and sent to the provider in one
+//! request before the write is acknowledged.
 
-use super::{Remote, key};
+use super::RemoteEngine;
 use crate::{
     VolumeError,
     engine::{ChunkWriter, READ_BYTES},
 };
 use async_trait::async_trait;
-use bucket::{Body, Content, Kind, Sum};
 use bytes::Bytes;
-use disk::{File, Mode, offload};
+use disk::{File, OpenMode, offload};
 use futures::{StreamExt, stream};
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
 use model::ChunkName;
-use std::{io, sync::Arc};
-use tokio::sync::oneshot;
+use provider::{FailureKind, ProviderBody, UploadChecksum, UploadContent};
+use std::{io, sync::Arc, time::Duration};
+use tokio::{sync::oneshot, time::timeout};
 
-/// Uploads under way at a time.
-const MAX_UPLOADS: usize = 64;
+/// Maximum chunks that are being received, queued or sent.
+pub(crate) const MAX_UPLOADS: usize = 128;
 
-/// The claim to a new name.
-pub(super) struct Upload {
-    remote: Remote,
+/// The timeout for waiting in the queue. This plus the longest upload is still below the clients' timeout.
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(4 * 60);
+
+/// The reservation of a new chunk's name.
+pub(super) struct UploadReservation {
+    remote: RemoteEngine,
     name: ChunkName,
 }
 
-impl Drop for Upload {
+impl Drop for UploadReservation {
     fn drop(&mut self) {
         self.remote.0.state.lock().uploads.remove(&self.name);
         self.remote.0.uploaded.notify_waiters();
     }
 }
 
-impl Upload {
+impl UploadReservation {
     pub(super) async fn begin(
-        remote: &Remote,
+        remote: &RemoteEngine,
         name: &ChunkName,
         bytes: u64,
     ) -> Result<Self, VolumeError> {
-        remote.check_open()?;
+        remote.check_writable()?;
         let (path, free) = (remote.0.dir.clone(), remote.free());
         if bytes >= free {
             return Err(VolumeError::Full { path, free, reserve: 0 });
@@ -47,70 +50,81 @@ impl Upload {
         match &mut remote.0.state.lock().uploads {
             uploads if uploads.contains_key(name) => return Err(VolumeError::Exists(*name)),
             uploads if uploads.len() >= MAX_UPLOADS => {
-                return Err(VolumeError::Crowded { path, limit: MAX_UPLOADS });
+                return Err(VolumeError::TooManyRequests { path, limit: MAX_UPLOADS });
             }
             uploads => uploads.insert(*name, false),
         };
         let upload = Self { remote: remote.clone(), name: *name };
-        match remote.bucket().head(&key(name)).await {
+        match remote.bucket().head(&remote.key(name)).await {
             Ok(None) => Ok(upload),
             Ok(Some(_)) => Err(VolumeError::Exists(*name)),
-            Err(error) => Err(remote.judge(name, error).await),
+            Err(error) => Err(remote.classify_error(name, error).await),
         }
     }
 
-    /// The file has no name, so it goes with its last user.
-    pub(super) async fn spool(self) -> Result<Writer, VolumeError> {
+    /// Creates the spool file. It is unlinked, so it disappears with its last handle.
+    pub(super) async fn spool(self) -> Result<RemoteWriter, VolumeError> {
         let name = self.name.to_string();
-        let file = self.remote.on_disk("gather a chunk", move |disk, dir| {
+        let file = self.remote.in_local_dir("spool a chunk", move |disk, dir| {
             let path = dir.join("tmp").join(name);
-            disk.open(&path, Mode::CreateNew)
+            disk.open(&path, OpenMode::CreateNew)
                 .and_then(|file| disk.remove_file(&path).map(|()| file))
         });
-        Ok(Writer { file: file.await?, bytes: 0, sum: self.remote.bucket().sum(), upload: self })
+        Ok(RemoteWriter {
+            file: file.await?,
+            bytes: 0,
+            checksum: self.remote.bucket().checksum(),
+            upload: self,
+        })
     }
 
     pub(super) async fn copy(self, from: ChunkName, bytes: u64) -> Result<(), VolumeError> {
-        let (remote, to) = (self.remote.clone(), key(&self.name));
-        self.send(bytes, from, async move { remote.bucket().copy(&key(&from), &to).await }).await
+        let (remote, to) = (self.remote.clone(), self.remote.key(&self.name));
+        self.send(bytes, from, async move { remote.bucket().copy(&remote.key(&from), &to).await })
+            .await
     }
 
-    /// Runs as a task of its own: a request that is cut off may still make the chunk, behind the back of a deletion.
-    /// A refusal is `about` a chunk.
+    /// Runs the request in a separate task, because a cancelled request could still create the chunk after a deletion
+    /// has looked for it. Errors are attributed to the chunk `error_subject`.
     async fn send(
         self,
         bytes: u64,
-        about: ChunkName,
-        call: impl Future<Output = Result<(), bucket::Error>> + Send + 'static,
+        error_subject: ChunkName,
+        call: impl Future<Output = Result<(), provider::Error>> + Send + 'static,
     ) -> Result<(), VolumeError> {
-        let (remote, (tell, told)) = (self.remote.clone(), oneshot::channel());
-        remote.check_held()?;
+        let (remote, (sender, receiver)) = (self.remote.clone(), oneshot::channel());
+        remote.check_lease()?;
         remote.0.state.lock().uploads.insert(self.name, true);
         tokio::spawn(async move {
             let Self { remote, name } = &self;
             let outcome = match call.await {
                 Ok(()) => {
-                    let used = &mut remote.0.state.lock().used;
-                    *used = (used.0 + 1, used.1 + bytes);
+                    remote
+                        .0
+                        .state
+                        .lock()
+                        .usage
+                        .change(&remote.key(name), |totals| totals.add(bytes));
                     Ok(())
                 }
-                // A request that timed out or broke off may have reached the provider.
-                Err(error) if matches!(error.kind, Kind::Passing(_)) => {
-                    Err(unconfirmed(remote.judge(&about, error).await))
+                // A request that timed out or was interrupted may have reached the provider.
+                Err(error) if matches!(error.kind, FailureKind::Transient(_)) => {
+                    Err(unconfirmed(remote.classify_error(&error_subject, error).await))
                 }
-                Err(error) => Err(remote.judge(&about, error).await),
+                Err(error) => Err(remote.classify_error(&error_subject, error).await),
             };
-            if tell.send(outcome).is_err_and(|unheard| unheard.is_ok()) {
-                // If that fails, the comparison finds the chunk.
+            if sender.send(outcome).is_err_and(|undelivered| undelivered.is_ok()) {
+                // If this fails, reconciliation finds the orphan.
                 let _ = remote.remove(name, None).await;
             }
         });
-        told.await
-            .unwrap_or_else(|_| Err(unconfirmed(remote.unreachable("the server is stopping"))))
+        receiver.await.unwrap_or_else(|_| {
+            Err(unconfirmed(remote.unreachable_error("the server is stopping")))
+        })
     }
 }
 
-/// The same failure, of an upload that may have made its chunk.
+/// Converts the error of an upload that may have created its chunk.
 fn unconfirmed(error: VolumeError) -> VolumeError {
     match error {
         VolumeError::Unreachable { url, why } => VolumeError::Unconfirmed { url, why },
@@ -118,8 +132,8 @@ fn unconfirmed(error: VolumeError) -> VolumeError {
     }
 }
 
-impl Remote {
-    /// Returns when the provider is not being sent a chunk.
+impl RemoteEngine {
+    /// Waits until no upload of the chunk to the provider is in flight.
     pub(super) async fn wait_for_upload(&self, name: &ChunkName) {
         loop {
             let ended = self.0.uploaded.notified();
@@ -131,40 +145,58 @@ impl Remote {
     }
 }
 
-pub(super) struct Writer {
-    upload: Upload,
+pub(super) struct RemoteWriter {
+    upload: UploadReservation,
     file: Arc<dyn File>,
     bytes: u64,
-    sum: Sum,
+    checksum: UploadChecksum,
 }
 
 #[async_trait]
-impl ChunkWriter for Writer {
+impl ChunkWriter for RemoteWriter {
     async fn write(&mut self, slices: Vec<Bytes>) -> Result<(), VolumeError> {
-        let (file, offset, mut sum) = (self.file.clone(), self.bytes, self.sum.clone());
-        self.bytes += slices.iter().map(|it| it.len() as u64).sum::<u64>();
-        let written = self.upload.remote.on_disk("gather a chunk", move |_, _| {
-            slices.iter().for_each(|it| sum.update(it));
-            file.write_all_at(&Vec::from_iter(slices.iter().map(|it| io::IoSlice::new(it))), offset)
-                .map(|()| sum)
+        let (file, offset, mut checksum) = (self.file.clone(), self.bytes, self.checksum.clone());
+        self.bytes += slices.iter().map(|slice| slice.len() as u64).sum::<u64>();
+        let written = self.upload.remote.in_local_dir("spool a chunk", move |_, _| {
+            slices.iter().for_each(|slice| checksum.update(slice));
+            file.write_all_at(
+                &Vec::from_iter(slices.iter().map(|slice| io::IoSlice::new(slice))),
+                offset,
+            )
+            .map(|()| checksum)
         });
-        self.sum = written.await?;
+        self.checksum = written.await?;
         Ok(())
     }
 
     async fn commit(self: Box<Self>) -> Result<(), VolumeError> {
-        let Self { upload, file, bytes, sum } = *self;
+        let Self { upload, file, bytes, checksum } = *self;
         let (remote, name, disk) =
-            (upload.remote.clone(), upload.name, upload.remote.0.seams.disk.clone());
-        let content =
-            Content { bytes, sum, open: Arc::new(move || body(disk.clone(), file.clone(), bytes)) };
-        upload
-            .send(bytes, name, async move { remote.bucket().put(&key(&name), &content).await })
-            .await
+            (upload.remote.clone(), upload.name, upload.remote.0.dependencies.disk.clone());
+        let content = UploadContent {
+            bytes,
+            checksum,
+            open: Arc::new(move || body(disk.clone(), file.clone(), bytes)),
+        };
+        let permit = timeout(QUEUE_TIMEOUT, remote.0.queue.clone().acquire(bytes)).await;
+        let permit = permit.map_err(|_| {
+            remote.unreachable_error(format_args!(
+                "chunk {name} waited {QUEUE_TIMEOUT:?} for earlier uploads: the connection \
+                 to the provider is too slow for this many concurrent writes"
+            ))
+        })?;
+        let put = async move {
+            remote
+                .bucket()
+                .put(&remote.key(&name), &content)
+                .await
+                .map(|()| permit.release_after_success())
+        };
+        upload.send(bytes, name, put).await
     }
 }
 
-fn body(disk: Arc<dyn disk::Disk>, file: Arc<dyn File>, bytes: u64) -> Body {
+fn body(disk: Arc<dyn disk::Disk>, file: Arc<dyn File>, bytes: u64) -> ProviderBody {
     let piece = move |offset: u64| {
         let (disk, file) = (disk.clone(), file.clone());
         let read = move || {
