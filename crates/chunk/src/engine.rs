@@ -1,30 +1,40 @@
-//! What a volume can do, whatever keeps its chunks.
+//! The storage backends of a volume, and their interface [`StorageEngine`].
+//!
+//! - [`files`]: one file per chunk on a local disk.
+//! - `remote`: one object per chunk in a provider's bucket.
+//! - [`health`]: a volume's failures, load and free space; `watchdog`: detects a hung disk.
+
+pub mod files;
+pub mod health;
+pub(crate) mod remote;
+pub(crate) mod watchdog;
 
 use crate::VolumeError;
 use async_trait::async_trait;
 use bytes::Bytes;
-use disk::Space;
+use disk::DiskSpace;
 use model::ChunkName;
 use std::{ops::Bound, sync::Arc};
 
-/// Keeps the chunks of one volume. Nobody outside assumes files, inodes or mtimes.
+/// Stores the chunks of one volume. Callers must not assume files, inodes or mtimes.
 ///
-/// Whatever answers `Ok` survives a loss of power. A future that is dropped leaves a chunk
-/// whole or absent.
+/// Every change that returns `Ok` survives a power loss. Dropping a future leaves a chunk complete or
+/// absent.
 #[async_trait]
-pub trait Engine: Send + Sync + 'static {
-    /// Begins a chunk, of `bytes` if that is known. The name must be new.
+pub trait StorageEngine: Send + Sync + 'static {
+    /// Starts writing a chunk, whose length is `bytes` if known. The name must be new.
     async fn put(
         &self,
         name: &ChunkName,
         bytes: Option<u64>,
     ) -> Result<Box<dyn ChunkWriter>, VolumeError>;
 
-    /// Opens a chunk. It stays readable through this handle when it is deleted meanwhile.
+    /// Opens a chunk. The handle stays readable if the chunk is deleted meanwhile.
     async fn get(&self, name: &ChunkName) -> Result<Arc<dyn ChunkReader>, VolumeError>;
 
-    /// Reads `bytes`, at most [`READ_BYTES`], from `offset`, or fewer where the chunk ends; answers them
-    /// and the chunk's length. A chunk that was lost some seconds ago may still be read, a deleted one not.
+    /// A short read: opens and reads in one call, through a cache of open files. Reads `bytes` from `offset`, or fewer
+    /// at the end of the chunk; at most [`READ_BYTES`]. Returns the data and the chunk's length. May still read a chunk
+    /// that was lost seconds ago, but never a deleted one.
     async fn read_short(
         &self,
         name: &ChunkName,
@@ -32,61 +42,71 @@ pub trait Engine: Send + Sync + 'static {
         bytes: usize,
     ) -> Result<(Bytes, u64), VolumeError>;
 
-    /// Frees the resources that short reads no longer use. Called every second; never waits.
-    fn tidy(&self);
+    /// Closes the cached files that have expired. Called every second; never waits.
+    fn close_expired_files(&self);
 
-    /// Gives a chunk's bytes a second, independent name; answers their number.
+    /// Gives a chunk's data a second, independent name. Returns its length.
     async fn clone_chunk(&self, from: &ChunkName, to: &ChunkName) -> Result<u64, VolumeError>;
 
-    /// Deletes chunks; an answer for each, in order: whether it was there.
+    /// Deletes chunks. Returns for each, in order, whether it existed.
     async fn delete(&self, names: Vec<ChunkName>) -> Vec<Result<bool, VolumeError>>;
 
-    /// Names in byte order behind `after`, at most `limit`.
+    /// Up to `limit` names after `after`, in byte order.
     async fn list(&self, after: &str, limit: usize) -> Result<Vec<ChunkName>, VolumeError>;
 
-    /// Bytes of a chunk.
+    /// The length of a chunk.
     async fn stat(&self, name: &ChunkName) -> Result<u64, VolumeError>;
 
-    /// Adds the chunks to the list that it lacks.
-    async fn complete_list(&self) -> Result<(), VolumeError>;
+    /// Adds the stored chunks that the index lacks.
+    async fn index_unlisted_chunks(&self) -> Result<(), VolumeError>;
 
-    /// Drops a name from the list if its chunk is gone.
+    /// Reconciles the index with the stored chunks, and returns some of the names whose chunks have vanished.
+    /// An engine without an index has nothing to do.
+    async fn reconcile_index(&self) -> Result<Vec<ChunkName>, VolumeError> {
+        Ok(Vec::new())
+    }
+
+    /// Removes a name from the index if its chunk is gone.
     async fn forget(&self, name: &ChunkName) -> Result<(), VolumeError>;
 
-    /// Carries out an order about the trash; answers the number of chunks that it concerned. Reads,
-    /// clones and deletes find a chunk in the trash, and [`Engine::list`] does not.
-    async fn trash(&self, order: TrashOrder, names: Vec<ChunkName>) -> Result<u64, VolumeError>;
+    /// Performs a trash operation, and returns the number of chunks affected. Reads, clones and deletes find a chunk in
+    /// the trash; [`StorageEngine::list`] does not.
+    async fn trash(
+        &self,
+        operation: TrashOperation,
+        names: Vec<ChunkName>,
+    ) -> Result<u64, VolumeError>;
 
-    /// Names in the trash in their order, at most `limit`.
+    /// Up to `limit` names in the trash, in order.
     fn list_trash(&self, from: Bound<ChunkName>, limit: usize) -> Vec<ChunkName>;
 
-    /// Chunks there are, as far as known.
+    /// The number of chunks, as far as known.
     fn chunks(&self) -> u64;
 
-    /// Space of the volume.
-    async fn space(&self) -> Result<Space, VolumeError>;
+    /// The volume's total and free space.
+    async fn space(&self) -> Result<DiskSpace, VolumeError>;
 
-    /// Ends the work in good order, so that the next start is quick.
+    /// Shuts down cleanly, so that the next start is fast.
     async fn close(&self);
 }
 
-/// An order about the trash.
+/// A trash operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TrashOrder {
-    /// Chunks go into it.
+pub enum TrashOperation {
+    /// Moves chunks into the trash.
     Trash,
-    /// They come back.
-    Return,
-    /// They are deleted from it.
+    /// Restores chunks from the trash.
+    Restore,
+    /// Deletes chunks from the trash.
     Purge,
 }
 
-impl TrashOrder {
-    /// Its name in metrics.
+impl TrashOperation {
+    /// The operation's label in metrics.
     pub fn name(self) -> &'static str {
         match self {
             Self::Trash => "trash",
-            Self::Return => "return",
+            Self::Restore => "return",
             Self::Purge => "purge",
         }
     }
@@ -98,25 +118,25 @@ pub trait ChunkWriter: Send {
     /// Appends bytes.
     async fn write(&mut self, slices: Vec<Bytes>) -> Result<(), VolumeError>;
 
-    /// Makes the chunk durable and gives it its name.
+    /// Makes the chunk durable and visible under its name.
     async fn commit(self: Box<Self>) -> Result<(), VolumeError>;
 }
 
 /// A chunk being read.
 #[async_trait]
 pub trait ChunkReader: Send + Sync {
-    /// Bytes it has.
+    /// The chunk's length.
     fn bytes(&self) -> u64;
 
-    /// Tells that reads will come in order, up to this offset.
-    fn expect(&self, _end: u64) {}
+    /// Hints that reads will be sequential, up to this offset.
+    fn hint_read_end(&self, _end: u64) {}
 
-    /// Drops its bytes from memory, so that the next reads come from the disk.
+    /// Drops the chunk from the page cache, so that the next reads come from the disk.
     async fn uncache(&self);
 
     /// Reads exactly `bytes`, at most [`READ_BYTES`], from `offset`.
     async fn read(&self, offset: u64, bytes: usize) -> Result<Bytes, VolumeError>;
 }
 
-/// Most bytes read at once: four blocks, where a read costs little beside its bytes.
+/// Maximum bytes per read: four blocks, which makes the overhead of a call negligible.
 pub const READ_BYTES: usize = 256 * 1024;

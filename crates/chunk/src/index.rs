@@ -1,8 +1,9 @@
-//! The inventory of a volume: the names of its chunks.
+//! The index of a volume's chunk names.
 //!
-//! An index never decides whether a chunk exists: the chunk does. Losing it costs a walk.
+//! The index is never authoritative for whether a chunk exists. A lost index is rebuilt by a directory
+//! walk.
 
-mod mark;
+mod clean_marker;
 mod memory;
 mod sled;
 
@@ -12,41 +13,41 @@ pub use memory::{MemoryIndex, MemoryIndexes};
 use model::ChunkName;
 use std::{path::Path, sync::Arc};
 
-/// Why an index does not answer. It is of no use any more then, and rebuilt at the next start.
+/// An index failure. The volume then replaces the index.
 #[derive(Debug, Clone, thiserror::Error)]
-#[error("is damaged ({0}); it is rebuilt when the server starts again")]
+#[error("is damaged ({0}); it will be rebuilt once its disk works and has free space")]
 pub struct IndexError(pub String);
 
 /// An index of chunks, in byte order of their names.
-pub trait Index: Send + Sync {
-    /// Adds a name, unless it is there.
+pub trait ChunkIndex: Send + Sync {
+    /// Adds a name, unless it is present.
     fn insert(&self, name: &ChunkName) -> Result<(), IndexError>;
 
-    /// Removes a name, if it is there.
+    /// Removes a name, if it is present.
     fn remove(&self, name: &ChunkName) -> Result<(), IndexError>;
 
-    /// Whether a name is there.
+    /// Whether a name is present.
     fn contains(&self, name: &ChunkName) -> Result<bool, IndexError>;
 
-    /// Names behind `after`, at most `limit`.
+    /// Up to `limit` names after `after`.
     fn list(&self, after: &str, limit: usize) -> Result<Vec<ChunkName>, IndexError>;
     /// Number of entries.
     fn count(&self) -> u64;
-    /// Ends in good order: what it holds is complete and may be believed next time.
+    /// Closes the index cleanly, which marks it as complete for the next start.
     fn close(&self) -> Result<(), IndexError>;
 }
 
-/// An index as it was found.
-pub struct Opened {
+/// An index that has just been opened.
+pub struct OpenedIndex {
     /// The index.
-    pub index: Arc<dyn Index>,
-    /// Whether it was closed in good order; otherwise it is empty and must be rebuilt.
+    pub index: Arc<dyn ChunkIndex>,
+    /// Whether the index was closed cleanly; otherwise it is empty and must be rebuilt.
     pub complete: bool,
 }
 
 /// Opens indexes.
-pub trait OpenIndex: Send + Sync {
-    /// Opens the index in a directory of its own, or begins a new one if it is missing, was not
-    /// closed in good order, or does not open.
-    fn open(&self, dir: &Path) -> Result<Opened, IndexError>;
+pub trait IndexOpener: Send + Sync {
+    /// Opens the index in its own directory. Creates a new one if it is missing, was not closed cleanly, or
+    /// fails to open.
+    fn open(&self, dir: &Path) -> Result<OpenedIndex, IndexError>;
 }

@@ -1,22 +1,22 @@
-//! Where things are in a volume's directory.
+//! The layout of a volume's directory.
 
 use model::ChunkName;
 use std::path::{Path, PathBuf};
 
 /// The paths of a volume.
 #[derive(Debug, Clone)]
-pub struct Paths {
+pub struct VolumePaths {
     root: PathBuf,
     digits: u8,
 }
 
-impl Paths {
-    /// Digits of the fan-out of volumes formatted today: 256 directories, so that a million
-    /// chunks are some 4,000 names each. More would only cost: an empty directory takes a block
-    /// of the disk and, when the volume is formatted, a sync.
+impl VolumePaths {
+    /// The hexadecimal digits in the names of a new volume's chunk directories. That gives 256 directories, with about
+    /// 4,000 names each for a million chunks. More would not pay: each takes a disk block, and a sync during
+    /// formatting.
     pub const DIGITS: u8 = 2;
 
-    /// Of a volume whose fan-out has `digits` hexadecimal digits, 1 to 3.
+    /// The paths of a volume whose chunk directories have `digits` hexadecimal digits, 1 to 3.
     pub fn new(root: &Path, digits: u8) -> Self {
         Self { root: root.into(), digits: digits.clamp(1, 3) }
     }
@@ -26,83 +26,87 @@ impl Paths {
         &self.root
     }
 
-    /// What the volume is.
+    /// The identity file.
     pub fn identity(&self) -> PathBuf {
         self.root.join("volume.json")
     }
 
-    /// There while the volume is being formatted.
-    pub fn formatting(&self) -> PathBuf {
+    /// The marker that exists while the volume is being formatted.
+    pub fn formatting_marker(&self) -> PathBuf {
         self.root.join("formatting")
     }
 
-    /// There after `cairn volume wipe`: the directory may become a new volume.
-    pub fn wiped(&self) -> PathBuf {
+    /// The marker that `cairn volume wipe` creates: the directory may become a new volume.
+    pub fn wiped_marker(&self) -> PathBuf {
         self.root.join("wiped")
     }
 
-    /// The volume's starts, and the position of its scrub.
-    pub fn standing(&self) -> PathBuf {
+    /// The state file: recent starts and the scrub position.
+    pub fn state_file(&self) -> PathBuf {
         self.root.join("standing.json")
     }
 
-    /// Garbage that waits for a second look.
+    /// The directory of chunks that reconciliation found unreferenced, and will later delete or restore.
     pub fn trash(&self) -> PathBuf {
         self.root.join("trash")
     }
 
     /// A chunk's file in the trash.
-    pub fn trashed(&self, name: &ChunkName) -> PathBuf {
+    pub fn trashed_chunk(&self, name: &ChunkName) -> PathBuf {
         self.trash().join(name.to_string())
     }
 
-    /// The directory of the fan-out's directories.
+    /// The parent of the chunk directories.
     pub fn chunks(&self) -> PathBuf {
         self.root.join("chunks")
     }
 
-    /// Held by the process that serves the volume.
+    /// The lock file, held by the process that serves the volume.
     pub fn lock(&self) -> PathBuf {
         self.root.join("lock")
     }
 
-    /// Chunks being written.
+    /// The directory of chunks that are being written.
     pub fn temporaries(&self) -> PathBuf {
         self.root.join("tmp")
     }
 
-    /// The inventory.
+    /// The chunk index.
     pub fn index(&self) -> PathBuf {
         self.root.join("index")
     }
 
-    /// Everything that a volume stores, but for its identity and its lock.
+    /// Everything that a volume stores, except its identity and its lock.
     pub fn contents(&self) -> [PathBuf; 5] {
-        [self.chunks(), self.trash(), self.temporaries(), self.index(), self.standing()]
+        [self.chunks(), self.trash(), self.temporaries(), self.index(), self.state_file()]
     }
 
-    /// Directories of the fan-out.
-    pub fn fan_outs(&self) -> u32 {
+    /// The number of chunk directories.
+    pub fn chunk_dir_count(&self) -> u32 {
         1 << (4 * u32::from(self.digits))
     }
 
-    /// One directory of the fan-out.
-    pub fn nth_fan_out(&self, n: u32) -> PathBuf {
+    /// The chunk directory with the number `n`.
+    pub fn nth_chunk_dir(&self, n: u32) -> PathBuf {
         let digits = usize::from(self.digits);
         self.chunks().join(format!("{n:0digits$x}"))
     }
 
-    /// The directory of a chunk, by the first of the blob's random bytes: the two before them
-    /// are those of a container's slot and would gather its chunks.
-    pub fn fan_out(&self, name: &ChunkName) -> PathBuf {
+    /// The number of a chunk's directory, from the first random bytes of its blob ID. The two bytes before those are
+    /// the container's hash slot, which would put all chunks of a container in one directory.
+    pub fn chunk_dir_number(&self, name: &ChunkName) -> u32 {
         let [_, _, a, b, ..] = name.blob.0;
-        let bits = u32::from(u16::from_be_bytes([a, b]));
-        self.nth_fan_out(bits >> (16 - 4 * u32::from(self.digits)))
+        u32::from(u16::from_be_bytes([a, b])) >> (16 - 4 * u32::from(self.digits))
+    }
+
+    /// The directory of a chunk.
+    pub fn chunk_dir(&self, name: &ChunkName) -> PathBuf {
+        self.nth_chunk_dir(self.chunk_dir_number(name))
     }
 
     /// A chunk's file.
     pub fn chunk(&self, name: &ChunkName) -> PathBuf {
-        self.fan_out(name).join(name.to_string())
+        self.chunk_dir(name).join(name.to_string())
     }
 }
 
@@ -114,10 +118,13 @@ mod tests {
     fn chunks_fan_out_by_their_blobs_random_bytes() {
         let name: ChunkName =
             "0001abcdef060708090a0b0c0d0e0f00.7.11.0123456789abcdef".parse().unwrap();
-        let paths = Paths::new(Path::new("/v"), 3);
+        let paths = VolumePaths::new(Path::new("/v"), 3);
         assert_eq!(paths.chunk(&name), Path::new("/v/chunks/abc").join(name.to_string()));
-        assert_eq!((paths.fan_outs(), paths.nth_fan_out(0)), (4096, "/v/chunks/000".into()));
-        let one = Paths::new(Path::new("/v"), 1);
-        assert_eq!((one.fan_outs(), one.fan_out(&name)), (16, "/v/chunks/a".into()));
+        assert_eq!(
+            (paths.chunk_dir_count(), paths.nth_chunk_dir(0)),
+            (4096, "/v/chunks/000".into())
+        );
+        let one = VolumePaths::new(Path::new("/v"), 1);
+        assert_eq!((one.chunk_dir_count(), one.chunk_dir(&name)), (16, "/v/chunks/a".into()));
     }
 }

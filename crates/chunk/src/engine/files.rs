@@ -1,40 +1,38 @@
-//! The first engine: one file per chunk.
+//! The disk engine: one file per chunk.
 //!
 //! ```text
-//! volume.json        what the volume is
-//! standing.json      its last starts, and the position of its scrub
-//! lock               held by the process that serves it
+//! volume.json        the volume's identity
+//! standing.json      its state: recent starts, scrub position, generation
+//! lock               held by the process that serves the volume
 //! tmp/               chunks being written; emptied at every start
-//! chunks/00 … ff/    chunks by two digits of their blob's random bytes
-//! trash/             garbage that waits for a second look
-//! index/             the inventory, which may be thrown away
+//! chunks/00 … ff/    chunks, by two digits of their blob's random bytes
+//! trash/             unreferenced chunks, until reconciliation deletes or restores them
+//! index/             the chunk index, which can be rebuilt
 //! ```
-//! A chunk is written under `tmp/`, synced, renamed to its name, and its directory synced:
-//! only then does it exist. The directories are made and synced when the volume is formatted.
+//! A chunk exists only after it was written under `tmp/`, synced, renamed, and its directory synced. The directories
+//! are created and synced when the volume is formatted.
 
 mod changes;
+mod file_cache;
 mod inventory;
-mod kept;
-mod paths;
 mod reader;
+mod reconcile;
 mod temporary;
 mod trash;
 mod writer;
 
-pub use kept::KeptCount;
-pub use paths::Paths;
+pub use crate::paths::VolumePaths;
+pub use file_cache::CachedFileCount;
 
 use crate::{
-    Seams, VolumeError,
-    buffers::Buffers,
-    engine::{ChunkReader, ChunkWriter, Engine, TrashOrder},
-    health::Health,
+    ChunkDependencies, VolumeError,
+    engine::{ChunkReader, ChunkWriter, StorageEngine, TrashOperation, health::HealthMonitor},
 };
 use async_trait::async_trait;
 use bytes::Bytes;
-use disk::{Disk, Space, offload};
-use inventory::Inventory;
-use kept::Kept;
+use disk::{Disk, DiskSpace, offload};
+use file_cache::FileCache;
+use inventory::ManagedIndex;
 use model::ChunkName;
 use parking_lot::RwLock;
 use reader::FileReader;
@@ -43,82 +41,81 @@ use std::{
     ops::Bound,
     sync::{Arc, atomic::AtomicU64},
 };
-use temporary::Temporary;
-use trash::Trash;
+use temporary::TemporaryChunk;
+use trash::TrashIndex;
 use writer::FileWriter;
 
 /// One volume's chunks as files.
 pub struct FileEngine {
-    shared: Arc<Shared>,
-    walk: tokio::task::JoinHandle<()>,
+    shared: Arc<FileStore>,
+    index_task: tokio::task::JoinHandle<()>,
 }
 
-/// What the work on a volume shares; blocking.
-struct Shared {
+/// The state shared by all operations on a volume. Its methods block.
+struct FileStore {
     disk: Arc<dyn Disk>,
-    paths: Paths,
-    health: Arc<Health>,
-    inventory: Inventory,
-    trash: Trash,
-    buffers: Buffers,
-    kept: Kept,
+    paths: VolumePaths,
+    health: Arc<HealthMonitor>,
+    index: ManagedIndex,
+    trash: TrashIndex,
+    file_cache: FileCache,
     next_temporary: AtomicU64,
-    /// Whether changes are still allowed. Held for the length of a change: what the inventory
-    /// is closed with is complete.
+    /// Whether changes are still allowed. Each change holds the lock, so the index is complete when it closes.
     open: RwLock<bool>,
 }
 
 impl FileEngine {
-    /// Opens a formatted volume: removes what was being written when it was last served, and
-    /// nothing else; then opens its index, or begins to rebuild it in the background.
-    /// Blocking; called within a tokio runtime.
+    /// Opens a formatted volume: removes unfinished writes and nothing else, then opens the index or starts
+    /// rebuilding it in the background. Blocks; must be called within a tokio runtime.
     pub fn open(
-        seams: &Seams,
-        paths: Paths,
-        health: Arc<Health>,
-        buffers: Buffers,
-        kept: KeptCount,
+        dependencies: &ChunkDependencies,
+        paths: VolumePaths,
+        health: Arc<HealthMonitor>,
+        cached: CachedFileCount,
     ) -> io::Result<Self> {
-        let disk = seams.disk.clone();
+        let disk = dependencies.disk.clone();
         let temporaries = paths.temporaries();
+        // Some backup tools skip empty directories.
+        if !disk.exists(&temporaries)? {
+            disk.create_dir_all(&temporaries)?;
+        }
         for entry in disk.read_dir(&temporaries)? {
             disk.remove_file(&temporaries.join(entry.name))?;
         }
-        let trash = Trash::open(&*disk, &paths.trash())?;
-        let (inventory, complete) = Inventory::open(seams, &paths.index());
-        let shared = Arc::new(Shared {
+        let trash = TrashIndex::open(&*disk, &paths.trash())?;
+        let (index, complete) = ManagedIndex::open(dependencies, &paths.index());
+        let shared = Arc::new(FileStore {
             disk,
             paths,
             health,
-            inventory,
+            index,
             trash,
-            buffers,
-            kept: Kept::new(kept),
+            file_cache: FileCache::new(cached),
             next_temporary: AtomicU64::new(0),
             open: RwLock::new(true),
         });
-        let walk = tokio::spawn(inventory::rebuild(shared.clone(), complete));
-        Ok(Self { shared, walk })
+        let index_task = tokio::spawn(inventory::maintain(shared.clone(), complete));
+        Ok(Self { shared, index_task })
     }
 
     async fn run<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&Arc<Shared>) -> Result<T, VolumeError> + Send + 'static,
+        work: impl FnOnce(&Arc<FileStore>) -> Result<T, VolumeError> + Send + 'static,
     ) -> Result<T, VolumeError> {
         self.shared.health.check()?;
         let shared = self.shared.clone();
-        offload(&*self.shared.disk, move || work(&shared)).await
+        offload(&*self.shared.disk, move || shared.health.catch_panic(|| work(&shared))).await
     }
 }
 
 impl Drop for FileEngine {
     fn drop(&mut self) {
-        self.walk.abort();
+        self.index_task.abort();
     }
 }
 
 #[async_trait]
-impl Engine for FileEngine {
+impl StorageEngine for FileEngine {
     async fn put(
         &self,
         name: &ChunkName,
@@ -128,7 +125,7 @@ impl Engine for FileEngine {
         let temporary = self.run(move |shared| {
             shared.check_new(&name)?;
             shared.check_space(&name, bytes.unwrap_or(0))?;
-            Temporary::create(shared)
+            TemporaryChunk::create(shared)
         });
         Ok(Box::new(FileWriter::new(name, temporary.await?)))
     }
@@ -146,22 +143,24 @@ impl Engine for FileEngine {
         bytes: usize,
     ) -> Result<(Bytes, u64), VolumeError> {
         let name = *name;
-        let kept = FileReader::kept(&self.shared, name);
-        if let Some(reader) = &kept
+        let cached = FileReader::from_cache(&self.shared, name);
+        if let Some(reader) = &cached
             && let Some(read) = reader.read_cached(offset, bytes)
         {
             return Ok((read, reader.bytes()));
         }
         self.run(move |shared| {
-            let reader = kept.map_or_else(|| FileReader::open_and_keep(shared, name), Ok)?;
-            let read = reader.read_now(offset, bytes).inspect_err(|_| shared.kept.forget(&name))?;
+            let reader = cached.map_or_else(|| FileReader::open_and_cache(shared, name), Ok)?;
+            let read = reader
+                .read_blocking(offset, bytes)
+                .inspect_err(|_| shared.file_cache.evict(&name))?;
             Ok((read, reader.bytes()))
         })
         .await
     }
 
-    fn tidy(&self) {
-        let expired = self.shared.kept.take_expired();
+    fn close_expired_files(&self) {
+        let expired = self.shared.file_cache.take_expired();
         if !expired.is_empty() {
             let disk = self.shared.disk.clone();
             tokio::spawn(async move { offload(&*disk, move || drop(expired)).await });
@@ -176,10 +175,10 @@ impl Engine for FileEngine {
     async fn delete(&self, names: Vec<ChunkName>) -> Vec<Result<bool, VolumeError>> {
         let count = names.len();
         match self.run(move |shared| Ok(shared.delete(&names))).await {
-            Ok(answers) => answers,
+            Ok(results) => results,
             Err(_) => {
-                let again = || self.shared.health.check().map(|()| false);
-                std::iter::repeat_with(again).take(count).collect()
+                let volume_error = || self.shared.health.check().map(|()| false);
+                std::iter::repeat_with(volume_error).take(count).collect()
             }
         }
     }
@@ -188,7 +187,7 @@ impl Engine for FileEngine {
         let after = after.to_owned();
         self.run(move |shared| {
             shared
-                .inventory
+                .index
                 .list(&after, limit)
                 .map_err(|reason| VolumeError::Index { path: shared.paths.root().into(), reason })
         })
@@ -200,20 +199,29 @@ impl Engine for FileEngine {
         self.run(move |shared| Ok(FileReader::open(shared, name)?.bytes())).await
     }
 
-    async fn complete_list(&self) -> Result<(), VolumeError> {
-        for n in 0..self.shared.paths.fan_outs() {
-            self.run(move |shared| shared.walk(n).map_err(|e| shared.unlisted(e))).await?;
+    async fn index_unlisted_chunks(&self) -> Result<(), VolumeError> {
+        for n in 0..self.shared.paths.chunk_dir_count() {
+            self.run(move |shared| shared.index_directory(n).map_err(|e| shared.index_error(e)))
+                .await?;
         }
         Ok(())
     }
 
-    async fn forget(&self, name: &ChunkName) -> Result<(), VolumeError> {
-        let name = *name;
-        self.run(move |shared| shared.forget(&name).map_err(|e| shared.unlisted(e))).await
+    async fn reconcile_index(&self) -> Result<Vec<ChunkName>, VolumeError> {
+        self.reconcile().await
     }
 
-    async fn trash(&self, order: TrashOrder, names: Vec<ChunkName>) -> Result<u64, VolumeError> {
-        self.run(move |shared| shared.order(order, &names)).await
+    async fn forget(&self, name: &ChunkName) -> Result<(), VolumeError> {
+        let name = *name;
+        self.run(move |shared| shared.forget(&name).map_err(|e| shared.index_error(e))).await
+    }
+
+    async fn trash(
+        &self,
+        operation: TrashOperation,
+        names: Vec<ChunkName>,
+    ) -> Result<u64, VolumeError> {
+        self.run(move |shared| shared.run_trash_operation(operation, &names)).await
     }
 
     fn list_trash(&self, from: Bound<ChunkName>, limit: usize) -> Vec<ChunkName> {
@@ -221,22 +229,27 @@ impl Engine for FileEngine {
     }
 
     fn chunks(&self) -> u64 {
-        self.shared.inventory.count()
+        self.shared.index.count()
     }
 
-    async fn space(&self) -> Result<Space, VolumeError> {
+    async fn space(&self) -> Result<DiskSpace, VolumeError> {
         self.run(|shared| shared.space()).await
     }
 
     async fn close(&self) {
-        self.walk.abort();
+        self.index_task.abort();
         let shared = self.shared.clone();
         offload(&*self.shared.disk, move || {
-            shared.kept.clear();
+            shared.file_cache.clear();
             let mut open = shared.open.write();
-            // Closed once: what an index is closed with must not change any more.
+            // Close only once: the index must not change after its clean shutdown.
             if std::mem::replace(&mut *open, false) {
-                shared.inventory.close();
+                // Never write to a failed volume: another disk may be at its path by now.
+                let is_healthy = shared.health.failed().is_none();
+                let _failed = shared.health.catch_panic(|| {
+                    shared.index.close(is_healthy);
+                    Ok(())
+                });
             }
         })
         .await;

@@ -1,8 +1,14 @@
-//! How a volume is: whether it failed or hangs, how busy it is, and the score that comes of it.
+//! A volume's health: failure, hangs, load, and the resulting score.
 
-use crate::{VolumeError, engine::READ_BYTES, watch::Calls};
-use disk::Space;
+use crate::{
+    VolumeError,
+    engine::{READ_BYTES, watchdog::DiskCalls},
+};
+use disk::{DiskSpace, InodeCounts};
+use parking_lot::Mutex;
 use std::{
+    fmt,
+    panic::{AssertUnwindSafe, catch_unwind},
     path::{Path, PathBuf},
     sync::{
         Arc, OnceLock,
@@ -10,44 +16,54 @@ use std::{
     },
 };
 
-/// Bytes in buffers, all requests of a server together, before they get smaller.
+/// Total buffer bytes of all requests of a server. With more requests, each buffer shrinks.
 const BUFFERS_BYTES: usize = 16 << 20;
 
 /// The smallest buffer of a request; smaller ones cost more in calls than they save.
 const MIN_BUFFER_BYTES: usize = 64 * 1024;
 
-/// Most bytes written at once. Larger than a read, as a write has a hop to another thread and
-/// back to itself: at 256 KiB a fifth of the time went into threads waking each other.
+/// Maximum bytes per write. Larger than a read, because each write switches to another thread and back: at
+/// 256 KiB, thread wakeups took a fifth of the time.
 const WRITE_BYTES: usize = 1 << 20;
 
 /// The health of a volume, shared by all tasks that work on it.
 #[derive(Debug)]
-pub struct Health {
+pub struct HealthMonitor {
     path: PathBuf,
     reserve_bytes: Option<u64>,
     failed: OnceLock<String>,
-    calls: Arc<Calls>,
-    /// Whether its disk hung at the last look.
+    calls: Arc<DiskCalls>,
+    /// Whether the disk was hung at the last check.
     hung: AtomicBool,
-    /// Whether its file system took no writes when it was last asked for its space.
+    /// Whether the file system was read-only at the last query of its space.
     read_only: AtomicBool,
-    /// Whether it was full at the last heartbeat.
-    full: AtomicBool,
+    /// Why the volume was full at the last heartbeat.
+    full_reason: Mutex<Option<FullReason>>,
+    /// Whether the file system has rejected a write for lack of space, and no probe has passed since.
+    out_of_space: AtomicBool,
     read_errors: AtomicU32,
-    refused: AtomicBool,
-    under_way: AtomicUsize,
-    /// Requests under way on all volumes of the server, which share its memory.
-    of_server: Arc<AtomicUsize>,
+    rejected_for_space: AtomicBool,
+    in_flight: AtomicUsize,
+    /// Requests in flight on all volumes of the server, which share its memory.
+    server_in_flight: Arc<AtomicUsize>,
 }
 
-/// Requests a volume takes at once. Clients wait for all positions of a stripe, so requests
-/// must not queue for each other here; beyond this many the server's memory is at stake.
-const MAX_UNDER_WAY: usize = 1024;
+/// The failure reason of a volume whose code panicked.
+pub(crate) const PANICKED: &str = "its code panicked; the server's log has the message";
 
-impl Health {
-    /// Of a volume that works; `reserve_bytes` as in [`Config`](crate::Config), `of_server` counts
-    /// the requests of all volumes of a server.
-    pub fn new(path: &Path, reserve_bytes: Option<u64>, of_server: Arc<AtomicUsize>) -> Arc<Self> {
+/// The reserved inodes of a file system with `total` inodes.
+pub(crate) fn inode_reserve(total: u64) -> u64 {
+    (total / 100).clamp(256, 4096)
+}
+
+impl HealthMonitor {
+    /// Creates the state of a healthy volume. `reserve_bytes` is as in [`Config`](crate::Config). `server_in_flight`
+    /// counts the requests of all volumes of a server.
+    pub fn new(
+        path: &Path,
+        reserve_bytes: Option<u64>,
+        server_in_flight: Arc<AtomicUsize>,
+    ) -> Arc<Self> {
         Arc::new(Self {
             path: path.into(),
             reserve_bytes,
@@ -55,57 +71,53 @@ impl Health {
             calls: Arc::default(),
             hung: AtomicBool::new(false),
             read_only: AtomicBool::new(false),
-            full: AtomicBool::new(false),
+            full_reason: Mutex::default(),
+            out_of_space: AtomicBool::new(false),
             read_errors: AtomicU32::new(0),
-            refused: AtomicBool::new(false),
-            under_way: AtomicUsize::new(0),
-            of_server,
+            rejected_for_space: AtomicBool::new(false),
+            in_flight: AtomicUsize::new(0),
+            server_in_flight,
         })
     }
 
-    /// Takes the volume out of service because its server ends.
-    pub fn stop(&self) {
-        self.refuse("the server is stopping".into());
-    }
-
-    /// From now on refuses work for this reason, or another one there was before; whether it is
-    /// this one.
-    fn refuse(&self, reason: String) -> bool {
-        let mut first = false;
-        self.failed.get_or_init(|| {
-            first = true;
-            reason
-        });
-        first
-    }
-
-    /// Takes the volume out of service until it is opened again. The first reason stays.
+    /// Takes the volume out of service until it is opened again. Only the first reason is kept.
     pub fn fail(&self, reason: impl Into<String>) {
         let reason = reason.into();
-        if self.refuse(reason.clone()) {
+        if self.failed.set(reason.clone()).is_ok() {
             tracing::error!(volume = %self.path.display(), reason, "the volume failed");
             metrics::counter!("cairn_volume_failures_total").increment(1);
         }
     }
 
-    /// Takes the volume out of service because its server ends, which is no failure.
+    /// Runs blocking work of the volume. A panic in it fails this volume, and reaches no caller.
+    pub(crate) fn catch_panic<T>(
+        &self,
+        work: impl FnOnce() -> Result<T, VolumeError>,
+    ) -> Result<T, VolumeError> {
+        catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|_| {
+            self.fail(PANICKED);
+            Err(VolumeError::Failed { path: self.path.clone(), reason: PANICKED.into() })
+        })
+    }
+
+    /// Takes the volume out of service for a shutdown, which does not count as a failure.
     pub fn close(&self) {
         let _ = self.failed.set("the server is stopping".to_owned());
     }
 
-    /// Why it failed, if it did.
+    /// Why the volume failed, if it did.
     pub fn failed(&self) -> Option<&str> {
         self.failed.get().map(String::as_str)
     }
 
-    /// The calls to its disk, to be counted.
-    pub(crate) fn calls(&self) -> Arc<Calls> {
+    /// The counters of the disk's calls.
+    pub(crate) fn calls(&self) -> Arc<DiskCalls> {
         self.calls.clone()
     }
 
-    /// Looks whether its disk gets on; once a second.
-    pub(crate) fn look(&self) {
-        self.calls.look();
+    /// Checks whether the disk makes progress. Called once a second.
+    pub(crate) fn check_progress(&self) {
+        self.calls.check();
         let hangs = self.calls.changes_hang();
         if self.hung.swap(hangs, Ordering::Relaxed) == hangs {
             return;
@@ -113,46 +125,45 @@ impl Health {
         let volume = self.path.display();
         match hangs {
             true => {
-                tracing::error!(%volume, "the disk of the volume hangs: it takes no new chunks");
+                tracing::error!(%volume, "the volume's disk hangs: the volume accepts no new chunks");
                 metrics::counter!("cairn_volume_hangs_total").increment(1);
             }
-            false => tracing::info!(%volume, "the disk of the volume answers again"),
+            false => tracing::info!(%volume, "the volume's disk responds again"),
         }
     }
 
-    /// Notes whether its file system takes writes.
+    /// Records whether the file system is read-only.
     pub(crate) fn note_read_only(&self, read_only: bool) {
         if self.read_only.swap(read_only, Ordering::Relaxed) == read_only {
             return;
         }
         let volume = self.path.display();
         match read_only {
-            true => tracing::error!(%volume, "the volume is read-only: it takes no new chunks"),
-            false => tracing::info!(%volume, "the volume takes writes again"),
+            true => tracing::error!(%volume, "the volume is read-only: it accepts no new chunks"),
+            false => tracing::info!(%volume, "the volume is writable again"),
         }
     }
 
-    /// Why it takes no chunks, although there may be room: it failed, its disk hangs, or it is
-    /// read-only.
-    pub fn trouble(&self) -> Option<String> {
-        let for_now = || self.unchangeable().map(|error| error.to_string());
-        self.failed().map(str::to_owned).or_else(for_now)
+    /// Why the volume accepts no chunks regardless of free space: it has failed, is hung, or is read-only.
+    pub fn problem(&self) -> Option<String> {
+        let temporary = || self.write_error().map(|error| error.to_string());
+        self.failed().map(str::to_owned).or_else(temporary)
     }
 
-    /// Why it takes no changes for now, although it did not fail.
-    fn unchangeable(&self) -> Option<VolumeError> {
+    /// Why the volume temporarily rejects changes, although it has not failed.
+    fn write_error(&self) -> Option<VolumeError> {
         if self.calls.changes_hang() {
-            return Some(self.hangs());
+            return Some(self.hung_error());
         }
         let read_only = self.read_only.load(Ordering::Relaxed);
         read_only.then(|| VolumeError::ReadOnly { path: self.path.clone() })
     }
 
-    fn hangs(&self) -> VolumeError {
+    fn hung_error(&self) -> VolumeError {
         VolumeError::Hangs { path: self.path.clone() }
     }
 
-    /// Refuses work on a failed volume.
+    /// Rejects work on a failed volume.
     pub fn check(&self) -> Result<(), VolumeError> {
         match self.failed() {
             None => Ok(()),
@@ -162,8 +173,8 @@ impl Health {
         }
     }
 
-    /// Bytes of a file system of `total` bytes that stay free: deletes and the file system need
-    /// room to work, and a full one is slow long before it is full.
+    /// The reserved bytes of a file system of `total` bytes. Deletes and the file system need free space, and a
+    /// file system slows down long before it is full.
     pub fn reserve(&self, total: u64) -> u64 {
         self.reserve_bytes.unwrap_or((total / 100).clamp(64 << 20, 4 << 30))
     }
@@ -174,165 +185,219 @@ impl Health {
         metrics::counter!("cairn_chunk_read_errors_total").increment(1);
     }
 
-    /// Read errors since this was last asked.
+    /// The number of read errors since the last call.
     pub(crate) fn take_read_errors(&self) -> u32 {
         self.read_errors.swap(0, Ordering::Relaxed)
     }
 
-    /// Notes that there was no room for a chunk.
+    /// Records that a chunk was rejected for lack of space.
     pub(crate) fn note_full(&self) {
-        self.refused.store(true, Ordering::Relaxed);
+        self.rejected_for_space.store(true, Ordering::Relaxed);
     }
 
-    /// Whether there was no room for a chunk since this was last asked.
-    pub(crate) fn take_refused(&self) -> bool {
-        self.refused.swap(false, Ordering::Relaxed)
+    /// Whether a chunk was rejected for lack of space since the last call.
+    pub(crate) fn take_rejected_for_space(&self) -> bool {
+        self.rejected_for_space.swap(false, Ordering::Relaxed)
     }
 
-    /// Notes at a heartbeat whether it is full.
-    pub(crate) fn set_full(&self, full: bool) {
-        self.full.store(full, Ordering::Relaxed);
+    /// Records whether the file system rejects writes for lack of space.
+    pub(crate) fn set_out_of_space(&self, is_out: bool) {
+        self.out_of_space.store(is_out, Ordering::Relaxed);
     }
 
-    /// The volume's problem, in a sentence for operators; `None` if it is well.
+    /// Whether the file system rejects writes for lack of space, whatever it reports as free.
+    pub(crate) fn is_out_of_space(&self) -> bool {
+        self.out_of_space.load(Ordering::Relaxed)
+    }
+
+    /// Records, at each heartbeat, why the volume is full.
+    pub(crate) fn set_full_reason(&self, full_reason: Option<FullReason>) {
+        *self.full_reason.lock() = full_reason;
+    }
+
+    /// The volume's problem, in a sentence for operators; `None` if it is healthy.
     pub fn warning(&self) -> Option<String> {
-        let path = self.path.display();
-        let full = self.full.load(Ordering::Relaxed);
-        let full = full.then(|| format!("volume {path} is full: it takes only deletes"));
-        self.trouble().map(|why| format!("volume {path} does not work: {why}")).or(full)
+        let (path, full_reason) = (self.path.display(), *self.full_reason.lock());
+        let full = full_reason
+            .map(|why| format!("volume {path} is full, and accepts only deletes: {why}"));
+        self.problem().map(|why| format!("volume {path} does not work: {why}")).or(full)
     }
 
-    /// Requests under way.
-    pub fn under_way(&self) -> usize {
-        self.under_way.load(Ordering::Relaxed)
+    /// The number of requests in flight.
+    pub fn in_flight(&self) -> usize {
+        self.in_flight.load(Ordering::Relaxed)
     }
 
-    /// Bytes that one request may read at once. It has two such buffers; all of all requests
-    /// together stay within a bound wherever [`MIN_BUFFER_BYTES`] allow it, so that memory does
-    /// not grow with the load.
+    /// The size of one read buffer; a request has two. The total for all requests is bounded as far as
+    /// `MIN_BUFFER_BYTES` allows, so that memory does not grow with the load.
     pub(crate) fn buffer_bytes(&self) -> usize {
-        (self.share() / 2).clamp(MIN_BUFFER_BYTES, READ_BYTES)
+        (self.bytes_per_request() / 2).clamp(MIN_BUFFER_BYTES, READ_BYTES)
     }
 
-    /// Bytes that one request may gather before it writes them, within the same bound.
+    /// The bytes that one request may buffer before it writes them, within the same bound.
     pub(crate) fn batch_bytes(&self) -> usize {
-        self.share().clamp(MIN_BUFFER_BYTES, WRITE_BYTES)
+        self.bytes_per_request().clamp(MIN_BUFFER_BYTES, WRITE_BYTES)
     }
 
-    fn share(&self) -> usize {
-        BUFFERS_BYTES / self.of_server.load(Ordering::Relaxed).max(1)
+    fn bytes_per_request(&self) -> usize {
+        BUFFERS_BYTES / self.server_in_flight.load(Ordering::Relaxed).max(1)
     }
 
-    /// Admits a request that changes the volume, as [`Health::admit`] does one that reads.
-    pub fn admit_change(self: &Arc<Self>) -> Result<UnderWay, VolumeError> {
-        match self.unchangeable() {
+    /// Like [`HealthMonitor::admit`], for a request that changes the volume.
+    pub fn admit_change(self: &Arc<Self>) -> Result<RequestGuard, VolumeError> {
+        match self.write_error() {
             Some(error) => Err(error),
             None => self.admit(),
         }
     }
 
-    /// Admits a request, which is under way until the guard is dropped. A disk that hangs gets no
-    /// more of them: each would hold a thread that the other volumes need.
-    pub fn admit(self: &Arc<Self>) -> Result<UnderWay, VolumeError> {
+    /// Admits a request, which counts as in flight until the guard is dropped. A hung disk gets no more
+    /// requests, because each would hold a thread that other volumes need.
+    pub fn admit(self: &Arc<Self>) -> Result<RequestGuard, VolumeError> {
         self.check()?;
         if self.calls.reads_hang() {
-            return Err(self.hangs());
+            return Err(self.hung_error());
         }
-        let guard = UnderWay(self.clone());
-        self.of_server.fetch_add(1, Ordering::Relaxed);
-        if self.under_way.fetch_add(1, Ordering::Relaxed) >= MAX_UNDER_WAY {
-            return Err(VolumeError::Crowded { path: self.path.clone(), limit: MAX_UNDER_WAY });
-        }
-        Ok(guard)
+        self.server_in_flight.fetch_add(1, Ordering::Relaxed);
+        self.in_flight.fetch_add(1, Ordering::Relaxed);
+        Ok(RequestGuard(self.clone()))
     }
 }
 
-/// A request under way.
+/// The guard of a request in flight.
 #[derive(Debug)]
-pub struct UnderWay(Arc<Health>);
+pub struct RequestGuard(Arc<HealthMonitor>);
 
-impl Drop for UnderWay {
+impl Drop for RequestGuard {
     fn drop(&mut self) {
-        self.0.under_way.fetch_sub(1, Ordering::Relaxed);
-        self.0.of_server.fetch_sub(1, Ordering::Relaxed);
+        self.0.in_flight.fetch_sub(1, Ordering::Relaxed);
+        self.0.server_in_flight.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
 /// The measurements that a score is computed from.
 #[derive(Debug, Clone, Copy)]
-pub struct Measures {
-    /// Space of the volume.
-    pub space: Space,
-    /// Bytes of it that stay free.
+pub struct ScoreInputs {
+    /// The volume's total and free space.
+    pub space: DiskSpace,
+    /// The reserved bytes.
     pub reserve: u64,
-    /// Requests under way.
-    pub under_way: usize,
-    /// Read errors since the last time.
+    /// Requests in flight.
+    pub in_flight: usize,
+    /// Read errors since the last measurement.
     pub read_errors: u32,
-    /// Whether there was no room for a chunk since the last time.
-    pub refused: bool,
+    /// Whether a chunk was rejected for lack of space since the last measurement.
+    pub rejected: bool,
+    /// Whether the file system rejects writes for lack of space.
+    pub out_of_space: bool,
     /// Whether the volume failed or hangs.
     pub failed: bool,
 }
 
-/// A volume's score over time, one beat a second: it falls at once and rises slowly.
-#[derive(Debug, Clone, Default)]
-pub struct Pulse {
-    score: Option<u8>,
-    /// Recent errors; one is forgiven every [`FORGIVEN_EVERY_BEATS`].
-    errors: u32,
-    beats: u32,
-    /// Whether it is full: it stays so until a quarter of the reserve is free beside it. The
-    /// space that a refused upload gives back would else invite the next one.
-    full: bool,
+/// Why a volume is full.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FullReason {
+    Bytes { free: u64, reserve: u64 },
+    Inodes { free: u64, reserve: u64 },
+    Quota,
 }
 
-/// Points gained per beat at most: a volume that was in trouble is trusted step by step.
-const RISE: u8 = 5;
-/// Points an error costs.
-const ERROR_COST: u32 = 10;
-/// Errors remembered: as many as bring the score to 0.
-const MAX_ERRORS: u32 = 10;
-const FORGIVEN_EVERY_BEATS: u32 = 6;
-/// Requests under way that halve the score: a disk with so many is busy.
-const BUSY: u64 = 64;
+impl fmt::Display for FullReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Bytes { free, reserve } => {
+                write!(f, "{} MiB are free, and its reserve is {} MiB", free >> 20, reserve >> 20)
+            }
+            Self::Inodes { free, reserve } => {
+                write!(f, "{free} inodes are free, and its reserve is {reserve} inodes")
+            }
+            Self::Quota => f.write_str(
+                "its file system reports free space but rejects writes; a quota may be used \
+                 up",
+            ),
+        }
+    }
+}
 
-impl Pulse {
-    /// The score of this second.
-    pub fn beat(&mut self, measures: &Measures) -> u8 {
-        self.beats = self.beats.wrapping_add(1);
-        if self.beats.is_multiple_of(FORGIVEN_EVERY_BEATS) {
+/// Computes a volume's score once a second. The score falls immediately and rises slowly.
+#[derive(Debug, Clone, Default)]
+pub struct ScoreTracker {
+    score: Option<u8>,
+    /// Recent read errors. The count drops by one every [`ERROR_DECAY_HEARTBEATS`].
+    errors: u32,
+    heartbeats: u32,
+    /// Whether the previous heartbeat saw a chunk rejected for lack of space. A rejection marks the volume full for two
+    /// heartbeats, so that the metadata nodes see all volumes that rejected one upload as full at the same time.
+    rejected: bool,
+    /// Why the volume is full. It stays full until a quarter more than the reserve is free; otherwise the space
+    /// freed by a rejected upload would attract the next one.
+    full_reason: Option<FullReason>,
+}
+
+/// Maximum points gained per heartbeat, so that a recovered volume regains load gradually.
+const MAX_SCORE_GAIN: u8 = 5;
+/// The points that a read error costs.
+const ERROR_COST: u32 = 10;
+/// Maximum read errors counted; this many bring the score to 0.
+const MAX_ERRORS: u32 = 10;
+const ERROR_DECAY_HEARTBEATS: u32 = 6;
+/// The number of concurrent requests that halves the score.
+const HALF_SCORE_REQUESTS: u64 = 64;
+
+impl ScoreTracker {
+    /// Takes the measurements of a heartbeat, and returns the new score.
+    pub fn update(&mut self, inputs: &ScoreInputs) -> u8 {
+        self.heartbeats = self.heartbeats.wrapping_add(1);
+        if self.heartbeats.is_multiple_of(ERROR_DECAY_HEARTBEATS) {
             self.errors = self.errors.saturating_sub(1);
         }
-        self.errors = self.errors.saturating_add(measures.read_errors).min(MAX_ERRORS);
-        let beside = if self.full { measures.reserve / 4 } else { 0 };
-        self.full = measures.refused || measures.space.free <= measures.reserve + beside;
-        let target = self.target(measures);
+        self.errors = self.errors.saturating_add(inputs.read_errors).min(MAX_ERRORS);
+        self.full_reason = self.find_full_reason(inputs);
+        self.rejected = inputs.rejected;
+        let target = self.target(inputs);
         let score = match self.score {
-            Some(last) => target.min(last.saturating_add(RISE)),
+            Some(last) => target.min(last.saturating_add(MAX_SCORE_GAIN)),
             None => target,
         };
         self.score = Some(score);
         score
     }
 
-    /// Whether the volume was full at the last beat.
-    pub(crate) fn is_full(&self) -> bool {
-        self.full
+    /// Why the volume was full at the last heartbeat.
+    pub(crate) fn full_reason(&self) -> Option<FullReason> {
+        self.full_reason
     }
 
-    fn target(&self, measures: &Measures) -> u8 {
-        let Space { total, free, .. } = measures.space;
-        let reserve = measures.reserve;
-        if measures.failed || self.full {
+    fn find_full_reason(&self, inputs: &ScoreInputs) -> Option<FullReason> {
+        let is_short = |free: u64, reserve: u64| {
+            free <= reserve.saturating_add(if self.full_reason.is_some() { reserve / 4 } else { 0 })
+        };
+        let ScoreInputs { space: DiskSpace { free, inodes, .. }, reserve, .. } = *inputs;
+        if is_short(free, reserve) {
+            Some(FullReason::Bytes { free, reserve })
+        } else if let Some(InodeCounts { total, free }) = inodes
+            && is_short(free, inode_reserve(total))
+        {
+            Some(FullReason::Inodes { free, reserve: inode_reserve(total) })
+        } else if inputs.out_of_space {
+            Some(FullReason::Quota)
+        } else {
+            (inputs.rejected || self.rejected).then_some(FullReason::Bytes { free, reserve })
+        }
+    }
+
+    fn target(&self, inputs: &ScoreInputs) -> u8 {
+        let DiskSpace { total, free, .. } = inputs.space;
+        let reserve = inputs.reserve;
+        if inputs.failed || self.full_reason.is_some() {
             return 0;
         }
         let usable = u128::from(total.saturating_sub(reserve).max(1));
-        let share = (u128::from(free - reserve) * 100 / usable).min(100) as u64;
-        let share = share * BUSY / (BUSY + measures.under_way as u64);
-        // A volume with space takes something, however little, unless it makes errors.
-        let share = share.clamp(1, 100) as u32;
-        share.saturating_sub(self.errors * ERROR_COST) as u8
+        let score = (u128::from(free - reserve) * 100 / usable).min(100) as u64;
+        let score = score * HALF_SCORE_REQUESTS / (HALF_SCORE_REQUESTS + inputs.in_flight as u64);
+        // A volume with free space scores at least 1, unless it has read errors.
+        let score = score.clamp(1, 100) as u32;
+        score.saturating_sub(self.errors * ERROR_COST) as u8
     }
 }
 
@@ -342,22 +407,24 @@ mod tests {
 
     const GIB: u64 = 1 << 30;
 
-    fn measures(free: u64) -> Measures {
-        let space = Space { total: 100 * GIB, free, read_only: false };
-        Measures {
+    fn measures(free: u64) -> ScoreInputs {
+        let space = DiskSpace { total: 100 * GIB, free, read_only: false, inodes: None };
+        ScoreInputs {
             space,
             reserve: GIB,
-            under_way: 0,
+            in_flight: 0,
             read_errors: 0,
-            refused: false,
+            rejected: false,
+            out_of_space: false,
             failed: false,
         }
     }
 
     #[test]
-    fn the_reserve_is_a_share_of_the_disk_unless_the_operator_says() {
-        let reserve =
-            |said, total| Health::new(Path::new("/v"), said, Arc::default()).reserve(total);
+    fn the_reserve_is_a_share_of_the_disk_unless_configured() {
+        let reserve = |configured, total| {
+            HealthMonitor::new(Path::new("/v"), configured, Arc::default()).reserve(total)
+        };
         assert_eq!(reserve(None, 100 * GIB), GIB);
         assert_eq!(reserve(None, GIB), 64 << 20);
         assert_eq!(reserve(None, 4000 * GIB), 4 * GIB);
@@ -365,46 +432,50 @@ mod tests {
     }
 
     #[test]
-    fn the_score_falls_at_once_and_rises_slowly() {
-        let mut pulse = Pulse::default();
-        assert_eq!(pulse.beat(&measures(100 * GIB)), 100);
-        assert_eq!(pulse.beat(&measures(GIB)), 0, "only the reserve is left");
-        let rising: Vec<_> = (0..3).map(|_| pulse.beat(&measures(100 * GIB))).collect();
+    fn the_score_falls_immediately_and_rises_slowly() {
+        let mut tracker = ScoreTracker::default();
+        assert_eq!(tracker.update(&measures(100 * GIB)), 100);
+        assert_eq!(tracker.update(&measures(GIB)), 0, "only the reserve is left");
+        let rising: Vec<_> = (0..3).map(|_| tracker.update(&measures(100 * GIB))).collect();
         assert_eq!(rising, [5, 10, 15]);
-        assert_eq!(pulse.beat(&Measures { failed: true, ..measures(100 * GIB) }), 0);
+        assert_eq!(tracker.update(&ScoreInputs { failed: true, ..measures(100 * GIB) }), 0);
     }
 
     #[test]
-    fn a_volume_that_had_no_room_is_full_until_there_clearly_is() {
-        let mut pulse = Pulse::default();
+    fn a_full_volume_stays_full_until_well_above_the_reserve() {
+        let mut tracker = ScoreTracker::default();
         let edge = measures(GIB + GIB / 10);
-        assert_eq!(pulse.beat(&edge), 1);
-        assert_eq!(pulse.beat(&Measures { refused: true, ..edge }), 0);
-        assert_eq!(pulse.beat(&edge), 0, "the refused upload gave its room back");
-        assert_eq!(pulse.beat(&measures(2 * GIB)), 1);
-        assert_eq!(pulse.beat(&edge), 1);
+        assert_eq!(tracker.update(&edge), 1);
+        assert_eq!(tracker.update(&ScoreInputs { rejected: true, ..edge }), 0);
+        assert_eq!(tracker.update(&edge), 0, "the rejected upload has freed its space");
+        assert_eq!(tracker.update(&measures(2 * GIB)), 1);
+        assert_eq!(tracker.update(&edge), 1);
     }
 
     #[test]
-    fn load_and_errors_cost_points_and_errors_are_forgiven() {
-        let mut pulse = Pulse::default();
-        let busy = Measures { under_way: 64, ..measures(100 * GIB) };
-        assert_eq!(pulse.beat(&busy), 50);
-        let mut pulse = Pulse::default();
-        let bad = Measures { read_errors: 1000, ..measures(100 * GIB) };
-        assert_eq!(pulse.beat(&bad), 0);
-        let last = (0..200).map(|_| pulse.beat(&measures(100 * GIB))).last();
+    fn load_and_errors_lower_the_score_and_errors_decay() {
+        let mut tracker = ScoreTracker::default();
+        let busy = ScoreInputs { in_flight: 64, ..measures(100 * GIB) };
+        assert_eq!(tracker.update(&busy), 50);
+        let mut tracker = ScoreTracker::default();
+        let bad = ScoreInputs { read_errors: 1000, ..measures(100 * GIB) };
+        assert_eq!(tracker.update(&bad), 0);
+        let last = (0..200).map(|_| tracker.update(&measures(100 * GIB))).last();
         assert_eq!(last, Some(100));
-        assert_eq!(Pulse::default().beat(&measures(GIB + GIB / 100)), 1, "little is not nothing");
+        assert_eq!(
+            ScoreTracker::default().update(&measures(GIB + GIB / 100)),
+            1,
+            "any free space scores at least 1"
+        );
     }
 
     #[test]
-    fn a_failed_volume_refuses_work_and_keeps_its_first_reason() {
-        let health = Health::new(Path::new("/v"), None, Arc::default());
+    fn a_failed_volume_rejects_work_and_keeps_its_first_reason() {
+        let health = HealthMonitor::new(Path::new("/v"), None, Arc::default());
         let guard = health.admit().unwrap();
-        assert_eq!(health.under_way(), 1);
+        assert_eq!(health.in_flight(), 1);
         drop(guard);
-        assert_eq!(health.under_way(), 0);
+        assert_eq!(health.in_flight(), 0);
         health.fail("first");
         health.fail("second");
         assert!(health.admit().unwrap_err().to_string().contains("first"));
@@ -412,10 +483,14 @@ mod tests {
 
     #[test]
     fn requests_of_all_volumes_share_the_memory_of_the_server() {
-        let of_server = Arc::default();
-        let volume = || Health::new(Path::new("/v"), None, Arc::clone(&of_server));
+        let server_in_flight = Arc::default();
+        let volume = || HealthMonitor::new(Path::new("/v"), None, Arc::clone(&server_in_flight));
         let volumes = [volume(), volume()];
-        assert_eq!(volumes[0].batch_bytes(), WRITE_BYTES, "one alone has as much as serves it");
+        assert_eq!(
+            volumes[0].batch_bytes(),
+            WRITE_BYTES,
+            "a single request gets the largest useful buffer"
+        );
         let guards: Vec<_> = (0..64).map(|n| volumes[n % 2].admit().unwrap()).collect();
         for volume in &volumes {
             assert_eq!(volume.batch_bytes() * guards.len(), BUFFERS_BYTES);
@@ -423,15 +498,5 @@ mod tests {
         }
         drop(guards);
         assert_eq!(volumes[1].batch_bytes(), WRITE_BYTES);
-    }
-
-    #[test]
-    fn a_crowd_is_refused() {
-        let health = Health::new(Path::new("/v"), None, Arc::default());
-        let guards: Vec<_> = (0..MAX_UNDER_WAY).map(|_| health.admit().unwrap()).collect();
-        assert!(matches!(health.admit(), Err(VolumeError::Crowded { .. })));
-        assert_eq!(health.under_way(), MAX_UNDER_WAY);
-        drop(guards);
-        assert!(health.admit().is_ok());
     }
 }

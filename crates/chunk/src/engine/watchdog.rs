@@ -1,10 +1,8 @@
-//! The disk of one volume, watched for progress. A disk that hangs fails no call: it never
-//! answers one.
+//! Detects hung disks by watching the progress of calls. A hung disk returns no error; its calls just never
+//! finish.
 
-use crate::server::Volumes;
-use disk::{Disk, Entry, File, Mode, Space};
+use disk::{DirEntry, Disk, DiskSpace, File, OpenMode};
 use std::{
-    convert::Infallible,
     io,
     path::Path,
     sync::{
@@ -13,138 +11,136 @@ use std::{
     },
     time::Duration,
 };
+use tokio::sync::Semaphore;
 
-/// Between two looks at a disk.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// The interval between checks of a disk.
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Looks in a row without progress after which a disk hangs. A busy disk ends some call in that
-/// time, and clients give up a chunk that stands still as long.
-const PATIENCE: u32 = 5;
+/// Consecutive checks without progress after which a disk counts as hung. A merely busy disk finishes some call in that
+/// time, and clients also give up on a chunk after such a stall.
+const MAX_STALLED_CHECKS: u32 = 5;
 
-/// How far the calls of one kind get.
+/// Maximum threads that may wait for one volume's disk. The process has 128, so even with two hung disks some remain
+/// for the other volumes and the metadata.
+const MAX_THREADS: usize = 48;
+
+/// The progress of one kind of call.
 #[derive(Debug, Default)]
-struct Progress {
-    under_way: AtomicU64,
-    ended: AtomicU64,
-    /// How many had ended at the last look.
-    seen: AtomicU64,
-    /// Looks in a row that found calls under way, and none ended since the look before.
-    still: AtomicU32,
+struct CallProgress {
+    in_flight: AtomicU64,
+    finished: AtomicU64,
+    /// The number of finished calls at the last check.
+    finished_at_last_check: AtomicU64,
+    /// Consecutive checks that found calls in flight and none newly finished.
+    stalled_checks: AtomicU32,
 }
 
-impl Progress {
+impl CallProgress {
     fn run<T>(&self, call: impl FnOnce() -> T) -> T {
-        self.under_way.fetch_add(1, Relaxed);
-        let answer = call();
-        self.ended.fetch_add(1, Relaxed);
-        self.under_way.fetch_sub(1, Relaxed);
-        answer
+        self.in_flight.fetch_add(1, Relaxed);
+        let result = call();
+        self.finished.fetch_add(1, Relaxed);
+        self.in_flight.fetch_sub(1, Relaxed);
+        result
     }
 
-    fn look(&self) {
-        let ended = self.ended.load(Relaxed);
-        let moved = self.seen.swap(ended, Relaxed) != ended;
-        match moved || self.under_way.load(Relaxed) == 0 {
-            true => self.still.store(0, Relaxed),
-            false => _ = self.still.fetch_add(1, Relaxed),
+    fn check(&self) {
+        let finished = self.finished.load(Relaxed);
+        let has_progressed = self.finished_at_last_check.swap(finished, Relaxed) != finished;
+        match has_progressed || self.in_flight.load(Relaxed) == 0 {
+            true => self.stalled_checks.store(0, Relaxed),
+            false => _ = self.stalled_checks.fetch_add(1, Relaxed),
         }
     }
 
     fn hangs(&self) -> bool {
-        self.still.load(Relaxed) >= PATIENCE
+        self.stalled_checks.load(Relaxed) >= MAX_STALLED_CHECKS
     }
 }
 
-/// The things that a call reads. The later ones need more of the disk: a file system may know its
-/// space, and names that were looked for before, although its disk is dead.
+/// Kinds of reads, by rising dependence on the disk. A file system may still know its free space and cached
+/// names when its disk is dead.
 #[derive(Debug, Clone, Copy)]
-enum Read {
-    /// Numbers of the file system or of an open file.
-    Numbers,
-    /// Names.
+enum ReadKind {
+    /// Statistics of the file system or of an open file.
+    Statistics,
+    /// Lookups and directory listings.
     Names,
-    /// Contents of files.
-    Contents,
+    /// File data.
+    Data,
 }
 
-/// The calls to a volume's disk. Reads are counted apart: many that hang write no more and still
-/// read, from memory at least.
+/// Counters of the calls to a volume's disk. Reads are counted separately, because many hung disks still
+/// serve reads, at least from the cache.
 #[derive(Debug, Default)]
-pub(crate) struct Calls {
-    /// By what they read.
-    reads: [Progress; 3],
-    changes: Progress,
+pub(crate) struct DiskCalls {
+    /// Indexed by [`ReadKind`].
+    reads: [CallProgress; 3],
+    changes: CallProgress,
     /// The moving average of the time of reads and syncs, in microseconds.
     latency: AtomicU64,
 }
 
-impl Calls {
+impl DiskCalls {
     /// How long recent reads and syncs took on average, in microseconds.
     pub(crate) fn latency_micros(&self) -> u64 {
         self.latency.load(Relaxed)
     }
 
-    /// Runs a read or a sync, and weighs its time in. A sample that another thread overwrites is no loss.
+    /// Runs a read or a sync, and adds its duration to the average. Losing a sample to a race is harmless.
     fn timed<T>(&self, call: impl FnOnce() -> T) -> T {
         let start = tokio::time::Instant::now();
-        let answer = call();
+        let result = call();
         let took = start.elapsed().as_micros() as u64;
         self.latency.store((self.latency.load(Relaxed) * 31 + took) / 32, Relaxed);
-        answer
+        result
     }
-    /// Runs a call that reads. Its end is progress for calls that need no more of the disk than it
-    /// did, and says nothing of the others.
-    fn read<T>(&self, what: Read, call: impl FnOnce() -> T) -> T {
-        let (lesser, this) = self.reads.split_at(what as usize);
-        let answer = this[0].run(call);
-        lesser.iter().for_each(|progress| _ = progress.ended.fetch_add(1, Relaxed));
-        answer
-    }
-
-    /// Looks once; called every [`LOOK_EVERY`]. Looks are counted, not seconds: after a pause of
-    /// the whole process nothing has hung.
-    pub(crate) fn look(&self) {
-        self.reads.iter().for_each(Progress::look);
-        self.changes.look();
+    /// Runs a read. Its completion counts as progress for its own kind, and for kinds that depend less on the
+    /// disk.
+    fn read<T>(&self, kind: ReadKind, call: impl FnOnce() -> T) -> T {
+        let (lesser, this) = self.reads.split_at(kind as usize);
+        let result = this[0].run(call);
+        lesser.iter().for_each(|progress| _ = progress.finished.fetch_add(1, Relaxed));
+        result
     }
 
-    /// Whether the last look found calls that made no progress.
-    fn stand_still(&self) -> bool {
-        self.reads.iter().chain([&self.changes]).any(|calls| calls.still.load(Relaxed) > 0)
+    /// Checks once; called every [`CHECK_INTERVAL`]. Counts checks rather than seconds, so that a pause of the whole
+    /// process is not mistaken for a hang.
+    pub(crate) fn check(&self) {
+        self.reads.iter().for_each(CallProgress::check);
+        self.changes.check();
     }
 
-    /// Whether the disk answers no reads.
+    /// Whether the last check found calls that made no progress.
+    fn is_stalled(&self) -> bool {
+        self.reads.iter().chain([&self.changes]).any(|calls| calls.stalled_checks.load(Relaxed) > 0)
+    }
+
+    /// Whether reads are hung.
     pub(crate) fn reads_hang(&self) -> bool {
-        self.reads.iter().any(Progress::hangs)
+        self.reads.iter().any(CallProgress::hangs)
     }
 
-    /// Whether the disk ends no changes, or answers nothing at all.
+    /// Whether changes or reads are hung.
     pub(crate) fn changes_hang(&self) -> bool {
         self.changes.hangs() || self.reads_hang()
     }
 }
 
-/// Looks at every volume's disk, for as long as the server runs.
-pub(crate) async fn run(volumes: Arc<Volumes>) -> Infallible {
-    loop {
-        tokio::time::sleep(LOOK_EVERY).await;
-        volumes.all().iter().for_each(|volume| volume.look());
-    }
+/// Wraps a disk, to count its calls and limit its threads.
+pub(crate) fn watch_disk(disk: Arc<dyn Disk>, calls: Arc<DiskCalls>) -> Arc<dyn Disk> {
+    Arc::new(WatchedDisk { disk, calls, threads: Arc::new(Semaphore::new(MAX_THREADS)) })
 }
 
-/// The same disk, with its calls counted.
-pub(crate) fn counted(disk: Arc<dyn Disk>, calls: Arc<Calls>) -> Arc<dyn Disk> {
-    Arc::new(Watched { disk, calls })
-}
-
-struct Watched {
+struct WatchedDisk {
     disk: Arc<dyn Disk>,
-    calls: Arc<Calls>,
+    calls: Arc<DiskCalls>,
+    threads: Arc<Semaphore>,
 }
 
-impl Watched {
-    fn read<T>(&self, what: Read, call: impl FnOnce(&dyn Disk) -> T) -> T {
-        self.calls.read(what, || call(&*self.disk))
+impl WatchedDisk {
+    fn read<T>(&self, kind: ReadKind, call: impl FnOnce(&dyn Disk) -> T) -> T {
+        self.calls.read(kind, || call(&*self.disk))
     }
 
     fn change<T>(&self, call: impl FnOnce(&dyn Disk) -> T) -> T {
@@ -152,11 +148,13 @@ impl Watched {
     }
 }
 
-impl Disk for Watched {
-    fn open(&self, path: &Path, mode: Mode) -> io::Result<Arc<dyn File>> {
+impl Disk for WatchedDisk {
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
         let file = match mode {
-            Mode::Read | Mode::ReadWrite => self.read(Read::Names, |disk| disk.open(path, mode)),
-            Mode::CreateNew => self.change(|disk| disk.open(path, mode)),
+            OpenMode::Read | OpenMode::ReadWrite => {
+                self.read(ReadKind::Names, |disk| disk.open(path, mode))
+            }
+            OpenMode::CreateNew => self.change(|disk| disk.open(path, mode)),
         };
         Ok(Arc::new(WatchedFile { file: file?, calls: self.calls.clone() }))
     }
@@ -178,23 +176,26 @@ impl Disk for Watched {
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
         self.change(|disk| disk.sync_dir(path))
     }
-    fn read_dir(&self, path: &Path) -> io::Result<Vec<Entry>> {
-        self.read(Read::Names, |disk| disk.read_dir(path))
+    fn read_dir(&self, path: &Path) -> io::Result<Vec<DirEntry>> {
+        self.read(ReadKind::Names, |disk| disk.read_dir(path))
     }
     fn exists(&self, path: &Path) -> io::Result<bool> {
-        self.read(Read::Names, |disk| disk.exists(path))
+        self.read(ReadKind::Names, |disk| disk.exists(path))
     }
-    fn space(&self, path: &Path) -> io::Result<Space> {
-        self.read(Read::Numbers, |disk| disk.space(path))
+    fn space(&self, path: &Path) -> io::Result<DiskSpace> {
+        self.read(ReadKind::Statistics, |disk| disk.space(path))
     }
     fn file_system(&self, path: &Path) -> io::Result<Option<u64>> {
-        self.read(Read::Numbers, |disk| disk.file_system(path))
+        self.read(ReadKind::Statistics, |disk| disk.file_system(path))
     }
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>> {
         self.change(|disk| disk.lock(path))
     }
     fn descriptors(&self) -> u64 {
         self.disk.descriptors()
+    }
+    fn threads(&self) -> Option<Arc<Semaphore>> {
+        Some(self.threads.clone())
     }
     fn blocks(&self) -> bool {
         self.disk.blocks()
@@ -206,17 +207,17 @@ impl Disk for Watched {
 
 struct WatchedFile {
     file: Arc<dyn File>,
-    calls: Arc<Calls>,
+    calls: Arc<DiskCalls>,
 }
 
 impl File for WatchedFile {
-    /// Not counted: bytes from memory say nothing about the disk. A miss can start a read ahead, which
-    /// waits if the disk's queue is full, so a disk that stands still is not asked.
+    /// Not counted, because cached data shows nothing about the disk. Skipped on a stalled disk: a miss can
+    /// start read-ahead, which blocks if the disk's queue is full.
     fn read_cached(&self, buf: &mut [u8], offset: u64) -> bool {
-        !self.calls.stand_still() && self.file.read_cached(buf, offset)
+        !self.calls.is_stalled() && self.file.read_cached(buf, offset)
     }
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
-        self.calls.read(Read::Contents, || self.calls.timed(|| self.file.read_at(buf, offset)))
+        self.calls.read(ReadKind::Data, || self.calls.timed(|| self.file.read_at(buf, offset)))
     }
     fn write_all_at(&self, bufs: &[io::IoSlice<'_>], offset: u64) -> io::Result<()> {
         self.calls.changes.run(|| self.file.write_all_at(bufs, offset))
@@ -234,7 +235,7 @@ impl File for WatchedFile {
         self.calls.changes.run(|| self.file.set_len(len))
     }
     fn len(&self) -> io::Result<u64> {
-        self.calls.read(Read::Numbers, || self.file.len())
+        self.calls.read(ReadKind::Statistics, || self.file.len())
     }
 }
 
@@ -242,46 +243,49 @@ impl File for WatchedFile {
 mod tests {
     use super::*;
 
-    fn looks(progress: &Progress, count: u32) -> bool {
-        (0..count).for_each(|_| progress.look());
+    fn hangs_after_checks(progress: &CallProgress, count: u32) -> bool {
+        (0..count).for_each(|_| progress.check());
         progress.hangs()
     }
 
     #[test]
-    fn calls_that_end_are_progress_and_none_under_way_is_rest() {
-        let progress = Progress::default();
-        assert!(!looks(&progress, 100), "nothing is asked of it");
+    fn only_calls_in_flight_without_progress_count_as_a_hang() {
+        let progress = CallProgress::default();
+        assert!(!hangs_after_checks(&progress, 100), "an idle disk is not hung");
         progress.run(|| {
-            assert!(!looks(&progress, PATIENCE - 1));
-            // A slow call beside others that end: the disk is busy.
+            assert!(!hangs_after_checks(&progress, MAX_STALLED_CHECKS - 1));
+            // Other calls finish during a slow call: the disk is only busy.
             progress.run(|| ());
-            assert!(!looks(&progress, PATIENCE));
-            assert!(looks(&progress, 1));
+            assert!(!hangs_after_checks(&progress, MAX_STALLED_CHECKS));
+            assert!(hangs_after_checks(&progress, 1));
             progress.run(|| ());
-            assert!(!looks(&progress, 1), "it goes on");
-            assert!(looks(&progress, PATIENCE));
+            assert!(!hangs_after_checks(&progress, 1), "the disk makes progress again");
+            assert!(hangs_after_checks(&progress, MAX_STALLED_CHECKS));
         });
-        assert!(!looks(&progress, 1), "the last call ended");
+        assert!(!hangs_after_checks(&progress, 1), "the last call has finished");
     }
 
     #[test]
-    fn calls_that_memory_answers_do_not_hide_reads_that_hang() {
-        let calls = Calls::default();
-        let seconds = |count: u32, others: &[Read]| {
+    fn calls_served_from_cache_do_not_hide_hung_reads() {
+        let calls = DiskCalls::default();
+        let seconds = |count: u32, others: &[ReadKind]| {
             for _ in 0..count {
-                others.iter().for_each(|what| calls.read(*what, || ()));
-                calls.look();
+                others.iter().for_each(|kind| calls.read(*kind, || ()));
+                calls.check();
             }
             calls.reads_hang()
         };
-        calls.read(Read::Contents, || {
-            assert!(!seconds(PATIENCE - 1, &[Read::Numbers, Read::Names]));
-            assert!(seconds(1, &[Read::Numbers, Read::Names]));
+        calls.read(ReadKind::Data, || {
+            assert!(!seconds(MAX_STALLED_CHECKS - 1, &[ReadKind::Statistics, ReadKind::Names]));
+            assert!(seconds(1, &[ReadKind::Statistics, ReadKind::Names]));
         });
-        assert!(!seconds(1, &[]), "it has ended");
-        calls.read(Read::Names, || {
-            assert!(!seconds(2 * PATIENCE, &[Read::Contents]), "the disk is busy, and reads");
-            assert!(seconds(PATIENCE, &[Read::Numbers]));
+        assert!(!seconds(1, &[]), "the read has finished");
+        calls.read(ReadKind::Names, || {
+            assert!(
+                !seconds(2 * MAX_STALLED_CHECKS, &[ReadKind::Data]),
+                "the disk is busy, but still reads"
+            );
+            assert!(seconds(MAX_STALLED_CHECKS, &[ReadKind::Statistics]));
         });
     }
 }

@@ -1,15 +1,15 @@
 //! An index in memory, for simulations and tests.
 
-use super::{Index, IndexError, OpenIndex, Opened};
+use super::{ChunkIndex, IndexError, IndexOpener, OpenedIndex};
 use model::ChunkName;
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, ops::Bound, path::Path, sync::Arc};
 
-/// An index that is gone with its process.
+/// An index that is never persisted.
 #[derive(Debug, Default)]
 pub struct MemoryIndex(Mutex<BTreeMap<String, ChunkName>>);
 
-impl Index for MemoryIndex {
+impl ChunkIndex for MemoryIndex {
     fn insert(&self, name: &ChunkName) -> Result<(), IndexError> {
         self.0.lock().insert(name.to_string(), *name);
         Ok(())
@@ -26,8 +26,8 @@ impl Index for MemoryIndex {
 
     fn list(&self, after: &str, limit: usize) -> Result<Vec<ChunkName>, IndexError> {
         let entries = self.0.lock();
-        let behind = (Bound::Excluded(after), Bound::Unbounded);
-        Ok(entries.range::<str, _>(behind).take(limit).map(|(_, name)| *name).collect())
+        let range = (Bound::Excluded(after), Bound::Unbounded);
+        Ok(entries.range::<str, _>(range).take(limit).map(|(_, name)| *name).collect())
     }
 
     fn count(&self) -> u64 {
@@ -43,8 +43,8 @@ impl Index for MemoryIndex {
 #[derive(Debug, Clone, Copy, Default)]
 pub struct MemoryIndexes;
 
-impl OpenIndex for MemoryIndexes {
-    fn open(&self, _: &Path) -> Result<Opened, IndexError> {
-        Ok(Opened { index: Arc::new(MemoryIndex::default()), complete: false })
+impl IndexOpener for MemoryIndexes {
+    fn open(&self, _: &Path) -> Result<OpenedIndex, IndexError> {
+        Ok(OpenedIndex { index: Arc::new(MemoryIndex::default()), complete: false })
     }
 }

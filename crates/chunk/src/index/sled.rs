@@ -1,10 +1,10 @@
 //! An index in a sled database.
 //!
-//! sled may lose records or not open again after a loss of power, so what was not closed in
-//! good order is thrown away and rebuilt by a walk; and it may panic over damaged files, so
-//! panics are caught.
+//! After a power loss sled may lose records or fail to open, so an index that was not closed cleanly is
+//! discarded and rebuilt. sled may also panic on damaged files and failing disks, even in `drop`, so panics
+//! are caught.
 
-use super::{Index, IndexError, OpenIndex, Opened, mark};
+use super::{ChunkIndex, IndexError, IndexOpener, OpenedIndex, clean_marker};
 use disk::{Disk, OsDisk};
 use model::ChunkName;
 use std::{
@@ -18,53 +18,77 @@ use std::{
     time::Duration,
 };
 
-/// Indexes in directories of the machine.
+/// Opens sled indexes in the local file system.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct SledIndexes;
 
 /// Bytes sled may cache per volume. A machine has many volumes and the index is rarely read.
 const CACHE_BYTES: u64 = 2 << 20;
 
-/// Milliseconds between flushes. What a crash loses is rebuilt in any case, so there is no need
-/// to wake the disk often.
+/// Milliseconds between flushes. The index is rebuilt after a crash anyway, so there is no need to wake the disk often.
 const FLUSH_EVERY_MS: u64 = 10_000;
 
-/// The value of every name. The first release reads three numbers there, and uses none of them.
-const UNUSED: &[u8] = &[0; 3];
+/// The value of every key. Release 0.1 decodes three numbers from it, and uses none of them.
+const PLACEHOLDER_VALUE: &[u8] = &[0; 3];
 
 struct SledIndex {
-    db: sled::Db,
+    /// `None` only during `drop`.
+    db: Option<sled::Db>,
     count: AtomicU64,
-    clean: PathBuf,
+    marker_path: PathBuf,
 }
 
-impl OpenIndex for SledIndexes {
-    fn open(&self, dir: &Path) -> Result<Opened, IndexError> {
-        let (database, clean) = (dir.join("db"), dir.join("clean"));
-        let count = mark::take(&OsDisk, &clean).map_err(failed)?;
+impl SledIndex {
+    fn new(db: sled::Db, count: u64, marker_path: PathBuf) -> Arc<Self> {
+        Arc::new(Self { db: Some(db), count: AtomicU64::new(count), marker_path })
+    }
+
+    fn with_db<T>(&self, work: impl FnOnce(&sled::Db) -> sled::Result<T>) -> Result<T, IndexError> {
+        let db = self.db.as_ref().ok_or_else(|| index_error("the database is closed"))?;
+        catch_panic(|| work(db))
+    }
+}
+
+impl Drop for SledIndex {
+    fn drop(&mut self) {
+        // sled syncs its file when it is dropped, and unwraps the result.
+        let db = self.db.take();
+        if catch_unwind(AssertUnwindSafe(|| drop(db))).is_err() {
+            let index = self.marker_path.with_file_name("db");
+            tracing::warn!(index = %index.display(), "the index was closed without a sync");
+        }
+    }
+}
+
+impl IndexOpener for SledIndexes {
+    fn open(&self, dir: &Path) -> Result<OpenedIndex, IndexError> {
+        let (database, marker_path) = (dir.join("db"), dir.join("clean"));
+        let count = clean_marker::take(&OsDisk, &marker_path).map_err(index_error)?;
         if let Some(count) = count
             && database.is_dir()
         {
             match open(&database) {
                 Ok(db) => {
-                    let index = SledIndex { db, count: AtomicU64::new(count), clean };
-                    return Ok(Opened { index: Arc::new(index), complete: true });
+                    return Ok(OpenedIndex {
+                        index: SledIndex::new(db, count, marker_path),
+                        complete: true,
+                    });
                 }
-                Err(error) => tracing::warn!(path = %database.display(), %error, "an index"),
+                Err(error) => {
+                    tracing::warn!(path = %database.display(), %error, "cannot open the chunk index; rebuilding it")
+                }
             }
         }
         match fs::remove_dir_all(&database) {
-            Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(failed(e)),
+            Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(index_error(e)),
             _ => {}
         }
-        let index = SledIndex { db: open(&database)?, count: AtomicU64::new(0), clean };
-        Ok(Opened { index: Arc::new(index), complete: false })
+        Ok(OpenedIndex { index: SledIndex::new(open(&database)?, 0, marker_path), complete: false })
     }
 }
 
-/// sled gives its lock back a moment after its last handle is gone, on a thread of its own:
-/// so often, and so long apart, is it asked again.
-const LOCK_TRIES: u32 = 40;
+/// How often to try sled's file lock, which a background thread releases shortly after the last handle is dropped.
+const LOCK_ATTEMPTS: u32 = 40;
 const LOCK_PAUSE: Duration = Duration::from_millis(50);
 
 fn open(path: &Path) -> Result<sled::Db, IndexError> {
@@ -72,30 +96,30 @@ fn open(path: &Path) -> Result<sled::Db, IndexError> {
         .path(path)
         .cache_capacity(CACHE_BYTES)
         .flush_every_ms(Some(FLUSH_EVERY_MS));
-    for _ in 1..LOCK_TRIES {
-        match guard(|| config.open()) {
+    for _ in 1..LOCK_ATTEMPTS {
+        match catch_panic(|| config.open()) {
             Err(error) if error.0.contains("lock") => std::thread::sleep(LOCK_PAUSE),
-            done => return done,
+            result => return result,
         }
     }
-    guard(|| config.open())
+    catch_panic(|| config.open())
 }
 
-fn failed(error: impl std::fmt::Display) -> IndexError {
+fn index_error(error: impl std::fmt::Display) -> IndexError {
     IndexError(error.to_string())
 }
 
-/// Runs something of sled; its panics are errors.
-fn guard<T>(work: impl FnOnce() -> sled::Result<T>) -> Result<T, IndexError> {
+/// Runs a sled operation, and turns a panic into an error.
+fn catch_panic<T>(work: impl FnOnce() -> sled::Result<T>) -> Result<T, IndexError> {
     match catch_unwind(AssertUnwindSafe(work)) {
-        Ok(done) => done.map_err(failed),
-        Err(_) => Err(failed("the database panicked")),
+        Ok(result) => result.map_err(index_error),
+        Err(_) => Err(index_error("the database panicked")),
     }
 }
 
-impl Index for SledIndex {
+impl ChunkIndex for SledIndex {
     fn insert(&self, name: &ChunkName) -> Result<(), IndexError> {
-        let before = guard(|| self.db.insert(name.to_string(), UNUSED))?;
+        let before = self.with_db(|db| db.insert(name.to_string(), PLACEHOLDER_VALUE))?;
         if before.is_none() {
             self.count.fetch_add(1, Ordering::Relaxed);
         }
@@ -103,25 +127,27 @@ impl Index for SledIndex {
     }
 
     fn remove(&self, name: &ChunkName) -> Result<(), IndexError> {
-        if guard(|| self.db.remove(name.to_string()))?.is_some() {
+        if self.with_db(|db| db.remove(name.to_string()))?.is_some() {
             self.count.fetch_sub(1, Ordering::Relaxed);
         }
         Ok(())
     }
 
     fn contains(&self, name: &ChunkName) -> Result<bool, IndexError> {
-        guard(|| self.db.contains_key(name.to_string()))
+        self.with_db(|db| db.contains_key(name.to_string()))
     }
 
     fn list(&self, after: &str, limit: usize) -> Result<Vec<ChunkName>, IndexError> {
         use std::ops::Bound;
-        let keys = guard(|| {
-            let behind = (Bound::Excluded(after.as_bytes()), Bound::Unbounded);
-            let keys = self.db.range::<&[u8], _>(behind).keys();
+        let keys = self.with_db(|db| {
+            let range = (Bound::Excluded(after.as_bytes()), Bound::Unbounded);
+            let keys = db.range::<&[u8], _>(range).keys();
             keys.take(limit).collect::<sled::Result<Vec<_>>>()
         })?;
         let name = |key: sled::IVec| std::str::from_utf8(&key).ok()?.parse().ok();
-        keys.into_iter().map(|key| name(key).ok_or_else(|| failed("a key is no name"))).collect()
+        keys.into_iter()
+            .map(|key| name(key).ok_or_else(|| index_error("a key is not a chunk name")))
+            .collect()
     }
 
     fn count(&self) -> u64 {
@@ -129,16 +155,15 @@ impl Index for SledIndex {
     }
 
     fn close(&self) -> Result<(), IndexError> {
-        guard(|| self.db.flush())?;
-        // The database must be on the disk before the mark that it may be believed; sled's
-        // flush does not see to that.
-        let database = self.clean.with_file_name("db");
-        let files = fs::read_dir(&database).map_err(failed)?;
+        self.with_db(|db| db.flush())?;
+        // The database must be durable before the marker is written; sled's flush does not ensure that.
+        let database = self.marker_path.with_file_name("db");
+        let files = fs::read_dir(&database).map_err(index_error)?;
         for file in files.flatten().map(|f| f.path()).filter(|p| p.is_file()) {
-            fs::File::open(file).and_then(|f| f.sync_all()).map_err(failed)?;
+            fs::File::open(file).and_then(|f| f.sync_all()).map_err(index_error)?;
         }
-        OsDisk.sync_dir(&database).map_err(failed)?;
-        mark::leave(&OsDisk, &self.clean, self.count()).map_err(failed)
+        OsDisk.sync_dir(&database).map_err(index_error)?;
+        clean_marker::write(&OsDisk, &self.marker_path, self.count()).map_err(index_error)
     }
 }
 
@@ -152,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_closed_is_believed_and_what_was_not_is_begun_anew() {
+    fn only_a_cleanly_closed_index_is_trusted() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("index");
         let opened = SledIndexes.open(&path).unwrap();
@@ -173,12 +198,12 @@ mod tests {
         drop(opened);
 
         let opened = SledIndexes.open(&path).unwrap();
-        assert!(!opened.complete, "it was not closed");
+        assert!(!opened.complete, "the index was not closed cleanly");
         assert_eq!(opened.index.count(), 0);
     }
 
     #[test]
-    fn a_damaged_database_is_begun_anew() {
+    fn a_damaged_database_is_recreated() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("index");
         let opened = SledIndexes.open(&path).unwrap();

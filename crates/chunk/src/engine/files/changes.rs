@@ -1,22 +1,17 @@
-//! Changes of a volume, and the errors of those that fail. All of it blocks.
+//! Changes to a volume, and the classification of their errors. All functions block.
 
-use super::{FileReader, Shared, Temporary};
+use super::{FileReader, FileStore, TemporaryChunk};
 use crate::{
     VolumeError,
-    engine::{ChunkReader, READ_BYTES, TrashOrder},
-    error::is_full,
+    engine::{ChunkReader, READ_BYTES, TrashOperation, health::inode_reserve},
+    error::{EMFILE, ENFILE, ENOMEM},
 };
-use disk::{Mode, Space};
+use disk::{DiskSpace, InodeCounts, OpenMode, is_full};
 use model::ChunkName;
 use parking_lot::RwLockReadGuard;
 use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc};
 
-// Errors of the machine rather than of the disk, the same on every Linux.
-const ENOMEM: i32 = 12;
-const ENFILE: i32 = 23;
-const EMFILE: i32 = 24;
-
-impl Shared {
+impl FileStore {
     /// Admits a change, until the guard is dropped.
     pub(super) fn begin_change(&self) -> Result<RwLockReadGuard<'_, bool>, VolumeError> {
         self.health.check()?;
@@ -32,55 +27,79 @@ impl Shared {
         self.paths.root().into()
     }
 
-    pub(super) fn space(&self) -> Result<Space, VolumeError> {
+    pub(super) fn space(&self) -> Result<DiskSpace, VolumeError> {
         let space = self.disk.space(self.paths.root());
-        let space = space.map_err(|e| self.begin_failed("ask for space", e))?;
+        let space = space.map_err(|e| self.on_setup_error("query the free space", e))?;
         self.health.note_read_only(space.read_only);
         Ok(space)
     }
 
-    /// Refuses to begin what the reserve does not allow. A race with others may take a little
-    /// of the reserve, which is what it is for. A pack that makes room may take half of it.
+    /// Rejects a write that would use the reserve. Concurrent writes may still use a little of it, which is its
+    /// purpose. A pack written by compaction, which frees space afterwards, may use half of the reserve.
     pub(super) fn check_space(&self, name: &ChunkName, bytes: u64) -> Result<(), VolumeError> {
-        let Space { total, free, read_only } = self.space()?;
+        let DiskSpace { total, free, read_only, inodes } = self.space()?;
         if read_only {
             return Err(VolumeError::ReadOnly { path: self.root() });
         }
-        let reserve = self.health.reserve(total) / if name.blob.makes_room() { 2 } else { 1 };
+        let divisor = if name.blob.makes_room() { 2 } else { 1 };
+        let reserve = self.health.reserve(total) / divisor;
         if free.saturating_sub(bytes) < reserve {
             self.health.note_full();
             return Err(VolumeError::Full { path: self.root(), free, reserve });
         }
+        if let Some(InodeCounts { total, free }) = inodes
+            && free <= inode_reserve(total) / divisor
+        {
+            self.health.note_full();
+            let (path, reserve) = (self.root(), inode_reserve(total) / divisor);
+            return Err(VolumeError::NoInodes { path, free, reserve });
+        }
         Ok(())
     }
 
-    /// Refuses a name that is taken before its bytes travel. The rename makes the final decision.
+    /// Rejects an existing name before the data is transferred. The rename makes the final decision.
     pub(super) fn check_new(&self, name: &ChunkName) -> Result<(), VolumeError> {
         match self.disk.exists(&self.paths.chunk(name)) {
             Ok(true) => Err(VolumeError::Exists(*name)),
             Ok(false) => Ok(()),
-            Err(e) => Err(self.begin_failed("look for a chunk", e)),
+            Err(e) => Err(self.on_setup_error("check whether a chunk exists", e)),
         }
     }
 
+    /// Runs a call that needs a chunk's directory. If that directory has vanished, creates it and retries. Without
+    /// `volume.json` the disk may be unmounted, and nothing is created.
+    pub(super) fn with_chunk_dir(
+        &self,
+        name: &ChunkName,
+        call: impl Fn() -> io::Result<()>,
+    ) -> io::Result<()> {
+        let result = call();
+        let is_missing = result.as_ref().is_err_and(|e| e.kind() == io::ErrorKind::NotFound);
+        if !is_missing || !self.disk.exists(&self.paths.identity())? {
+            return result;
+        }
+        self.disk.create_dir_all(&self.paths.chunk_dir(name))?;
+        call()
+    }
+
     /// Makes a new name durable.
-    pub(super) fn settle(&self, name: &ChunkName) -> Result<(), VolumeError> {
+    pub(super) fn sync_new_name(&self, name: &ChunkName) -> Result<(), VolumeError> {
         let started = std::time::Instant::now();
-        if let Err(e) = self.disk.sync_dir(&self.paths.fan_out(name)) {
-            // The name is there and may stay or not: nobody was told of it. If space is short, the
-            // chunk is removed again; if a crash brings it back, it is garbage.
-            let error = self.change_failed("sync a directory", e);
+        if let Err(e) = self.disk.sync_dir(&self.paths.chunk_dir(name)) {
+            // The name may or may not be durable, and was never acknowledged. If space is short, the chunk is removed
+            // again; if a crash brings it back, it is garbage.
+            let error = self.on_write_error("sync a directory", e);
             if let Err(e) = self.remove_file(name) {
-                tracing::warn!(chunk = %name, error = %e, "an unsettled chunk stays");
+                tracing::warn!(chunk = %name, error = %e, "cannot remove a chunk after its directory failed to sync");
             }
             return Err(match error {
-                VolumeError::Failed { path, reason } => VolumeError::Unsettled { path, reason },
+                VolumeError::Failed { path, reason } => VolumeError::NotDurable { path, reason },
                 other => other,
             });
         }
         metrics::histogram!("cairn_chunk_sync_seconds", "what" => "directory")
             .record(started.elapsed());
-        self.inventory.insert(name);
+        self.index.insert(name);
         Ok(())
     }
 
@@ -90,36 +109,38 @@ impl Shared {
         to: &ChunkName,
     ) -> Result<u64, VolumeError> {
         if (from.metachunk, from.position) != (to.metachunk, to.position) {
-            return Err(VolumeError::OtherPlace { from: *from, to: *to });
+            return Err(VolumeError::PositionMismatch { from: *from, to: *to });
         }
-        let gate = self.begin_change()?;
+        let change_guard = self.begin_change()?;
         let source = FileReader::open(self, *from)?;
-        match self.wherever(from, |path| self.disk.hard_link(path, &self.paths.chunk(to))) {
+        let link =
+            || self.with_chunk_path(from, |path| self.disk.hard_link(path, &self.paths.chunk(to)));
+        match self.with_chunk_dir(to, link) {
             Ok(()) => {
-                self.settle(to)?;
+                self.sync_new_name(to)?;
                 Ok(source.bytes())
             }
             Err(e) => match e.kind() {
                 io::ErrorKind::AlreadyExists => Err(VolumeError::Exists(*to)),
                 io::ErrorKind::NotFound => Err(VolumeError::NotFound(*from)),
-                // The file has as many names as the file system allows, or it knows no links.
+                // The file has the maximum number of hard links, or the file system supports none.
                 io::ErrorKind::TooManyLinks
                 | io::ErrorKind::Unsupported
                 | io::ErrorKind::PermissionDenied => {
-                    drop(gate);
+                    drop(change_guard);
                     self.copy(&source, to)
                 }
-                _ => Err(self.change_failed("link a chunk", e)),
+                _ => Err(self.on_write_error("link a chunk", e)),
             },
         }
     }
 
     fn copy(self: &Arc<Self>, source: &FileReader, to: &ChunkName) -> Result<u64, VolumeError> {
         self.check_space(to, source.bytes())?;
-        let mut temporary = Temporary::create(self)?;
+        let mut temporary = TemporaryChunk::create(self)?;
         let mut at = 0;
         while at < source.bytes() {
-            let piece = source.read_now(at, READ_BYTES)?;
+            let piece = source.read_blocking(at, READ_BYTES)?;
             at += piece.len() as u64;
             temporary.append(&[piece])?;
         }
@@ -128,71 +149,75 @@ impl Shared {
     }
 
     pub(super) fn delete(&self, names: &[ChunkName]) -> Vec<Result<bool, VolumeError>> {
-        let mut answers: Vec<_> = names.iter().map(|name| self.unlink(name)).collect();
-        for (name, answer) in names.iter().zip(&mut answers).filter(|it| self.trash.has(it.0)) {
-            *answer = self.order(TrashOrder::Purge, &[*name]).map(|purged| purged > 0);
+        let mut results: Vec<_> = names.iter().map(|name| self.unlink(name)).collect();
+        for (name, result) in names.iter().zip(&mut results).filter(|entry| self.trash.has(entry.0))
+        {
+            *result =
+                self.run_trash_operation(TrashOperation::Purge, &[*name]).map(|purged| purged > 0);
         }
-        // One sync per directory; also where nothing was found, as the delete that removed it
-        // may not have lived to sync.
+        // One sync per directory, even if nothing was found: an earlier delete may have crashed before its sync.
         let mut directories = BTreeMap::<PathBuf, Vec<usize>>::new();
         for (at, name) in names.iter().enumerate() {
-            directories.entry(self.paths.fan_out(name)).or_default().push(at);
+            directories.entry(self.paths.chunk_dir(name)).or_default().push(at);
         }
-        for (directory, members) in directories {
-            if let Err(e) = self.disk.sync_dir(&directory) {
-                let error = self.change_failed("sync a directory", e);
+        for (directory, indexes) in directories {
+            if let Err(e) =
+                self.with_chunk_dir(&names[indexes[0]], || self.disk.sync_dir(&directory))
+            {
+                let error = self.on_write_error("sync a directory", e);
                 let reason = error.to_string();
-                for at in members {
+                for at in indexes {
                     let (path, reason) = (self.root(), reason.clone());
-                    answers[at] = Err(VolumeError::Unsettled { path, reason });
+                    results[at] = Err(VolumeError::NotDurable { path, reason });
                 }
             }
         }
-        answers
+        results
     }
 
     fn remove_file(&self, name: &ChunkName) -> io::Result<()> {
         let removed = self.disk.remove_file(&self.paths.chunk(name));
-        self.kept.deleted(name);
+        self.file_cache.evict_deleted(name);
         removed
     }
 
     fn unlink(&self, name: &ChunkName) -> Result<bool, VolumeError> {
-        let _gate = self.begin_change()?;
+        let _change_guard = self.begin_change()?;
         match self.remove_file(name) {
             Ok(()) => {
-                self.inventory.remove(name);
+                self.index.remove(name);
                 Ok(true)
             }
             Err(e) if e.kind() == io::ErrorKind::NotFound => {
-                self.inventory.remove(name);
+                self.index.remove(name);
                 Ok(false)
             }
-            // Not of our making, and no reason to distrust the disk.
+            // Cairn did not create this directory, and it is no sign of a bad disk.
             Err(e) if e.kind() == io::ErrorKind::IsADirectory => {
-                tracing::warn!(chunk = %name, volume = %self.root().display(), "a directory is in its place");
+                tracing::warn!(chunk = %name, volume = %self.root().display(), "cannot delete a chunk: its path is a directory");
                 Ok(false)
             }
-            Err(e) => Err(self.change_failed("remove a chunk", e)),
+            Err(e) => Err(self.on_write_error("remove a chunk", e)),
         }
     }
 
-    /// The error for a change that could not begin, which may be the machine's fault.
-    pub(super) fn begin_failed(&self, action: &'static str, source: io::Error) -> VolumeError {
+    /// Classifies an error that occurred before anything was written. Lack of memory is then no fault of the disk.
+    pub(super) fn on_setup_error(&self, action: &'static str, source: io::Error) -> VolumeError {
         match source.raw_os_error() {
             Some(ENOMEM) => VolumeError::Busy { action, path: self.root(), source },
-            _ => self.change_failed(action, source),
+            _ => self.on_write_error(action, source),
         }
     }
 
-    /// The error for a failed change: no space, no descriptors (to sync a directory it is opened),
-    /// or the end of the volume. A disk that fails a write or a sync once cannot be trusted with
-    /// the next: data in memory may be lost, and a second sync would not say so.
-    pub(super) fn change_failed(&self, action: &'static str, source: io::Error) -> VolumeError {
+    /// Classifies a failed change: out of space, out of descriptors (syncing a directory opens it), or fatal to
+    /// the volume. After one failed write or sync a disk cannot be trusted: cached data may be lost, and a
+    /// second sync would not report that.
+    pub(super) fn on_write_error(&self, action: &'static str, source: io::Error) -> VolumeError {
         let path = self.root();
         match source.raw_os_error() {
             _ if is_full(&source) => {
                 self.health.note_full();
+                self.health.set_out_of_space(true);
                 VolumeError::OutOfSpace { action, path, source }
             }
             Some(ENFILE | EMFILE) => VolumeError::Busy { action, path, source },
@@ -204,9 +229,9 @@ impl Shared {
         }
     }
 
-    /// The error for a failed read. The volume goes on: other chunks may be whole, and the score
-    /// tells.
-    pub(super) fn read_failed(&self, chunk: ChunkName, source: io::Error) -> VolumeError {
+    /// Classifies a failed read. The volume stays in service, because other chunks may be intact; its score
+    /// drops.
+    pub(super) fn on_read_error(&self, chunk: ChunkName, source: io::Error) -> VolumeError {
         match (source.kind(), source.raw_os_error()) {
             (io::ErrorKind::NotFound, _) => VolumeError::NotFound(chunk),
             (_, Some(ENOMEM | ENFILE | EMFILE)) => {
@@ -223,7 +248,7 @@ impl Shared {
         &self,
         name: &ChunkName,
     ) -> Result<Arc<dyn disk::File>, VolumeError> {
-        let opened = self.wherever(name, |path| self.disk.open(path, Mode::Read));
-        opened.map_err(|e| self.read_failed(*name, e))
+        let opened = self.with_chunk_path(name, |path| self.disk.open(path, OpenMode::Read));
+        opened.map_err(|e| self.on_read_error(*name, e))
     }
 }

@@ -1,6 +1,6 @@
 //! Reading a chunk.
 
-use super::Shared;
+use super::FileStore;
 use crate::{
     VolumeError,
     engine::{ChunkReader, READ_BYTES},
@@ -10,11 +10,12 @@ use bytes::Bytes;
 use disk::{File, offload};
 use model::ChunkName;
 use std::{io, sync::Arc};
+use transport::BUFFERS;
 
 /// An open chunk.
 #[derive(Clone)]
 pub(super) struct FileReader {
-    shared: Arc<Shared>,
+    shared: Arc<FileStore>,
     file: Arc<dyn File>,
     name: ChunkName,
     bytes: u64,
@@ -22,22 +23,22 @@ pub(super) struct FileReader {
 
 impl FileReader {
     /// Opens a chunk; blocking.
-    pub(super) fn open(shared: &Arc<Shared>, name: ChunkName) -> Result<Self, VolumeError> {
-        // This caller may find the file missing or replaced, and short reads must then agree.
-        shared.kept.forget(&name);
+    pub(super) fn open(shared: &Arc<FileStore>, name: ChunkName) -> Result<Self, VolumeError> {
+        // If this call finds the file missing or replaced, short reads must not go on serving the cached one.
+        shared.file_cache.evict(&name);
         let file = shared.open_for_reading(&name)?;
-        let bytes = file.len().map_err(|e| shared.read_failed(name, e))?;
+        let bytes = file.len().map_err(|e| shared.on_read_error(name, e))?;
         Ok(Self { shared: shared.clone(), file, name, bytes })
     }
 
     /// Opens a chunk and keeps it open for short reads; blocking.
-    pub(super) fn open_and_keep(
-        shared: &Arc<Shared>,
+    pub(super) fn open_and_cache(
+        shared: &Arc<FileStore>,
         name: ChunkName,
     ) -> Result<Self, VolumeError> {
-        let epoch = shared.kept.epoch();
+        let epoch = shared.file_cache.epoch();
         let reader = Self::open(shared, name)?;
-        shared.kept.keep(
+        shared.file_cache.insert(
             name,
             (reader.file.clone(), reader.bytes),
             epoch,
@@ -46,31 +47,35 @@ impl FileReader {
         Ok(reader)
     }
 
-    /// A chunk that was kept open.
-    pub(super) fn kept(shared: &Arc<Shared>, name: ChunkName) -> Option<Self> {
-        let (file, bytes) = shared.kept.get(&name)?;
+    /// A reader for a chunk whose file is in the cache.
+    pub(super) fn from_cache(shared: &Arc<FileStore>, name: ChunkName) -> Option<Self> {
+        let (file, bytes) = shared.file_cache.get(&name)?;
         Some(Self { shared: shared.clone(), file, name, bytes })
     }
 
-    /// Reads exactly `bytes`, if that needs no waiting for the disk.
+    /// Reads exactly `bytes`, if they are in the page cache.
     pub(super) fn read_cached(&self, offset: u64, bytes: usize) -> Option<Bytes> {
         offset.checked_add(bytes as u64).filter(|end| *end <= self.bytes)?;
-        let mut buffer = self.shared.buffers.take(bytes);
+        let mut buffer = BUFFERS.take(bytes.min(READ_BYTES));
         self.file.read_cached(buffer.as_mut(), offset).then(|| buffer.freeze())
     }
 
     /// Reads; blocking.
-    pub(super) fn read_now(&self, offset: u64, bytes: usize) -> Result<Bytes, VolumeError> {
+    pub(super) fn read_blocking(&self, offset: u64, bytes: usize) -> Result<Bytes, VolumeError> {
         self.shared.health.check()?;
-        let left = usize::try_from(self.bytes.saturating_sub(offset)).unwrap_or(usize::MAX);
-        let mut buffer = self.shared.buffers.take(bytes.min(left));
-        let failed = |e| self.shared.read_failed(self.name, e);
-        let wanted = buffer.as_mut().len();
+        let remaining = usize::try_from(self.bytes.saturating_sub(offset)).unwrap_or(usize::MAX);
+        let mut buffer = BUFFERS.take(bytes.min(remaining).min(READ_BYTES));
+        let failed = |e| self.shared.on_read_error(self.name, e);
+        let expected = buffer.as_mut().len();
         let read = self.file.read_at(buffer.as_mut(), offset).map_err(failed)?;
-        if read < wanted {
+        if read < expected {
             return Err(failed(io::Error::new(
                 io::ErrorKind::UnexpectedEof,
-                format!("the file ends at {}, not at {}", offset + read as u64, self.bytes),
+                format!(
+                    "the file ends at byte {}, but should have {} bytes",
+                    offset + read as u64,
+                    self.bytes
+                ),
             )));
         }
         Ok(buffer.freeze())
@@ -86,7 +91,7 @@ impl ChunkReader for FileReader {
     async fn uncache(&self) {
         let file = self.file.clone();
         if let Err(error) = offload(&*self.shared.disk, move || file.start_writeback(0, 0)).await {
-            tracing::debug!(chunk = %self.name, %error, "a chunk stays in the cache");
+            tracing::debug!(chunk = %self.name, %error, "cannot drop a chunk from the page cache");
         }
     }
 
@@ -94,10 +99,10 @@ impl ChunkReader for FileReader {
         let reader = self.clone();
         let bytes = bytes.min(READ_BYTES);
         offload(&*self.shared.disk, move || {
-            let read = reader.read_now(offset, bytes)?;
+            let read = reader.read_blocking(offset, bytes)?;
             if read.len() < bytes {
                 let short = io::Error::from(io::ErrorKind::UnexpectedEof);
-                return Err(reader.shared.read_failed(reader.name, short));
+                return Err(reader.shared.on_read_error(reader.name, short));
             }
             Ok(read)
         })

@@ -1,9 +1,9 @@
-//! A chunk that has no name yet.
+//! The temporary file of a chunk that is being written.
 
-use super::Shared;
+use super::FileStore;
 use crate::VolumeError;
 use bytes::Bytes;
-use disk::{File, Mode};
+use disk::{File, OpenMode, offload};
 use model::ChunkName;
 use std::{
     io::{self, IoSlice},
@@ -11,30 +11,36 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 
-/// Bytes after which writing out begins, so that the sync at the end has little left to do.
+/// Writeback starts after this many bytes, so that the final sync is short.
 const WRITEBACK_BYTES: u64 = 8 << 20;
 
-/// A file under `tmp/`. It is removed when it is dropped before it was committed. Its methods
-/// block.
-pub(super) struct Temporary {
-    shared: Arc<Shared>,
+/// A file under `tmp/`. It is removed if it is dropped before the commit. Its methods block.
+pub(super) struct TemporaryChunk {
+    shared: Arc<FileStore>,
     file: Arc<dyn File>,
     path: PathBuf,
     bytes: u64,
-    written_out: u64,
-    armed: bool,
+    writeback_offset: u64,
+    remove_on_drop: bool,
 }
 
-impl Temporary {
-    pub(super) fn create(shared: &Arc<Shared>) -> Result<Self, VolumeError> {
+impl TemporaryChunk {
+    pub(super) fn create(shared: &Arc<FileStore>) -> Result<Self, VolumeError> {
         let number = shared.next_temporary.fetch_add(1, Ordering::Relaxed);
         let path = shared.paths.temporaries().join(number.to_string());
-        let file = shared.disk.open(&path, Mode::CreateNew);
-        let file = file.map_err(|e| shared.begin_failed("create a file", e))?;
-        Ok(Self { shared: shared.clone(), file, path, bytes: 0, written_out: 0, armed: true })
+        let file = shared.disk.open(&path, OpenMode::CreateNew);
+        let file = file.map_err(|e| shared.on_setup_error("create a file", e))?;
+        Ok(Self {
+            shared: shared.clone(),
+            file,
+            path,
+            bytes: 0,
+            writeback_offset: 0,
+            remove_on_drop: true,
+        })
     }
 
-    pub(super) fn shared(&self) -> &Arc<Shared> {
+    pub(super) fn shared(&self) -> &Arc<FileStore> {
         &self.shared
     }
 
@@ -42,54 +48,59 @@ impl Temporary {
         self.shared.health.check()?;
         let bufs: Vec<_> = slices.iter().map(|s| IoSlice::new(s)).collect();
         let written = self.file.write_all_at(&bufs, self.bytes);
-        written.map_err(|e| self.shared.change_failed("write a chunk", e))?;
+        written.map_err(|e| self.shared.on_write_error("write a chunk", e))?;
         self.bytes += slices.iter().map(|s| s.len() as u64).sum::<u64>();
-        let ahead = self.bytes - self.written_out;
-        if ahead >= WRITEBACK_BYTES {
-            // Only a hint: where it cannot be given, the sync does all of it.
-            if let Err(error) = self.file.start_writeback(self.written_out, ahead) {
-                tracing::debug!(%error, "writing out early is not possible");
+        let dirty_bytes = self.bytes - self.writeback_offset;
+        if dirty_bytes >= WRITEBACK_BYTES {
+            // Only a hint: if it fails, the sync writes everything.
+            if let Err(error) = self.file.start_writeback(self.writeback_offset, dirty_bytes) {
+                tracing::debug!(%error, "cannot start an early writeback");
             }
-            self.written_out = self.bytes;
+            self.writeback_offset = self.bytes;
         }
         Ok(())
     }
 
-    /// Content first, then the name, then the directory: a name that survives a crash has its
-    /// whole content.
+    /// Syncs the data, renames the file, then syncs the directory, so a name that survives a crash has all its
+    /// data.
     pub(super) fn commit(mut self, name: &ChunkName) -> Result<(), VolumeError> {
         let shared = self.shared.clone();
-        let _gate = shared.begin_change()?;
+        let _change_guard = shared.begin_change()?;
         let started = std::time::Instant::now();
-        self.file.sync_data().map_err(|e| shared.change_failed("sync a chunk", e))?;
+        self.file.sync_data().map_err(|e| shared.on_write_error("sync a chunk", e))?;
         metrics::histogram!("cairn_chunk_sync_seconds", "what" => "chunk")
             .record(started.elapsed());
-        match shared.disk.rename_new(&self.path, &shared.paths.chunk(name)) {
-            Ok(()) => self.armed = false,
+        let file = shared.paths.chunk(name);
+        let renamed = shared.with_chunk_dir(name, || shared.disk.rename_new(&self.path, &file));
+        match renamed {
+            Ok(()) => self.remove_on_drop = false,
             Err(e) if e.kind() == io::ErrorKind::AlreadyExists => {
                 return Err(VolumeError::Exists(*name));
             }
-            Err(e) => return Err(shared.change_failed("name a chunk", e)),
+            Err(e) => return Err(shared.on_write_error("rename a chunk", e)),
         }
-        shared.settle(name)
+        shared.sync_new_name(name)
     }
 }
 
-impl Drop for Temporary {
+impl Drop for TemporaryChunk {
     fn drop(&mut self) {
-        if !self.armed {
+        if !self.remove_on_drop {
             return;
         }
         let (shared, path) = (self.shared.clone(), std::mem::take(&mut self.path));
         let remove = move || match shared.disk.remove_file(&path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                tracing::warn!(path = %path.display(), %error, "a temporary stays until restart");
+                tracing::warn!(path = %path.display(), %error, "cannot remove a temporary file; the next start removes it");
             }
             _ => {}
         };
-        // A client may have gone away on a thread that must not block.
+        // After a client disconnects, this may run on a thread that must not block.
         match tokio::runtime::Handle::try_current() {
-            Ok(runtime) if self.shared.disk.blocks() => drop(runtime.spawn_blocking(remove)),
+            Ok(runtime) if self.shared.disk.blocks() => {
+                let disk = self.shared.disk.clone();
+                runtime.spawn(async move { offload(&*disk, remove).await });
+            }
             _ => remove(),
         }
     }

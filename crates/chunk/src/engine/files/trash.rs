@@ -1,28 +1,28 @@
-//! The trash of a volume: garbage that waits for a second look. All of it blocks.
+//! A volume's trash: chunks that reconciliation found unreferenced. A later pass deletes or restores them. All
+//! functions block.
 
-use super::Shared;
-use crate::{VolumeError, engine::TrashOrder};
+use super::FileStore;
+use crate::{VolumeError, engine::TrashOperation};
 use disk::Disk;
 use model::ChunkName;
 use parking_lot::Mutex;
 use std::{collections::BTreeSet, io, ops::Bound, path::Path};
 
-/// Most chunks in the trash; their names take some 50 MB of memory. Further garbage waits for the next
-/// pass.
-const MOST: usize = 1 << 20;
+/// Maximum chunks in the trash; their names take about 50 MB of memory. Further garbage waits for the next pass.
+const MAX_TRASHED_CHUNKS: usize = 1 << 20;
 
-/// The names in the trash, so that the search for a missing chunk costs no second call.
-pub(super) struct Trash {
+/// The names in the trash. They are kept in memory, so that a missing chunk costs no extra system call.
+pub(super) struct TrashIndex {
     names: Mutex<BTreeSet<ChunkName>>,
-    /// Held during an order.
-    turn: Mutex<()>,
+    /// Serializes trash operations.
+    operation_lock: Mutex<()>,
 }
 
-impl Trash {
+impl TrashIndex {
     pub(super) fn open(disk: &dyn Disk, dir: &Path) -> io::Result<Self> {
         let entries = if disk.exists(dir)? { disk.read_dir(dir)? } else { Vec::new() };
         let names = entries.iter().filter_map(|entry| entry.name.parse().ok()).collect();
-        Ok(Self { names: Mutex::new(names), turn: Mutex::default() })
+        Ok(Self { names: Mutex::new(names), operation_lock: Mutex::default() })
     }
 
     pub(super) fn has(&self, name: &ChunkName) -> bool {
@@ -34,77 +34,88 @@ impl Trash {
     }
 }
 
-impl Shared {
-    /// Does something with a chunk's file, in the trash if it is there.
-    pub(super) fn wherever<T>(
+impl FileStore {
+    /// Calls `call` with the path of a chunk's file. If that fails with `NotFound` and the chunk is in the trash,
+    /// retries with its path there.
+    pub(super) fn with_chunk_path<T>(
         &self,
         name: &ChunkName,
         call: impl Fn(&Path) -> io::Result<T>,
     ) -> io::Result<T> {
         match call(&self.paths.chunk(name)) {
             Err(e) if e.kind() == io::ErrorKind::NotFound && self.trash.has(name) => {
-                call(&self.paths.trashed(name))
+                call(&self.paths.trashed_chunk(name))
             }
-            done => done,
+            result => result,
         }
     }
 
-    /// Carries an order out, durably; answers the number of chunks that it concerned.
-    pub(super) fn order(&self, order: TrashOrder, names: &[ChunkName]) -> Result<u64, VolumeError> {
-        let (_turn, _gate) = (self.trash.turn.lock(), self.begin_change()?);
+    /// Performs a trash operation durably, and returns the number of chunks affected. Skips chunks that are missing, or
+    /// do not fit into a full trash.
+    pub(super) fn run_trash_operation(
+        &self,
+        operation: TrashOperation,
+        names: &[ChunkName],
+    ) -> Result<u64, VolumeError> {
+        let (_lock, _change_guard) = (self.trash.operation_lock.lock(), self.begin_change()?);
         let dir = self.paths.trash();
-        self.disk.create_dir_all(&dir).map_err(|e| self.change_failed("create the trash", e))?;
-        let mut done = 0;
+        self.disk.create_dir_all(&dir).map_err(|e| self.on_write_error("create the trash", e))?;
+        let mut affected = 0;
         for name in names {
-            let outcome = match order {
-                TrashOrder::Trash => self.throw_away(name),
-                TrashOrder::Return | TrashOrder::Purge => self.take_out(name, order),
+            let outcome = match operation {
+                TrashOperation::Trash => self.move_to_trash(name),
+                TrashOperation::Restore | TrashOperation::Purge => {
+                    self.restore_or_purge(name, operation)
+                }
             };
             match outcome {
-                Ok(()) => done += 1,
+                Ok(()) => affected += 1,
                 Err(e) if e.kind() == io::ErrorKind::NotFound => {}
-                Err(e) => return Err(self.change_failed("change the trash", e)),
+                Err(e) => return Err(self.on_write_error("change the trash", e)),
             }
         }
-        self.disk.sync_dir(&dir).map_err(|e| self.change_failed("sync a directory", e))?;
-        metrics::counter!("cairn_trash_chunks_total", "order" => order.name()).increment(done);
-        Ok(done)
+        self.disk.sync_dir(&dir).map_err(|e| self.on_write_error("sync a directory", e))?;
+        metrics::counter!("cairn_trash_chunks_total", "order" => operation.name())
+            .increment(affected);
+        Ok(affected)
     }
 
-    fn throw_away(&self, name: &ChunkName) -> io::Result<()> {
-        // The name first: a reader that misses the file must know where to look.
+    fn move_to_trash(&self, name: &ChunkName) -> io::Result<()> {
+        // Record the name first, so that a reader that misses the file looks in the trash.
         let is_new = match &mut *self.trash.names.lock() {
-            names if names.len() >= MOST => return Err(io::ErrorKind::NotFound.into()),
+            names if names.len() >= MAX_TRASHED_CHUNKS => {
+                // The trash is full. `NotFound` makes the caller skip the chunk.
+                return Err(io::ErrorKind::NotFound.into());
+            }
             names => names.insert(*name),
         };
-        let moved = self.disk.rename(&self.paths.chunk(name), &self.paths.trashed(name));
+        let moved = self.disk.rename(&self.paths.chunk(name), &self.paths.trashed_chunk(name));
         if moved.is_err() && is_new {
             self.trash.names.lock().remove(name);
         }
         if moved.as_ref().err().is_none_or(|e| e.kind() == io::ErrorKind::NotFound) {
-            self.inventory.remove(name);
+            self.index.remove(name);
         }
         moved
     }
 
-    fn take_out(&self, name: &ChunkName, order: TrashOrder) -> io::Result<()> {
-        let file = self.paths.trashed(name);
-        if order == TrashOrder::Return {
-            self.disk
-                .rename(&file, &self.paths.chunk(name))
-                .inspect_err(|e| self.note_gone(name, e))?;
-            self.disk.sync_dir(&self.paths.fan_out(name))?;
-            self.inventory.insert(name);
+    fn restore_or_purge(&self, name: &ChunkName, operation: TrashOperation) -> io::Result<()> {
+        let file = self.paths.trashed_chunk(name);
+        if operation == TrashOperation::Restore {
+            self.with_chunk_dir(name, || self.disk.rename(&file, &self.paths.chunk(name)))
+                .inspect_err(|e| self.forget_if_missing(name, e))?;
+            self.disk.sync_dir(&self.paths.chunk_dir(name))?;
+            self.index.insert(name);
         } else {
-            self.disk.remove_file(&file).inspect_err(|e| self.note_gone(name, e))?;
-            self.kept.deleted(name);
+            self.disk.remove_file(&file).inspect_err(|e| self.forget_if_missing(name, e))?;
+            self.file_cache.evict_deleted(name);
         }
         self.trash.names.lock().remove(name);
         Ok(())
     }
 
-    /// Somebody may have emptied the trash by hand.
-    fn note_gone(&self, name: &ChunkName, error: &io::Error) {
+    /// Forgets a name whose file is missing: somebody may have emptied the trash by hand.
+    fn forget_if_missing(&self, name: &ChunkName, error: &io::Error) {
         if error.kind() == io::ErrorKind::NotFound {
             self.trash.names.lock().remove(name);
         }

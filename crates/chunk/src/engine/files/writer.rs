@@ -1,6 +1,6 @@
 //! Writing a chunk from asynchronous code.
 
-use super::temporary::Temporary;
+use super::temporary::TemporaryChunk;
 use crate::{VolumeError, engine::ChunkWriter};
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -9,27 +9,27 @@ use model::ChunkName;
 
 pub(super) struct FileWriter {
     name: ChunkName,
-    /// Away while a write is under way, and for good after one that failed.
-    temporary: Option<Temporary>,
+    /// `None` during a write, and permanently after a failed one.
+    temporary: Option<TemporaryChunk>,
 }
 
 impl FileWriter {
-    pub(super) fn new(name: ChunkName, temporary: Temporary) -> Self {
+    pub(super) fn new(name: ChunkName, temporary: TemporaryChunk) -> Self {
         Self { name, temporary: Some(temporary) }
     }
 
-    /// Runs blocking work on the temporary. Should this future be dropped, the work goes on to
-    /// its end, and the temporary is then dropped with it.
-    async fn with<T: Send + 'static>(
+    /// Runs blocking work on the temporary file. If this future is dropped, the work still finishes and then
+    /// drops the file.
+    async fn with_temporary<T: Send + 'static>(
         &mut self,
-        work: impl FnOnce(Temporary) -> Result<T, VolumeError> + Send + 'static,
+        work: impl FnOnce(TemporaryChunk) -> Result<T, VolumeError> + Send + 'static,
     ) -> Result<T, VolumeError> {
         let Some(temporary) = self.temporary.take() else {
-            // A caller that goes on after an error gets the name's absence as an answer.
+            // A caller that continues after an error gets `NotFound`.
             return Err(VolumeError::NotFound(self.name));
         };
-        let disk = temporary.shared().disk.clone();
-        offload(&*disk, move || work(temporary)).await
+        let (disk, health) = (temporary.shared().disk.clone(), temporary.shared().health.clone());
+        offload(&*disk, move || health.catch_panic(|| work(temporary))).await
     }
 }
 
@@ -39,13 +39,14 @@ impl ChunkWriter for FileWriter {
         if slices.is_empty() {
             return Ok(());
         }
-        let work = move |mut temporary: Temporary| temporary.append(&slices).map(|()| temporary);
-        self.temporary = Some(self.with(work).await?);
+        let work =
+            move |mut temporary: TemporaryChunk| temporary.append(&slices).map(|()| temporary);
+        self.temporary = Some(self.with_temporary(work).await?);
         Ok(())
     }
 
     async fn commit(mut self: Box<Self>) -> Result<(), VolumeError> {
         let name = self.name;
-        self.with(move |temporary| temporary.commit(&name)).await
+        self.with_temporary(move |temporary| temporary.commit(&name)).await
     }
 }
