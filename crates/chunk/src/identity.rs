@@ -1,6 +1,6 @@
-//! The identity that a volume has on its disk, and a server's memory of the volumes that it served.
+//! A volume's identity file, and a server's record of the volumes that it has served.
 
-use crate::OpenError;
+use crate::{VolumeOpenError, paths::VolumePaths};
 use disk::{Disk, read_file, replace_file};
 use model::{ClusterId, VolumeId};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -9,128 +9,140 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The format of disks.
+/// The format number of local volumes.
 pub const VOLUME_FORMAT: u32 = 1;
 
-/// The format of a bucket and its directory, which older servers refuse.
-pub const BUCKET_FORMAT: u32 = 2;
+/// The format number of a remote volume with all chunks in one folder. Release 0.1 rejects it.
+pub const FLAT_REMOTE_FORMAT: u32 = 2;
 
-/// Files of ours are far smaller.
+/// The format number of new remote volumes, whose chunks are spread over folders.
+pub const NESTED_REMOTE_FORMAT: u32 = 3;
+
+/// A sanity limit; these files are far smaller.
 const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// The content of `volume.json`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Identity {
-    /// [`VOLUME_FORMAT`] or [`BUCKET_FORMAT`].
+pub struct VolumeIdentity {
+    /// [`VOLUME_FORMAT`], [`FLAT_REMOTE_FORMAT`] or [`NESTED_REMOTE_FORMAT`].
     pub format: u32,
-    /// 16 random bytes in hexadecimal, drawn when the volume was formatted.
+    /// 16 random bytes in hexadecimal, generated when the volume was formatted.
     pub identity: String,
-    /// Digits of the fan-out.
+    /// The number of hexadecimal digits in the names of the chunk directories.
     pub fan_out_digits: u8,
     /// The cluster, once it is known.
     pub cluster: Option<ClusterId>,
-    /// The number the directory gave it, once it did.
+    /// The ID that the metadata nodes assigned, once registered.
     pub id: Option<VolumeId>,
 }
 
-impl Identity {
+impl VolumeIdentity {
+    /// The identity of a new volume, which has no ID yet.
+    pub(crate) fn new(format: u32, random: [u8; 16], cluster: Option<ClusterId>) -> Self {
+        let identity = random.iter().map(|b| format!("{b:02x}")).collect();
+        Self { format, identity, fan_out_digits: VolumePaths::DIGITS, cluster, id: None }
+    }
+
     /// Reads the identity of a volume; `None` if the file is missing.
-    pub fn read(disk: &dyn Disk, path: &Path) -> Result<Option<Self>, OpenError> {
-        // A later format may have other fields: its number is looked at first.
+    pub fn read(disk: &dyn Disk, path: &Path) -> Result<Option<Self>, VolumeOpenError> {
+        // A later format may have other fields, so check the format number first.
         #[derive(Deserialize)]
         struct Format {
             format: u32,
         }
         let Some(Format { format }) = read_json(disk, path)? else { return Ok(None) };
-        if format > BUCKET_FORMAT {
+        if format > NESTED_REMOTE_FORMAT {
             let path = path.parent().unwrap_or(path).into();
-            return Err(OpenError::Newer { path, format, known: BUCKET_FORMAT });
+            return Err(VolumeOpenError::NewerFormat { path, format, known: NESTED_REMOTE_FORMAT });
         }
         let identity: Option<Self> = read_json(disk, path)?;
-        let sound = |i: &Self| {
-            let digits = i.identity.bytes().all(|b| b.is_ascii_hexdigit());
-            digits && i.identity.len() == 32 && (1..=3).contains(&i.fan_out_digits)
+        let is_valid = |stored: &Self| {
+            let digits = stored.identity.bytes().all(|b| b.is_ascii_hexdigit());
+            digits && stored.identity.len() == 32 && (1..=3).contains(&stored.fan_out_digits)
         };
-        if identity.as_ref().is_some_and(|i| !sound(i)) {
-            return Err(OpenError::Malformed {
+        if identity.as_ref().is_some_and(|stored| !is_valid(stored)) {
+            return Err(VolumeOpenError::Malformed {
                 path: path.into(),
-                reason: "its identity or its fan-out is out of bounds".into(),
+                reason: "`identity` or `fan_out_digits` is out of range".into(),
             });
         }
         Ok(identity)
     }
 
-    /// Writes it so that it survives a crash, whole.
-    pub fn write(&self, disk: &dyn Disk, path: &Path) -> Result<(), OpenError> {
+    pub(crate) fn is_remote(&self) -> bool {
+        [FLAT_REMOTE_FORMAT, NESTED_REMOTE_FORMAT].contains(&self.format)
+    }
+
+    /// Writes the file atomically and durably.
+    pub fn write(&self, disk: &dyn Disk, path: &Path) -> Result<(), VolumeOpenError> {
         write_json(disk, path, self)
     }
 }
 
-/// The volumes that a server served, by path, as kept in its data directory: an empty mount point
-/// where a volume used to be must not become a new volume.
+/// The volumes that a server has served, by path. The record is in its data directory, and keeps an empty mount point
+/// where a volume used to be from becoming a new volume.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Memory {
+pub struct KnownVolumes {
     /// The cluster, once it is known.
     pub cluster: Option<ClusterId>,
     /// The identity last seen at each path.
     pub volumes: BTreeMap<PathBuf, String>,
 }
 
-impl Memory {
+impl KnownVolumes {
     /// The file's path in a data directory.
     pub fn path(data_dir: &Path) -> PathBuf {
         data_dir.join("volumes.json")
     }
 
-    /// Reads it; empty if there is none.
-    pub fn read(disk: &dyn Disk, data_dir: &Path) -> Result<Self, OpenError> {
+    /// Reads the record; empty if the file is missing.
+    pub fn read(disk: &dyn Disk, data_dir: &Path) -> Result<Self, VolumeOpenError> {
         Ok(read_json(disk, &Self::path(data_dir))?.unwrap_or_default())
     }
 
-    /// Writes it.
-    pub fn write(&self, disk: &dyn Disk, data_dir: &Path) -> Result<(), OpenError> {
+    /// Writes the record atomically and durably.
+    pub fn write(&self, disk: &dyn Disk, data_dir: &Path) -> Result<(), VolumeOpenError> {
         write_json(disk, &Self::path(data_dir), self)
     }
 
-    /// Follows volumes whose directories were moved or renamed, to the paths that are served now.
-    /// `found` are the identities at these paths. A volume that is missing moved with the others
-    /// that were below the same directory: an empty mount point at its new path must not become a
-    /// new volume either.
-    pub fn follow(&mut self, served: &[PathBuf], found: &[(PathBuf, String)]) {
+    /// Updates the record for volumes whose directories were moved or renamed. `identities` lists the volumes found at
+    /// the `served` paths. A missing volume is assumed to have moved with the others below the same directory, because
+    /// an empty mount point at its new path must not become a new volume either.
+    pub fn follow_moves(&mut self, served: &[PathBuf], identities: &[(PathBuf, String)]) {
         let mut moves = BTreeSet::new();
-        for (to, identity) in found {
+        for (to, identity) in identities {
             let before =
                 self.volumes.iter().filter(|(from, known)| *from != to && *known == identity);
-            moves.extend(before.map(|(from, _)| without_common_end(from, to)));
+            moves.extend(before.map(|(from, _)| strip_common_suffix(from, to)));
         }
-        let follows = |path: &Path| {
+        let new_path_of = |path: &Path| {
             let moved =
                 |(from, to): &(PathBuf, PathBuf)| Some(to.join(path.strip_prefix(from).ok()?));
             moves.iter().filter_map(moved).find(|path| served.contains(path))
         };
         for (path, identity) in self.volumes.clone() {
             if !served.contains(&path)
-                && let Some(path) = follows(&path)
+                && let Some(path) = new_path_of(&path)
             {
                 self.volumes.entry(path).or_insert(identity);
             }
         }
-        // Former paths of volumes that are known at a path that is served.
+        // Drop the former paths of volumes that are now known at a served path.
         let known: BTreeSet<String> = self
             .volumes
             .iter()
             .filter(|(path, _)| served.contains(path))
-            .chain(found.iter().map(|(path, identity)| (path, identity)))
+            .chain(identities.iter().map(|(path, identity)| (path, identity)))
             .map(|(_, identity)| identity.clone())
             .collect();
         self.volumes.retain(|path, identity| served.contains(path) || !known.contains(identity));
     }
 }
 
-/// Two paths without the names in which both end.
-fn without_common_end(from: &Path, to: &Path) -> (PathBuf, PathBuf) {
+/// Two paths without their common trailing components.
+fn strip_common_suffix(from: &Path, to: &Path) -> (PathBuf, PathBuf) {
     let (mut from, mut to) = (from, to);
     while from.file_name().is_some()
         && from.file_name() == to.file_name()
@@ -141,18 +153,27 @@ fn without_common_end(from: &Path, to: &Path) -> (PathBuf, PathBuf) {
     (from.into(), to.into())
 }
 
-fn read_json<T: DeserializeOwned>(disk: &dyn Disk, path: &Path) -> Result<Option<T>, OpenError> {
-    let io = |source| OpenError::Io { action: "read", path: path.into(), source };
+fn read_json<T: DeserializeOwned>(
+    disk: &dyn Disk,
+    path: &Path,
+) -> Result<Option<T>, VolumeOpenError> {
+    let io = |source| VolumeOpenError::Io { action: "read", path: path.into(), source };
     if !disk.exists(path).map_err(io)? {
         return Ok(None);
     }
     let bytes = read_file(disk, path, MAX_FILE_BYTES).map_err(io)?;
     let parsed = serde_json::from_slice(&bytes);
-    parsed.map(Some).map_err(|e| OpenError::Malformed { path: path.into(), reason: e.to_string() })
+    parsed
+        .map(Some)
+        .map_err(|e| VolumeOpenError::Malformed { path: path.into(), reason: e.to_string() })
 }
 
-fn write_json<T: Serialize>(disk: &dyn Disk, path: &Path, value: &T) -> Result<(), OpenError> {
-    let io = |source| OpenError::Io { action: "write", path: path.into(), source };
+fn write_json<T: Serialize>(
+    disk: &dyn Disk,
+    path: &Path,
+    value: &T,
+) -> Result<(), VolumeOpenError> {
+    let io = |source| VolumeOpenError::Io { action: "write", path: path.into(), source };
     let mut text = serde_json::to_vec_pretty(value).map_err(|e| io(e.into()))?;
     text.push(b'\n');
     replace_file(disk, path, &text).map_err(io)

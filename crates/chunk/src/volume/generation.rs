@@ -1,8 +1,9 @@
-//! The metadata nodes that a server's volumes obey.
+//! Fencing: volumes accept control requests from one cluster generation only. Messages and files call it `era`.
 //!
-//! A restore begins a new era. Volumes follow it only when the nodes of their own era have been silent, or in
-//! the minority, for a long time; or when the new era answers at all their addresses. So neither a trial nor a
-//! mistake takes over a living cluster. They never go back. Era and nodes are kept in `standing.json`.
+//! Each restore starts a new generation. Volumes switch to it only when the metadata nodes of their own generation have
+//! long been silent or in the minority, or when the new generation responds at all their addresses. So a test restore
+//! or a mistake cannot take over a live cluster. Volumes never switch back. The generation and its nodes are stored in
+//! each volume's state file, `standing.json`.
 
 use crate::volume::Volume;
 use futures::future::join_all;
@@ -12,154 +13,171 @@ use proto::v1;
 use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, timeout};
 
-/// The least silence before volumes follow, whatever a restored node asks for.
-const LEAST_PATIENCE: Duration = Duration::from_secs(5);
+/// How long the current generation must be silent before volumes switch, even if an offer's `patience_millis` asks for
+/// less.
+const MIN_SILENCE: Duration = Duration::from_secs(5);
 
-/// An offer counts while it is repeated.
-const OFFER_LASTS: Duration = Duration::from_secs(30);
+/// An offer of a newer generation expires unless it is repeated within this time.
+const OFFER_TTL: Duration = Duration::from_secs(30);
 
-/// An offer must have stood so long. After a cut network the obeyed nodes may answer later than the new one.
-const OFFER_STANDS: Duration = Duration::from_secs(15);
+/// An offer must be as old as the silence that it requires, up to this limit. After a network partition, the current
+/// generation's nodes may respond later than the new generation's.
+const MAX_OFFER_WAIT: Duration = Duration::from_secs(15);
 
-/// A disk that hangs must not hold up heartbeats.
-const SAVE_WITHIN: Duration = Duration::from_secs(1);
+/// The timeout for saving the generation, so that a hung disk does not delay heartbeats.
+const SAVE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Shared by the server's heartbeats and its control service.
-pub struct Allegiance(Mutex<State>);
+/// A server's current generation and any offer of a newer one. Shared by heartbeats and the control
+/// service.
+pub struct GenerationFence(Mutex<FenceState>);
 
-struct State {
-    era: u64,
+struct FenceState {
+    generation: u64,
     nodes: Vec<String>,
     cluster: Option<ClusterId>,
-    /// When a majority of this era last answered, or the server started.
-    obeyed: Instant,
-    /// The latest era that is on offer, and when it was last heard of.
+    /// When a majority of this generation last responded, or the server started.
+    confirmed_at: Instant,
+    /// The newest generation on offer, and when the offer was last repeated.
     offer: Option<(v1::Era, Instant)>,
-    /// Since when that era is offered without a break.
-    offered: Instant,
+    /// Since when that generation has been offered continuously.
+    offered_since: Instant,
 }
 
-impl Default for Allegiance {
+impl Default for GenerationFence {
     fn default() -> Self {
-        Self(Mutex::new(State {
-            era: 0,
+        Self(Mutex::new(FenceState {
+            generation: 0,
             nodes: Vec::new(),
             cluster: None,
-            obeyed: Instant::now(),
+            confirmed_at: Instant::now(),
             offer: None,
-            offered: Instant::now(),
+            offered_since: Instant::now(),
         }))
     }
 }
 
-impl Allegiance {
-    /// The era that is obeyed.
-    pub(crate) fn era(&self) -> v1::Era {
-        let State { era, nodes, cluster, .. } = &*self.0.lock();
-        let cluster = cluster.map(|it| it.0.to_vec()).unwrap_or_default();
-        v1::Era { number: *era, nodes: nodes.clone(), patience_millis: 0, cluster }
+impl GenerationFence {
+    /// The current generation.
+    pub(crate) fn current(&self) -> v1::Era {
+        let FenceState { generation, nodes, cluster, .. } = &*self.0.lock();
+        let cluster = cluster.map(|cluster| cluster.0.to_vec()).unwrap_or_default();
+        v1::Era { number: *generation, nodes: nodes.clone(), patience_millis: 0, cluster }
     }
 
-    /// Refuses an order of another era.
-    pub(crate) fn check(&self, era: u64) -> Result<(), Error> {
+    /// Rejects a control request from another generation.
+    pub(crate) fn check(&self, generation: u64) -> Result<(), Error> {
         let state = self.0.lock();
-        if era == state.era {
+        if generation == state.generation {
             return Ok(());
         }
-        let why =
-            format!("the volume obeys another era of the cluster, at {}", state.nodes.join(", "));
+        let why = format!(
+            "the volume belongs to another generation of this cluster, with metadata nodes \
+             at {}; a restore starts a new generation",
+            state.nodes.join(", ")
+        );
         Err(Error::new(ErrorKind::Unavailable, Subject::Volume, why))
     }
 
-    /// Takes note that a majority of the obeyed era has answered.
+    /// Records that a majority of the current generation has responded.
     pub(crate) fn confirm(&self) {
-        self.0.lock().obeyed = Instant::now();
+        self.0.lock().confirmed_at = Instant::now();
     }
 
-    /// Remembers the nodes of an era for the next start.
-    pub(crate) fn learn(&self, era: u64, nodes: Vec<String>) {
+    /// Remembers the nodes of a generation for the next start.
+    pub(crate) fn remember_nodes(&self, generation: u64, nodes: Vec<String>) {
         let mut state = self.0.lock();
-        if state.era == era {
+        if state.generation == generation {
             state.nodes = nodes;
         }
     }
 
-    /// Takes note of a later era. `has_displaced` says that it answers at every address of the obeyed one.
-    pub(crate) fn offer(&self, mut era: v1::Era, has_displaced: bool) {
+    /// Records an offer of a newer generation. `has_displaced` means that the new generation's nodes respond at every
+    /// address of the current one. The offer's required silence, `patience_millis`, is then set to 0 and stays 0.
+    pub(crate) fn offer(&self, mut generation: v1::Era, has_displaced: bool) {
         let mut state = self.0.lock();
-        state.offer.take_if(|(_, heard)| heard.elapsed() > OFFER_LASTS);
-        let is_ours = state.cluster.is_none_or(|ours| era.cluster == ours.0);
-        let is_latest = state.offer.as_ref().is_none_or(|(other, _)| other.number <= era.number);
-        if is_ours && is_latest && era.number > state.era {
-            let same = state.offer.as_ref().filter(|(it, _)| it.number == era.number);
-            let is_known = same.is_some_and(|(it, _)| it.patience_millis == 0);
-            if same.is_none() {
-                state.offered = Instant::now();
+        state.offer.take_if(|(_, repeated_at)| repeated_at.elapsed() > OFFER_TTL);
+        let is_ours = state.cluster.is_none_or(|ours| generation.cluster == ours.0);
+        let is_latest =
+            state.offer.as_ref().is_none_or(|(other, _)| other.number <= generation.number);
+        if is_ours && is_latest && generation.number > state.generation {
+            let same_offer =
+                state.offer.as_ref().filter(|(candidate, _)| candidate.number == generation.number);
+            let had_displaced =
+                same_offer.is_some_and(|(candidate, _)| candidate.patience_millis == 0);
+            if same_offer.is_none() {
+                state.offered_since = Instant::now();
             }
-            let least = LEAST_PATIENCE.as_millis() as u64;
-            era.patience_millis =
-                if has_displaced || is_known { 0 } else { era.patience_millis.max(least) };
-            state.offer = Some((era, Instant::now()));
-        }
-    }
-
-    /// Takes over the records of volumes. Answers whether they are of a later era.
-    pub(crate) fn recall(&self, volumes: &[Arc<Volume>]) -> bool {
-        let mut state = self.0.lock();
-        let before = state.era;
-        for volume in volumes {
-            let standing = volume.standing.lock();
-            state.cluster = state.cluster.or(volume.identity().cluster);
-            if standing.era > state.era || (standing.era == state.era && state.nodes.is_empty()) {
-                (state.era, state.nodes) = (standing.era, standing.nodes.clone());
-            }
-        }
-        state.era > before
-    }
-
-    /// Follows an offer that is due, and writes the allegiance on the volumes. Answers whether the era has
-    /// changed. A server without a past follows at once.
-    pub(crate) async fn settle(&self, volumes: &[Arc<Volume>]) -> bool {
-        let has_changed = self.recall(volumes);
-        let due = {
-            let State { era, cluster, obeyed, offer, offered, .. } = &*self.0.lock();
-            let is_due = |(it, heard): &&(v1::Era, Instant)| {
-                let patience = Duration::from_millis(it.patience_millis);
-                let has_waited = cluster.is_none()
-                    || (obeyed.elapsed() >= patience
-                        && offered.elapsed() >= patience.min(OFFER_STANDS));
-                it.number > *era && heard.elapsed() <= OFFER_LASTS && has_waited
+            let minimum = MIN_SILENCE.as_millis() as u64;
+            generation.patience_millis = if has_displaced || had_displaced {
+                0
+            } else {
+                generation.patience_millis.max(minimum)
             };
-            offer.as_ref().filter(is_due).map(|(it, _)| it.clone())
+            state.offer = Some((generation, Instant::now()));
+        }
+    }
+
+    /// Loads the generation from the volumes' state files. Returns whether they have a newer one.
+    pub(crate) fn load(&self, volumes: &[Arc<Volume>]) -> bool {
+        let mut state = self.0.lock();
+        let before = state.generation;
+        for volume in volumes {
+            let stored = volume.state.lock();
+            state.cluster = state.cluster.or(volume.identity().cluster);
+            if stored.era > state.generation
+                || (stored.era == state.generation && state.nodes.is_empty())
+            {
+                (state.generation, state.nodes) = (stored.era, stored.nodes.clone());
+            }
+        }
+        state.generation > before
+    }
+
+    /// Accepts an offer that is due, and saves the generation on the volumes. Returns whether the generation
+    /// changed. A server that belongs to no cluster yet switches immediately.
+    pub(crate) async fn switch_if_due(&self, volumes: &[Arc<Volume>]) -> bool {
+        let has_changed = self.load(volumes);
+        let due = {
+            let FenceState { generation, cluster, confirmed_at, offer, offered_since, .. } =
+                &*self.0.lock();
+            let is_due = |(candidate, repeated_at): &&(v1::Era, Instant)| {
+                let silence = Duration::from_millis(candidate.patience_millis);
+                let has_waited = cluster.is_none()
+                    || (confirmed_at.elapsed() >= silence
+                        && offered_since.elapsed() >= silence.min(MAX_OFFER_WAIT));
+                candidate.number > *generation && repeated_at.elapsed() <= OFFER_TTL && has_waited
+            };
+            offer.as_ref().filter(is_due).map(|(candidate, _)| candidate.clone())
         };
-        let era = due.clone().unwrap_or_else(|| self.era());
-        let saved = join_all(volumes.iter().map(|volume| save(volume, &era))).await;
+        let generation = due.clone().unwrap_or_else(|| self.current());
+        let saved = join_all(volumes.iter().map(|volume| save(volume, &generation))).await;
         if due.is_none() || !saved.contains(&true) {
             return has_changed;
         }
-        tracing::warn!(era = era.number, nodes = ?era.nodes, "the volumes follow a restored cluster from now on");
+        tracing::warn!(generation = generation.number, nodes = ?generation.nodes, "the volumes have switched to a restored cluster");
         let mut state = self.0.lock();
-        (state.era, state.nodes, state.obeyed, state.offer) =
-            (era.number, era.nodes, Instant::now(), None);
+        (state.generation, state.nodes, state.confirmed_at, state.offer) =
+            (generation.number, generation.nodes, Instant::now(), None);
         true
     }
 }
 
-/// Whether it was written now. New nodes alone are not worth a second try.
-async fn save(volume: &Volume, era: &v1::Era) -> bool {
+/// Returns whether this call wrote the state file. On failure, rolls back the generation number so that the next call
+/// saves again; the nodes are not rolled back.
+async fn save(volume: &Volume, generation: &v1::Era) -> bool {
     let before = {
-        let mut standing = volume.standing.lock();
-        if (standing.era, &standing.nodes) == (era.number, &era.nodes)
-            || volume.health().trouble().is_some()
+        let mut stored = volume.state.lock();
+        if (stored.era, &stored.nodes) == (generation.number, &generation.nodes)
+            || volume.health().problem().is_some()
         {
             return false;
         }
-        standing.nodes.clone_from(&era.nodes);
-        std::mem::replace(&mut standing.era, era.number)
+        stored.nodes.clone_from(&generation.nodes);
+        std::mem::replace(&mut stored.era, generation.number)
     };
-    let is_saved = timeout(SAVE_WITHIN, volume.save_standing()).await == Ok(true);
+    let is_saved = timeout(SAVE_TIMEOUT, volume.save_state()).await == Ok(true);
     if !is_saved {
-        volume.standing.lock().era = before;
+        volume.state.lock().era = before;
     }
     is_saved
 }

@@ -1,11 +1,11 @@
-//! Opening the volumes of a server, all at once. One whose disk is missing, damaged or slow is left
-//! out, and keeps the others neither from being served nor waiting.
+//! Opens a server's volumes concurrently. A volume whose disk is missing, damaged or slow is skipped, and neither
+//! blocks nor delays the others.
 
 use crate::{
-    Config, OpenError, Seams, VolumeConfig,
-    buffers::Buffers,
-    identity::{Identity, Memory},
-    volume::{Expected, Found, Volume, look},
+    ChunkDependencies, Config, VolumeConfig, VolumeOpenError,
+    identity::{KnownVolumes, VolumeIdentity},
+    inspect::{PathContents, inspect_path, is_new_disk},
+    volume::{Volume, open::OpenContext},
 };
 use disk::offload;
 use futures::{
@@ -21,184 +21,214 @@ use std::{
 };
 use tokio::time::{error::Elapsed, timeout};
 
-/// How long the start waits for a volume that the server knows. It is served later if it takes
-/// longer.
-pub(crate) const OPEN_WITHIN: Duration = Duration::from_secs(10);
+/// How long startup waits for a known volume. A slower volume is served once it is open.
+pub(crate) const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long an empty directory may take to become a volume: some hundred directories, each synced.
-pub(crate) const FORMAT_WITHIN: Duration = Duration::from_secs(60);
+/// The timeout for formatting a volume, which creates and syncs a few hundred directories.
+pub(crate) const FORMAT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A volume that is being opened: its path, and the outcome.
-type Opening = BoxFuture<'static, (PathBuf, Result<Volume, OpenError>)>;
+type PendingOpen = BoxFuture<'static, (PathBuf, Result<Volume, VolumeOpenError>)>;
 
-/// The volumes of a server, as far as they are open.
+/// The served and the unserved volumes of a server.
 #[derive(Default)]
-pub(crate) struct Opened {
-    /// Those that are served, in the order of the configuration; those that were late come last.
+pub(crate) struct VolumeLists {
+    /// The served volumes in the configured order, followed by those that opened late.
     pub(crate) served: Vec<Arc<Volume>>,
-    /// Those that are left out, each with its path.
-    pub(crate) left_out: Vec<(PathBuf, Arc<OpenError>)>,
+    /// The paths of the unserved volumes, with the reasons.
+    pub(crate) unserved: Vec<(PathBuf, Arc<VolumeOpenError>)>,
 }
 
-impl Opened {
-    pub(crate) fn leave_out(&mut self, path: &Path, error: OpenError) {
-        self.left_out.retain(|(other, _)| other != path);
-        let source = std::error::Error::source(&error).map(ToString::to_string);
-        tracing::error!(path = %path.display(), %error, source, "a volume is left out");
-        self.left_out.push((path.into(), Arc::new(error)));
+impl VolumeLists {
+    pub(crate) fn mark_unserved(&mut self, path: &Path, error: VolumeOpenError) {
+        // Formatting a new disk is retried indefinitely, so log each error only once.
+        let before = self.unserved.extract_if(.., |(other, _)| other == path).last();
+        if before.is_none_or(|(_, before)| format!("{before:?}") != format!("{error:?}")) {
+            let source = std::error::Error::source(&error).map(ToString::to_string);
+            tracing::error!(path = %path.display(), %error, source, "a volume is not served");
+        }
+        self.unserved.push((path.into(), Arc::new(error)));
     }
 
-    /// Takes in the outcome of opening a volume after the start.
-    pub(crate) fn settle(&mut self, path: &Path, outcome: Result<Volume, OpenError>) {
-        self.left_out.retain(|(other, _)| other != path);
+    /// Records the outcome of opening a volume after startup.
+    pub(crate) fn record_open(&mut self, path: &Path, outcome: Result<Volume, VolumeOpenError>) {
         match outcome {
             Ok(volume) => {
-                tracing::info!(path = %path.display(), "a volume is served from now on");
+                self.unserved.retain(|(other, _)| other != path);
+                tracing::info!(path = %path.display(), "a volume is now served");
                 self.served.push(Arc::new(volume));
             }
-            Err(error) => self.leave_out(path, error),
+            Err(error) => self.mark_unserved(path, error),
         }
     }
 }
 
 /// The outcome of opening all volumes.
-pub(crate) struct Outcome {
-    pub(crate) opened: Opened,
-    /// Volumes that are left out until they are open.
-    pub(crate) late: Vec<Opening>,
-    /// The means to open further volumes, with the cluster if that is known.
-    pub(crate) expected: Expected,
+pub(crate) struct StartupOutcome {
+    pub(crate) opened: VolumeLists,
+    /// Slow volumes that are still being opened.
+    pub(crate) late: Vec<PendingOpen>,
+    /// The context for opening further volumes, with the cluster if that is known.
+    pub(crate) context: OpenContext,
 }
 
 /// Opens the volumes of a configuration, and remembers them in the data directory.
 ///
 /// # Errors
 /// The configuration is wrong, or no volume can be opened.
-pub(crate) async fn open(config: &Config, seams: &Seams) -> Result<Outcome, OpenError> {
-    let (disk, dir) = (seams.disk.clone(), config.data_dir.clone());
-    let written = offload(&*seams.disk, move || Memory::read(&*disk, &dir)).await?;
-    let looks = config.volumes.iter().map(|v| timeout(OPEN_WITHIN, look(&seams.disk, &v.path)));
-    let looks: Vec<Look> = join_all(looks).await;
-    let mut expected = Expected {
-        memory: follow(&written, config, &looks),
-        seams: seams.clone(),
+pub(crate) async fn open(
+    config: &Config,
+    dependencies: &ChunkDependencies,
+) -> Result<StartupOutcome, VolumeOpenError> {
+    let (disk, dir) = (dependencies.disk.clone(), config.data_dir.clone());
+    let stored = offload(&*dependencies.disk, move || KnownVolumes::read(&*disk, &dir)).await?;
+    let inspections = config
+        .volumes
+        .iter()
+        .map(|v| timeout(OPEN_TIMEOUT, inspect_path(&dependencies.disk, &v.path)));
+    let inspections: Vec<InspectResult> = join_all(inspections).await;
+    let mut context = OpenContext {
+        known: follow_moves(&stored, config, &inspections),
+        dependencies: dependencies.clone(),
         data_dir: config.data_dir.clone(),
         cluster: None,
-        format: config.format,
+        may_format: config.format,
         reserve_bytes: config.reserve_bytes,
-        kept: Default::default(),
-        buffers: Buffers::default(),
-        under_way: Arc::default(),
+        cached_files: Default::default(),
+        in_flight: Arc::default(),
     };
-    expected.cluster = config.cluster.or(expected.memory.cluster);
-    let mut opened = Opened::default();
-    let found = identify(&mut expected, config, looks, &mut opened).await?;
+    context.cluster = config.cluster.or(context.known.cluster);
+    let mut opened = VolumeLists::default();
+    let identified = identify(&mut context, config, inspections, &mut opened).await?;
 
-    let mut memory = expected.memory.clone();
-    memory.cluster = expected.cluster;
-    let identities = found.iter().map(|(path, found)| (path.clone(), found.identity.clone()));
-    memory.volumes.extend(identities);
-    let late = open_found(expected.clone(), config, found, &mut opened).await?;
-    if opened.served.is_empty() {
-        let first = opened.left_out.into_iter().next();
+    let mut updated = context.known.clone();
+    updated.cluster = context.cluster;
+    let identities =
+        identified.iter().map(|(path, volume)| (path.clone(), volume.identity.clone()));
+    updated.volumes.extend(identities);
+    let late = open_identified(context.clone(), config, identified, &mut opened).await?;
+    if opened.served.is_empty() && !may_start_empty(&context, config, &opened).await {
+        let first = opened.unserved.into_iter().next();
         let error = first.and_then(|(_, error)| Arc::into_inner(error));
-        return Err(error.unwrap_or(OpenError::NoVolumes));
+        return Err(error.unwrap_or(VolumeOpenError::NoVolumes));
     }
-    if memory != written {
-        let (disk, dir) = (seams.disk.clone(), config.data_dir.clone());
-        offload(&*seams.disk, move || memory.write(&*disk, &dir)).await?;
+    if updated != stored {
+        let (disk, dir) = (dependencies.disk.clone(), config.data_dir.clone());
+        offload(&*dependencies.disk, move || updated.write(&*disk, &dir)).await?;
     }
-    Ok(Outcome { opened, late, expected })
+    Ok(StartupOutcome { opened, late, context })
 }
 
-/// The result of a first look at a path, if the disk answered in time.
-type Look = Result<Result<Found, OpenError>, Elapsed>;
+/// Whether a server starts although none of its volumes is served.
+async fn may_start_empty(context: &OpenContext, config: &Config, opened: &VolumeLists) -> bool {
+    let known_paths =
+        opened.unserved.iter().map(|(path, _)| path).filter(|path| context.is_known(path));
+    let (disk, paths) =
+        (context.dependencies.disk.clone(), known_paths.cloned().collect::<Vec<_>>());
+    if !config.needs_volume {
+        return !paths.is_empty();
+    }
+    let has_new_disk = move || paths.iter().any(|path| is_new_disk(&*disk, path));
+    timeout(OPEN_TIMEOUT, offload(&*context.dependencies.disk, has_new_disk)).await.unwrap_or(false)
+}
 
-/// The server's memory, with the paths where its volumes are now.
-fn follow(written: &Memory, config: &Config, looks: &[Look]) -> Memory {
+/// The result of inspecting a path, if the disk responded in time.
+type InspectResult = Result<Result<PathContents, VolumeOpenError>, Elapsed>;
+
+/// The server's record of its volumes, updated to their current paths.
+fn follow_moves(
+    stored: &KnownVolumes,
+    config: &Config,
+    inspections: &[InspectResult],
+) -> KnownVolumes {
     let paths: Vec<PathBuf> = config.volumes.iter().map(|volume| volume.path.clone()).collect();
-    let found = paths.iter().zip(looks).filter_map(|(path, look)| match look {
-        Ok(Ok(Found::Volume(identity))) => Some((path.clone(), identity.identity.clone())),
-        _ => None,
-    });
-    let mut memory = written.clone();
-    memory.follow(&paths, &found.collect::<Vec<_>>());
-    for path in memory.volumes.keys().filter(|path| !paths.contains(path)) {
+    let identified =
+        paths.iter().zip(inspections).filter_map(|(path, inspection)| match inspection {
+            Ok(Ok(PathContents::Volume(identity))) => {
+                Some((path.clone(), identity.identity.clone()))
+            }
+            _ => None,
+        });
+    let mut updated = stored.clone();
+    updated.follow_moves(&paths, &identified.collect::<Vec<_>>());
+    for path in updated.volumes.keys().filter(|path| !paths.contains(path)) {
         tracing::warn!(
             path = %path.display(),
-            "a volume that was served here is not named any more: it will be down, and its \
-             chunks be made anew elsewhere; whoever adds a volume names all others, too"
+            "a volume that was served here is no longer configured: it will be marked down, \
+             and its chunks rebuilt elsewhere; when you add a volume, list the existing ones \
+             too"
         );
     }
-    memory
+    updated
 }
 
-/// Finds out which volumes there are, and formats new ones. Those that are known and whose disks
-/// have not answered are neither found nor left out yet.
+/// Identifies the volumes, and formats new ones. Known volumes whose disks have not responded are neither returned nor
+/// marked as unserved yet.
 async fn identify(
-    expected: &mut Expected,
+    context: &mut OpenContext,
     config: &Config,
-    looks: Vec<Look>,
-    opened: &mut Opened,
-) -> Result<Vec<(PathBuf, Identity)>, OpenError> {
-    let knows_cluster = expected.cluster.is_some();
-    let mut found = Vec::new();
-    for (VolumeConfig { path, .. }, look) in
-        config.volumes.iter().zip(looks).filter(|it| it.0.bucket.is_none())
+    inspections: Vec<InspectResult>,
+    opened: &mut VolumeLists,
+) -> Result<Vec<(PathBuf, VolumeIdentity)>, VolumeOpenError> {
+    let knows_cluster = context.cluster.is_some();
+    let mut identified = Vec::new();
+    for (VolumeConfig { path, .. }, inspection) in
+        config.volumes.iter().zip(inspections).filter(|pair| pair.0.remote.is_none())
     {
-        let known = expected.knows(path);
-        let identity = match look {
-            Ok(Ok(Found::Volume(identity))) => expected.admit(path, identity, &found),
-            // Looked at again: it may have become a volume just now, under another name.
-            Ok(Ok(_)) => match timeout(FORMAT_WITHIN, expected.identify(path, &found)).await {
+        let is_known = context.is_known(path);
+        let identity = match inspection {
+            Ok(Ok(PathContents::Volume(identity))) => context.admit(path, identity, &identified),
+            // Inspect the path again: it may just have been formatted under another name.
+            Ok(Ok(_)) => match timeout(FORMAT_TIMEOUT, context.identify(path, &identified)).await {
                 Ok(identity) => identity,
-                Err(_) => Err(slow("format", path, FORMAT_WITHIN, AFTER_RELOAD)),
+                Err(_) => Err(slow_disk_error("format", path, FORMAT_TIMEOUT, SLOW_DISK_ADVICE)),
             },
             Ok(Err(error)) => Err(error),
-            Err(_) if known => continue,
-            Err(_) => Err(slow("look into", path, OPEN_WITHIN, AFTER_RELOAD)),
+            Err(_) if is_known => continue,
+            Err(_) => Err(slow_disk_error("inspect", path, OPEN_TIMEOUT, SLOW_DISK_ADVICE)),
         };
         match identity {
             Ok(identity) => {
-                expected.cluster = expected.cluster.or(identity.cluster);
-                found.push((path.clone(), identity));
+                context.cluster = context.cluster.or(identity.cluster);
+                identified.push((path.clone(), identity));
             }
-            Err(error) if error.is_of_the_disk(known) => opened.leave_out(path, error),
-            // Where only volumes say which cluster this is, nobody knows who is right.
-            Err(error @ OpenError::OtherCluster { .. }) if knows_cluster => {
-                opened.leave_out(path, error);
+            Err(error) if error.is_disk_fault(is_known) => opened.mark_unserved(path, error),
+            // Skip a foreign volume only if the cluster was configured or recorded. If it is known only from the
+            // volumes, there is no way to decide which of them is right.
+            Err(error @ VolumeOpenError::OtherCluster { .. }) if knows_cluster => {
+                opened.mark_unserved(path, error);
             }
             Err(error) => return Err(error),
         }
     }
-    Ok(found)
+    Ok(identified)
 }
 
-/// Opens the volumes that were found. Answers those that are late, among them those whose disks have
-/// not even said which volume they are.
-async fn open_found(
-    expected: Expected,
+/// Opens the identified volumes. Returns the late ones, including those that are not yet identified.
+async fn open_identified(
+    context: OpenContext,
     config: &Config,
-    found: Vec<(PathBuf, Identity)>,
-    opened: &mut Opened,
-) -> Result<Vec<Opening>, OpenError> {
-    let (expected, found) = (Arc::new(expected), Arc::new(found));
+    identified: Vec<(PathBuf, VolumeIdentity)>,
+    opened: &mut VolumeLists,
+) -> Result<Vec<PendingOpen>, VolumeOpenError> {
+    let (context, identified) = (Arc::new(context), Arc::new(identified));
     let mut late = Vec::new();
     let mut in_time = Vec::new();
     for volume in &config.volumes {
         let path = &volume.path;
-        let identity = found.iter().find(|(other, _)| other == path).map(|(_, i)| i.clone());
-        let is_left_out = opened.left_out.iter().any(|(other, _)| other == path);
-        let opening = opening(expected.clone(), volume.clone(), identity.clone(), found.clone());
+        let identity = identified.iter().find(|(other, _)| other == path).map(|(_, i)| i.clone());
+        let is_unserved = opened.unserved.iter().any(|(other, _)| other == path);
+        let opening =
+            start_open(context.clone(), volume.clone(), identity.clone(), identified.clone());
         match identity {
             Some(_) => in_time.push((path, opening)),
-            None if volume.bucket.is_some() => in_time.push((path, opening)),
-            None if is_left_out => {}
+            None if volume.remote.is_some() => in_time.push((path, opening)),
+            None if is_unserved => {}
             None => late.push((path, opening)),
         }
     }
     let in_time = in_time.into_iter().map(|(path, mut opening)| async move {
-        match timeout(OPEN_WITHIN, &mut opening).await {
+        match timeout(OPEN_TIMEOUT, &mut opening).await {
             Ok((_, outcome)) => (path, Ok(outcome)),
             Err(_) => (path, Err(opening)),
         }
@@ -206,56 +236,58 @@ async fn open_found(
     for (path, outcome) in join_all(in_time).await {
         match outcome {
             Ok(Ok(volume)) => opened.served.push(Arc::new(volume)),
-            Ok(Err(error)) if error.is_of_the_disk(expected.knows(path)) => {
-                opened.leave_out(path, error);
+            Ok(Err(error)) if error.is_disk_fault(context.is_known(path)) => {
+                opened.mark_unserved(path, error);
             }
             Ok(Err(error)) => return Err(error),
             Err(opening) => late.push((path, opening)),
         }
     }
     for (path, _) in &late {
-        let then = "it is served as soon as it is open";
+        let advice = "it is served as soon as it is open";
         let error = match config
             .volumes
             .iter()
-            .find(|it| it.path == **path)
-            .and_then(|it| it.bucket.as_ref())
+            .find(|volume| volume.path == **path)
+            .and_then(|volume| volume.remote.as_ref())
         {
-            Some(it) => OpenError::Bucket {
-                url: it.bucket.settings().url(),
-                why: format!("its provider does not answer; {then}"),
+            Some(remote) => VolumeOpenError::Bucket {
+                url: remote.bucket.settings().url(),
+                why: format!("its provider does not respond; {advice}"),
             },
-            None => slow("open the volume", path, OPEN_WITHIN, then),
+            None => slow_disk_error("open the volume", path, OPEN_TIMEOUT, advice),
         };
-        opened.leave_out(path, error);
+        opened.mark_unserved(path, error);
     }
-    let mut late: Vec<Opening> = late.into_iter().map(|(_, opening)| opening).collect();
-    // A server that has nothing else to serve waits.
-    while opened.served.is_empty() && !late.is_empty() {
+    // A server with no volume to serve waits for a slow one. It does not wait for a known volume if the process also
+    // runs a metadata node, which the other nodes need.
+    let must_wait = config.needs_volume || !late.iter().any(|(path, _)| context.is_known(path));
+    let mut late: Vec<PendingOpen> = late.into_iter().map(|(_, opening)| opening).collect();
+    while must_wait && opened.served.is_empty() && !late.is_empty() {
         let ((path, outcome), _, others) = select_all(late).await;
-        opened.settle(&path, outcome);
+        opened.record_open(&path, outcome);
         late = others;
     }
     Ok(late)
 }
 
-/// Opens a volume; one that is not identified yet is looked at first.
-fn opening(
-    expected: Arc<Expected>,
+/// Opens a volume, and identifies it first if necessary.
+fn start_open(
+    context: Arc<OpenContext>,
     volume: VolumeConfig,
-    identity: Option<Identity>,
-    others: Arc<Vec<(PathBuf, Identity)>>,
-) -> Opening {
+    identity: Option<VolumeIdentity>,
+    others: Arc<Vec<(PathBuf, VolumeIdentity)>>,
+) -> PendingOpen {
     let opening = async move {
-        if let Some(bucket) = &volume.bucket {
-            return (volume.path.clone(), expected.open_bucket(&volume, bucket).await);
+        if let Some(bucket) = &volume.remote {
+            return (volume.path.clone(), context.open_remote(&volume, bucket).await);
         }
         let identity = match identity {
             Some(identity) => Ok(identity),
-            None => expected.identify(&volume.path, &others).await,
+            None => context.identify(&volume.path, &others).await,
         };
         let outcome = match identity {
-            Ok(identity) => expected.open(&volume, identity).await,
+            Ok(identity) => context.open(&volume, identity).await,
             Err(error) => Err(error),
         };
         (volume.path, outcome)
@@ -264,10 +296,15 @@ fn opening(
 }
 
 /// The remedy for a new volume whose disk was slow.
-pub(crate) const AFTER_RELOAD: &str = "see to it, and reload the server";
+pub(crate) const SLOW_DISK_ADVICE: &str = "check the disk, and reload the server";
 
-pub(crate) fn slow(action: &'static str, path: &Path, after: Duration, then: &str) -> OpenError {
-    let why = format!("it takes longer than {after:?}, so the disk is slow or hangs; {then}");
+pub(crate) fn slow_disk_error(
+    action: &'static str,
+    path: &Path,
+    after: Duration,
+    advice: &str,
+) -> VolumeOpenError {
+    let why = format!("it takes longer than {after:?}, so the disk is slow or hung; {advice}");
     let source = io::Error::new(io::ErrorKind::TimedOut, why);
-    OpenError::Io { action, path: path.into(), source }
+    VolumeOpenError::Io { action, path: path.into(), source }
 }

@@ -1,48 +1,54 @@
 //! Erases a volume, so that its disk can become a new one.
 
-use crate::{OpenError, files::Paths, identity::Identity};
+use crate::{VolumeOpenError, identity::VolumeIdentity, paths::VolumePaths};
 use disk::{Disk, OsDisk, replace_file};
 use std::{fs, io, path::Path};
 
 /// A volume that no server has open.
-pub struct Unserved {
-    /// Its identity.
-    pub identity: Identity,
-    paths: Paths,
+pub struct OfflineVolume {
+    /// The volume's identity.
+    pub identity: VolumeIdentity,
+    paths: VolumePaths,
     _lock: Box<dyn Send + Sync>,
 }
 
-impl Unserved {
+impl OfflineVolume {
     /// Locks the volume at a path; `None` if there is none.
     ///
     /// # Errors
-    /// A server has it open, or it cannot be read.
-    pub fn lock(path: &Path) -> Result<Option<Self>, OpenError> {
-        let paths = Paths::new(path, Paths::DIGITS);
-        let Some(identity) = Identity::read(&OsDisk, &paths.identity())? else { return Ok(None) };
+    /// A server has the volume open, or its identity cannot be read.
+    pub fn lock(path: &Path) -> Result<Option<Self>, VolumeOpenError> {
+        let paths = VolumePaths::new(path, VolumePaths::DIGITS);
+        let Some(identity) = VolumeIdentity::read(&OsDisk, &paths.identity())? else {
+            return Ok(None);
+        };
         let lock = OsDisk.lock(&paths.lock()).map_err(|source| match source.kind() {
-            io::ErrorKind::WouldBlock => OpenError::Locked { path: path.into() },
-            _ => OpenError::Io { action: "lock", path: paths.lock(), source },
+            io::ErrorKind::WouldBlock => VolumeOpenError::Locked { path: path.into() },
+            _ => VolumeOpenError::Io { action: "lock", path: paths.lock(), source },
         })?;
         Ok(Some(Self { identity, paths, _lock: lock }))
     }
 
-    /// Removes the volume's own files. Its identity goes last, so a wipe that broke off can be repeated.
-    pub fn wipe(self) -> Result<(), OpenError> {
+    /// Removes the volume's files. The identity is removed last, so an interrupted wipe can be repeated.
+    pub fn wipe(self) -> Result<(), VolumeOpenError> {
         let paths = &self.paths;
         let wipe = || {
             for path in paths.contents() {
                 match fs::symlink_metadata(&path) {
-                    Ok(found) if found.is_dir() => fs::remove_dir_all(path)?,
+                    Ok(metadata) if metadata.is_dir() => fs::remove_dir_all(path)?,
                     Ok(_) => fs::remove_file(path)?,
                     Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                     Err(error) => return Err(error),
                 }
             }
-            replace_file(&OsDisk, &paths.wiped(), b"")?;
+            replace_file(&OsDisk, &paths.wiped_marker(), b"")?;
             fs::remove_file(paths.identity())?;
             OsDisk.sync_dir(paths.root())
         };
-        wipe().map_err(|source| OpenError::Io { action: "wipe", path: paths.root().into(), source })
+        wipe().map_err(|source| VolumeOpenError::Io {
+            action: "wipe",
+            path: paths.root().into(),
+            source,
+        })
     }
 }

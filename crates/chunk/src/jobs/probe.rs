@@ -1,0 +1,98 @@
+//! Checks each volume's disk once a second, also while no request uses it. A volume that has failed
+//! is closed, so that its disk can be unmounted.
+
+use crate::{
+    VolumeOpenError,
+    engine::watchdog::CHECK_INTERVAL,
+    error::{EMFILE, ENFILE, ENOMEM},
+    identity::VolumeIdentity,
+    paths::VolumePaths,
+    volume::{Volume, set::VolumeSet},
+};
+use disk::{Disk, can_allocate, offload};
+use std::{convert::Infallible, sync::Arc};
+use tokio::task::{AbortHandle, JoinSet};
+
+/// Bytes that must be allocatable before a volume that was out of space accepts chunks again.
+const PROBE_BYTES: u64 = 4 << 20;
+
+/// Checks every volume's disk for as long as the server runs.
+pub(crate) async fn run(volumes: Arc<VolumeSet>, disk: Arc<dyn Disk>) -> Infallible {
+    let mut probes = DiskProbes::new(disk);
+    loop {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        for volume in volumes.all() {
+            volume.tick();
+            probes.start(volume);
+        }
+    }
+}
+
+/// The probes in flight: at most one per volume, so a hung disk blocks only one thread.
+struct DiskProbes {
+    /// The raw disk, not the volumes' watched ones: cached reads would count as progress and hide hung reads.
+    disk: Arc<dyn Disk>,
+    tasks: JoinSet<()>,
+    running: Vec<(Arc<Volume>, AbortHandle)>,
+}
+
+impl DiskProbes {
+    fn new(disk: Arc<dyn Disk>) -> Self {
+        Self { disk, tasks: JoinSet::new(), running: Vec::new() }
+    }
+
+    /// Probes a volume, unless its last probe is still running.
+    fn start(&mut self, volume: Arc<Volume>) {
+        while self.tasks.try_join_next().is_some() {}
+        self.running.retain(|(_, task)| !task.is_finished());
+        let is_running = self.running.iter().any(|(other, _)| Arc::ptr_eq(other, &volume));
+        if !is_running && volume.remote.is_none() && !volume.is_closed() {
+            let task = self.tasks.spawn(probe(volume.clone(), self.disk.clone()));
+            self.running.push((volume, task));
+        }
+    }
+}
+
+async fn probe(volume: Arc<Volume>, disk: Arc<dyn Disk>) {
+    let (health, paths) = (volume.health(), VolumePaths::new(volume.path(), VolumePaths::DIGITS));
+    // Skipped on a simulated disk, whose injected read failures are meant for chunks.
+    if health.failed().is_none() && disk.blocks() {
+        let (task_disk, file, identity) =
+            (disk.clone(), paths.identity(), volume.identity().identity);
+        let stored_identity =
+            offload(&*disk, move || VolumeIdentity::read(&*task_disk, &file)).await;
+        if let Some(why) = identity_fault(stored_identity, &identity) {
+            health.fail(why);
+        }
+    }
+    if health.failed().is_some() {
+        volume.close().await;
+        let path = volume.path().display();
+        tracing::info!(%path, "the failed volume is closed: its disk can be unmounted");
+    } else if health.is_out_of_space() {
+        let (task_disk, file) = (volume.disk.clone(), paths.temporaries().join("probe"));
+        let probed =
+            offload(&*volume.disk, move || can_allocate(&*task_disk, &file, PROBE_BYTES)).await;
+        if probed.is_ok_and(|has_space| has_space) {
+            health.set_out_of_space(false);
+        }
+    }
+}
+
+/// Why the volume with this identity is not at its path any more.
+fn identity_fault(
+    stored_identity: Result<Option<VolumeIdentity>, VolumeOpenError>,
+    identity: &str,
+) -> Option<String> {
+    match stored_identity {
+        Ok(Some(stored)) if stored.identity == identity => None,
+        Ok(Some(_)) => Some("another volume is at its path; reload the server".to_owned()),
+        Ok(None) => Some("its volume.json is missing; its disk may have been unmounted".to_owned()),
+        Err(VolumeOpenError::Io { source, .. }) => match source.raw_os_error() {
+            Some(ENOMEM | ENFILE | EMFILE) => None,
+            _ => Some(format!("cannot read its volume.json: {source}")),
+        },
+        // One damaged file does not imply damaged chunks.
+        Err(_) => None,
+    }
+}

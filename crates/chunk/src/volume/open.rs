@@ -1,0 +1,246 @@
+//! Identifies, formats, locks and opens one volume.
+
+use super::{Volume, state::VolumeStateFile};
+use crate::{
+    ChunkDependencies, RemoteConfig, VolumeConfig, VolumeOpenError,
+    engine::{
+        StorageEngine,
+        files::{CachedFileCount, FileEngine},
+        health::{HealthMonitor, PANICKED},
+        remote::{self, MAX_UPLOADS, RemoteEngine},
+        watchdog,
+    },
+    identity::{KnownVolumes, VOLUME_FORMAT, VolumeIdentity},
+    inspect::{PathContents, inspect_path},
+    paths::VolumePaths,
+};
+use disk::{Disk, OpenMode, offload};
+use model::{ClusterId, Drive};
+use parking_lot::{Mutex, RwLock};
+use std::{
+    io,
+    panic::{AssertUnwindSafe, catch_unwind},
+    path::{Path, PathBuf},
+    sync::{Arc, atomic::AtomicUsize},
+};
+use transport::Budget;
+use work::WorkMeter;
+
+/// The context for opening volumes: the server's settings, and its record of earlier volumes.
+#[derive(Clone)]
+pub(crate) struct OpenContext {
+    pub(crate) dependencies: ChunkDependencies,
+    pub(crate) data_dir: PathBuf,
+    pub(crate) known: KnownVolumes,
+    pub(crate) cluster: Option<ClusterId>,
+    pub(crate) may_format: bool,
+    pub(crate) reserve_bytes: Option<u64>,
+    pub(crate) cached_files: CachedFileCount,
+    /// Counts the requests in flight on all volumes.
+    pub(crate) in_flight: Arc<AtomicUsize>,
+}
+
+impl OpenContext {
+    /// Whether the server had a volume at this path before.
+    pub(crate) fn is_known(&self, path: &Path) -> bool {
+        self.known.volumes.contains_key(path)
+    }
+
+    /// Returns the identity of the volume at a path, and formats the path first if it may become a volume. `others` are
+    /// the volumes found before, with their paths.
+    pub(crate) async fn identify(
+        &self,
+        path: &Path,
+        others: &[(PathBuf, VolumeIdentity)],
+    ) -> Result<VolumeIdentity, VolumeOpenError> {
+        let identity = match inspect_path(&self.dependencies.disk, path).await? {
+            PathContents::Volume(identity) => identity,
+            PathContents::Wiped => self.format(path).await?,
+            // The mount point of an unmounted disk may contain stray files.
+            _ if self.is_known(path) => return Err(self.vanished_error(path)),
+            PathContents::Empty | PathContents::HalfFormatted => self.format(path).await?,
+            PathContents::Foreign => return Err(VolumeOpenError::NotEmpty { path: path.into() }),
+        };
+        self.admit(path, identity, others)
+    }
+
+    /// Checks that a volume found at a path may be served there.
+    pub(crate) fn admit(
+        &self,
+        path: &Path,
+        identity: VolumeIdentity,
+        others: &[(PathBuf, VolumeIdentity)],
+    ) -> Result<VolumeIdentity, VolumeOpenError> {
+        if identity.is_remote() {
+            let reason =
+                "it is the local directory of a remote volume, but is configured as a disk"
+                    .to_owned();
+            return Err(VolumeOpenError::Malformed { path: path.into(), reason });
+        }
+        if let (Some(theirs), Some(ours)) = (identity.cluster, self.cluster)
+            && theirs != ours
+        {
+            return Err(VolumeOpenError::OtherCluster { path: path.into(), theirs, ours });
+        }
+        if let Some((other, _)) = others.iter().find(|(_, i)| i.identity == identity.identity) {
+            let (path, other) = (path.into(), other.clone());
+            return Err(VolumeOpenError::Duplicate { path, other, identity: identity.identity });
+        }
+        if let Some(before) = self.known.volumes.get(path)
+            && *before != identity.identity
+        {
+            let (path, now) = (path.display(), &identity.identity);
+            tracing::warn!(%path, before, now, "this path held another volume before");
+        }
+        Ok(identity)
+    }
+
+    fn vanished_error(&self, path: &Path) -> VolumeOpenError {
+        VolumeOpenError::Vanished {
+            path: path.into(),
+            identity: self.known.volumes.get(path).cloned().unwrap_or_default(),
+            record_file: KnownVolumes::path(&self.data_dir),
+        }
+    }
+
+    async fn format(&self, path: &Path) -> Result<VolumeIdentity, VolumeOpenError> {
+        if !self.may_format {
+            return Err(VolumeOpenError::NotFormatted { path: path.into() });
+        }
+        let identity =
+            VolumeIdentity::new(VOLUME_FORMAT, (self.dependencies.random)(), self.cluster);
+        tracing::info!(path = %path.display(), identity = identity.identity, "formatting a volume");
+        format(&self.dependencies.disk, path, &identity).await?;
+        Ok(identity)
+    }
+
+    /// Identifies and opens a remote volume.
+    pub(crate) async fn open_remote(
+        &self,
+        config: &VolumeConfig,
+        remote_config: &RemoteConfig,
+    ) -> Result<Volume, VolumeOpenError> {
+        let identity =
+            remote::identify(&self.dependencies, self.cluster, &config.path, &remote_config.bucket)
+                .await?;
+        self.open(config, identity).await
+    }
+
+    /// Locks and opens an identified volume.
+    pub(crate) async fn open(
+        &self,
+        config: &VolumeConfig,
+        identity: VolumeIdentity,
+    ) -> Result<Volume, VolumeOpenError> {
+        let paths = VolumePaths::new(&config.path, identity.fan_out_digits);
+        let health = HealthMonitor::new(&config.path, self.reserve_bytes, self.in_flight.clone());
+        let disk = watchdog::watch_disk(self.dependencies.disk.clone(), health.calls());
+        let dependencies = ChunkDependencies { disk: disk.clone(), ..self.dependencies.clone() };
+        let (path, engine_health) = (config.path.clone(), health.clone());
+        let cached_files = self.cached_files.clone();
+        let (raw_disk, bucket, engine_identity) =
+            (self.dependencies.disk.clone(), config.remote.clone(), identity.clone());
+        let (lock, (engine, remote), drive, state) = offload(&*self.dependencies.disk, move || {
+            let lock =
+                dependencies.disk.lock(&paths.lock()).map_err(|source| match source.kind() {
+                    io::ErrorKind::WouldBlock => VolumeOpenError::Locked { path: path.clone() },
+                    _ => VolumeOpenError::Io { action: "lock", path: paths.lock(), source },
+                })?;
+            let disk::DiskHardware { device, model, serial } = raw_disk.hardware(&path);
+            let drive = match &bucket {
+                Some(remote) => Drive { path: remote.bucket.settings().url(), ..Drive::default() },
+                None => Drive { path: path.display().to_string(), device, model, serial },
+            };
+            let start_number = u128::from_le_bytes((dependencies.random)()) as u64;
+            let state = VolumeStateFile::start(
+                &*dependencies.disk,
+                &paths.state_file(),
+                start_number,
+                (dependencies.now)() * 1000,
+            );
+            let open = || match bucket {
+                Some(bucket) => RemoteEngine::open(dependencies, &path, bucket, engine_identity)
+                    .map(|remote| {
+                        (Arc::new(remote.clone()) as Arc<dyn StorageEngine>, Some(remote))
+                    }),
+                None => FileEngine::open(&dependencies, paths, engine_health, cached_files)
+                    .map(|files| (Arc::new(files) as _, None)),
+            };
+            let opened = catch_unwind(AssertUnwindSafe(open))
+                .unwrap_or_else(|_| Err(io::Error::other(PANICKED)));
+            let engine = opened.map_err(|source| VolumeOpenError::Io {
+                action: "open the volume",
+                path,
+                source,
+            })?;
+            Ok::<_, VolumeOpenError>((lock, engine, drive, state))
+        })
+        .await?;
+        Ok(Volume {
+            config: config.clone(),
+            remote,
+            disk,
+            identity: Arc::new(RwLock::new(identity)),
+            engine,
+            health,
+            drive,
+            state: Mutex::new(state),
+            save_lock: Arc::default(),
+            id_confirmed_at: Mutex::default(),
+            scrub_meter: WorkMeter::default(),
+            uploads: Budget::new(MAX_UPLOADS as u64),
+            files_checked_at: Arc::default(),
+            lock: Mutex::new(Some(lock)),
+        })
+    }
+}
+
+/// Concurrent tasks that create directories during formatting. Each directory is synced separately, and
+/// concurrent syncs share the disk's work.
+const FORMAT_TASKS: u32 = 8;
+
+/// Formats a directory as a volume. The identity is written last, because it makes the directory a volume.
+async fn format(
+    disk: &Arc<dyn Disk>,
+    path: &Path,
+    identity: &VolumeIdentity,
+) -> Result<(), VolumeOpenError> {
+    let paths = VolumePaths::new(path, identity.fan_out_digits);
+    let format_error =
+        |source| VolumeOpenError::Io { action: "format the volume", path: path.into(), source };
+    let (task_disk, task_paths) = (disk.clone(), paths.clone());
+    let begin = move || {
+        task_disk.create_dir_all(task_paths.root())?;
+        if !task_disk.exists(&task_paths.formatting_marker())? {
+            task_disk.open(&task_paths.formatting_marker(), OpenMode::CreateNew)?;
+            task_disk.sync_dir(task_paths.root())?;
+        }
+        task_disk.create_dir_all(&task_paths.temporaries())
+    };
+    offload(&**disk, begin).await.map_err(format_error)?;
+    let workers = (0..FORMAT_TASKS).map(|worker| {
+        let (task_disk, task_paths) = (disk.clone(), paths.clone());
+        let mut directories = (worker..paths.chunk_dir_count()).step_by(FORMAT_TASKS as usize);
+        offload(&**disk, move || {
+            directories.try_for_each(|n| task_disk.create_dir_all(&task_paths.nth_chunk_dir(n)))
+        })
+    });
+    futures::future::try_join_all(workers).await.map_err(format_error)?;
+    let (task_disk, task_paths, identity) = (disk.clone(), paths, identity.clone());
+    offload(&**disk, move || {
+        identity.write(&*task_disk, &task_paths.identity())?;
+        let unmark = |mark: PathBuf| {
+            if task_disk.exists(&mark)? { task_disk.remove_file(&mark) } else { Ok(()) }
+        };
+        let cleanup = [task_paths.wiped_marker(), task_paths.formatting_marker()]
+            .into_iter()
+            .try_for_each(unmark);
+        let cleanup = cleanup.and_then(|()| task_disk.sync_dir(task_paths.root()));
+        cleanup.map_err(|source| VolumeOpenError::Io {
+            action: "format",
+            path: task_paths.root().into(),
+            source,
+        })
+    })
+    .await
+}
