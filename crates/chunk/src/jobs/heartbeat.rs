@@ -1,19 +1,18 @@
-//! Telling the directory which volumes there are and how they are.
+//! Volume registration and heartbeats, sent to the directory (partition 0, which holds the cluster map).
 
 mod grpc;
 
-pub use grpc::Directory;
+pub use grpc::DirectoryConnection;
 
 use crate::{
-    OpenError, Seams, VolumeError,
-    health::{Measures, Pulse},
-    identity::Identity,
-    scrub::Orders,
-    server::Volumes,
-    volume::Volume,
+    ChunkDependencies, VolumeError, VolumeOpenError,
+    engine::health::{ScoreInputs, ScoreTracker},
+    identity::VolumeIdentity,
+    jobs::scrub::ScrubSettings,
+    volume::{Volume, set::VolumeSet},
 };
 use async_trait::async_trait;
-use disk::Space;
+use disk::DiskSpace;
 use futures::future::join_all;
 use model::{
     ChunkName, ClusterId, Drive, Error, ErrorKind, Location, RequestId, Subject, Vitals, VolumeId,
@@ -26,252 +25,265 @@ use transport::ClusterTime;
 /// The directory as a chunk server needs it: over gRPC, or in the same process.
 #[async_trait]
 pub trait DirectoryApi: Send + Sync + 'static {
-    /// Makes a volume known, or tells that it moved.
+    /// Registers a volume, or reports that it moved.
     ///
     /// # Errors
-    /// `Unavailable` and `Indeterminate`: ask again, with the same request. Others: the volume
-    /// is refused (another cluster; the same identity lives elsewhere), and the message says
-    /// why.
-    async fn register(&self, registration: Registration) -> Result<Registered, Error>;
+    /// `Unavailable` and `Indeterminate`: retry with the same request. Others: the volume is rejected (another
+    /// cluster, or the same identity is served elsewhere), and the message gives the reason.
+    async fn register(&self, registration: VolumeRegistration) -> Result<RegistrationReply, Error>;
 
-    /// Tells how volumes are.
-    async fn heartbeat(&self, address: &str, beats: Vec<Beat>) -> Result<Heard, Error>;
+    /// Reports the status of volumes.
+    async fn heartbeat(
+        &self,
+        address: &str,
+        heartbeats: Vec<VolumeHeartbeat>,
+    ) -> Result<HeartbeatReply, Error>;
 }
 
-/// The directory's answer to a heartbeat.
+/// The directory's response to a heartbeat.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Heard {
-    /// Numbers that it does not know under their identity.
+pub struct HeartbeatReply {
+    /// Volume IDs that the directory does not have under the reported identity.
     pub unknown: Vec<VolumeId>,
-    /// The cluster's time, in microseconds since 1970; 0 if it does not say.
+    /// The cluster's time, in microseconds since 1970; 0 if unknown.
     pub time: u64,
-    /// Damaged chunks that need not be told again.
-    pub noted: Vec<(VolumeId, ChunkName)>,
+    /// Damaged chunks that need not be reported again.
+    pub acknowledged: Vec<(VolumeId, ChunkName)>,
     /// The settings of the scrub.
     pub scrub: WorkerSetting,
 }
 
-/// The facts by which a volume registers.
+/// A request to register a volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Registration {
-    /// The same for every repetition of one registration.
+pub struct VolumeRegistration {
+    /// The same for every retry of one registration.
     pub request: RequestId,
-    /// The cluster it belongs to, if it knows.
+    /// The volume's cluster, if known.
     pub cluster: Option<ClusterId>,
-    /// Its identity.
+    /// The volume's identity.
     pub identity: String,
-    /// Its server, `host:port`.
+    /// The address of its server, `host:port`.
     pub address: String,
-    /// Where it is.
+    /// The volume's failure domains.
     pub location: Location,
-    /// Bytes it can hold.
+    /// The capacity in bytes.
     pub capacity: u64,
     /// Bytes free.
     pub free: u64,
-    /// The random numbers of its last starts, the newest last.
+    /// One random number for each of the volume's last starts, the newest last. They reveal a copied or rolled-back
+    /// disk.
     pub starts: Vec<u64>,
-    /// Its disk.
+    /// The volume's disk.
     pub drive: Drive,
-    /// Its class, and whether it is a bucket.
+    /// The volume's class, and whether it is remote.
     pub kind: model::VolumeKind,
 }
 
-/// The directory's answer to a registration.
+/// The directory's response to a registration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Registered {
-    /// Its number.
+pub struct RegistrationReply {
+    /// The volume's ID.
     pub id: VolumeId,
     /// The cluster.
     pub cluster: ClusterId,
 }
 
-/// How a volume is.
+/// One volume's part of a heartbeat.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Beat {
-    /// Its identity.
+pub struct VolumeHeartbeat {
+    /// The volume's identity.
     pub identity: String,
-    /// Some of the chunks that its scrub found damaged.
+    /// Some of the chunks that were found missing or damaged.
     pub damaged: Vec<ChunkName>,
-    /// Its server's clock, in microseconds since 1970.
+    /// The server's clock, in microseconds since 1970.
     pub clock: u64,
-    /// The rest.
+    /// Free space, score and health.
     pub report: VolumeReport,
 }
 
-/// Damaged chunks in one heartbeat of a volume. They take turns, so that none hides the others.
-const TOLD_DAMAGED: usize = 100;
+/// Maximum damaged chunks per volume in one heartbeat. The list rotates, so that all get reported.
+const MAX_REPORTED_CHUNKS: usize = 100;
 
-/// Between heartbeats.
-const PERIOD: Duration = Duration::from_secs(1);
+/// The heartbeat interval.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long the directory may take for an answer.
-const DEADLINE: Duration = Duration::from_secs(5);
+/// The timeout of a call to the directory.
+const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Longest pause after registrations that got no answer.
-const MAX_PAUSE: Duration = Duration::from_secs(10);
+/// Maximum backoff after registrations without a response.
+const MAX_REGISTER_BACKOFF: Duration = Duration::from_secs(10);
 
-/// Longest pause after heartbeats that got no answer. It is shorter than the silence after which a
-/// volume is down: metadata nodes that start hear of every volume before that.
-const MAX_SILENCE: Duration = Duration::from_secs(2);
+/// Maximum backoff after heartbeats without a response. It is shorter than the silence that marks a volume down, so a
+/// metadata node that has just started gets every volume's heartbeat in time.
+const MAX_HEARTBEAT_BACKOFF: Duration = Duration::from_secs(2);
 
-/// Why volumes fail whose server ends in good order, as it is shown while the server is away.
+/// The failure reason shown for volumes whose server was shut down cleanly.
 const STOPPING: &str = "its server was stopped";
 
-/// How long a refused volume waits before it registers again: the server that has its identity may
-/// go away.
-const REFUSED_PAUSE: Duration = Duration::from_secs(30);
+/// The delay before a rejected volume registers again: the other server with its identity may go away.
+const REJECTED_BACKOFF: Duration = Duration::from_secs(30);
 
 /// Registers the volumes and sends their heartbeats.
-pub(crate) struct Heart {
-    volumes: Arc<Volumes>,
-    caller: Caller,
-    states: Vec<(Arc<Volume>, State)>,
+pub(crate) struct HeartbeatSender {
+    volumes: Arc<VolumeSet>,
+    context: HeartbeatContext,
+    states: Vec<(Arc<Volume>, RegistrationState)>,
 }
 
-/// The server and the directory that it calls.
-pub(crate) struct Caller {
+/// The server's address and dependencies, and the directory that it calls.
+pub(crate) struct HeartbeatContext {
     pub(crate) address: String,
     pub(crate) cluster: Option<ClusterId>,
     pub(crate) directory: Arc<dyn DirectoryApi>,
-    pub(crate) seams: Seams,
-    /// Told with every heartbeat, as are the orders.
+    pub(crate) dependencies: ChunkDependencies,
+    /// The cluster's time. Each heartbeat response updates it, and `scrub_settings` too.
     pub(crate) time: ClusterTime,
-    pub(crate) orders: Orders,
+    pub(crate) scrub_settings: ScrubSettings,
 }
 
-/// Where a volume stands with the directory.
+/// A volume's registration state.
 #[derive(Default)]
-struct State {
-    pulse: Pulse,
-    /// Space of its file system, when it was last known.
-    measured: Option<Space>,
+struct RegistrationState {
+    score: ScoreTracker,
+    /// The last known space of the volume's file system.
+    file_system_space: Option<DiskSpace>,
     /// How many volumes of this server are on that file system.
-    sharers: u64,
-    /// Its share of that space.
-    space: Option<Space>,
+    volumes_on_file_system: u64,
+    /// The volume's share of that space.
+    space: Option<DiskSpace>,
     registered: bool,
-    /// Whether it ever was registered since the start.
-    let_in: bool,
-    /// The request under way, until it is answered.
+    /// Whether the volume has been registered at any time since startup.
+    was_registered: bool,
+    /// The ID of the pending registration request.
     request: Option<RequestId>,
-    /// Why the directory refused it.
-    refused: Option<Error>,
-    /// Not before this it asks again, and then it waits twice as long.
-    again: Option<Instant>,
-    pause: Duration,
+    /// Why the directory rejected the volume.
+    rejection: Option<Error>,
+    /// The earliest time of the next attempt. The backoff doubles each time.
+    retry_at: Option<Instant>,
+    backoff: Duration,
 }
 
-impl Heart {
-    pub(crate) fn new(volumes: Arc<Volumes>, caller: Caller) -> Self {
-        Self { volumes, caller, states: Vec::new() }
+impl HeartbeatSender {
+    pub(crate) fn new(volumes: Arc<VolumeSet>, context: HeartbeatContext) -> Self {
+        Self { volumes, context, states: Vec::new() }
     }
 
-    /// Beats until the directory refuses every volume.
+    /// Sends heartbeats until the directory rejects every volume.
     pub(crate) async fn run(&mut self) -> Error {
-        let mut pause = PERIOD;
+        let mut pause = HEARTBEAT_INTERVAL;
         loop {
-            self.welcome().await;
-            if self.volumes.allegiance.settle(&self.volumes.all()).await {
+            self.sync_states().await;
+            if self.volumes.generation.switch_if_due(&self.volumes.all()).await {
                 for (_, state) in &mut self.states {
-                    (state.registered, state.request, state.again) = (false, None, None);
+                    (state.registered, state.request, state.retry_at) = (false, None, None);
                 }
             }
             let scores = self.measure().await;
-            let caller = &self.caller;
-            // Each for itself: one that gets no answer does not hold up the others.
+            let context = &self.context;
+            // Concurrently, so that one slow registration does not delay the others.
             let (known, new): (Vec<_>, Vec<_>) =
                 self.states.iter_mut().partition(|(v, _)| v.id().is_some());
-            join_all(known.into_iter().map(|(volume, state)| state.register(volume, caller))).await;
-            // New ones in order, so that their numbers are in the order they were given in.
+            join_all(known.into_iter().map(|(volume, state)| state.register(volume, context)))
+                .await;
+            // New volumes register sequentially, so that their IDs follow the configured order.
             for (volume, state) in new {
-                state.register(volume, caller).await;
+                state.register(volume, context).await;
             }
             self.release_removed().await;
-            self.volumes.number();
-            if let Some(error) = self.all_refused() {
+            self.volumes.reindex();
+            if let Some(error) = self.all_rejected() {
                 return error;
             }
-            match self.tell(scores, None).await {
-                Ok(()) => pause = PERIOD,
+            match self.send_heartbeat(scores, None).await {
+                Ok(()) => pause = HEARTBEAT_INTERVAL,
                 Err(error) => {
-                    tracing::warn!(%error, ?pause, "the directory does not answer");
-                    pause = (pause * 2).min(MAX_SILENCE);
+                    tracing::warn!(%error, ?pause, "the metadata nodes do not respond to heartbeats");
+                    pause = (pause * 2).min(MAX_HEARTBEAT_BACKOFF);
                 }
             }
             tokio::time::sleep(pause).await;
         }
     }
 
-    /// Follows the volumes that are served.
-    async fn welcome(&mut self) {
+    /// Updates `states` to match the volumes that are served now.
+    async fn sync_states(&mut self) {
         let volumes = self.volumes.all();
-        if volumes.iter().map(Arc::as_ptr).eq(self.states.iter().map(|(it, _)| Arc::as_ptr(it))) {
+        if volumes
+            .iter()
+            .map(Arc::as_ptr)
+            .eq(self.states.iter().map(|(known, _)| Arc::as_ptr(known)))
+        {
             return;
         }
-        let sharers = sharers(&volumes).await;
+        let sharers = count_volumes_per_file_system(&volumes).await;
         let mut before = std::mem::take(&mut self.states);
         for (volume, sharers) in volumes.into_iter().zip(sharers) {
             let known = before.iter().position(|(old, _)| Arc::ptr_eq(old, &volume));
             let state = known.map(|at| before.swap_remove(at).1).unwrap_or_default();
-            self.states.push((volume, State { sharers, ..state }));
+            self.states
+                .push((volume, RegistrationState { volumes_on_file_system: sharers, ..state }));
         }
     }
 
-    /// Lets go of volumes that the directory has removed, so that they can be wiped. Those with a class that it
-    /// refuses are left out too, so that status names them, unless the server has no others.
+    /// Closes volumes that the directory has removed, so that they can be wiped. A rejected volume with a class is
+    /// closed too, so that the server's status shows the reason; but not if all volumes are rejected, which stops the
+    /// server.
     async fn release_removed(&mut self) {
-        let has_others = self.all_refused().is_none();
+        let has_others = self.all_rejected().is_none();
         for (volume, state) in &mut self.states {
-            let is_final = |it: &mut Error| {
-                it.kind == ErrorKind::Precondition || (has_others && volume.config.class.is_some())
+            let is_final = |rejection: &mut Error| {
+                rejection.kind == ErrorKind::Precondition
+                    || (has_others && volume.config.class.is_some())
             };
-            if let Some(error) = state.refused.take_if(is_final) {
+            if let Some(error) = state.rejection.take_if(is_final) {
                 let reason =
-                    OpenError::Removed { path: volume.path().into(), reason: error.message };
-                self.volumes.release(volume, Some(reason)).await;
+                    VolumeOpenError::Removed { path: volume.path().into(), reason: error.message };
+                self.volumes.release(volume, Some(reason), HEARTBEAT_INTERVAL).await;
             }
         }
     }
 
-    /// Tells the directory that the server ends: its volumes are down at once, not only once they
-    /// have been silent for a while.
-    pub(crate) async fn say_goodbye(&mut self) {
+    /// Reports the shutdown to the directory, so that the volumes are marked down immediately and not after a
+    /// timeout.
+    pub(crate) async fn report_shutdown(&mut self) {
         let scores = vec![0; self.states.len()];
-        if let Err(error) = self.tell(scores, Some(STOPPING)).await {
-            tracing::info!(%error, "the directory was not told that this server stops");
+        if let Err(error) = self.send_heartbeat(scores, Some(STOPPING)).await {
+            tracing::info!(%error, "cannot report the shutdown to the metadata nodes");
         }
     }
 
-    fn all_refused(&self) -> Option<Error> {
-        let mut refusals = self.states.iter().map(|(_, state)| state.refused.as_ref());
-        let first = refusals.next()??.clone();
-        refusals.all(|r| r.is_some()).then_some(first)
+    fn all_rejected(&self) -> Option<Error> {
+        let mut rejections = self.states.iter().map(|(_, state)| state.rejection.as_ref());
+        let first = rejections.next()??.clone();
+        rejections.all(|r| r.is_some()).then_some(first)
     }
 
-    /// Measures every volume; their scores, in their order.
+    /// Measures every volume, and returns the scores in the same order.
     async fn measure(&mut self) -> Vec<u8> {
         let spaces = join_all(self.states.iter().map(|(volume, _)| volume.space())).await;
         let states = self.states.iter_mut().zip(spaces);
         states
             .map(|((volume, state), space)| {
-                let sharers = state.sharers;
-                state.measured = space.or(state.measured);
-                let measured = state.measured.unwrap_or_default();
-                // Space that several could fill is counted once.
-                let Space { total, free, .. } = measured;
+                let sharers = state.volumes_on_file_system;
+                state.file_system_space = space.or(state.file_system_space);
+                let measured = state.file_system_space.unwrap_or_default();
+                // Volumes that share a file system divide its space, so that it is counted once.
+                let DiskSpace { total, free, .. } = measured;
                 state.space =
-                    Some(Space { total: total / sharers, free: free / sharers, ..measured });
+                    Some(DiskSpace { total: total / sharers, free: free / sharers, ..measured });
                 let space = state.space();
                 let health = volume.health();
-                let score = state.pulse.beat(&Measures {
+                let score = state.score.update(&ScoreInputs {
                     space: measured,
                     reserve: health.reserve(total),
-                    under_way: health.under_way(),
+                    in_flight: health.in_flight(),
                     read_errors: health.take_read_errors(),
-                    refused: health.take_refused(),
-                    failed: health.trouble().is_some() || volume.bucket_trouble().is_some(),
+                    rejected: health.take_rejected_for_space(),
+                    out_of_space: health.is_out_of_space(),
+                    failed: health.problem().is_some()
+                        || volume.remote.as_ref().is_some_and(|remote| !remote.accepts_chunks()),
                 });
-                health.set_full(state.pulse.is_full());
+                health.set_full_reason(state.score.full_reason());
                 let path = volume.path().display().to_string();
                 let gauge = |name: &'static str| metrics::gauge!(name, "volume" => path.clone());
                 gauge("cairn_volume_free_bytes").set(space.free as f64);
@@ -283,41 +295,48 @@ impl Heart {
             .collect()
     }
 
-    /// Tells how those are that have a number, or that all of them fail. An error means that no
-    /// answer came.
-    async fn tell(&mut self, scores: Vec<u8>, failure: Option<&str>) -> Result<(), Error> {
-        let Caller { directory, address, time, seams, orders, .. } = &self.caller;
-        let mut beats = Vec::new();
+    /// Sends a heartbeat for the registered volumes; with `failure`, reports all as failed. An error means that
+    /// no response arrived.
+    async fn send_heartbeat(
+        &mut self,
+        scores: Vec<u8>,
+        failure: Option<&str>,
+    ) -> Result<(), Error> {
+        let HeartbeatContext { directory, address, time, dependencies, scrub_settings, .. } =
+            &self.context;
+        let mut heartbeats = Vec::new();
         for ((volume, state), score) in self.states.iter().zip(scores) {
             let (true, Some(id)) = (state.registered, volume.id()) else { continue };
-            let failed = volume.health().trouble().or_else(|| failure.map(str::to_owned));
-            let Space { total, free, .. } = state.space();
+            let failed = volume.health().problem().or_else(|| failure.map(str::to_owned));
+            let DiskSpace { total, free, .. } = state.space();
             let vitals = Vitals {
                 latency_micros: volume.health().calls().latency_micros(),
-                scrub: volume.remote.is_none().then(|| orders.status(volume)),
-                trouble: volume.bucket_trouble(),
+                scrub: volume.remote.is_none().then(|| scrub_settings.status(volume)),
+                trouble: volume.remote_problem(),
+                shortage: state.score.full_reason().map(|shortage| shortage.to_string()),
                 ..Vitals::default()
             };
             let report = VolumeReport { id, capacity: total, free, score, failed, vitals };
-            let finds = &mut volume.standing.lock().damaged;
-            let damaged: Vec<_> = finds.iter().take(TOLD_DAMAGED).copied().collect();
-            finds.rotate_left(damaged.len());
-            let (identity, clock) = (volume.identity().identity, (seams.now)() * 1000);
-            beats.push(Beat { identity, damaged, clock, report });
+            let findings = &mut volume.state.lock().damaged;
+            let damaged: Vec<_> = findings.iter().take(MAX_REPORTED_CHUNKS).copied().collect();
+            findings.rotate_left(damaged.len());
+            let (identity, clock) = (volume.identity().identity, (dependencies.now)() * 1000);
+            heartbeats.push(VolumeHeartbeat { identity, damaged, clock, report });
         }
-        if beats.is_empty() {
+        if heartbeats.is_empty() && self.volumes.unserved().is_empty() {
             return Ok(());
         }
-        let asked = Instant::now();
-        let heard = within(directory.heartbeat(address, beats)).await?;
-        time.told(heard.time, asked);
-        orders.settings.lock().0.insert(Worker::Scrub, heard.scrub);
+        let sent_at = Instant::now();
+        let reply = with_timeout(directory.heartbeat(address, heartbeats)).await?;
+        time.update(reply.time, sent_at);
+        scrub_settings.workers.lock().0.insert(Worker::Scrub, reply.scrub);
         for (volume, state) in &mut self.states {
-            let is_noted =
-                |name: &ChunkName| volume.id().is_some_and(|id| heard.noted.contains(&(id, *name)));
-            volume.standing.lock().damaged.retain(|name| !is_noted(name));
-            if volume.id().is_some_and(|id| heard.unknown.contains(&id)) {
-                tracing::info!(path = %volume.path().display(), "the directory asks who it is");
+            let is_acknowledged = |name: &ChunkName| {
+                volume.id().is_some_and(|id| reply.acknowledged.contains(&(id, *name)))
+            };
+            volume.state.lock().damaged.retain(|name| !is_acknowledged(name));
+            if volume.id().is_some_and(|id| reply.unknown.contains(&id)) {
+                tracing::info!(path = %volume.path().display(), "the metadata nodes do not know the volume; registering it again");
                 state.registered = false;
             }
         }
@@ -325,30 +344,32 @@ impl Heart {
     }
 }
 
-impl State {
-    fn space(&self) -> Space {
+impl RegistrationState {
+    fn space(&self) -> DiskSpace {
         self.space.unwrap_or_default()
     }
 
-    /// Registers a volume that is not registered, unless it is too early to ask again.
-    async fn register(&mut self, volume: &Volume, caller: &Caller) {
-        // A failed volume that has no number cannot keep one either.
-        let hopeless = volume.health().trouble().is_some() && volume.id().is_none();
-        let early = self.again.is_some_and(|again| Instant::now() < again);
-        if self.registered || hopeless || early {
+    /// Registers an unregistered volume, unless it is still backing off.
+    async fn register(&mut self, volume: &Volume, context: &HeartbeatContext) {
+        // A failed volume that has no ID yet could not save the ID that it would get.
+        let cannot_save_id = volume.health().problem().is_some() && volume.id().is_none();
+        let is_backing_off = self.retry_at.is_some_and(|retry_at| Instant::now() < retry_at);
+        if self.registered || cannot_save_id || is_backing_off {
             return;
         }
-        let Identity { identity, cluster, .. } = volume.identity();
-        let cluster = cluster.or(caller.cluster);
-        let registration = Registration {
-            request: *self.request.get_or_insert_with(|| RequestId((caller.seams.random)())),
+        let VolumeIdentity { identity, cluster, .. } = volume.identity();
+        let cluster = cluster.or(context.cluster);
+        let registration = VolumeRegistration {
+            request: *self
+                .request
+                .get_or_insert_with(|| RequestId((context.dependencies.random)())),
             cluster,
             identity,
-            address: caller.address.clone(),
+            address: context.address.clone(),
             location: volume.location().clone(),
             capacity: self.space().total,
             free: self.space().free,
-            starts: volume.standing.lock().starts.clone(),
+            starts: volume.state.lock().starts.clone(),
             drive: volume.drive.clone(),
             kind: model::VolumeKind {
                 class: volume.config.class.clone(),
@@ -356,84 +377,89 @@ impl State {
             },
         };
         let path = volume.path().display();
-        let answer = within(caller.directory.register(registration)).await;
-        let answer = answer.and_then(|registered| match cluster {
+        let result = with_timeout(context.directory.register(registration)).await;
+        let result = result.and_then(|registered| match cluster {
             Some(ours) if ours != registered.cluster => Err(Error::new(
                 ErrorKind::Conflict,
                 Subject::Volume,
                 format!(
-                    "volume {path} belongs to cluster {ours}, the directory to {}",
+                    "volume {path} belongs to cluster {ours}, but the metadata nodes belong \
+                     to cluster {}",
                     registered.cluster
                 ),
             )),
             _ => Ok(registered),
         });
-        match answer {
-            Ok(Registered { id, cluster }) => {
+        match result {
+            Ok(RegistrationReply { id, cluster }) => {
                 let before = std::mem::take(self);
-                (self.pulse, self.sharers) = (before.pulse, before.sharers);
-                (self.measured, self.space) = (before.measured, before.space);
-                (self.registered, self.let_in) = (true, true);
-                match volume.adopt(id, cluster).await {
+                (self.score, self.volumes_on_file_system) =
+                    (before.score, before.volumes_on_file_system);
+                (self.file_system_space, self.space) = (before.file_system_space, before.space);
+                (self.registered, self.was_registered) = (true, true);
+                match volume.assign_id(id, cluster).await {
                     Ok(()) => {
                         tracing::info!(%path, volume = %id, %cluster, "the volume is registered");
                     }
-                    Err(error @ VolumeError::OutOfSpace { .. }) => {
+                    Err(error @ (VolumeError::OutOfSpace { .. } | VolumeError::Hangs { .. })) => {
                         self.registered = false;
-                        self.pause = (before.pause * 2).clamp(PERIOD, MAX_PAUSE);
-                        self.again = Some(Instant::now() + self.pause);
-                        let pause = self.pause;
-                        tracing::warn!(%path, %error, ?pause, "there is no room for its number");
+                        self.backoff =
+                            (before.backoff * 2).clamp(HEARTBEAT_INTERVAL, MAX_REGISTER_BACKOFF);
+                        self.retry_at = Some(Instant::now() + self.backoff);
+                        let pause = self.backoff;
+                        tracing::warn!(%path, %error, ?pause, "cannot save the volume's ID yet; retrying");
                     }
-                    // The volume's own failure, and the next heartbeat tells of it.
+                    // The volume itself failed; the next heartbeat reports that.
                     Err(_) => self.registered = volume.id().is_some(),
                 }
             }
-            // One that was let in before meets a node that is not as it should be; one that
-            // never was has the wrong secret, and no repetition changes that.
-            Err(error) if is_no_answer(&error) || (self.let_in && is_stranger(&error)) => {
-                self.pause = (self.pause * 2).clamp(PERIOD, MAX_PAUSE);
-                self.again = Some(Instant::now() + self.pause);
-                tracing::warn!(%path, %error, pause = ?self.pause, "the volume is not registered");
+            // If the volume registered before, an authentication error is the metadata node's fault. Otherwise this
+            // server has the wrong secret, and retries cannot help.
+            Err(error)
+                if is_transient(&error) || (self.was_registered && is_unauthenticated(&error)) =>
+            {
+                self.backoff = (self.backoff * 2).clamp(HEARTBEAT_INTERVAL, MAX_REGISTER_BACKOFF);
+                self.retry_at = Some(Instant::now() + self.backoff);
+                tracing::warn!(%path, %error, pause = ?self.backoff, "cannot register the volume; retrying");
             }
             Err(error) => {
-                tracing::error!(%path, %error, "the directory refuses the volume");
+                tracing::error!(%path, %error, "the metadata nodes reject the volume");
                 self.request = None;
-                self.again = Some(Instant::now() + REFUSED_PAUSE);
-                self.refused = Some(error);
+                self.retry_at = Some(Instant::now() + REJECTED_BACKOFF);
+                self.rejection = Some(error);
             }
         }
     }
 }
 
-/// Whether an error says nothing of the volume.
-fn is_no_answer(error: &Error) -> bool {
+/// Whether an error is transient, and not a rejection of the volume.
+fn is_transient(error: &Error) -> bool {
     use ErrorKind::{Exhausted, Indeterminate, Internal, Unavailable};
     matches!(error.kind, Exhausted | Indeterminate | Internal | Unavailable)
 }
 
-/// Whether an error says that the directory does not know who is calling.
-fn is_stranger(error: &Error) -> bool {
+/// Whether an error is an authentication failure.
+fn is_unauthenticated(error: &Error) -> bool {
     error.kind == ErrorKind::Unauthenticated
 }
 
-/// For each volume, how many are on its file system: their space is the same.
-async fn sharers(volumes: &[Arc<Volume>]) -> Vec<u64> {
-    let on = join_all(volumes.iter().map(|v| v.file_system())).await;
-    let sharers = on.iter().map(|this| match this {
-        Some(_) => on.iter().filter(|other| *other == this).count() as u64,
+/// For each volume, the number of volumes that share its file system.
+async fn count_volumes_per_file_system(volumes: &[Arc<Volume>]) -> Vec<u64> {
+    let file_systems = join_all(volumes.iter().map(|v| v.file_system())).await;
+    let sharers = file_systems.iter().map(|this| match this {
+        Some(_) => file_systems.iter().filter(|other| *other == this).count() as u64,
         None => 1,
     });
     let sharers: Vec<u64> = sharers.collect();
     for (volume, sharers) in volumes.iter().zip(&sharers).filter(|(_, n)| **n > 1) {
         let path = volume.path().display();
-        tracing::info!(%path, sharers, "the volume shares its file system; each counts its part");
+        tracing::info!(%path, sharers, "the volume shares its file system with others; each reports its share of the space");
     }
     sharers
 }
 
-/// Bounds the wait for the directory.
-async fn within<T>(call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-    let late = |_| Error::indeterminate("the directory took too long");
-    tokio::time::timeout(DEADLINE, call).await.map_err(late)?
+/// Applies the timeout to a call to the directory.
+async fn with_timeout<T>(call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    let timeout_error = |_| Error::indeterminate("the metadata nodes did not respond in time");
+    tokio::time::timeout(CALL_TIMEOUT, call).await.map_err(timeout_error)?
 }

@@ -1,49 +1,48 @@
-//! A lost chunk made anew where it shall be: read from the chunks that are left, block by block
-//! verified, decoded as far as it must be, written as any other chunk.
+//! Rebuilds a lost chunk on its target volume: reads and verifies the remaining chunks block by block, decodes as
+//! needed, and writes the result like any other chunk.
 //!
-//! Nothing is believed: not a source's block (its sum), not what was decoded (the stripe's sum),
-//! not the whole (the footer's hash over the stripes' sums). What fails a check is a loss, and
-//! another source takes its place.
+//! Everything is verified: each source block by its checksum, each decoded stripe by the stripe checksum, and the
+//! entire chunk by the footer's hash of the stripe checksums. A source that fails a check counts as lost, and another
+//! replaces it.
 
-mod runs;
+mod request;
 mod source;
 mod stripes;
-mod wanted;
+mod tasks;
 
-pub use wanted::{Source, Wanted};
+pub use request::{RebuildSource, RebuildSpec};
 
 use crate::{
     VolumeError,
     engine::ChunkWriter,
-    server::Volumes,
-    verify::{Unverified, verify},
-    volume::Volume,
+    error::VerifyFailure,
+    volume::{Volume, set::VolumeSet, verify::verify},
 };
 use bytes::Bytes;
-use layout::{Footer, Geometry, Seed, StripesHash, Verifier};
 use model::{ChunkName, Error, ErrorKind, Subject};
-use runs::{Run, Runs};
 use std::{sync::Arc, time::Duration};
-use stripes::Stripes;
+use stripe::{BlockSeed, ChunkVerifier, StoredFooter, StripeGeometry, StripesHash};
+use stripes::SourceSet;
+use tasks::{RebuildHandle, RebuildRegistry};
 use tokio::{sync::Semaphore, time::timeout};
 use transport::HttpPool;
 
-/// Rebuilds a server does at once: each reads from as many servers as its code has data
-/// fragments, and holds a stripe and what their connections read ahead.
-const AT_ONCE: usize = 4;
+/// Maximum concurrent rebuilds per server. Each reads from k servers, and holds one stripe plus their
+/// connections' read-ahead.
+const MAX_CONCURRENT_REBUILDS: usize = 4;
 
 /// The longest deadline that is honoured.
 const MAX_DEADLINE: Duration = Duration::from_secs(10 * 60);
 
-/// Chunks of the same place that are looked at for one to clone.
-const MAX_TWINS: usize = 8;
+/// Maximum candidates examined for a local replica to clone.
+const MAX_REPLICA_CANDIDATES: usize = 8;
 
-/// A chunk that was rebuilt.
+/// The result of a rebuild.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Rebuilt {
-    /// Its bytes.
+pub struct RebuiltChunk {
+    /// The chunk's length.
     pub bytes: u64,
-    /// Bytes that were read for it.
+    /// Bytes read from the sources.
     pub read: u64,
     /// Positions of sources found missing or damaged.
     pub lost: Vec<u8>,
@@ -52,69 +51,79 @@ pub struct Rebuilt {
 /// Rebuilds chunks on the volumes of a server. Cheap to clone.
 #[derive(Clone)]
 pub struct Rebuilder {
-    volumes: Arc<Volumes>,
+    volumes: Arc<VolumeSet>,
     pool: HttpPool,
-    turns: Arc<Semaphore>,
-    runs: Runs,
+    permits: Arc<Semaphore>,
+    tasks: RebuildRegistry,
 }
 
 impl Rebuilder {
-    /// On volumes, from what the pool reads.
-    pub fn new(volumes: Arc<Volumes>, pool: HttpPool) -> Self {
-        let turns = Arc::new(Semaphore::new(AT_ONCE));
-        Self { volumes, pool, turns, runs: Runs::default() }
+    /// Creates a rebuilder for `volumes` that reads sources through `pool`.
+    pub fn new(volumes: Arc<VolumeSet>, pool: HttpPool) -> Self {
+        let permits = Arc::new(Semaphore::new(MAX_CONCURRENT_REBUILDS));
+        Self { volumes, pool, permits, tasks: RebuildRegistry::default() }
     }
 
-    /// Rebuilds a chunk, once it is its turn. Whoever asked may go away: it is then rebuilt or
-    /// not, but whole if it is there.
-    pub async fn rebuild(&self, wanted: Wanted) -> Result<Rebuilt, Error> {
-        let volume = self.volumes.get(wanted.volume)?;
+    /// Waits for a slot and rebuilds a chunk. If the caller cancels, the chunk ends up complete or absent.
+    pub async fn rebuild(&self, spec: RebuildSpec) -> Result<RebuiltChunk, Error> {
+        let volume = self.volumes.get(spec.volume)?;
         let this = self.clone();
-        let run = self.runs.begin(wanted.name);
-        // In a task of its own: dropped with the call, the last step of a chunk would go on
-        // without anybody knowing, and a deletion could not wait for it.
-        let task = tokio::spawn(async move { this.run(&volume, &wanted, &run).await });
-        task.await.map_err(|error| Error::internal(format!("a rebuild ended: {error}")))?
+        let handle = self.tasks.begin(spec.name);
+        // Run in a separate task. If the work were dropped with the call, its last step would continue untracked,
+        // and a deletion could not wait for it.
+        let task = tokio::spawn(async move { this.run(&volume, &spec, &handle).await });
+        task.await.map_err(|error| Error::internal(format!("a rebuild task failed: {error}")))?
     }
 
-    /// Ends the rebuilds of chunks that are about to be deleted.
+    /// Cancels the rebuilds of chunks that are about to be deleted.
     pub async fn cancel(&self, names: &[ChunkName]) {
-        self.runs.cancel(names).await;
+        self.tasks.cancel(names).await;
     }
 
-    async fn run(&self, volume: &Volume, wanted: &Wanted, run: &Run) -> Result<Rebuilt, Error> {
-        let deadline = wanted.deadline.min(MAX_DEADLINE);
-        let _turn = run.turn().await;
-        let mut twins = true;
+    async fn run(
+        &self,
+        volume: &Volume,
+        spec: &RebuildSpec,
+        handle: &RebuildHandle,
+    ) -> Result<RebuiltChunk, Error> {
+        let deadline = spec.deadline.min(MAX_DEADLINE);
+        let _lock = handle.lock().await;
+        let mut use_replicas = true;
         loop {
             let work = async {
-                let _permit = self.turns.acquire().await;
-                let _under_way = volume.health().admit_change()?;
-                self.make(volume, wanted, twins).await
+                let _permit = self.permits.acquire().await;
+                let _in_flight = volume.health().admit_change()?;
+                self.prepare(volume, spec, use_replicas).await
             };
-            let made = tokio::select! {
-                made = timeout(deadline, work) => made.map_err(|_| late(wanted, deadline))??,
-                () = run.cancelled() => {
-                    let name = wanted.name;
-                    let why = format!("the rebuild of {name} was cancelled: it is to be deleted");
+            let prepared = tokio::select! {
+                prepared = timeout(deadline, work) => prepared.map_err(|_| timeout_error(spec, deadline))??,
+                () = handle.cancelled() => {
+                    let name = spec.name;
+                    let why = format!("the rebuild of {name} was cancelled, because the chunk is being \
+                     deleted");
                     return Err(Error::new(ErrorKind::Conflict, Subject::Chunk, why));
                 }
             };
-            // What gives the chunk its name is not cut short: a deletion that waits for the end of
-            // the rebuild must find it.
-            match made {
-                Made::There(bytes) => return Ok(Rebuilt { bytes, read: 0, lost: Vec::new() }),
-                Made::Twin(twin) => match volume.engine()?.clone_chunk(&twin, &wanted.name).await {
-                    Ok(bytes) => return Ok(Rebuilt { bytes, read: 0, lost: Vec::new() }),
-                    Err(error @ (VolumeError::Failed { .. } | VolumeError::Unsettled { .. })) => {
-                        return Err(error.into());
+            // The commit is never cancelled: a deletion that waits for the rebuild must find the chunk.
+            match prepared {
+                PreparedChunk::Exists(bytes) => {
+                    return Ok(RebuiltChunk { bytes, read: 0, lost: Vec::new() });
+                }
+                PreparedChunk::Replica(replica) => {
+                    match volume.engine()?.clone_chunk(&replica, &spec.name).await {
+                        Ok(bytes) => return Ok(RebuiltChunk { bytes, read: 0, lost: Vec::new() }),
+                        Err(
+                            error @ (VolumeError::Failed { .. } | VolumeError::NotDurable { .. }),
+                        ) => {
+                            return Err(error.into());
+                        }
+                        Err(error) => {
+                            tracing::debug!(%replica, %error, "cannot clone a local replica; reading the sources instead");
+                            use_replicas = false;
+                        }
                     }
-                    Err(error) => {
-                        tracing::debug!(%twin, %error, "a twin is not cloned");
-                        twins = false;
-                    }
-                },
-                Made::Written(writer, rebuilt) => {
+                }
+                PreparedChunk::Written(writer, rebuilt) => {
                     writer.commit().await?;
                     metrics::counter!("cairn_chunk_rebuilds_total").increment(1);
                     metrics::counter!("cairn_chunk_rebuild_bytes_total").increment(rebuilt.bytes);
@@ -124,82 +133,95 @@ impl Rebuilder {
         }
     }
 
-    async fn make(&self, volume: &Volume, wanted: &Wanted, twins: bool) -> Result<Made, Error> {
-        if let Some(bytes) = there(volume, wanted).await? {
-            return Ok(Made::There(bytes));
+    async fn prepare(
+        &self,
+        volume: &Volume,
+        spec: &RebuildSpec,
+        use_replicas: bool,
+    ) -> Result<PreparedChunk, Error> {
+        if let Some(bytes) = existing_length(volume, spec).await? {
+            return Ok(PreparedChunk::Exists(bytes));
         }
-        if twins && let Some(twin) = find_twin(volume, wanted).await? {
-            return Ok(Made::Twin(twin));
+        if use_replicas && let Some(replica) = find_replica(volume, spec).await? {
+            return Ok(PreparedChunk::Replica(replica));
         }
-        // The same chunk elsewhere is the cheapest source, but nothing of it proves that its
-        // stripes are those of the others: if it fails the last check, they decide.
-        match self.write(volume, wanted, true).await {
-            Err(error) if error.kind == ErrorKind::Corrupt && wanted.has_twin_source() => {
-                tracing::warn!(chunk = %wanted.name, %error, "rebuilt without its twin");
-                self.write(volume, wanted, false).await
+        // A replica of the chunk is the cheapest source, but reading it does not prove that its stripes match the
+        // other chunks. If it fails the final check, decode from the other chunks.
+        match self.write(volume, spec, true).await {
+            Err(error) if error.kind == ErrorKind::Corrupt && spec.has_replica_source() => {
+                tracing::warn!(chunk = %spec.name, %error, "a replica is corrupt; rebuilding from the other chunks");
+                self.write(volume, spec, false).await
             }
-            made => made,
+            prepared => prepared,
         }
     }
 
-    /// Reads, decodes and writes the chunk, all but its name.
-    async fn write(&self, volume: &Volume, wanted: &Wanted, twin: bool) -> Result<Made, Error> {
-        let geometry = Geometry::new(wanted.method);
-        let mut stripes = Stripes::new(&self.pool, wanted, twin)?;
-        let footer = stripes.footer().await?;
+    /// Reads, decodes and writes the chunk, without committing it.
+    async fn write(
+        &self,
+        volume: &Volume,
+        spec: &RebuildSpec,
+        replica: bool,
+    ) -> Result<PreparedChunk, Error> {
+        let geometry = StripeGeometry::new(spec.method);
+        let mut sources = SourceSet::new(&self.pool, spec);
+        let mut reader = sources.reader(replica)?;
+        let footer = sources.footer().await?;
         let bytes = footer.body_bytes() + footer.encode().len() as u64;
-        let mut writer = volume.engine()?.put(&wanted.name, Some(bytes)).await?;
-        let mut verifier = Verifier::new(&wanted.name, wanted.origin);
-        let seed = Seed::of(&wanted.name, wanted.origin);
-        let mut sums = StripesHash::new();
-        let mut batch = Batch::new(volume.health().batch_bytes());
+        let mut writer = volume.engine()?.put(&spec.name, Some(bytes)).await?;
+        let mut verifier = ChunkVerifier::new(&spec.name, spec.origin);
+        let seed = BlockSeed::of(&spec.name, spec.origin);
+        let mut stripes_hash = StripesHash::new();
+        let mut batch = SliceBatch::new(volume.health().batch_bytes());
         for number in 0.. {
-            let Some(stripe) = geometry.stripe(wanted.length, number) else { break };
-            let (fragment, stripe_crc) = stripes.fragment(&stripe).await?;
-            sums.push(stripe_crc);
+            let Some(stripe) = geometry.stripe(spec.length, number) else { break };
+            let (fragment, stripe_crc) = sources.fragment(&mut reader, stripe).await?;
+            stripes_hash.push(stripe_crc);
             let tail = seed.tail(number, &fragment, stripe_crc);
             batch.push(fragment, &mut verifier)?;
             batch.push(Bytes::copy_from_slice(&tail), &mut verifier)?;
             batch.write_if_full(&mut *writer).await?;
         }
-        let footer = stripes.footer_of(footer, sums.finish()).await?;
+        let footer = sources.matching_footer(footer, stripes_hash.finish()).await?;
         batch.push(footer.encode().into(), &mut verifier)?;
-        let whole = verifier.finish().map_err(|e| corrupt(wanted, e))?;
+        let verified = verifier.finish().map_err(|e| corrupt(spec, e))?;
         batch.write(&mut *writer).await?;
-        let (read, lost) = stripes.outcome();
-        Ok(Made::Written(writer, Rebuilt { bytes: whole.bytes, read, lost }))
+        let (read, lost) = sources.outcome();
+        Ok(PreparedChunk::Written(writer, RebuiltChunk { bytes: verified.bytes, read, lost }))
     }
 }
 
-enum Made {
-    /// It exists, durably, with so many bytes.
-    There(u64),
+enum PreparedChunk {
+    /// The chunk already exists durably, with this length.
+    Exists(u64),
     /// The volume has the same bytes under another name.
-    Twin(ChunkName),
-    /// It has everything but its name.
-    Written(Box<dyn ChunkWriter>, Rebuilt),
+    Replica(ChunkName),
+    /// The chunk is written but not committed.
+    Written(Box<dyn ChunkWriter>, RebuiltChunk),
 }
 
 /// Slices that are not written yet.
-struct Batch {
+struct SliceBatch {
     slices: Vec<Bytes>,
     bytes: usize,
-    enough: usize,
+    limit: usize,
 }
 
-impl Batch {
-    fn new(enough: usize) -> Self {
-        Self { slices: Vec::new(), bytes: 0, enough }
+impl SliceBatch {
+    fn new(limit: usize) -> Self {
+        Self { slices: Vec::new(), bytes: 0, limit }
     }
 
-    fn push(&mut self, slice: Bytes, verifier: &mut Verifier) -> Result<(), Error> {
+    fn push(&mut self, slice: Bytes, verifier: &mut ChunkVerifier) -> Result<(), Error> {
         self.bytes += slice.len();
         self.slices.push(slice.clone());
-        verifier.push(slice).map_err(|e| Error::internal(format!("a rebuilt chunk: {e}")))
+        verifier
+            .push(slice)
+            .map_err(|e| Error::internal(format!("a rebuilt chunk fails verification: {e}")))
     }
 
     async fn write_if_full(&mut self, writer: &mut dyn ChunkWriter) -> Result<(), VolumeError> {
-        if self.bytes < self.enough {
+        if self.bytes < self.limit {
             return Ok(());
         }
         self.write(writer).await
@@ -211,53 +233,53 @@ impl Batch {
     }
 }
 
-/// The bytes of the chunk if it is there under its name, from an earlier call.
-async fn there(volume: &Volume, wanted: &Wanted) -> Result<Option<u64>, Error> {
-    match verify(volume, &wanted.name).await {
-        Ok(footer) if wanted.is_footer(&footer) => Ok(Some(footer_total(&footer))),
-        Ok(_) | Err(Unverified::Damaged(_)) => Err(Error::new(
+/// The chunk's length, if an earlier call has already rebuilt it.
+async fn existing_length(volume: &Volume, spec: &RebuildSpec) -> Result<Option<u64>, Error> {
+    match verify(volume, &spec.name).await {
+        Ok(footer) if spec.matches_chunk(&footer) => Ok(Some(chunk_length(&footer))),
+        Ok(_) | Err(VerifyFailure::Damaged(_)) => Err(Error::new(
             ErrorKind::AlreadyExists,
             Subject::Chunk,
             format!(
-                "chunk {} exists, and is not what it should be; take another name",
-                wanted.name
+                "chunk {} already exists with other or damaged data; use another name",
+                spec.name
             ),
         )),
-        Err(Unverified::Volume(VolumeError::NotFound(_))) => Ok(None),
-        Err(Unverified::Volume(error)) => Err(error.into()),
+        Err(VerifyFailure::Volume(VolumeError::NotFound(_))) => Ok(None),
+        Err(VerifyFailure::Volume(error)) => Err(error.into()),
     }
 }
 
-/// A chunk of this volume that has the wanted bytes under another name: of the object it was
-/// linked from or to, or of a rebuild whose outcome was not known.
-async fn find_twin(volume: &Volume, wanted: &Wanted) -> Result<Option<ChunkName>, Error> {
+/// Finds a local replica: a chunk with the same data under another name, from a copy of the object or from
+/// a rebuild whose outcome was unknown.
+async fn find_replica(volume: &Volume, spec: &RebuildSpec) -> Result<Option<ChunkName>, Error> {
     let engine = volume.engine()?;
-    for prefix in wanted.twin_prefixes() {
-        // An index that is not whole yet finds none, which costs the reads and no more.
-        let Ok(names) = engine.list(&prefix, MAX_TWINS).await else { continue };
-        for twin in names.into_iter().filter(|name| name.to_string().starts_with(&prefix)) {
-            if let Ok(footer) = verify(volume, &twin).await
-                && wanted.is_footer(&footer)
+    for prefix in spec.replica_prefixes() {
+        // An incomplete index finds nothing, which only costs the reads from the sources.
+        let Ok(names) = engine.list(&prefix, MAX_REPLICA_CANDIDATES).await else { continue };
+        for replica in names.into_iter().filter(|name| name.to_string().starts_with(&prefix)) {
+            if let Ok(footer) = verify(volume, &replica).await
+                && spec.matches_chunk(&footer)
             {
-                return Ok(Some(twin));
+                return Ok(Some(replica));
             }
         }
     }
     Ok(None)
 }
 
-fn footer_total(footer: &Footer) -> u64 {
+fn chunk_length(footer: &StoredFooter) -> u64 {
     footer.body_bytes() + footer.encode().len() as u64
 }
 
-fn late(wanted: &Wanted, deadline: Duration) -> Error {
-    Error::unavailable(format!("chunk {} was not rebuilt within {deadline:?}", wanted.name))
+fn timeout_error(spec: &RebuildSpec, deadline: Duration) -> Error {
+    Error::unavailable(format!("chunk {} was not rebuilt within {deadline:?}", spec.name))
 }
 
-fn corrupt(wanted: &Wanted, why: impl std::fmt::Display) -> Error {
+fn corrupt(spec: &RebuildSpec, why: impl std::fmt::Display) -> Error {
     Error::new(
         ErrorKind::Corrupt,
         Subject::Chunk,
-        format!("chunk {} cannot be rebuilt: {why}", wanted.name),
+        format!("chunk {} cannot be rebuilt: {why}", spec.name),
     )
 }

@@ -1,13 +1,11 @@
-//! Reads every chunk of a volume once in a period, at a share of the disk's time.
+//! Verifies every chunk of a volume once per period, using a limited share of the disk's time.
 //!
-//! It goes by the index, so it also notices files that vanished. Its finds travel with the heartbeats.
+//! The scrub follows the index, so it also detects vanished files. Heartbeats report its findings.
 
 use crate::{
     VolumeError,
-    server::Volumes,
-    standing::Pass,
-    verify::{Unverified, verify},
-    volume::Volume,
+    error::VerifyFailure,
+    volume::{Volume, set::VolumeSet, state::ScrubPass, verify::verify},
 };
 use model::{ChunkName, Error, ScrubStatus, Worker, WorkerSettings};
 use parking_lot::Mutex;
@@ -16,184 +14,193 @@ use tokio::{
     task::{AbortHandle, JoinSet},
     time::{Instant, sleep},
 };
-use work::{Meter, Next, Pace, Work};
+use work::{BackgroundTask, NextStep, RateLimiter, WorkMeter};
 
-/// Per cent of the disk's time that a pass takes, and that a late one takes.
-const SHARES: (u32, u32) = (10, 30);
+/// The percentage of the disk's time for a normal pass, and for a late one.
+const DISK_TIME_PERCENT: (u32, u32) = (10, 30);
 
-/// A step reads for so long, and ends with the chunk that it is at.
-const STEP: Duration = Duration::from_millis(100);
+/// A step reads for this long, and then finishes the current chunk.
+const STEP_DURATION: Duration = Duration::from_millis(100);
 
-/// Names that a step lists.
-const PAGE: usize = 256;
+/// The number of names that a step lists.
+const PAGE_NAMES: usize = 256;
 
-/// The position is written so often: a start repeats that much.
-const SAVE_EVERY: Duration = Duration::from_secs(60);
+/// How often the position is saved. A restart repeats at most this much work.
+const SAVE_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The scrub waits while so many finds are not dealt with.
+/// The scrub pauses while this many findings are unacknowledged.
 const MAX_DAMAGED: usize = 1000;
 
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The cluster's settings and time, as the scrubs of a server know them. Cheap to clone.
+/// The cluster's scrub settings and time, shared by the scrubs of a server. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Orders {
-    /// As of the last heartbeat.
-    pub(crate) settings: Arc<Mutex<WorkerSettings>>,
-    /// In microseconds since 1970.
+pub(crate) struct ScrubSettings {
+    /// The settings as of the last heartbeat.
+    pub(crate) workers: Arc<Mutex<WorkerSettings>>,
+    /// Returns the cluster's time, in microseconds since 1970.
     pub(crate) now: Arc<dyn Fn() -> u64 + Send + Sync>,
 }
 
-impl Orders {
-    /// Passes begin a little more often than the period, which leaves them time to catch up.
+impl ScrubSettings {
+    /// Microseconds between the starts of two passes: nine tenths of the period, which leaves a late pass time to catch
+    /// up.
     fn interval(&self) -> u64 {
-        self.settings.lock().period_micros(Worker::Scrub) / 10 * 9
+        self.workers.lock().period_micros(Worker::Scrub) / 10 * 9
     }
 
     /// The state of a volume's scrub.
     pub(crate) fn status(&self, volume: &Volume) -> ScrubStatus {
-        let (standing, reading) = (volume.standing.lock(), volume.scrub.read());
-        let (pass, last) = (standing.pass.as_ref(), standing.last.as_ref());
-        let permille = |pass: &Pass| (pass.chunks * 1000 / volume.chunks().max(1)).min(999);
-        // It is behind a pass that would take its whole interval, by a tenth of that.
-        let is_late = |pass: &Pass| {
+        let (state, meter) = (volume.state.lock(), volume.scrub_meter.read());
+        let (pass, last) = (state.pass.as_ref(), state.last.as_ref());
+        let permille = |pass: &ScrubPass| (pass.chunks * 1000 / volume.chunks().max(1)).min(999);
+        // A pass is late if it is a tenth of the interval behind a steady pace.
+        let is_late = |pass: &ScrubPass| {
             (self.now)().saturating_sub(pass.began)
                 > self.interval() / 1000 * (permille(pass) + 100)
         };
         ScrubStatus {
             read_since: last.map(|last| last.began),
-            damaged: pass.or(last).map_or(0, |it| it.damaged),
+            damaged: pass.or(last).map_or(0, |pass| pass.damaged),
             permille: pass.map(|pass| permille(pass) as u32),
             late: pass.is_some_and(is_late),
-            bytes_per_second: reading.per_second,
+            bytes_per_second: meter.per_second,
             requested: last.map_or(0, |last| last.requested),
-            trouble: reading.trouble,
+            trouble: meter.error,
         }
     }
 }
 
 /// Keeps a scrub running for each volume that is served.
-pub(crate) async fn run(volumes: Arc<Volumes>, orders: Orders) -> Infallible {
+pub(crate) async fn run(volumes: Arc<VolumeSet>, settings: ScrubSettings) -> Infallible {
     let (mut tasks, mut running) = (JoinSet::new(), Vec::<(Arc<Volume>, AbortHandle)>::new());
     loop {
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
         let mut new = volumes.all();
-        let is_gone = |(old, _): &mut (Arc<Volume>, _)| !new.iter().any(|it| Arc::ptr_eq(it, old));
+        let is_gone =
+            |(old, _): &mut (Arc<Volume>, _)| !new.iter().any(|volume| Arc::ptr_eq(volume, old));
         running.extract_if(.., is_gone).for_each(|(_, task)| task.abort());
         while tasks.try_join_next().is_some() {}
         new.retain(|volume| !running.iter().any(|(old, _)| Arc::ptr_eq(volume, old)));
         for volume in new {
-            running.push((volume.clone(), tasks.spawn(serve(volume, orders.clone()))));
+            running.push((volume.clone(), tasks.spawn(scrub_volume(volume, settings.clone()))));
         }
     }
 }
 
-async fn serve(volume: Arc<Volume>, orders: Orders) {
-    let on_duty = || {
-        let is_paused = orders.settings.lock().pause(Worker::Scrub, (orders.now)()).is_some();
+async fn scrub_volume(volume: Arc<Volume>, settings: ScrubSettings) {
+    let is_enabled = || {
+        let is_paused = settings.workers.lock().pause(Worker::Scrub, (settings.now)()).is_some();
         // A provider bills every byte that is read.
-        !is_paused && volume.health().trouble().is_none() && volume.remote.is_none()
+        !is_paused && volume.health().problem().is_none() && volume.remote.is_none()
     };
-    let new =
-        || Scrub { volume: &volume, orders: &orders, pace: Pace::default(), saved: Instant::now() };
-    work::run(Worker::Scrub, volume.scrub.clone(), on_duty, new).await;
+    let new = || VolumeScrub {
+        volume: &volume,
+        settings: &settings,
+        rate_limiter: RateLimiter::default(),
+        saved_at: Instant::now(),
+    };
+    let scrub = work::run(Worker::Scrub, volume.scrub_meter.clone(), is_enabled, new);
+    tokio::join!(scrub, volume.watch_files(is_enabled));
 }
 
-struct Scrub<'a> {
+struct VolumeScrub<'a> {
     volume: &'a Volume,
-    orders: &'a Orders,
-    pace: Pace,
-    saved: Instant,
+    settings: &'a ScrubSettings,
+    rate_limiter: RateLimiter,
+    saved_at: Instant,
 }
 
-impl Work for Scrub<'_> {
-    async fn step(&mut self, meter: &Meter) -> Result<Next, Error> {
-        let (pass, waiting) = {
-            let standing = self.volume.standing.lock();
-            (standing.pass.clone(), standing.damaged.len())
+impl BackgroundTask for VolumeScrub<'_> {
+    async fn step(&mut self, meter: &WorkMeter) -> Result<NextStep, Error> {
+        let (pass, unacknowledged) = {
+            let state = self.volume.state.lock();
+            (state.pass.clone(), state.damaged.len())
         };
-        let Some(mut pass) = pass.filter(|_| waiting < MAX_DAMAGED) else {
-            let began = waiting < MAX_DAMAGED && self.begin().await?;
-            return Ok(if began { Next::More } else { Next::Wait(LOOK_EVERY) });
+        let Some(mut pass) = pass.filter(|_| unacknowledged < MAX_DAMAGED) else {
+            let began = unacknowledged < MAX_DAMAGED && self.begin_pass_if_due().await?;
+            return Ok(if began { NextStep::More } else { NextStep::Wait(POLL_INTERVAL) });
         };
         let after = pass.after.map(|name| name.to_string()).unwrap_or_default();
-        let names = self.volume.engine()?.list(&after, PAGE).await?;
+        let names = self.volume.engine()?.list(&after, PAGE_NAMES).await?;
         if names.is_empty() {
-            // A complete pass vouches for every chunk that is not in the repair queue.
-            if waiting > 0 {
-                return Ok(Next::Wait(LOOK_EVERY));
+            // A complete pass implies that every chunk is intact or queued for repair, so wait for the
+            // acknowledgements.
+            if unacknowledged > 0 {
+                return Ok(NextStep::Wait(POLL_INTERVAL));
             }
-            let mut standing = self.volume.standing.lock();
-            standing.last = standing.pass.take();
+            let mut state = self.volume.state.lock();
+            state.last = state.pass.take();
         }
         let (start, mut bytes) = (Instant::now(), 0);
-        for name in names.iter().take_while(|_| start.elapsed() < STEP) {
-            let whole = self.read(name).await?;
-            bytes += whole.unwrap_or(0);
+        for name in names.iter().take_while(|_| start.elapsed() < STEP_DURATION) {
+            let length = self.verify_chunk(name).await?;
+            bytes += length.unwrap_or(0);
             (pass.after, pass.chunks) = (Some(*name), pass.chunks + 1);
-            pass.damaged += u64::from(whole.is_none());
-            // Together, so that no saved position is past a find that is not saved.
-            let mut standing = self.volume.standing.lock();
-            standing.pass = Some(pass.clone());
-            if whole.is_none() && !standing.damaged.contains(name) {
-                standing.damaged.push_back(*name);
+            pass.damaged += u64::from(length.is_none());
+            // Update both together, so that a saved position is never past an unsaved finding.
+            let mut state = self.volume.state.lock();
+            state.pass = Some(pass.clone());
+            if length.is_none() && !state.damaged.contains(name) {
+                state.damaged.push_back(*name);
             }
         }
-        let worked = start.elapsed();
+        let work_time = start.elapsed();
         meter.count(bytes);
-        if names.is_empty() || self.saved.elapsed() >= SAVE_EVERY {
-            self.saved = Instant::now();
-            self.volume.save_standing().await;
+        if names.is_empty() || self.saved_at.elapsed() >= SAVE_INTERVAL {
+            self.saved_at = Instant::now();
+            self.volume.save_state().await;
         }
-        self.rest(worked, bytes).await;
-        Ok(Next::More)
+        self.throttle(work_time, bytes).await;
+        Ok(NextStep::More)
     }
 }
 
-impl Scrub<'_> {
+impl VolumeScrub<'_> {
     /// Begins a pass if one is due.
-    async fn begin(&self) -> Result<bool, VolumeError> {
-        let (now, requested) = ((self.orders.now)(), self.requested());
-        let (interval, standing) = (self.orders.interval(), self.volume.standing.lock().clone());
-        // A start in the future is of a clock that was ahead.
+    async fn begin_pass_if_due(&self) -> Result<bool, VolumeError> {
+        let (now, requested) = ((self.settings.now)(), self.latest_request());
+        let (interval, state) = (self.settings.interval(), self.volume.state.lock().clone());
+        // A start time in the future comes from a clock that was ahead.
         let has_passed = |since: u64, wait: u64| now.abs_diff(since) >= wait;
-        let is_due = match standing.last {
+        let is_due = match state.last {
             Some(last) => last.requested < requested || has_passed(last.began, interval),
-            None => requested > 0 || has_passed(standing.created, interval / 30),
+            None => requested > 0 || has_passed(state.created, interval / 30),
         };
         if is_due {
-            // A pass that lacks some files is better than none: a damaged directory may stay so.
-            if let Err(error) = self.volume.engine()?.complete_list().await {
-                tracing::warn!(%error, "the scrub may miss chunks");
+            // Scrub even with an incomplete index: a damaged directory may never recover.
+            if let Err(error) = self.volume.engine()?.index_unlisted_chunks().await {
+                tracing::warn!(%error, "cannot complete the chunk index, so the scrub may miss chunks");
             }
-            self.volume.standing.lock().pass =
-                Some(Pass { began: now, requested, ..Pass::default() });
+            self.volume.state.lock().pass =
+                Some(ScrubPass { began: now, requested, ..ScrubPass::default() });
         }
         Ok(is_due)
     }
 
-    fn requested(&self) -> u64 {
-        self.orders.settings.lock().of(Worker::Scrub).requested
+    fn latest_request(&self) -> u64 {
+        self.settings.workers.lock().of(Worker::Scrub).requested
     }
 
-    /// The bytes of a chunk; `None` if it is damaged or missing.
-    async fn read(&self, name: &ChunkName) -> Result<Option<u64>, VolumeError> {
-        let _under_way = self.volume.health().admit()?;
+    /// Verifies a chunk and returns its size: 0 if it was deleted meanwhile, `None` if it is damaged or missing.
+    async fn verify_chunk(&self, name: &ChunkName) -> Result<Option<u64>, VolumeError> {
+        let _in_flight = self.volume.health().admit()?;
         let reason = match verify(self.volume, name).await {
             Ok(footer) => return Ok(Some(footer.body_bytes())),
-            Err(Unverified::Damaged(reason)) => reason,
-            Err(Unverified::Volume(error @ VolumeError::Read { .. })) => error.to_string(),
-            Err(Unverified::Volume(VolumeError::NotFound(_))) => {
+            Err(VerifyFailure::Damaged(reason)) => reason,
+            Err(VerifyFailure::Volume(error @ VolumeError::Read { .. })) => error.to_string(),
+            Err(VerifyFailure::Volume(VolumeError::NotFound(_))) => {
                 let (engine, prefix) = (self.volume.engine()?, name.to_string());
-                // It was deleted since it was listed, unless the index still has it.
+                // The chunk was deleted since it was listed, unless the index still has it. To find out, list the
+                // names that differ from its name in the last hex digit only: at most 16.
                 let listed = engine.list(&prefix[..prefix.len() - 1], 16).await?;
                 if !listed.contains(name) {
                     return Ok(Some(0));
                 }
                 engine.forget(name).await?;
-                "its file is gone".to_owned()
+                "its file is missing".to_owned()
             }
-            Err(Unverified::Volume(error)) => return Err(error),
+            Err(VerifyFailure::Volume(error)) => return Err(error),
         };
         let volume = self.volume.path().display();
         tracing::warn!(chunk = %name, %volume, reason, "the scrub found a damaged chunk");
@@ -201,16 +208,16 @@ impl Scrub<'_> {
         Ok(None)
     }
 
-    /// Leaves the disk to others, unless an operator waits for the pass.
-    async fn rest(&self, worked: Duration, bytes: u64) {
-        let status = self.orders.status(self.volume);
-        let is_awaited = || status.requested < self.requested();
+    /// Throttles the scrub, unless an operator is waiting for the pass.
+    async fn throttle(&self, work_time: Duration, bytes: u64) {
+        let status = self.settings.status(self.volume);
+        let is_awaited = || status.requested < self.latest_request();
         if !is_awaited() {
-            let share = if status.late { SHARES.1 } else { SHARES.0 };
-            sleep(worked * (100 - share) / share).await;
+            let percent = if status.late { DISK_TIME_PERCENT.1 } else { DISK_TIME_PERCENT.0 };
+            sleep(work_time * (100 - percent) / percent).await;
         }
         let rate =
-            || if is_awaited() { 0 } else { self.orders.settings.lock().rate(Worker::Scrub) };
-        self.pace.take(bytes, rate).await;
+            || if is_awaited() { 0 } else { self.settings.workers.lock().rate(Worker::Scrub) };
+        self.rate_limiter.acquire(bytes, rate).await;
     }
 }

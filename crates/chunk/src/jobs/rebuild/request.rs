@@ -1,60 +1,59 @@
-//! What is asked of a rebuild.
+//! Rebuild requests.
 
-use layout::{Footer, Geometry};
 use model::{BlobId, ChunkName, Error, MAX_WIDTH, Method, VolumeId, WriteId};
 use proto::v1;
 use std::time::Duration;
+use stripe::{StoredFooter, StripeGeometry};
 
 /// A chunk to rebuild.
 #[derive(Debug, Clone)]
-pub struct Wanted {
-    /// The volume that shall have it.
+pub struct RebuildSpec {
+    /// The target volume.
     pub volume: VolumeId,
-    /// Its new name.
+    /// The chunk's new name.
     pub name: ChunkName,
-    /// The blob under which its bytes were first written.
+    /// The blob under which the data was first written.
     pub origin: BlobId,
-    /// How its stripes were encoded.
+    /// How the stripes were encoded.
     pub method: Method,
-    /// Bytes of content in its metachunk.
+    /// The metachunk's length in bytes.
     pub length: u64,
-    /// Where to read, best first.
-    pub sources: Vec<Source>,
-    /// How long it may take.
+    /// The chunks to read, the preferred first.
+    pub sources: Vec<RebuildSource>,
+    /// The timeout.
     pub deadline: Duration,
 }
 
-/// A chunk to read from: one of the metachunk.
+/// A chunk of the same metachunk to read from.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Source {
-    /// Its name.
+pub struct RebuildSource {
+    /// The chunk's name.
     pub name: ChunkName,
-    /// Where it is.
+    /// The chunk's volume.
     pub volume: VolumeId,
     /// The server of that volume, `host:port`.
     pub address: String,
 }
 
-impl Wanted {
+impl RebuildSpec {
     /// Whether the chunk itself is among the sources, under an older name.
-    pub(super) fn has_twin_source(&self) -> bool {
+    pub(super) fn has_replica_source(&self) -> bool {
         self.sources.iter().any(|source| source.name.position == self.name.position)
     }
 
-    /// Whether a footer is that of the chunk.
-    pub(super) fn is_footer(&self, footer: &Footer) -> bool {
-        footer.position == self.name.position && self.is_of_metachunk(footer)
+    /// Whether a footer belongs to the target chunk.
+    pub(super) fn matches_chunk(&self, footer: &StoredFooter) -> bool {
+        footer.position == self.name.position && self.matches_metachunk(footer)
     }
 
-    /// Whether a footer is that of a chunk of the metachunk.
-    pub(super) fn is_of_metachunk(&self, footer: &Footer) -> bool {
+    /// Whether a footer belongs to any chunk of the metachunk.
+    pub(super) fn matches_metachunk(&self, footer: &StoredFooter) -> bool {
         (footer.origin, footer.metachunk, footer.length, footer.method)
             == (self.origin, self.name.metachunk, self.length, self.method)
     }
 
-    /// What the names of chunks with the same bytes begin with: of the blob they were written
-    /// for, and of this one.
-    pub(super) fn twin_prefixes(&self) -> Vec<String> {
+    /// The name prefixes of possible replicas: under the origin blob, and under this chunk's blob.
+    pub(super) fn replica_prefixes(&self) -> Vec<String> {
         let ChunkName { blob, metachunk, position, .. } = self.name;
         let mut blobs = vec![self.origin, blob];
         blobs.dedup();
@@ -62,7 +61,7 @@ impl Wanted {
     }
 }
 
-impl TryFrom<v1::RebuildChunkRequest> for Wanted {
+impl TryFrom<v1::RebuildChunkRequest> for RebuildSpec {
     type Error = Error;
 
     fn try_from(message: v1::RebuildChunkRequest) -> Result<Self, Error> {
@@ -73,18 +72,20 @@ impl TryFrom<v1::RebuildChunkRequest> for Wanted {
         if usize::from(name.position) >= width {
             return Err(Error::invalid(format!("{method} has no position {}", name.position)));
         }
-        if length == 0 || Geometry::new(method).stripes(length).is_none() {
-            return Err(Error::invalid(format!("a metachunk of {length} bytes is not possible")));
+        if length == 0 || StripeGeometry::new(method).stripes(length).is_none() {
+            return Err(Error::invalid(format!("a metachunk cannot have the length {length}")));
         }
-        let mut seen = 0u32;
+        let mut seen_positions = 0u32;
         let mut source = |m: v1::rebuild_chunk_request::Source| {
             let position = usize::try_from(m.position).unwrap_or(usize::MAX);
-            if position >= width.min(MAX_WIDTH) || seen >> position & 1 == 1 {
-                return Err(Error::invalid(format!("source position {position} is not possible")));
+            if position >= width.min(MAX_WIDTH) || seen_positions >> position & 1 == 1 {
+                return Err(Error::invalid(format!(
+                    "source position {position} is out of range or repeated"
+                )));
             }
-            seen |= 1 << position;
+            seen_positions |= 1 << position;
             let name = ChunkName { position: position as u8, write: WriteId(m.write), ..name };
-            Ok(Source { name, volume: VolumeId(m.volume), address: m.address })
+            Ok(RebuildSource { name, volume: VolumeId(m.volume), address: m.address })
         };
         Ok(Self {
             volume: VolumeId(message.volume),

@@ -1,95 +1,103 @@
 //! Reading one source over HTTP.
 
-use super::{Source, Wanted};
+use super::{RebuildSource, RebuildSpec};
 use bytes::Bytes;
 use http::{HeaderValue, Method, Request, StatusCode, header};
 use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
-use layout::{Footer, Geometry, MAX_FOOTER_BYTES, Seed, Stripe};
-use recovery::{Blocks, Fragment, Loss};
 use std::time::Duration;
+use stripe::read::{BlockBuffer, ChunkLoss, ChunkStream, Fragment};
+use stripe::{BlockSeed, MAX_FOOTER_BYTES, StoredFooter, Stripe, StripeGeometry};
 use tokio::time::timeout;
 use transport::{HttpPool, SHORT_READ, SHORT_READ_BYTES, full_body};
 
-/// How long a source may send nothing.
-const STALL: Duration = Duration::from_secs(5);
+/// The timeout for a source that sends nothing.
+const STALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// One GET of a source's blocks, from some stripe on.
-pub(super) struct BlockStream {
+pub(super) struct SourceStream {
     pool: HttpPool,
-    source: Source,
-    blocks: Blocks,
+    source: RebuildSource,
+    blocks: BlockBuffer,
     body: Option<Incoming>,
-    next: u32,
+    next_stripe: u32,
     /// The end of the chunk's last block.
     end: u64,
 }
 
-impl BlockStream {
-    /// Will read from a stripe on.
-    pub(super) fn new(pool: &HttpPool, source: Source, wanted: &Wanted, first: u32) -> Self {
-        let blocks = Blocks::new(Seed::of(&source.name, wanted.origin));
-        let end = Geometry::new(wanted.method).body_bytes(wanted.length);
-        Self { pool: pool.clone(), source, blocks, body: None, next: first, end }
+impl SourceStream {
+    /// Creates a stream that starts at stripe `first`. The first read sends the request.
+    pub(super) fn new(
+        pool: &HttpPool,
+        source: RebuildSource,
+        spec: &RebuildSpec,
+        first: u32,
+    ) -> Self {
+        let blocks = BlockBuffer::new(BlockSeed::of(&source.name, spec.origin));
+        let end = StripeGeometry::new(spec.method).body_bytes(spec.length);
+        Self { pool: pool.clone(), source, blocks, body: None, next_stripe: first, end }
+    }
+}
+
+impl ChunkStream for SourceStream {
+    fn is_at(&self, stripe: u32) -> bool {
+        self.next_stripe == stripe
     }
 
-    /// Whether the block of a stripe comes next.
-    pub(super) fn is_at(&self, stripe: u32) -> bool {
-        self.next == stripe
-    }
-
-    /// The block of `stripe`, which comes next.
-    pub(super) async fn next(&mut self, stripe: &Stripe) -> Result<Fragment, Loss> {
+    async fn read(&mut self, stripe: &Stripe) -> Result<Fragment, ChunkLoss> {
         if self.body.is_none() {
             let range = format!("bytes={}-{}", stripe.block().start, self.end - 1);
             let get = get(&self.pool, &self.source, range, self.end <= SHORT_READ_BYTES as u64);
-            self.body = Some(timeout(STALL, get).await.map_err(|_| Loss::Slow)??);
+            self.body = Some(timeout(STALL_TIMEOUT, get).await.map_err(|_| ChunkLoss::Slow)??);
         }
-        while !self.blocks.has(stripe) {
-            let Some(body) = &mut self.body else { return Err(Loss::Slow) };
-            match timeout(STALL, body.frame()).await.map_err(|_| Loss::Slow)? {
-                // Trailers say nothing of interest.
+        while !self.blocks.has_block(stripe) {
+            let Some(body) = &mut self.body else { return Err(ChunkLoss::Slow) };
+            match timeout(STALL_TIMEOUT, body.frame()).await.map_err(|_| ChunkLoss::Slow)? {
+                // Trailers are ignored.
                 Some(Ok(frame)) => frame.into_data().into_iter().for_each(|d| self.blocks.push(d)),
                 Some(Err(error)) => {
-                    return Err(Loss::Unreachable(format!("it broke off: {error}")));
+                    return Err(ChunkLoss::Unreachable(format!(
+                        "the response was interrupted: {error}"
+                    )));
                 }
-                None => return Err(Loss::Corrupt("the chunk is cut short".to_owned())),
+                None => return Err(ChunkLoss::Corrupt("the chunk is truncated".to_owned())),
             }
         }
-        self.next += 1;
+        self.next_stripe += 1;
         self.blocks.take(stripe)
     }
 }
 
-/// The footer of a source, if it is one of the metachunk.
+/// Reads a source's footer, and checks that it belongs to the metachunk.
 pub(super) async fn footer(
     pool: &HttpPool,
-    source: &Source,
-    wanted: &Wanted,
-) -> Result<Footer, Loss> {
-    let corrupt = |why: &dyn std::fmt::Display| Loss::Corrupt(why.to_string());
+    source: &RebuildSource,
+    spec: &RebuildSpec,
+) -> Result<StoredFooter, ChunkLoss> {
+    let corrupt = |why: &dyn std::fmt::Display| ChunkLoss::Corrupt(why.to_string());
     let read = async {
         let body = get(pool, source, format!("bytes=-{MAX_FOOTER_BYTES}"), false).await?;
         let body = Limited::new(body, MAX_FOOTER_BYTES).collect().await;
-        Ok(body.map_err(|error| Loss::Unreachable(error.to_string()))?.to_bytes())
+        Ok(body.map_err(|error| ChunkLoss::Unreachable(error.to_string()))?.to_bytes())
     };
-    let end = timeout(STALL, read).await.map_err(|_| Loss::Slow)??;
-    let (footer, _) = Footer::parse(&end).map_err(|e| corrupt(&e))?;
-    footer.check_name(&source.name, wanted.origin).map_err(|e| corrupt(&e))?;
-    if !wanted.is_of_metachunk(&footer) {
-        return Err(corrupt(&"its footer is that of another metachunk"));
+    let end = timeout(STALL_TIMEOUT, read).await.map_err(|_| ChunkLoss::Slow)??;
+    let (footer, _) = StoredFooter::parse(&end).map_err(|e| corrupt(&e))?;
+    footer.check_name(&source.name, spec.origin).map_err(|e| corrupt(&e))?;
+    if !spec.matches_metachunk(&footer) {
+        return Err(corrupt(&"its footer belongs to another metachunk"));
     }
     Ok(footer)
 }
 
-/// A short read costs the source one call to its disk's threads instead of two.
+/// Requests a range of a source. With `short`, as a short read, which costs the source one blocking call instead of
+/// two.
 async fn get(
     pool: &HttpPool,
-    source: &Source,
+    source: &RebuildSource,
     range: String,
     short: bool,
-) -> Result<Incoming, Loss> {
-    let unreachable = |error: &dyn std::fmt::Display| Loss::Unreachable(error.to_string());
+) -> Result<Incoming, ChunkLoss> {
+    let unreachable = |error: &dyn std::fmt::Display| ChunkLoss::Unreachable(error.to_string());
     let mut request = Request::builder()
         .method(Method::GET)
         .uri(format!("/v1/volumes/{}/chunks/{}", source.volume, source.name))
@@ -102,10 +110,10 @@ async fn get(
     let response = pool.send(&source.address, request).await.map_err(|e| unreachable(&e))?;
     match response.status() {
         StatusCode::PARTIAL_CONTENT => Ok(response.into_body()),
-        StatusCode::NOT_FOUND => Err(Loss::Missing),
+        StatusCode::NOT_FOUND => Err(ChunkLoss::Missing),
         StatusCode::RANGE_NOT_SATISFIABLE => {
-            Err(Loss::Corrupt("the chunk is cut short".to_owned()))
+            Err(ChunkLoss::Corrupt("the chunk is truncated".to_owned()))
         }
-        status => Err(unreachable(&format!("{} answered {status}", source.address))),
+        status => Err(unreachable(&format!("{} returned {status}", source.address))),
     }
 }

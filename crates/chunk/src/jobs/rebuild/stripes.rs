@@ -1,300 +1,177 @@
-//! Reading the stripes of a metachunk for one of its positions: carries out a [`ReadPlan`].
+//! The sources of a rebuild: their footers, and the target's fragment of each stripe.
 
 use super::{
-    Source, Wanted, corrupt,
-    source::{BlockStream, footer},
+    RebuildSource, RebuildSpec, corrupt,
+    source::{SourceStream, footer},
 };
 use bytes::Bytes;
-use futures::{StreamExt, stream::FuturesUnordered};
-use layout::{Footer, Stripe, fragment_crc};
 use model::{Error, Hash, Method};
-use recovery::{Command, Decoder, Event, Fragment, Gone, Loss, Mask, ReadPlan, has};
-use std::{collections::VecDeque, time::Duration};
-use tokio::time::{Instant, sleep};
+use std::time::Duration;
+use stripe::read::{ChunkLoss, ChunkSources, Fragment, PositionMask, StripeData, StripeReader};
+use stripe::{StoredFooter, Stripe, fragment_crc};
+use tokio::time::sleep;
 use transport::HttpPool;
 
-/// A stripe that has not come after so long is asked of one more source.
-const LATE: Duration = Duration::from_secs(1);
+/// The delay before a hedged read from one more source.
+const HEDGE_DELAY: Duration = Duration::from_secs(1);
 
-/// The stripes of a metachunk, in order.
-pub(super) struct Stripes<'a> {
+/// The sources of one rebuild, their failures, and the number of bytes read from them.
+pub(super) struct SourceSet<'a> {
     pool: &'a HttpPool,
-    wanted: &'a Wanted,
-    decoder: Option<Decoder>,
-    plan: ReadPlan,
-    streams: Vec<Option<BlockStream>>,
-    fragments: Vec<Option<Fragment>>,
-    losses: Vec<(usize, Loss)>,
-    read: u64,
+    spec: &'a RebuildSpec,
+    losses: Vec<(usize, ChunkLoss)>,
+    bytes_read: u64,
 }
 
-impl<'a> Stripes<'a> {
-    /// Reads from the sources; from the chunk itself, under an older name, only if `twin`.
-    pub(super) fn new(pool: &'a HttpPool, wanted: &'a Wanted, twin: bool) -> Result<Self, Error> {
-        let (method, width) = (wanted.method, wanted.method.width());
-        let target = usize::from(wanted.name.position);
-        let mut absent = Mask::MAX;
-        for source in &wanted.sources {
+impl<'a> SourceSet<'a> {
+    pub(super) fn new(pool: &'a HttpPool, spec: &'a RebuildSpec) -> Self {
+        Self { pool, spec, losses: Vec::new(), bytes_read: 0 }
+    }
+
+    /// Creates the reader. It uses a replica of the chunk under an older name only if `use_replica` is set.
+    pub(super) fn reader(&self, use_replica: bool) -> Result<StripeReader<SourceStream>, Error> {
+        let spec = self.spec;
+        let (method, width) = (spec.method, spec.method.width());
+        let target = usize::from(spec.name.position);
+        let mut absent = PositionMask::MAX;
+        for source in &spec.sources {
             absent &= !(1 << source.name.position);
         }
-        let copies = matches!(method, Method::Copies { .. });
-        if !twin && !copies {
+        let is_replicated = matches!(method, Method::Copies { .. });
+        if !use_replica && !is_replicated {
             absent |= 1 << target;
         }
-        // Data before parity: with all of it there is nothing to decode but what is wanted.
-        let data = if copies { 0 } else { method.data() };
+        // Prefer data to parity: with all data fragments, only the target has to be computed.
+        let data = if is_replicated { 0 } else { method.data() };
         let rank = |position: usize| {
-            let given =
-                wanted.sources.iter().position(|s| usize::from(s.name.position) == position);
-            (position >= data, given.is_none(), given, position)
+            let preference =
+                spec.sources.iter().position(|s| usize::from(s.name.position) == position);
+            (position >= data, preference.is_none(), preference, position)
         };
         let mut order: Vec<usize> = (0..width).collect();
         order.sort_by_key(|position| rank(*position));
-        Ok(Self {
-            pool,
-            wanted,
-            decoder: Decoder::new(method).map_err(defect)?,
-            plan: ReadPlan::new(method.data(), copies, order, absent),
-            streams: (0..width).map(|_| None).collect(),
-            fragments: vec![None; width],
-            losses: Vec::new(),
-            read: 0,
-        })
+        StripeReader::new(method, order, absent)
     }
 
-    /// What the chunk's footer is, by the first source that has one.
-    pub(super) async fn footer(&mut self) -> Result<Footer, Error> {
+    /// The target's footer, derived from the first source that has a valid one.
+    pub(super) async fn footer(&mut self) -> Result<StoredFooter, Error> {
         for source in self.usable() {
-            match footer(self.pool, &source, self.wanted).await {
-                Ok(footer) => return Ok(self.own(footer)),
-                Err(loss) => self.lose(usize::from(source.name.position), loss),
+            match footer(self.pool, &source, self.spec).await {
+                Ok(footer) => return Ok(self.for_target(footer)),
+                Err(loss) => self.record_loss(usize::from(source.name.position), loss),
             }
         }
-        Err(self.unreadable("no source has a footer"))
+        Err(self.failure("no source has a valid footer"))
     }
 
-    /// The footer that has this hash over the stripes' sums, as the stripes that were read do:
-    /// `first`, or that of another source.
-    pub(super) async fn footer_of(
+    /// The footer whose hash of the stripe checksums matches the stripes that were read: `first`, or that of
+    /// another source.
+    pub(super) async fn matching_footer(
         &mut self,
-        first: Footer,
+        first: StoredFooter,
         stripes: Hash,
-    ) -> Result<Footer, Error> {
-        if first.stripes == stripes {
+    ) -> Result<StoredFooter, Error> {
+        if first.stripes_hash == stripes {
             return Ok(first);
         }
         for source in self.usable() {
-            if let Ok(footer) = footer(self.pool, &source, self.wanted).await
-                && footer.stripes == stripes
+            if let Ok(footer) = footer(self.pool, &source, self.spec).await
+                && footer.stripes_hash == stripes
             {
-                return Ok(self.own(footer));
+                return Ok(self.for_target(footer));
             }
         }
-        Err(corrupt(self.wanted, "no source's footer has the hash of the stripes that were read"))
+        Err(corrupt(self.spec, "no source's footer matches the stripes that were read"))
     }
 
-    fn own(&self, footer: Footer) -> Footer {
-        Footer { position: self.wanted.name.position, ..footer }
+    fn for_target(&self, footer: StoredFooter) -> StoredFooter {
+        StoredFooter { position: self.spec.name.position, ..footer }
     }
 
     /// Bytes read, and the positions that are missing or damaged.
     pub(super) fn outcome(&self) -> (u64, Vec<u8>) {
-        let damaged = |(_, loss): &&(usize, Loss)| matches!(loss, Loss::Missing | Loss::Corrupt(_));
+        let damaged = |(_, loss): &&(usize, ChunkLoss)| !loss.is_transient();
         let mut lost: Vec<u8> =
             self.losses.iter().filter(damaged).map(|(position, _)| *position as u8).collect();
         lost.sort_unstable();
         lost.dedup();
-        (self.read, lost)
+        (self.bytes_read, lost)
     }
 
-    /// Sources that were not lost yet.
-    fn usable(&self) -> Vec<Source> {
-        let lost = |s: &&Source| {
+    /// The sources that have not failed yet.
+    fn usable(&self) -> Vec<RebuildSource> {
+        let is_usable = |s: &&RebuildSource| {
             !self.losses.iter().any(|(position, _)| *position == usize::from(s.name.position))
         };
-        self.wanted.sources.iter().filter(lost).cloned().collect()
+        self.spec.sources.iter().filter(is_usable).cloned().collect()
     }
 
-    /// The wanted position's fragment of a stripe, and the stripe's sum.
-    pub(super) async fn fragment(&mut self, stripe: &Stripe) -> Result<(Bytes, u32), Error> {
-        let target = usize::from(self.wanted.name.position);
-        self.fragments.fill(None);
-        let mut commands: VecDeque<Command> = self.plan.begin(1 << target, 0).into();
-        let mut pulls = FuturesUnordered::new();
-        let late = sleep(LATE);
-        tokio::pin!(late);
-        let (mut hedged, mut mismatched, mut forgiven) = (false, false, false);
-        loop {
-            while let Some(command) = commands.pop_front() {
-                match command {
-                    Command::Fetch(position) => match self.stream(position, stripe) {
-                        Some(stream) => pulls.push(pull(position, stream, *stripe)),
-                        None => {
-                            let event = Event::Lost { position, gone: Gone::Lost };
-                            commands.extend(self.plan.handle(event));
-                        }
-                    },
-                    Command::Direct(copy) => {
-                        self.plan.end();
-                        let copies = matches!(self.wanted.method, Method::Copies { .. });
-                        return self.direct(if copies { copy } else { target });
-                    }
-                    Command::Decode(from) => match self.decode(stripe, from, mismatched)? {
-                        Some(fragment) => {
-                            self.plan.end();
-                            return Ok(fragment);
-                        }
-                        None => {
-                            mismatched = true;
-                            commands.extend(self.plan.handle(Event::Mismatch));
-                        }
-                    },
-                    Command::Exhausted => {
-                        let late = self.plan.late();
-                        if forgiven || late == 0 {
-                            return Err(self.unreadable(&format!("stripe {}", stripe.number())));
-                        }
-                        // Nothing else is left: the slow ones are asked once more.
-                        forgiven = true;
-                        commands.extend(self.plan.handle(Event::Found(late)));
-                    }
-                }
-            }
-            tokio::select! {
-                biased;
-                Some((position, stream, result)) = pulls.next() => {
-                    self.streams[position] = Some(stream);
-                    commands.extend(self.arrived(position, result));
-                }
-                () = &mut late, if !hedged => {
-                    // More than one may be late, until nothing is left to ask.
-                    late.as_mut().reset(Instant::now() + LATE);
-                    let more = self.plan.handle(Event::Hedge);
-                    hedged = more.is_empty();
-                    commands.extend(more);
-                }
-                else => return Err(Error::internal("a rebuild waits for nothing")),
-            }
-        }
-    }
-
-    /// The stream of a position's blocks from this stripe on: the open one if it is there.
-    fn stream(&mut self, position: usize, stripe: &Stripe) -> Option<BlockStream> {
-        let open = self.streams[position].take();
-        if let Some(open) = open.filter(|stream| stream.is_at(stripe.number())) {
-            return Some(open);
-        }
-        let is_it = |s: &&Source| usize::from(s.name.position) == position;
-        let source = self.wanted.sources.iter().find(is_it)?.clone();
-        Some(BlockStream::new(self.pool, source, self.wanted, stripe.number()))
-    }
-
-    fn arrived(&mut self, position: usize, result: Result<Fragment, Loss>) -> Vec<Command> {
-        let checked = result.and_then(|fragment| self.check_copy(fragment));
-        match checked {
-            Ok(fragment) => {
-                let stripe_crc = fragment.stripe_crc;
-                self.read += fragment.slices.iter().map(|s| s.len() as u64).sum::<u64>();
-                self.fragments[position] = Some(fragment);
-                self.plan.handle(Event::Got { position, stripe_crc })
-            }
-            Err(loss) => {
-                let gone = match loss {
-                    Loss::Slow | Loss::Unreachable(_) => Gone::Late,
-                    Loss::Missing | Loss::Corrupt(_) => Gone::Lost,
-                };
-                self.lose(position, loss);
-                self.plan.handle(Event::Lost { position, gone })
-            }
-        }
-    }
-
-    /// The data of a copy is all of its stripe, whose sum it must have. A block's own sum does
-    /// not cover what it says of the stripe.
-    fn check_copy(&self, fragment: Fragment) -> Result<Fragment, Loss> {
-        if let Method::Copies { .. } = self.wanted.method {
-            let (stored, computed) = (fragment.stripe_crc, fragment_crc(&fragment.contiguous()));
-            if stored != computed {
-                return Err(Loss::Corrupt(format!(
-                    "a block says its stripe's sum is {stored:08x}, but it is {computed:08x}"
-                )));
-            }
-        }
-        Ok(fragment)
-    }
-
-    fn lose(&mut self, position: usize, loss: Loss) {
-        self.streams[position] = None;
-        tracing::debug!(chunk = %self.wanted.name, position, %loss, "a source is lost");
-        self.losses.push((position, loss));
-    }
-
-    fn direct(&self, position: usize) -> Result<(Bytes, u32), Error> {
-        let fragment = self.fragments.get(position).and_then(Option::as_ref);
-        let fragment =
-            fragment.ok_or_else(|| Error::internal("a fragment that came is not there"))?;
-        Ok((fragment.contiguous(), fragment.stripe_crc))
-    }
-
-    /// The wanted fragment, from these; `None` if they do not give their stripe.
-    fn decode(
+    /// The target position's fragment of a stripe, and the stripe's checksum.
+    pub(super) async fn fragment(
         &mut self,
-        stripe: &Stripe,
-        from: Mask,
-        mismatched: bool,
-    ) -> Result<Option<(Bytes, u32)>, Error> {
-        let decoder = self.decoder.as_ref();
-        let decoder = decoder.ok_or_else(|| Error::internal("copies were to be decoded"))?;
-        let Some(data) = decoder.decode(stripe, &self.fragments, from).map_err(defect)? else {
-            return Ok(None);
-        };
-        let target = usize::from(self.wanted.name.position);
-        let fragment = decoder.fragment(&data, target).map_err(defect)?;
-        let first = from.trailing_zeros() as usize;
-        let (_, stripe_crc) = self.direct(first)?;
-        if mismatched {
-            let suspects = self.plan.ready() & !from;
-            let rotten = decoder.rotten(stripe, &self.fragments, from, suspects).map_err(defect)?;
-            self.plan.lose(rotten);
-            for position in (0..self.fragments.len()).filter(|p| has(rotten, *p)) {
-                let why = format!("block {} is not of its stripe", stripe.number());
-                self.lose(position, Loss::Corrupt(why));
+        reader: &mut StripeReader<SourceStream>,
+        stripe: Stripe,
+    ) -> Result<(Bytes, u32), Error> {
+        let target = usize::from(self.spec.name.position);
+        match reader.read(self, stripe, 1 << target, 0, || sleep(HEDGE_DELAY)).await?.0 {
+            StripeData::Direct(copy) => {
+                let is_replicated = matches!(self.spec.method, Method::Copies { .. });
+                let fragment = reader.fragment(if is_replicated { copy } else { target })?;
+                Ok((fragment.contiguous(), fragment.stripe_crc))
+            }
+            StripeData::Decoded(data, stripe_crc) => {
+                Ok((reader.encode(&data, target)?, stripe_crc))
             }
         }
-        Ok(Some((fragment, stripe_crc)))
     }
 
-    fn unreadable(&self, what: &str) -> Error {
+    fn failure(&self, context: &str) -> Error {
         let reasons: Vec<_> = self
             .losses
             .iter()
             .map(|(position, loss)| format!("position {position}: {loss}"))
             .collect();
         let why = format!(
-            "{what}: fewer than {} sound fragments are left; {}",
-            self.wanted.method.data(),
+            "{context}: fewer than {} intact fragments remain; {}",
+            self.spec.method.data(),
             reasons.join("; ")
         );
-        let may_come_back =
-            |(_, loss): &(usize, Loss)| matches!(loss, Loss::Slow | Loss::Unreachable(_));
-        if self.losses.iter().any(may_come_back) {
-            Error::unavailable(format!("chunk {} cannot be rebuilt now: {why}", self.wanted.name))
+        if self.losses.iter().any(|(_, loss)| loss.is_transient()) {
+            Error::unavailable(format!("chunk {} cannot be rebuilt now: {why}", self.spec.name))
         } else {
-            corrupt(self.wanted, why)
+            corrupt(self.spec, why)
         }
     }
 }
 
-/// A defect: what was handed to the code does not fit it.
-fn defect(error: erasure::Error) -> Error {
-    Error::internal(error.to_string())
-}
+impl ChunkSources<SourceStream> for SourceSet<'_> {
+    type Error = Error;
 
-async fn pull(
-    position: usize,
-    mut stream: BlockStream,
-    stripe: Stripe,
-) -> (usize, BlockStream, Result<Fragment, Loss>) {
-    let result = stream.next(&stripe).await;
-    (position, stream, result)
+    fn open(&mut self, position: usize, stripe: &Stripe) -> Option<SourceStream> {
+        let source = self.spec.sources.iter().find(|s| usize::from(s.name.position) == position)?;
+        Some(SourceStream::new(self.pool, source.clone(), self.spec, stripe.number()))
+    }
+
+    /// Checks a replica's data against the stripe checksum, which the block's own checksum does not cover.
+    fn accept(&mut self, fragment: Fragment) -> Result<Fragment, ChunkLoss> {
+        if let Method::Copies { .. } = self.spec.method {
+            let (stored, computed) = (fragment.stripe_crc, fragment_crc(&fragment.contiguous()));
+            if stored != computed {
+                return Err(ChunkLoss::Corrupt(format!(
+                    "a block has the stripe checksum {stored:08x}, but its data has {computed:08x}"
+                )));
+            }
+        }
+        self.bytes_read += fragment.slices.iter().map(|s| s.len() as u64).sum::<u64>();
+        Ok(fragment)
+    }
+
+    fn record_loss(&mut self, position: usize, loss: ChunkLoss) {
+        tracing::debug!(chunk = %self.spec.name, position, %loss, "cannot read a source of a rebuild");
+        self.losses.push((position, loss));
+    }
+
+    fn unreadable_error(&self, stripe: &Stripe) -> Error {
+        self.failure(&format!("stripe {}", stripe.number()))
+    }
 }

@@ -1,4 +1,4 @@
-//! Rebuilds under way, by the names of their chunks.
+//! Rebuilds in progress, by chunk name.
 
 use model::ChunkName;
 use parking_lot::Mutex;
@@ -7,70 +7,73 @@ use tokio::sync::{Mutex as Turn, MutexGuard, watch};
 
 /// The rebuilds of a server. Cheap to clone.
 #[derive(Clone, Default)]
-pub(super) struct Runs(Arc<Mutex<BTreeMap<ChunkName, Entry>>>);
+pub(super) struct RebuildRegistry(Arc<Mutex<BTreeMap<ChunkName, RegistryEntry>>>);
 
-struct Entry {
-    /// Rebuilds of this name.
+struct RegistryEntry {
+    /// The number of rebuilds of this name.
     runs: usize,
-    state: Arc<State>,
+    state: Arc<RebuildControl>,
 }
 
-struct State {
-    /// Held by the rebuild that is at work.
-    turn: Turn<()>,
+struct RebuildControl {
+    /// Held by the running rebuild.
+    running: Turn<()>,
     cancelled: watch::Sender<bool>,
 }
 
 /// One rebuild.
-pub(super) struct Run {
+pub(super) struct RebuildHandle {
     name: ChunkName,
-    state: Arc<State>,
-    all: Runs,
+    state: Arc<RebuildControl>,
+    registry: RebuildRegistry,
 }
 
-impl Runs {
-    /// Begins a rebuild, beside others of the same name.
-    pub(super) fn begin(&self, name: ChunkName) -> Run {
-        let new = || State { turn: Turn::default(), cancelled: watch::Sender::new(false) };
-        let mut all = self.0.lock();
-        let entry = all.entry(name).or_insert_with(|| Entry { runs: 0, state: Arc::new(new()) });
+impl RebuildRegistry {
+    /// Registers a rebuild. Others of the same name may exist.
+    pub(super) fn begin(&self, name: ChunkName) -> RebuildHandle {
+        let new =
+            || RebuildControl { running: Turn::default(), cancelled: watch::Sender::new(false) };
+        let mut entries = self.0.lock();
+        let entry = entries
+            .entry(name)
+            .or_insert_with(|| RegistryEntry { runs: 0, state: Arc::new(new()) });
         entry.runs += 1;
-        Run { name, state: entry.state.clone(), all: self.clone() }
+        RebuildHandle { name, state: entry.state.clone(), registry: self.clone() }
     }
 
-    /// Ends the rebuilds of some names; when it returns, none of them is at work any more.
+    /// Cancels the rebuilds of these chunks, and returns when none of them is running.
     pub(super) async fn cancel(&self, names: &[ChunkName]) {
-        let found: Vec<Arc<State>> = {
-            let all = self.0.lock();
-            names.iter().filter_map(|name| all.get(name)).map(|e| e.state.clone()).collect()
+        let controls: Vec<Arc<RebuildControl>> = {
+            let entries = self.0.lock();
+            names.iter().filter_map(|name| entries.get(name)).map(|e| e.state.clone()).collect()
         };
-        for state in found {
+        for state in controls {
             state.cancelled.send_replace(true);
-            drop(state.turn.lock().await);
+            drop(state.running.lock().await);
         }
     }
 }
 
-impl Run {
-    /// Waits for others of the same name.
-    pub(super) async fn turn(&self) -> MutexGuard<'_, ()> {
-        self.state.turn.lock().await
+impl RebuildHandle {
+    /// Waits until no other rebuild of the same name is running.
+    pub(super) async fn lock(&self) -> MutexGuard<'_, ()> {
+        self.state.running.lock().await
     }
 
-    /// Returns once the chunk is to be deleted.
+    /// Returns when a deletion of the chunk cancels the rebuild.
     pub(super) async fn cancelled(&self) {
         // The sender lives as long as this rebuild.
         let _ = self.state.cancelled.subscribe().wait_for(|cancelled| *cancelled).await;
     }
 }
 
-impl Drop for Run {
+impl Drop for RebuildHandle {
     fn drop(&mut self) {
-        let mut all = self.all.0.lock();
-        if let Some(entry) = all.get_mut(&self.name) {
+        let mut entries = self.registry.0.lock();
+        if let Some(entry) = entries.get_mut(&self.name) {
             entry.runs -= 1;
             if entry.runs == 0 {
-                all.remove(&self.name);
+                entries.remove(&self.name);
             }
         }
     }
@@ -82,20 +85,20 @@ mod tests {
     use model::{BlobId, WriteId};
 
     #[tokio::test]
-    async fn a_cancelled_rebuild_is_over_and_forgotten() {
-        let runs = Runs::default();
+    async fn cancel_waits_for_the_rebuild_and_removes_its_entry() {
+        let registry = RebuildRegistry::default();
         let name =
             ChunkName { blob: BlobId([1; 16]), metachunk: 0, position: 0, write: WriteId(1) };
-        let run = runs.begin(name);
+        let run = registry.begin(name);
         let work = tokio::spawn(async move {
-            let _turn = run.turn().await;
+            let _lock = run.lock().await;
             run.cancelled().await;
         });
-        while runs.0.lock().values().all(|entry| entry.state.turn.try_lock().is_ok()) {
+        while registry.0.lock().values().all(|entry| entry.state.running.try_lock().is_ok()) {
             tokio::task::yield_now().await;
         }
-        runs.cancel(&[name]).await;
+        registry.cancel(&[name]).await;
         work.await.unwrap();
-        assert!(runs.0.lock().is_empty());
+        assert!(registry.0.lock().is_empty());
     }
 }

@@ -5,25 +5,25 @@ use proto::v1::directory_server::{Directory as Service, DirectoryServer};
 use tonic::{Request, Response, Status};
 use transport::{App, LocalConnector, Secret, TcpConnector};
 
-/// A metadata node; the first hangs.
-struct Server(&'static str);
+/// A metadata node, by its address. The first of [`NODES`] never responds.
+struct FakeNode(&'static str);
 
-type Answer<T> = Result<Response<T>, Status>;
+type RpcResult<T> = Result<Response<T>, Status>;
 
 const NODES: [&str; 2] = ["hangs:1", "works:1"];
 
-impl Server {
-    async fn work(&self) {
+impl FakeNode {
+    async fn hang_if_first(&self) {
         if self.0 == NODES[0] {
             std::future::pending::<()>().await;
         }
     }
 }
 
-/// Calls that the tests do not make, as `async_trait` would write them.
+/// Implements the methods that the tests do not call, as `async_trait` would expand them.
 macro_rules! never {
     ($($method:ident: $request:ident => $response:ident;)*) => {
-        $(fn $method<'a, 'b>(&'a self, _: Request<v1::$request>) -> BoxFuture<'b, Answer<v1::$response>>
+        $(fn $method<'a, 'b>(&'a self, _: Request<v1::$request>) -> BoxFuture<'b, RpcResult<v1::$response>>
         where
             'a: 'b,
             Self: 'b,
@@ -34,9 +34,9 @@ macro_rules! never {
 }
 
 #[async_trait]
-impl Service for Server {
-    async fn get_map(&self, _: Request<v1::GetMapRequest>) -> Answer<v1::ClusterMap> {
-        self.work().await;
+impl Service for FakeNode {
+    async fn get_map(&self, _: Request<v1::GetMapRequest>) -> RpcResult<v1::ClusterMap> {
+        self.hang_if_first().await;
         let node = |(id, address): (u64, &str)| Node { id: NodeId(id), address: address.into() };
         let map = ClusterMap {
             classes: Default::default(),
@@ -52,8 +52,11 @@ impl Service for Server {
         Ok(Response::new(map.into()))
     }
 
-    async fn heartbeat(&self, _: Request<v1::HeartbeatRequest>) -> Answer<v1::HeartbeatResponse> {
-        self.work().await;
+    async fn heartbeat(
+        &self,
+        _: Request<v1::HeartbeatRequest>,
+    ) -> RpcResult<v1::HeartbeatResponse> {
+        self.hang_if_first().await;
         Ok(Response::new(v1::HeartbeatResponse { epoch: 5, time: 7, ..Default::default() }))
     }
 
@@ -70,14 +73,15 @@ impl Service for Server {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_metadata_node_that_hangs_does_not_hold_up_the_next_heartbeat() {
+async fn a_hung_metadata_node_does_not_delay_the_next_heartbeat() {
     let key = Secret::new([7; 32]).access_key();
     let connector = LocalConnector::new(Arc::new(TcpConnector));
     for name in NODES {
-        let routes = tonic::service::Routes::new(DirectoryServer::new(Server(name)));
+        let routes = tonic::service::Routes::new(DirectoryServer::new(FakeNode(name)));
         connector.add(name, App::new(key.clone(), routes, None, Arc::new(|| Ok(())), None));
     }
-    let directory = Directory::new(Arc::new(connector), key, NODES.map(str::to_owned).into());
+    let directory =
+        DirectoryConnection::new(Arc::new(connector), key, NODES.map(str::to_owned).into());
     let report = VolumeReport {
         id: VolumeId(1),
         capacity: 10,
@@ -86,10 +90,11 @@ async fn a_metadata_node_that_hangs_does_not_hold_up_the_next_heartbeat() {
         failed: None,
         vitals: Default::default(),
     };
-    let beat = Beat { identity: "one".into(), report, clock: 0, damaged: Vec::new() };
+    let heartbeat =
+        VolumeHeartbeat { identity: "one".into(), report, clock: 0, damaged: Vec::new() };
     let start = Instant::now();
-    let heard = directory.heartbeat("127.0.0.1:7000", vec![beat]).await;
-    assert_eq!(heard, Ok(Heard { time: 7, ..Heard::default() }));
+    let reply = directory.heartbeat("127.0.0.1:7000", vec![heartbeat]).await;
+    assert_eq!(reply, Ok(HeartbeatReply { time: 7, ..HeartbeatReply::default() }));
     assert!(start.elapsed() < Duration::from_secs(1), "{:?}", start.elapsed());
-    assert_eq!(directory.state.lock().epoch, 5, "it has learned the nodes of the new map");
+    assert_eq!(directory.state.lock().epoch, 5, "the client has learned the nodes of the new map");
 }
