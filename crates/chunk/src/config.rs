@@ -1,6 +1,6 @@
-//! What an operator decides, and what is put in from outside.
+//! The operator's settings, and the injected dependencies.
 
-use crate::index::{OpenIndex, SledIndexes};
+use crate::index::{IndexOpener, SledIndexes};
 use disk::Disk;
 use model::{ClusterId, Location};
 use std::{path::PathBuf, sync::Arc};
@@ -10,75 +10,79 @@ use std::{path::PathBuf, sync::Arc};
 pub struct Config {
     /// Where the server remembers which volume it saw at which path.
     pub data_dir: PathBuf,
-    /// The volumes it serves.
+    /// The volumes to serve.
     pub volumes: Vec<VolumeConfig>,
-    /// `host:port` under which others reach it.
+    /// The advertised `host:port`.
     pub address: String,
-    /// The cluster it belongs to, if that is known before the directory is asked.
+    /// The server's cluster, if that is known before registration.
     pub cluster: Option<ClusterId>,
-    /// Bytes of each volume's file system that stay free, for deletes and for the file system
-    /// itself. Otherwise 1 %, within 64 MiB and 4 GiB.
+    /// Reserved bytes on each volume's file system, for deletes and for the file system itself. The default is
+    /// 1 %, clamped to between 64 MiB and 4 GiB.
     pub reserve_bytes: Option<u64>,
     /// Whether directories that are missing or empty, and never held a volume, become volumes.
     pub format: bool,
+    /// Whether startup fails if the disks of all volumes are dead or missing. Startup always continues if a
+    /// replacement disk is mounted.
+    pub needs_volume: bool,
 }
 
-/// One volume.
+/// The settings of one volume.
 #[derive(Debug, Clone)]
 pub struct VolumeConfig {
-    /// Its directory, best the mount point of a disk of its own.
+    /// The volume's directory, ideally the mount point of a dedicated disk.
     pub path: PathBuf,
-    /// Where the disk is.
+    /// The disk's failure domains.
     pub location: Location,
-    /// Its class.
+    /// The volume's class.
     pub class: Option<model::Class>,
-    /// The bucket that has its chunks. The directory then has only its records, and uploads under way.
-    pub bucket: Option<BucketConfig>,
+    /// The provider bucket that stores the chunks of a remote volume. The directory then holds only state files and
+    /// uploads in progress.
+    pub remote: Option<RemoteConfig>,
 }
 
 impl VolumeConfig {
-    /// A disk without a class.
+    /// The settings of a local disk without a class.
     pub fn disk(path: PathBuf, location: Location) -> Self {
-        Self { path, location, class: None, bucket: None }
+        Self { path, location, class: None, remote: None }
     }
 }
 
-/// A bucket that is a volume.
+/// The settings of a remote volume.
 #[derive(Debug, Clone)]
-pub struct BucketConfig {
-    /// The bucket.
-    pub bucket: Arc<bucket::Bucket>,
-    /// The file that its key is read from.
+pub struct RemoteConfig {
+    /// The provider bucket.
+    pub bucket: Arc<provider::ProviderBucket>,
+    /// The file with the provider's credentials.
     pub key_file: PathBuf,
-    /// The bytes that it may hold.
+    /// The capacity in bytes.
     pub capacity: u64,
-    /// The time between its holder's signs of life. A start waits for 3 of them, or 18 after a crash.
-    pub beat: std::time::Duration,
+    /// The interval between lease renewals. Startup waits for 3 intervals, or 18 after a crash.
+    pub renewal_interval: std::time::Duration,
 }
 
-impl PartialEq for BucketConfig {
+impl PartialEq for RemoteConfig {
     fn eq(&self, other: &Self) -> bool {
-        (self.bucket.settings(), &self.key_file, self.capacity, self.beat)
-            == (other.bucket.settings(), &other.key_file, other.capacity, other.beat)
+        (self.bucket.settings(), &self.key_file, self.capacity, self.renewal_interval)
+            == (other.bucket.settings(), &other.key_file, other.capacity, other.renewal_interval)
     }
 }
 
-/// What a chunk server does not do by itself: disks, randomness, time, and what keeps its
-/// indexes. A simulator puts its own in.
+/// A chunk server's injected dependencies: disks, randomness, time and index storage. A simulator supplies
+/// its own.
 #[derive(Clone)]
-pub struct Seams {
+pub struct ChunkDependencies {
     /// The file systems.
     pub disk: Arc<dyn Disk>,
     /// 16 random bytes.
     pub random: Arc<dyn Fn() -> [u8; 16] + Send + Sync>,
     /// Milliseconds since 1970.
     pub now: Arc<dyn Fn() -> u64 + Send + Sync>,
-    /// Where indexes of volumes are kept.
-    pub indexes: Arc<dyn OpenIndex>,
+    /// The storage of the volumes' chunk indexes.
+    pub indexes: Arc<dyn IndexOpener>,
 }
 
-impl Seams {
-    /// The machine's own randomness, clock and index files, over a disk.
+impl ChunkDependencies {
+    /// Uses the given disk with the machine's randomness, clock and index files.
     pub fn new(disk: Arc<dyn Disk>) -> Self {
         let now = || {
             let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);

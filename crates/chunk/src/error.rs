@@ -1,29 +1,48 @@
-//! Errors of volumes: at work, and when they are opened.
+//! Errors from operating and opening volumes.
 
 use model::{ChunkName, ClusterId, Error, ErrorKind, Subject, VolumeId};
 use std::{io, path::PathBuf};
 
-/// Why a volume did not do what it was asked.
+// `errno` values that blame the machine rather than the disk. They are the same on every Linux.
+pub(crate) const ENOMEM: i32 = 12;
+pub(crate) const ENFILE: i32 = 23;
+pub(crate) const EMFILE: i32 = 24;
+
+/// Why a chunk fails verification.
+pub(crate) enum VerifyFailure {
+    /// The data is corrupt.
+    Damaged(String),
+    /// The chunk could not be read.
+    Volume(VolumeError),
+}
+
+impl From<VolumeError> for VerifyFailure {
+    fn from(error: VolumeError) -> Self {
+        Self::Volume(error)
+    }
+}
+
+/// Why a volume operation failed.
 #[derive(Debug, thiserror::Error)]
 pub enum VolumeError {
     /// This server has no such volume.
-    #[error("this server has no volume {0}; ask the directory where it is now")]
+    #[error("this server has no volume {0}; it may have moved to another server")]
     NoVolume(VolumeId),
-    /// A name is taken. Chunks are never replaced.
+    /// The name is in use. Chunks are never replaced.
     #[error("chunk {0} exists already")]
     Exists(ChunkName),
     /// There is no such chunk.
     #[error("there is no chunk {0} on this volume")]
     NotFound(ChunkName),
-    /// A copy would not be what its name says.
-    #[error("chunk {from} cannot become {to}: metachunk and position must stay")]
-    OtherPlace {
+    /// The new name of a copy has another metachunk or position than the source.
+    #[error("cannot copy chunk {from} to {to}: metachunk and position must be the same")]
+    PositionMismatch {
         /// The chunk to copy.
         from: ChunkName,
-        /// The name asked for.
+        /// The requested name.
         to: ChunkName,
     },
-    /// The space left is kept for deletes and the file system itself.
+    /// The remaining space is reserved for deletes and for the file system itself.
     #[error(
         "volume {path} has {free} bytes free, and {reserve} are kept in reserve; \
          delete something or add a volume"
@@ -33,10 +52,23 @@ pub enum VolumeError {
         path: PathBuf,
         /// Bytes free.
         free: u64,
-        /// Bytes that stay free.
+        /// Reserved bytes.
         reserve: u64,
     },
-    /// The file system is full.
+    /// The remaining inodes are reserved for the volume's state files and for a metadata node on the same disk.
+    #[error(
+        "volume {path} has {free} inodes free, and {reserve} are kept in reserve; \
+         delete something or add a volume"
+    )]
+    NoInodes {
+        /// The volume.
+        path: PathBuf,
+        /// Inodes free.
+        free: u64,
+        /// Reserved inodes.
+        reserve: u64,
+    },
+    /// The file system is full, or a quota is used up.
     #[error("cannot {action} on {path}: the file system is full")]
     OutOfSpace {
         /// The action that failed.
@@ -58,15 +90,15 @@ pub enum VolumeError {
         #[source]
         source: io::Error,
     },
-    /// More requests are under way than the volume takes.
-    #[error("volume {path} has {limit} requests under way and takes no more")]
-    Crowded {
+    /// The volume has too many concurrent requests.
+    #[error("volume {path} has reached its limit of {limit} concurrent requests; retry later")]
+    TooManyRequests {
         /// The volume.
         path: PathBuf,
-        /// The most it takes.
+        /// The maximum number of concurrent requests.
         limit: usize,
     },
-    /// The volume failed and does nothing any more.
+    /// The volume has failed and is out of service.
     #[error("volume {path} failed and is out of service: {reason}")]
     Failed {
         /// The volume.
@@ -74,24 +106,27 @@ pub enum VolumeError {
         /// The cause of the failure.
         reason: String,
     },
-    /// The volume's disk answers nothing. It is in service again once it does.
-    #[error("volume {path} hangs: its disk has ended no call for seconds; look at the disk")]
+    /// The volume's disk is hung. The volume returns to service when the disk responds.
+    #[error(
+        "volume {path} hangs: its disk has completed no request for several seconds; check the \
+     disk"
+    )]
     Hangs {
         /// The volume.
         path: PathBuf,
     },
-    /// The volume's file system takes no writes. It is in service again once it does.
+    /// The volume's file system is read-only. The volume returns to service when it is writable.
     #[error(
-        "volume {path} is read-only, as file systems are after an error: see the kernel's log, check \
-         the disk and mount it for writing"
+        "volume {path} is read-only, probably after a file system error: see the kernel log, \
+         check the disk and remount it read-write"
     )]
     ReadOnly {
         /// The volume.
         path: PathBuf,
     },
-    /// The volume failed when the change was made but not yet durable.
+    /// The volume failed after the change was made but before it was durable.
     #[error("volume {path} failed before the change was durable: {reason}")]
-    Unsettled {
+    NotDurable {
         /// The volume.
         path: PathBuf,
         /// The cause of the failure.
@@ -108,48 +143,50 @@ pub enum VolumeError {
         #[source]
         source: io::Error,
     },
-    /// A bucket does not serve now. That says nothing of its chunks.
+    /// A remote volume is unavailable. Its chunks may well be intact.
     #[error("the bucket {url}: {why}")]
     Unreachable {
-        /// The bucket.
+        /// The provider bucket.
         url: String,
         /// The reason.
         why: String,
     },
-    /// A bucket was sent a chunk, and did not say whether it has stored it.
+    /// A chunk was sent to the provider, which did not confirm that it was stored.
     #[error("the bucket {url} may or may not have stored the chunk: {why}")]
     Unconfirmed {
-        /// The bucket.
+        /// The provider bucket.
         url: String,
         /// The reason.
         why: String,
     },
-    /// The volume's index cannot answer.
+    /// The volume's index is unavailable.
     #[error("the index of volume {path} {reason}")]
     Index {
         /// The volume.
         path: PathBuf,
-        /// Why.
+        /// The reason.
         reason: String,
     },
 }
 
 impl VolumeError {
-    /// The kind of the error, by which callers decide.
+    /// The error's kind, which determines how callers react.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::NoVolume(_) | Self::NotFound(_) => ErrorKind::NotFound,
             Self::Exists(_) => ErrorKind::AlreadyExists,
-            Self::OtherPlace { .. } => ErrorKind::Invalid,
-            Self::Full { .. } | Self::OutOfSpace { .. } => ErrorKind::Exhausted,
+            Self::PositionMismatch { .. } => ErrorKind::Invalid,
+            Self::Full { .. } | Self::NoInodes { .. } | Self::OutOfSpace { .. } => {
+                ErrorKind::Exhausted
+            }
             Self::Busy { .. }
-            | Self::Crowded { .. }
+            | Self::TooManyRequests { .. }
             | Self::Failed { .. }
             | Self::Hangs { .. }
             | Self::ReadOnly { .. }
             | Self::Unreachable { .. }
             | Self::Index { .. } => ErrorKind::Unavailable,
-            Self::Unsettled { .. } | Self::Unconfirmed { .. } => ErrorKind::Indeterminate,
+            Self::NotDurable { .. } | Self::Unconfirmed { .. } => ErrorKind::Indeterminate,
             Self::Read { .. } => ErrorKind::Corrupt,
         }
     }
@@ -160,11 +197,11 @@ impl From<VolumeError> for Error {
         let subject = match &error {
             VolumeError::Exists(_)
             | VolumeError::NotFound(_)
-            | VolumeError::OtherPlace { .. }
+            | VolumeError::PositionMismatch { .. }
             | VolumeError::Read { .. } => Subject::Chunk,
             _ => Subject::Volume,
         };
-        // Sources are local types: across the service boundary their text has to do.
+        // Source errors cannot cross the service boundary, so their text is appended.
         let message = match std::error::Error::source(&error) {
             Some(source) => format!("{error}: {source}"),
             None => error.to_string(),
@@ -175,8 +212,8 @@ impl From<VolumeError> for Error {
 
 /// Why a chunk server, or one of its volumes, does not start.
 #[derive(Debug, thiserror::Error)]
-pub enum OpenError {
-    /// The file system refused.
+pub enum VolumeOpenError {
+    /// A file system call failed.
     #[error("cannot {action} {path}")]
     Io {
         /// The action that failed.
@@ -188,7 +225,7 @@ pub enum OpenError {
         source: io::Error,
     },
     /// No volume was given.
-    #[error("no volume is configured; give at least one directory")]
+    #[error("no volume is configured; specify at least one directory")]
     NoVolumes,
     /// Another server uses the data directory.
     #[error("{path} is in use by another chunk server")]
@@ -196,110 +233,112 @@ pub enum OpenError {
         /// The data directory.
         path: PathBuf,
     },
-    /// The directory is no volume, and making it one was not allowed.
-    #[error("{path} is not a volume; if it shall become one, allow it to be formatted")]
+    /// The directory is not a volume, and formatting is not allowed.
+    #[error("{path} is not a volume; to make it one, allow it to be formatted")]
     NotFormatted {
         /// The directory.
         path: PathBuf,
     },
     /// The directory holds something else.
-    #[error("{path} is not a volume and not empty; it is left alone: empty it or give another")]
+    #[error(
+        "{path} is not a volume and not empty, so it is left unchanged: empty it or use another \
+     directory"
+    )]
     NotEmpty {
         /// The directory.
         path: PathBuf,
     },
-    /// A volume was here, and now there is none.
+    /// The volume that was at this path is missing.
     #[error(
-        "{path} held the volume {identity}, which is not there now; mount its disk and reload the \
-         server. If the disk is gone for good, run `cairn volume rebuild`, mount the new one and reload; \
-         where the path is no mount point, remove it from {memory} first"
+        "{path} held the volume {identity}, which is not there now; mount its disk and \
+         reload the server. If the disk is permanently lost, run `cairn volume rebuild` and \
+         mount a new one there; if the path is not a mount point, remove it from {record_file} and \
+         reload"
     )]
     Vanished {
         /// The directory.
         path: PathBuf,
         /// The volume that was there.
         identity: String,
-        /// The file that remembers it.
-        memory: PathBuf,
+        /// The file in which the server records its volumes.
+        record_file: PathBuf,
     },
     /// The volume belongs to another cluster.
     #[error(
-        "the volume {path} belongs to cluster {theirs}, and this is cluster {ours}; give it back, \
-         or empty its directory to make it a volume of this cluster"
+        "the volume {path} belongs to cluster {theirs}, but this is cluster {ours}; return \
+         it to its cluster, or empty its directory to make it a volume of this cluster"
     )]
     OtherCluster {
         /// The volume.
         path: PathBuf,
-        /// Its cluster.
+        /// The volume's cluster.
         theirs: ClusterId,
-        /// The server's.
+        /// The server's cluster.
         ours: ClusterId,
     },
     /// Two directories have the same identity: one path twice, or a copied disk.
-    #[error("{path} and {other} are the same volume {identity}; give it once")]
-    GivenTwice {
+    #[error("{path} and {other} are the same volume {identity}; specify it only once")]
+    Duplicate {
         /// The directory.
         path: PathBuf,
-        /// The one before it.
+        /// The earlier directory with that identity.
         other: PathBuf,
         /// Their identity.
         identity: String,
     },
-    /// The directory has removed the volume, or refuses it.
+    /// The metadata nodes have removed or rejected the volume.
     #[error("{path}: {reason}")]
     Removed {
         /// The volume.
         path: PathBuf,
-        /// The directory's words.
+        /// The metadata nodes' message.
         reason: String,
     },
-    /// A bucket cannot be a volume.
-    #[error("the bucket {url} is not used: {why}")]
+    /// A provider bucket cannot be used as a remote volume.
+    #[error("cannot use the bucket {url}: {why}")]
     Bucket {
-        /// The bucket.
+        /// The provider bucket.
         url: String,
         /// The reason.
         why: String,
     },
-    /// Another process serves it.
+    /// Another process serves the volume.
     #[error("the volume {path} is in use by another process")]
     Locked {
         /// The volume.
         path: PathBuf,
     },
-    /// A file of ours cannot be understood.
+    /// One of Cairn's files cannot be parsed.
     #[error("{path} is not valid: {reason}")]
     Malformed {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The reason.
         reason: String,
     },
-    /// It was formatted by a later version.
-    #[error("the volume {path} has format {format}; this server knows up to {known}")]
-    Newer {
+    /// A later release formatted the volume.
+    #[error(
+        "the volume {path} has format {format}, but this server supports only up to {known}; \
+     upgrade it"
+    )]
+    NewerFormat {
         /// The volume.
         path: PathBuf,
-        /// Its format.
+        /// The volume's format.
         format: u32,
-        /// The latest known.
+        /// The newest supported format.
         known: u32,
     },
 }
 
-/// Whether there is no room for what was to be written.
-pub(crate) fn is_full(error: &io::Error) -> bool {
-    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
-}
-
-impl OpenError {
-    /// Whether the disk is at fault and not the configuration: a server with other volumes
-    /// then starts without this one, as one bad disk must not take a machine down. `known` is a
-    /// volume that the server had before: the configuration was right then.
-    pub fn is_of_the_disk(&self, known: bool) -> bool {
+impl VolumeOpenError {
+    /// Whether the disk is at fault rather than the configuration. A server with other volumes then starts
+    /// without this one, because one bad disk must not take a machine down. `known` means that the server
+    /// served this volume before, so the configuration was right.
+    pub fn is_disk_fault(&self, known: bool) -> bool {
         match self {
             Self::Vanished { .. } | Self::Io { .. } | Self::Bucket { .. } => true,
-            Self::Malformed { .. } | Self::Newer { .. } | Self::Locked { .. } => known,
+            Self::Malformed { .. } | Self::NewerFormat { .. } | Self::Locked { .. } => known,
             _ => false,
         }
     }

@@ -1,51 +1,45 @@
-//! The chunk server: volumes, the chunk format on disk, HTTP for bodies and gRPC for control.
+//! The chunk server: volumes, the on-disk chunk format, HTTP for data and gRPC for control.
 //!
-//! - [`server`]: a server put together, from a [`Config`]; [`volume`] is one disk of it; `opening`
-//!   leaves out those that do not open, and `reload` changes the list while it serves.
-//! - [`engine`]: what a volume can do; [`files`] does it with one file per chunk, `remote` in a bucket.
-//! - [`http`](mod@crate::http): PUT, GET, HEAD, DELETE and COPY of bodies; [`service`]: gRPC for control.
-//! - [`rebuild`]: a lost chunk made anew from those that are left.
-//! - [`directory`]: registration and heartbeats; [`health`]: failures and the score; `watch`:
-//!   disks that hang.
-//! - `allegiance`: the metadata nodes that it obeys, before and after a restore.
-//! - [`identity`] and [`index`]: the identity of a volume, and the list of its chunks.
-//! - `scrub`: reads every chunk in its period; `standing`: its position, and the volume's starts.
+//! The modules form layers, and each imports only those listed before it:
 //!
-//! A chunk server is passive: it knows no objects, decides no placement and starts no traffic but
-//! its heartbeats and the reads of a rebuild it was asked for. It never replaces a chunk, and a
-//! name exists only with its whole content. It stores chunks as they were sent, after every block
-//! and the footer were checked. Nothing outside of the engine assumes files, and every file but the
-//! index's is reached through [`disk::Disk`].
+//! - [`error`]; `paths`: the layout of a volume's directory; [`identity`]: its identity file; `inspect`: what a
+//!   path contains; [`index`]: the list of a volume's chunks; [`config`]: settings.
+//! - [`engine`]: the storage backends, for disks and for providers' buckets, and their health.
+//! - [`volume`]: opens volumes, and keeps their state.
+//! - `jobs`: heartbeats, disk probes, scrubs, rebuilds and reloads.
+//! - `api`: HTTP for chunk data, and gRPC for control.
+//! - [`server`]: assembles all of them.
+//!
+//! A chunk server is passive: it knows no objects, decides no placement, and initiates only heartbeats and
+//! the reads of a requested rebuild. It never replaces a chunk, and a name exists only with its complete
+//! data. It stores chunks as they were sent, after verifying every block and the footer. Only the engine
+//! assumes files, and all files except the index's are accessed through [`disk::Disk`].
 //!
 #![doc = include_str!("../FORMAT.md")]
 #![forbid(unsafe_code)]
 
-mod allegiance;
-mod buffers;
+mod api;
 pub mod config;
-pub mod directory;
 pub mod engine;
 pub mod error;
-pub mod files;
-pub mod health;
-pub mod http;
 pub mod identity;
 pub mod index;
-mod opening;
-pub mod rebuild;
-mod reload;
-mod remote;
-mod scrub;
+mod inspect;
+mod jobs;
+mod paths;
 pub mod server;
-pub mod service;
-mod standing;
-mod verify;
 pub mod volume;
-mod watch;
-mod wipe;
 
-pub use config::{BucketConfig, Config, Seams, VolumeConfig};
-pub use directory::{Beat, Directory, DirectoryApi, Heard, Registered, Registration};
-pub use error::{OpenError, VolumeError};
-pub use server::{ChunkServer, Volumes};
-pub use wipe::Unserved;
+pub use api::{grpc, http};
+pub use config::{ChunkDependencies, Config, RemoteConfig, VolumeConfig};
+pub use engine::{files, health};
+pub use error::{VolumeError, VolumeOpenError};
+pub use jobs::{
+    heartbeat::{
+        DirectoryApi, DirectoryConnection, HeartbeatReply, RegistrationReply, VolumeHeartbeat,
+        VolumeRegistration,
+    },
+    rebuild,
+};
+pub use server::ChunkServer;
+pub use volume::{set::VolumeSet, wipe::OfflineVolume};

@@ -1,47 +1,53 @@
-//! Control over gRPC: volumes, deletes in batches, verification, rebuilds, listings, the trash.
+//! The gRPC control service: volume status, batch deletes, verification, rebuilds, listings and the trash.
+//!
+//! In the protocol, `era` is the cluster's generation, and the verdict `Whole` means intact.
 
 use crate::{
     VolumeError,
-    engine::TrashOrder,
-    rebuild::{Rebuilder, Wanted},
-    server::Volumes,
-    verify::{Unverified, read_footer, verify},
-    volume::Volume,
+    engine::TrashOperation,
+    error::VerifyFailure,
+    jobs::rebuild::{RebuildSpec, Rebuilder},
+    volume::{
+        Volume,
+        set::VolumeSet,
+        verify::{read_footer, verify},
+    },
 };
-use layout::Footer;
 use model::{ChunkName, Error, Label, VolumeId, WriteId};
 use proto::{to_status, v1};
-use std::{ops::Bound, sync::Arc};
+use std::{ops::Bound, sync::Arc, time::Duration};
+use stripe::StoredFooter;
 use tonic::{Request, Response, Status};
 use transport::HttpPool;
 
-/// Most chunks in one call.
+/// Maximum chunks per request.
 const MAX_CHUNKS: usize = 10_000;
 
 /// The control service of a server's volumes.
-pub struct Service {
-    volumes: Arc<Volumes>,
+pub struct ControlService {
+    volumes: Arc<VolumeSet>,
     rebuilder: Rebuilder,
 }
 
-impl Service {
-    /// Over volumes; chunks are rebuilt from what the pool reads.
-    pub fn new(volumes: Arc<Volumes>, pool: HttpPool) -> Self {
+impl ControlService {
+    /// Creates the service for `volumes`. Rebuilds read their sources through `pool`.
+    pub fn new(volumes: Arc<VolumeSet>, pool: HttpPool) -> Self {
         Self { rebuilder: Rebuilder::new(volumes.clone(), pool), volumes }
     }
 
-    async fn order(
+    async fn run_trash_operation(
         &self,
-        order: TrashOrder,
+        operation: TrashOperation,
         request: Request<v1::TrashRequest>,
     ) -> Result<Response<v1::TrashResponse>, Status> {
-        let v1::TrashRequest { volume, chunks, era } = request.into_inner();
-        self.volumes.allegiance.check(era).map_err(status)?;
-        let names = names(&chunks).map_err(status)?;
+        let v1::TrashRequest { volume, chunks, era: generation } = request.into_inner();
+        self.volumes.generation.check(generation).map_err(status)?;
+        let names = parse_names(&chunks).map_err(status)?;
         let volume = self.volumes.get(VolumeId(volume)).map_err(status)?;
-        let _under_way = volume.health().admit_change().map_err(status)?;
-        let done = volume.engine().map_err(status)?.trash(order, names).await.map_err(status)?;
-        Ok(Response::new(v1::TrashResponse { done }))
+        let _in_flight = volume.health().admit_change().map_err(status)?;
+        let result =
+            volume.engine().map_err(status)?.trash(operation, names).await.map_err(status)?;
+        Ok(Response::new(v1::TrashResponse { done: result }))
     }
 }
 
@@ -50,7 +56,7 @@ fn status<E: Into<Error>>(error: E) -> Status {
 }
 
 #[tonic::async_trait]
-impl v1::volumes_server::Volumes for Service {
+impl v1::volumes_server::Volumes for ControlService {
     async fn list_volumes(
         &self,
         _: Request<v1::ListVolumesRequest>,
@@ -58,8 +64,8 @@ impl v1::volumes_server::Volumes for Service {
         let served = self.volumes.all();
         let described = served.iter().map(|volume| describe(volume));
         let mut volumes = futures::future::join_all(described).await;
-        // Those whose disks are missing are listed too: somebody has to see it.
-        volumes.extend(self.volumes.refused().iter().map(|(path, error)| {
+        // Volumes whose disks are missing are listed too, so that operators see them.
+        volumes.extend(self.volumes.unserved().iter().map(|(path, error)| {
             let (path, failed) = (path.display().to_string(), error.to_string());
             v1::list_volumes_response::Volume { path, failed, ..Default::default() }
         }));
@@ -67,27 +73,27 @@ impl v1::volumes_server::Volumes for Service {
     }
 
     async fn follow(&self, request: Request<v1::Era>) -> Result<Response<v1::Era>, Status> {
-        self.volumes.allegiance.offer(request.into_inner(), false);
-        Ok(Response::new(self.volumes.allegiance.era()))
+        self.volumes.generation.offer(request.into_inner(), false);
+        Ok(Response::new(self.volumes.generation.current()))
     }
 
     async fn delete_chunks(
         &self,
         request: Request<v1::DeleteChunksRequest>,
     ) -> Result<Response<v1::DeleteChunksResponse>, Status> {
-        let v1::DeleteChunksRequest { volume, chunks, era } = request.into_inner();
-        self.volumes.allegiance.check(era).map_err(status)?;
-        let names = names(&chunks).map_err(status)?;
+        let v1::DeleteChunksRequest { volume, chunks, era: generation } = request.into_inner();
+        self.volumes.generation.check(generation).map_err(status)?;
+        let names = parse_names(&chunks).map_err(status)?;
         let volume = self.volumes.get(VolumeId(volume)).map_err(status)?;
-        // One that is being rebuilt would come to be behind the deletion's back.
+        // Otherwise a running rebuild could create the chunk after its deletion.
         self.rebuilder.cancel(&names).await;
-        let _under_way = volume.health().admit_change().map_err(status)?;
-        let answers = volume.engine().map_err(status)?.delete(names).await;
+        let _in_flight = volume.health().admit_change().map_err(status)?;
+        let results = volume.engine().map_err(status)?.delete(names).await;
         let mut deleted = 0;
         let mut failures = Vec::new();
-        for (chunk, answer) in chunks.into_iter().zip(answers) {
-            match answer {
-                Ok(was_there) => deleted += u64::from(was_there),
+        for (chunk, result) in chunks.into_iter().zip(results) {
+            match result {
+                Ok(existed) => deleted += u64::from(existed),
                 Err(error) => {
                     let reason = Error::from(error).message;
                     failures.push(v1::delete_chunks_response::Failure { chunk, reason });
@@ -106,15 +112,15 @@ impl v1::volumes_server::Volumes for Service {
         let v1::VerifyChunkRequest { volume, chunk } = request.into_inner();
         let name: ChunkName = chunk.parse().map_err(status)?;
         let volume = self.volumes.get(VolumeId(volume)).map_err(status)?;
-        let _under_way = volume.health().admit().map_err(status)?;
+        let _in_flight = volume.health().admit().map_err(status)?;
         let verified = match &volume.remote {
             Some(remote) => remote.verify(&name, verify(&volume, &name)).await,
             None => verify(&volume, &name).await.map(drop),
         };
         let (verdict, reason) = match verified {
             Ok(()) => (Verdict::Whole, String::new()),
-            Err(Unverified::Damaged(reason)) => (Verdict::Damaged, reason),
-            Err(Unverified::Volume(error)) => match error {
+            Err(VerifyFailure::Damaged(reason)) => (Verdict::Damaged, reason),
+            Err(VerifyFailure::Volume(error)) => match error {
                 VolumeError::NotFound(_) => (Verdict::Missing, error.to_string()),
                 VolumeError::Read { .. } => (Verdict::Damaged, Error::from(error).message),
                 other => return Err(status(other)),
@@ -128,9 +134,9 @@ impl v1::volumes_server::Volumes for Service {
         &self,
         request: Request<v1::RebuildChunkRequest>,
     ) -> Result<Response<v1::RebuildChunkResponse>, Status> {
-        self.volumes.allegiance.check(request.get_ref().era).map_err(status)?;
-        let wanted = Wanted::try_from(request.into_inner()).map_err(status)?;
-        let rebuilt = self.rebuilder.rebuild(wanted).await.map_err(status)?;
+        self.volumes.generation.check(request.get_ref().era).map_err(status)?;
+        let spec = RebuildSpec::try_from(request.into_inner()).map_err(status)?;
+        let rebuilt = self.rebuilder.rebuild(spec).await.map_err(status)?;
         let lost = rebuilt.lost.into_iter().map(u32::from).collect();
         Ok(Response::new(v1::RebuildChunkResponse {
             bytes: rebuilt.bytes,
@@ -145,8 +151,18 @@ impl v1::volumes_server::Volumes for Service {
     ) -> Result<Response<v1::ListChunksResponse>, Status> {
         let v1::ListChunksRequest { volume, marker, limit } = request.into_inner();
         let volume = self.volumes.get(VolumeId(volume)).map_err(status)?;
-        let listed = volume.engine().map_err(status)?.list(&marker, one_more(limit)).await;
+        let listed = volume.engine().map_err(status)?.list(&marker, fetch_limit(limit)).await;
         Ok(page(listed.map_err(status)?, limit))
+    }
+
+    async fn check_files(
+        &self,
+        request: Request<v1::CheckFilesRequest>,
+    ) -> Result<Response<v1::CheckFilesResponse>, Status> {
+        let v1::CheckFilesRequest { volume, max_age_millis } = request.into_inner();
+        let volume = self.volumes.get(VolumeId(volume)).map_err(status)?;
+        let result = volume.check_files(Duration::from_millis(max_age_millis)).await;
+        Ok(Response::new(v1::CheckFilesResponse { done: result.map_err(status)? }))
     }
 
     async fn list_trash(
@@ -162,28 +178,28 @@ impl v1::volumes_server::Volumes for Service {
             Err(_) if marker.is_empty() => Bound::Unbounded,
             Err(_) => Bound::Excluded(marker.parse().map_err(status::<Error>)?),
         };
-        Ok(page(volume.engine().map_err(status)?.list_trash(from, one_more(limit)), limit))
+        Ok(page(volume.engine().map_err(status)?.list_trash(from, fetch_limit(limit)), limit))
     }
 
     async fn trash_chunks(
         &self,
         request: Request<v1::TrashRequest>,
     ) -> Result<Response<v1::TrashResponse>, Status> {
-        self.order(TrashOrder::Trash, request).await
+        self.run_trash_operation(TrashOperation::Trash, request).await
     }
 
     async fn return_chunks(
         &self,
         request: Request<v1::TrashRequest>,
     ) -> Result<Response<v1::TrashResponse>, Status> {
-        self.order(TrashOrder::Return, request).await
+        self.run_trash_operation(TrashOperation::Restore, request).await
     }
 
     async fn purge_trash(
         &self,
         request: Request<v1::TrashRequest>,
     ) -> Result<Response<v1::TrashResponse>, Status> {
-        self.order(TrashOrder::Purge, request).await
+        self.run_trash_operation(TrashOperation::Purge, request).await
     }
 
     async fn describe_chunk(
@@ -193,13 +209,22 @@ impl v1::volumes_server::Volumes for Service {
         let v1::VerifyChunkRequest { volume, chunk } = request.into_inner();
         let name: ChunkName = chunk.parse().map_err(status)?;
         let volume = self.volumes.get(VolumeId(volume)).map_err(status)?;
-        let _under_way = volume.health().admit().map_err(status)?;
+        let _in_flight = volume.health().admit().map_err(status)?;
         let reader = volume.engine().map_err(status)?.get(&name).await.map_err(status)?;
-        let footer = read_footer(&*reader).await.ok().and_then(|tail| Footer::parse(&tail).ok());
-        let label = footer.map(|(it, _)| {
-            let Footer {
-                origin, content, length, policy, method, account, container, object, ..
-            } = it;
+        let footer =
+            read_footer(&*reader).await.ok().and_then(|tail| StoredFooter::parse(&tail).ok());
+        let label = footer.map(|(footer, _)| {
+            let StoredFooter {
+                origin,
+                content,
+                length,
+                policy,
+                method,
+                account,
+                container,
+                object,
+                ..
+            } = footer;
             v1::Label::from(Label {
                 origin,
                 content,
@@ -211,29 +236,30 @@ impl v1::volumes_server::Volumes for Service {
                 object,
             })
         });
-        let written_for =
-            label.as_ref().map(|it| format!("{}/{}/{}", it.account, it.container, it.object));
+        let written_for = label
+            .as_ref()
+            .map(|label| format!("{}/{}/{}", label.account, label.container, label.object));
         Ok(Response::new(v1::DescribeChunkResponse { bytes: reader.bytes(), written_for, label }))
     }
 }
 
-fn names(chunks: &[String]) -> Result<Vec<ChunkName>, Error> {
+fn parse_names(chunks: &[String]) -> Result<Vec<ChunkName>, Error> {
     if chunks.len() > MAX_CHUNKS {
         return Err(Error::invalid(format!(
-            "{} chunks in one call; at most {MAX_CHUNKS}",
+            "the request has {} chunks; the limit is {MAX_CHUNKS}",
             chunks.len()
         )));
     }
     chunks.iter().map(|chunk| chunk.parse()).collect()
 }
 
-/// One name more than a page has tells whether there are more.
-fn one_more(limit: u32) -> usize {
+/// The page size plus one: the extra name shows whether the listing is truncated.
+fn fetch_limit(limit: u32) -> usize {
     1 + if limit == 0 { MAX_CHUNKS } else { MAX_CHUNKS.min(limit as usize) }
 }
 
 fn page(mut names: Vec<ChunkName>, limit: u32) -> Response<v1::ListChunksResponse> {
-    let truncated = names.len() == one_more(limit) && names.pop().is_some();
+    let truncated = names.len() == fetch_limit(limit) && names.pop().is_some();
     Response::new(v1::ListChunksResponse {
         chunks: names.iter().map(ToString::to_string).collect(),
         truncated,
@@ -249,7 +275,7 @@ async fn describe(volume: &Volume) -> v1::list_volumes_response::Volume {
         capacity: space.map_or(0, |s| s.total),
         free: space.map_or(0, |s| s.free),
         chunks: volume.chunks(),
-        failed: volume.health().trouble().unwrap_or_default(),
-        cluster: volume.identity().cluster.map(|it| it.0.to_vec()).unwrap_or_default(),
+        failed: volume.health().problem().unwrap_or_default(),
+        cluster: volume.identity().cluster.map(|cluster| cluster.0.to_vec()).unwrap_or_default(),
     }
 }

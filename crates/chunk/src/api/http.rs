@@ -1,6 +1,6 @@
-//! Bodies of chunks over HTTP/1.1.
+//! The HTTP/1.1 API for chunk data.
 //!
-//! | request | answer |
+//! | request | response |
 //! |---|---|
 //! | `PUT /v1/volumes/{id}/chunks/{name}` | 201, `x-cairn-bytes` |
 //! | `GET` (one `Range: bytes=a-b`) | 200 or 206, the stored bytes |
@@ -9,58 +9,68 @@
 //! | `DELETE` | 204, or 404 |
 //! | `COPY` with `destination: {name}` | 201, `x-cairn-bytes` |
 //!
-//! PUT takes blocks and footer as they are stored, and `x-cairn-origin` where the origin is not
-//! the name's blob. Errors have the header `x-cairn-kind` and a body `{"kind", "message"}`.
-//! Daemons may do everything. Others show a capability for what they do, in
-//! `x-cairn-capability`: for PUT, for GET and HEAD, for DELETE; for COPY one to read the chunk,
-//! and in `x-cairn-destination-capability` one to make its copy.
+//! PUT accepts blocks and footer in their stored form, with `x-cairn-origin` if the origin is not the blob
+//! in the name. Errors have the header `x-cairn-kind` and a body `{"kind", "message"}`.
+//!
+//! Daemons may do everything. Other callers send a capability for the method in `x-cairn-capability`; GET
+//! and HEAD share one. COPY needs a read capability there, and one to create the copy in
+//! `x-cairn-destination-capability`. PUT and GET count against the memory share of the account in
+//! `x-cairn-account`; beyond that share the response is 503.
 
-mod admission;
-mod answer;
+mod authorization;
 mod get;
+mod memory;
 mod put;
+mod response;
 mod target;
 
-pub use answer::{BYTES, KIND, ORIGIN};
+pub use response::{BYTES, KIND, ORIGIN};
 
-use crate::{server::Volumes, volume::Volume};
-use admission::Admission;
-use answer::{HttpError, empty};
+use crate::volume::{Volume, set::VolumeSet};
+use authorization::CapabilityChecker;
 use bytes::Bytes;
 use futures::{FutureExt, future::BoxFuture};
 use http::{Method, Request, Response, StatusCode, header};
 use http_body::Body as HttpBody;
 use model::ChunkName;
+use response::{ChunkHttpError, empty};
 use std::{pin::Pin, sync::Arc};
-use target::Target;
-use transport::{Body, CapabilityKey, HttpHandler};
+use target::ChunkTarget;
+use transport::{AccountTag, Body, Budget, CapabilityKey, HttpHandler, InProcessMarker};
 
 /// Serves the chunks of a server's volumes.
 #[derive(Clone)]
-pub struct Handler {
-    volumes: Arc<Volumes>,
-    admission: Admission,
+pub struct ChunkHandler {
+    volumes: Arc<VolumeSet>,
+    authorizer: CapabilityChecker,
+    memory: Budget,
 }
 
-impl HttpHandler for Handler {
+impl HttpHandler for ChunkHandler {
     fn handle(&self, request: Request<Body>) -> BoxFuture<'_, Response<Body>> {
-        self.answer(request).boxed()
+        self.respond(request).boxed()
     }
 }
 
-impl Handler {
-    /// Over volumes, for daemons and who has capabilities under `key`; `now` gives the
+impl ChunkHandler {
+    /// Creates a handler that admits daemons, and clients with capabilities signed by `key`. `now` returns
     /// milliseconds since 1970.
     pub fn new(
-        volumes: Arc<Volumes>,
+        volumes: Arc<VolumeSet>,
         key: CapabilityKey,
         now: Arc<dyn Fn() -> u64 + Send + Sync>,
     ) -> Self {
-        Self { volumes, admission: Admission::new(key, now) }
+        let memory = Budget::new(memory::DEFAULT_BYTES);
+        Self { volumes, authorizer: CapabilityChecker::new(key, now), memory }
     }
 
-    /// Answers a request, whatever carries its body.
-    pub async fn answer<B>(&self, request: Request<B>) -> Response<Body>
+    /// Sets the budget from which reads and writes reserve their memory.
+    pub fn with_memory(self, memory: Budget) -> Self {
+        Self { memory, ..self }
+    }
+
+    /// Handles a request with any body type.
+    pub async fn respond<B>(&self, request: Request<B>) -> Response<Body>
     where
         B: HttpBody<Data = Bytes> + Send + 'static,
         B::Error: std::fmt::Display + Send,
@@ -71,8 +81,10 @@ impl Handler {
         match self.serve(&parts, &mut body).await {
             Ok(response) => response,
             Err(error) => {
-                put::drain(body);
-                tracing::debug!(%method, error = %error.error, "a request is refused");
+                if parts.extensions.get::<InProcessMarker>().is_none() {
+                    put::drain(body);
+                }
+                tracing::debug!(%method, error = %error.error, "a chunk request failed");
                 let kind = error.error.kind.as_str();
                 metrics::counter!("cairn_chunk_refusals_total", "kind" => kind).increment(1);
                 error.into_response(method == Method::HEAD)
@@ -84,44 +96,64 @@ impl Handler {
         &self,
         parts: &http::request::Parts,
         body: &mut Pin<Box<B>>,
-    ) -> Result<Response<Body>, HttpError>
+    ) -> Result<Response<Body>, ChunkHttpError>
     where
         B: HttpBody<Data = Bytes> + Send + 'static,
         B::Error: std::fmt::Display + Send,
     {
-        let target = Target::parse(&parts.uri)?;
-        // Before it is looked what there is: a refusal says nothing of that.
-        self.admission.check(parts, &target)?;
-        let volume = self.volumes.get(target.volume).map_err(|missing| {
-            // A volume that has not opened keeps its chunks: they are out of reach, and not lost.
-            match self.volumes.refused().is_empty() {
-                true => HttpError::from(missing),
-                false => model::Error::unavailable(format!("{missing}; some are left out")).into(),
+        let target = ChunkTarget::parse(&parts.uri)?;
+        // Authorize before any lookup, so that a rejection does not reveal what exists.
+        self.authorizer.check(parts, &target)?;
+        let volume = self.volumes.get(target.volume).map_err(|no_volume| {
+            // The volume may be one that failed to open. Its chunks are then unavailable, not lost.
+            match self.volumes.unserved().is_empty() {
+                true => ChunkHttpError::from(no_volume),
+                false => model::Error::unavailable(format!(
+                    "{no_volume}; some of its volumes could not be opened"
+                ))
+                .into(),
             }
         })?;
         let name = target.chunk;
-        match parts.method.as_str() {
-            "PUT" => put::put(&volume, name, &parts.headers, body).await,
-            "GET" => get::get(&volume, name, &parts.headers).await,
+        let permit = memory::reserve(&self.memory, parts)?;
+        let result = match parts.method.as_str() {
+            "PUT" => {
+                let _upload = volume.admit_upload(AccountTag::of_request(&parts.headers))?;
+                put::put(&volume, name, &parts.headers, body).await
+            }
+            "GET" => get::get(&volume, name, &parts.headers).await.map(|result| {
+                result.map(|body| match permit {
+                    Some(permit) => transport::guarded_body(body, Arc::new(permit)),
+                    None => body,
+                })
+            }),
             "HEAD" => head(&volume, name).await,
             "DELETE" => delete(&volume, name).await,
             "COPY" => copy(&volume, name, &parts.headers).await,
-            _ => Err(HttpError::method_not_allowed()),
+            _ => Err(ChunkHttpError::method_not_allowed()),
+        };
+        let is_lost = |failure: &ChunkHttpError| {
+            matches!(failure.error.kind, model::ErrorKind::NotFound | model::ErrorKind::Corrupt)
+        };
+        let is_read = matches!(parts.method.as_str(), "GET" | "HEAD" | "COPY");
+        if is_read && result.as_ref().is_err_and(is_lost) {
+            volume.report_lost(name);
         }
+        result
     }
 }
 
-async fn head(volume: &Volume, name: ChunkName) -> Result<Response<Body>, HttpError> {
-    let _under_way = volume.health().admit()?;
+async fn head(volume: &Volume, name: ChunkName) -> Result<Response<Body>, ChunkHttpError> {
+    let _in_flight = volume.health().admit()?;
     let bytes = volume.engine()?.stat(&name).await?;
     let mut response = empty(StatusCode::OK);
     response.headers_mut().insert(header::CONTENT_LENGTH, bytes.into());
-    response.headers_mut().insert(header::ACCEPT_RANGES, answer::BYTES_UNIT);
+    response.headers_mut().insert(header::ACCEPT_RANGES, response::BYTES_UNIT);
     Ok(response)
 }
 
-async fn delete(volume: &Volume, name: ChunkName) -> Result<Response<Body>, HttpError> {
-    let _under_way = volume.health().admit_change()?;
+async fn delete(volume: &Volume, name: ChunkName) -> Result<Response<Body>, ChunkHttpError> {
+    let _in_flight = volume.health().admit_change()?;
     match volume.engine()?.delete(vec![name]).await.pop() {
         Some(Ok(true)) => {
             metrics::counter!("cairn_chunk_deletes_total").increment(1);
@@ -136,10 +168,10 @@ async fn copy(
     volume: &Volume,
     from: ChunkName,
     headers: &http::HeaderMap,
-) -> Result<Response<Body>, HttpError> {
+) -> Result<Response<Body>, ChunkHttpError> {
     let to = target::destination(headers)?;
-    let _under_way = volume.health().admit_change()?;
+    let _in_flight = volume.health().admit_change()?;
     let bytes = volume.engine()?.clone_chunk(&from, &to).await?;
     metrics::counter!("cairn_chunk_copies_total").increment(1);
-    Ok(answer::created(bytes))
+    Ok(response::created(bytes))
 }

@@ -1,9 +1,9 @@
-//! Who may do what with a chunk.
+//! Authorization of chunk requests.
 
 use super::{
-    HttpError,
-    answer::header_text,
-    target::{Target, destination},
+    ChunkHttpError,
+    response::header_text,
+    target::{ChunkTarget, destination},
 };
 use http::{HeaderMap, HeaderName, request::Parts};
 use model::{BlobId, Error, ErrorKind, Subject, VolumeId};
@@ -12,24 +12,24 @@ use transport::{
     ANY_VOLUME, CAPABILITY, Caller, Capability, CapabilityKey, DESTINATION_CAPABILITY, Verbs,
 };
 
-/// Lets in daemons, and others as far as their capabilities go.
+/// Admits daemons, and other callers within their capabilities.
 #[derive(Clone)]
-pub(super) struct Admission {
+pub(super) struct CapabilityChecker {
     key: CapabilityKey,
     now: Arc<dyn Fn() -> u64 + Send + Sync>,
 }
 
-impl Admission {
+impl CapabilityChecker {
     pub(super) fn new(key: CapabilityKey, now: Arc<dyn Fn() -> u64 + Send + Sync>) -> Self {
         Self { key, now }
     }
 
-    pub(super) fn check(&self, parts: &Parts, target: &Target) -> Result<(), HttpError> {
+    pub(super) fn check(&self, parts: &Parts, target: &ChunkTarget) -> Result<(), ChunkHttpError> {
         let verb = match parts.method.as_str() {
             "PUT" => Verbs::PUT,
             "GET" | "HEAD" | "COPY" => Verbs::GET,
             "DELETE" => Verbs::DELETE,
-            _ => return Err(HttpError::method_not_allowed()),
+            _ => return Err(ChunkHttpError::method_not_allowed()),
         };
         if parts.extensions.get() == Some(&Caller::Daemon) {
             return Ok(());
@@ -50,24 +50,29 @@ impl Admission {
         blob: &BlobId,
         volume: VolumeId,
         verb: Verbs,
-    ) -> Result<(), HttpError> {
-        let refused = |kind, why: String| Err(Error::new(kind, Subject::Chunk, why).into());
-        let Some(shown) = header_text(headers, name)? else {
-            let why = format!("the header {name} is missing: a leader gives it");
-            return refused(ErrorKind::Unauthenticated, why);
+    ) -> Result<(), ChunkHttpError> {
+        let reject = |kind, why: String| Err(Error::new(kind, Subject::Chunk, why).into());
+        let Some(presented) = header_text(headers, name)? else {
+            let why = format!(
+                "the header {name} is missing: get a capability from the partition's leader"
+            );
+            return reject(ErrorKind::Unauthenticated, why);
         };
         let now = (self.now)() / 1000;
-        // Copies are made, and removed again, wherever their sources are.
-        let anywhere = verb == Verbs::COPY || verb == Verbs::DELETE;
-        let allows = |shown| {
-            self.key.allows(&shown, blob, volume, verb, now)
-                || (anywhere && self.key.allows(&shown, blob, ANY_VOLUME, verb, now))
+        // The issuer of a capability to copy or delete may not know the volume, so it can be valid on any volume.
+        let any_volume_suffices = verb == Verbs::COPY || verb == Verbs::DELETE;
+        let allows = |presented| {
+            self.key.allows(&presented, blob, volume, verb, now)
+                || (any_volume_suffices && self.key.allows(&presented, blob, ANY_VOLUME, verb, now))
         };
-        match Capability::parse(shown).is_some_and(allows) {
+        match Capability::parse(presented).is_some_and(allows) {
             true => Ok(()),
-            false => refused(
+            false => reject(
                 ErrorKind::Denied,
-                format!("the header {name} does not allow this, or not any more"),
+                format!(
+                    "the capability in the header {name} has expired, or does not allow this \
+                 request"
+                ),
             ),
         }
     }

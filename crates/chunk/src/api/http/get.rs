@@ -1,10 +1,14 @@
 //! Sending a chunk's stored bytes.
 
 use super::{
-    HttpError,
-    answer::{BYTES_UNIT, header_text},
+    ChunkHttpError,
+    response::{BYTES_UNIT, header_text},
 };
-use crate::{VolumeError, engine::ChunkReader, health::UnderWay, volume::Volume};
+use crate::{
+    VolumeError,
+    engine::{ChunkReader, health::RequestGuard},
+    volume::Volume,
+};
 use bytes::Bytes;
 use futures::{Stream, StreamExt, stream};
 use http::{HeaderMap, HeaderValue, Response, StatusCode, header};
@@ -14,50 +18,53 @@ use model::ChunkName;
 use std::{ops::Range, sync::Arc};
 use transport::{Body, SHORT_READ, SHORT_READ_BYTES, full_body};
 
-/// Reads under way or waiting to be sent, per request: one is sent while the next is read.
+/// Reads in flight or waiting to be sent, per request: one is sent while the next is read.
 const READS_AHEAD: usize = 2;
 
 pub(super) async fn get(
-    volume: &Volume,
+    volume: &Arc<Volume>,
     name: ChunkName,
     headers: &HeaderMap,
-) -> Result<Response<Body>, HttpError> {
-    let under_way = volume.health().admit()?;
-    let asked = header_text(headers, &header::RANGE)?.map(AskedRange::parse).transpose()?;
-    if let Some(AskedRange::From(first, Some(last))) = asked
+) -> Result<Response<Body>, ChunkHttpError> {
+    let in_flight = volume.health().admit()?;
+    let requested = header_text(headers, &header::RANGE)?.map(RequestedRange::parse).transpose()?;
+    if let Some(RequestedRange::From(first, Some(last))) = requested
         && last - first < SHORT_READ_BYTES as u64
         && headers.contains_key(SHORT_READ)
     {
-        return short(volume, name, first, (last - first) as usize + 1).await;
+        return get_short(volume, name, first, (last - first) as usize + 1).await;
     }
     let reader = volume.engine()?.get(&name).await?;
-    let all = reader.bytes();
-    let range = match asked {
-        Some(asked) => asked.within(all).ok_or_else(|| HttpError::out_of_range(all))?,
-        None => 0..all,
+    let total = reader.bytes();
+    let range = match requested {
+        Some(requested) => {
+            requested.resolve(total).ok_or_else(|| ChunkHttpError::out_of_range(total))?
+        }
+        None => 0..total,
     };
-    reader.expect(range.end);
-    let frames = read(reader, range.clone(), volume.health().buffer_bytes(), under_way);
-    Ok(answer(StreamBody::new(frames).boxed_unsync(), range, asked.map(|_| all)))
+    reader.hint_read_end(range.end);
+    let frames = read(volume.clone(), reader, range.clone(), in_flight);
+    Ok(data_response(StreamBody::new(frames).boxed_unsync(), range, requested.map(|_| total)))
 }
 
-async fn short(
+async fn get_short(
     volume: &Volume,
     name: ChunkName,
     first: u64,
     bytes: usize,
-) -> Result<Response<Body>, HttpError> {
-    let (read, all) = volume.engine()?.read_short(&name, first, bytes).await?;
+) -> Result<Response<Body>, ChunkHttpError> {
+    let (read, total) = volume.engine()?.read_short(&name, first, bytes).await?;
     let length = read.len() as u64;
     if length == 0 {
-        return Err(HttpError::out_of_range(all));
+        return Err(ChunkHttpError::out_of_range(total));
     }
     metrics::counter!("cairn_chunk_get_bytes_total").increment(length);
-    Ok(answer(full_body(read), first..first + length, Some(all)))
+    Ok(data_response(full_body(read), first..first + length, Some(total)))
 }
 
-/// The answer with a whole chunk, or with a range that is `part_of` so many bytes.
-fn answer(body: Body, range: Range<u64>, part_of: Option<u64>) -> Response<Body> {
+/// The response with an entire chunk (200), or with a range of it (206) if `complete_length`, the chunk's length, is
+/// given.
+fn data_response(body: Body, range: Range<u64>, complete_length: Option<u64>) -> Response<Body> {
     metrics::counter!("cairn_chunk_gets_total").increment(1);
     let length = range.end - range.start;
     let mut response = Response::new(body);
@@ -66,32 +73,34 @@ fn answer(body: Body, range: Range<u64>, part_of: Option<u64>) -> Response<Body>
     headers.insert(header::ACCEPT_RANGES, BYTES_UNIT);
     let octets = HeaderValue::from_static("application/octet-stream");
     headers.insert(header::CONTENT_TYPE, octets);
-    if let Some(all) = part_of {
-        let content_range = format!("bytes {}-{}/{all}", range.start, range.end.saturating_sub(1));
+    if let Some(total) = complete_length {
+        let content_range =
+            format!("bytes {}-{}/{total}", range.start, range.end.saturating_sub(1));
         headers.extend(HeaderValue::from_str(&content_range).map(|v| (header::CONTENT_RANGE, v)));
         *response.status_mut() = StatusCode::PARTIAL_CONTENT;
     }
     response
 }
 
-/// The bytes of a range, read a little ahead of the receiver. An error ends the stream, which
-/// breaks the connection: the receiver sees that the length it was told did not come.
+/// Streams a range, with a little read-ahead. An error ends the stream and breaks the connection, so the
+/// receiver sees a body shorter than its `content-length`.
 fn read(
+    volume: Arc<Volume>,
     reader: Arc<dyn ChunkReader>,
     range: Range<u64>,
-    piece_bytes: usize,
-    under_way: UnderWay,
+    in_flight: RequestGuard,
 ) -> impl Stream<Item = Result<Frame<Bytes>, transport::BoxError>> + Send {
-    // The stream is read when the request has been answered.
+    // The stream is polled after the handler has returned.
     let request = tracing::Span::current();
+    let piece_bytes = volume.health().buffer_bytes();
     let pieces = range.clone().step_by(piece_bytes).map(move |start| {
         let bytes = (range.end - start).min(piece_bytes as u64) as usize;
         let reader = reader.clone();
         async move { reader.read(start, bytes).await }
     });
     stream::iter(pieces).buffered(READS_AHEAD).map(move |read: Result<Bytes, VolumeError>| {
-        // Under way until the last of it is handed over.
-        let _ = &under_way;
+        // The request counts as in flight until its last bytes are handed over.
+        let _ = &in_flight;
         match read {
             Ok(bytes) => {
                 let sent = metrics::counter!("cairn_chunk_get_bytes_total");
@@ -100,49 +109,55 @@ fn read(
             }
             Err(error) => {
                 let _request = request.enter();
-                tracing::warn!(%error, source = std::error::Error::source(&error), "a read");
+                tracing::warn!(%error, source = std::error::Error::source(&error), "cannot read a chunk");
+                // The receiver cannot distinguish a bad sector from a broken connection, so this server reports the
+                // chunk.
+                if let VolumeError::Read { chunk, .. } = &error {
+                    volume.report_lost(*chunk);
+                }
                 Err(error.into())
             }
         }
     })
 }
 
-/// A range as it was asked for: `bytes=a-b`, `bytes=a-` or `bytes=-n`.
+/// A requested range: `bytes=a-b`, `bytes=a-` or `bytes=-n`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum AskedRange {
+enum RequestedRange {
     From(u64, Option<u64>),
     Last(u64),
 }
 
-impl AskedRange {
-    fn parse(text: &str) -> Result<Self, HttpError> {
-        let wrong = || HttpError::invalid("the range must be one of bytes=a-b, bytes=a-, bytes=-n");
+impl RequestedRange {
+    fn parse(text: &str) -> Result<Self, ChunkHttpError> {
+        let invalid =
+            || ChunkHttpError::invalid("the range must be one of bytes=a-b, bytes=a-, bytes=-n");
         let number = |text: &str| {
             let digits = !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
-            digits.then(|| text.parse::<u64>().ok()).flatten().ok_or_else(wrong)
+            digits.then(|| text.parse::<u64>().ok()).flatten().ok_or_else(invalid)
         };
         let (first, last) =
-            text.strip_prefix("bytes=").and_then(|r| r.split_once('-')).ok_or_else(wrong)?;
+            text.strip_prefix("bytes=").and_then(|r| r.split_once('-')).ok_or_else(invalid)?;
         match (first, last) {
             ("", last) => Ok(Self::Last(number(last)?)),
             (first, "") => Ok(Self::From(number(first)?, None)),
             (first, last) => {
                 let (first, last) = (number(first)?, number(last)?);
                 if first > last {
-                    return Err(wrong());
+                    return Err(invalid());
                 }
                 Ok(Self::From(first, Some(last)))
             }
         }
     }
 
-    /// The part of a body of `all` bytes; `None` if there is none.
-    fn within(self, all: u64) -> Option<Range<u64>> {
+    /// Resolves the range for a chunk of `total` bytes; `None` if it selects no byte.
+    fn resolve(self, total: u64) -> Option<Range<u64>> {
         let range = match self {
             Self::From(first, last) => {
-                first..last.map_or(all, |last| last.saturating_add(1)).min(all)
+                first..last.map_or(total, |last| last.saturating_add(1)).min(total)
             }
-            Self::Last(bytes) => all.saturating_sub(bytes)..all,
+            Self::Last(bytes) => total.saturating_sub(bytes)..total,
         };
         (range.start < range.end).then_some(range)
     }
@@ -153,8 +168,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ranges_are_as_http_has_them() {
-        let within = |text: &str, all| AskedRange::parse(text).unwrap().within(all);
+    fn ranges_follow_http_semantics() {
+        let within = |text: &str, total| RequestedRange::parse(text).unwrap().resolve(total);
         assert_eq!(within("bytes=0-0", 10), Some(0..1));
         assert_eq!(within("bytes=3-", 10), Some(3..10));
         assert_eq!(within("bytes=3-100", 10), Some(3..10));
@@ -174,7 +189,7 @@ mod tests {
             "bytes=+1-2",
             "bytes=1-18446744073709551616",
         ] {
-            assert!(AskedRange::parse(bad).is_err(), "{bad}");
+            assert!(RequestedRange::parse(bad).is_err(), "{bad}");
         }
     }
 }

@@ -1,21 +1,21 @@
-//! Answers: the one table between kinds of errors and statuses, and the headers of ours.
+//! Responses: the mapping from error kinds to HTTP statuses, and Cairn's headers.
 
 use crate::VolumeError;
 use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode, header};
 use model::{Error, ErrorKind};
 use transport::{Body, full_body};
 
-/// Header of an error's kind.
+/// The header with an error's kind.
 pub const KIND: HeaderName = HeaderName::from_static("x-cairn-kind");
-/// Header of the bytes that were stored.
+/// The header with the number of bytes stored.
 pub const BYTES: HeaderName = HeaderName::from_static("x-cairn-bytes");
-/// Header of the blob under which a chunk's bytes were first written.
+/// The header with the blob ID under which a chunk's data was first written.
 pub const ORIGIN: HeaderName = HeaderName::from_static("x-cairn-origin");
-/// Header of the new name of a copy.
+/// The header with the name of a new copy.
 pub(super) const DESTINATION: HeaderName = HeaderName::from_static("destination");
 pub(super) const BYTES_UNIT: HeaderValue = HeaderValue::from_static("bytes");
 
-/// The status of a kind.
+/// The HTTP status for an error kind.
 fn status(kind: ErrorKind) -> StatusCode {
     match kind {
         ErrorKind::Invalid => StatusCode::BAD_REQUEST,
@@ -32,16 +32,16 @@ fn status(kind: ErrorKind) -> StatusCode {
     }
 }
 
-/// A refusal.
+/// An error response.
 #[derive(Debug)]
-pub(super) struct HttpError {
+pub(super) struct ChunkHttpError {
     pub(super) error: Error,
-    /// Where HTTP has a status of its own for it.
+    /// Overrides the status of the error's kind.
     status: Option<StatusCode>,
     header: Option<(HeaderName, HeaderValue)>,
 }
 
-impl HttpError {
+impl ChunkHttpError {
     pub(super) fn invalid(message: impl Into<String>) -> Self {
         Error::invalid(message).into()
     }
@@ -50,7 +50,7 @@ impl HttpError {
         Self {
             status: Some(StatusCode::METHOD_NOT_ALLOWED),
             header: Some((header::ALLOW, HeaderValue::from_static("PUT, GET, HEAD, DELETE, COPY"))),
-            ..Self::invalid("chunks know PUT, GET, HEAD, DELETE and COPY")
+            ..Self::invalid("the method must be PUT, GET, HEAD, DELETE or COPY")
         }
     }
 
@@ -58,21 +58,21 @@ impl HttpError {
         Self { status: Some(StatusCode::PAYLOAD_TOO_LARGE), ..Self::invalid(message) }
     }
 
-    /// The range starts behind the end of a chunk of `bytes`.
+    /// The range starts beyond the end of a chunk of `bytes`.
     pub(super) fn out_of_range(bytes: u64) -> Self {
-        let all = HeaderValue::from_str(&format!("bytes */{bytes}")).ok();
+        let content_range = HeaderValue::from_str(&format!("bytes */{bytes}")).ok();
         Self {
             status: Some(StatusCode::RANGE_NOT_SATISFIABLE),
-            header: all.map(|all| (header::CONTENT_RANGE, all)),
-            ..Self::invalid(format!("the range is outside of the chunk's {bytes} bytes"))
+            header: content_range.map(|content_range| (header::CONTENT_RANGE, content_range)),
+            ..Self::invalid(format!("the range is outside the chunk, whose length is {bytes}"))
         }
     }
 
-    /// The answer; one to HEAD has no body.
-    pub(super) fn into_response(self, head: bool) -> Response<Body> {
+    /// The response, without a body for HEAD.
+    pub(super) fn into_response(self, is_head: bool) -> Response<Body> {
         let Error { kind, message, .. } = &self.error;
         let json = serde_json::json!({ "kind": kind.as_str(), "message": message });
-        let body = if head { String::new() } else { json.to_string() };
+        let body = if is_head { String::new() } else { json.to_string() };
         let mut response = Response::new(full_body(body));
         *response.status_mut() = self.status.unwrap_or(status(*kind));
         let headers = response.headers_mut();
@@ -83,42 +83,42 @@ impl HttpError {
     }
 }
 
-impl From<Error> for HttpError {
+impl From<Error> for ChunkHttpError {
     fn from(error: Error) -> Self {
         Self { error, status: None, header: None }
     }
 }
 
-impl From<VolumeError> for HttpError {
+impl From<VolumeError> for ChunkHttpError {
     fn from(error: VolumeError) -> Self {
         Error::from(error).into()
     }
 }
 
-/// An answer without a body.
+/// A response without a body.
 pub(super) fn empty(status: StatusCode) -> Response<Body> {
     let mut response = Response::new(full_body(bytes::Bytes::new()));
     *response.status_mut() = status;
     response
 }
 
-/// 201, with the bytes that were stored.
+/// A 201 response with the number of bytes stored.
 pub(super) fn created(bytes: u64) -> Response<Body> {
     let mut response = empty(StatusCode::CREATED);
     response.headers_mut().insert(BYTES, bytes.into());
     response
 }
 
-/// A header that may be given once, as text.
+/// The text of a header that must not be repeated.
 pub(super) fn header_text<'a>(
     headers: &'a HeaderMap,
     name: &HeaderName,
-) -> Result<Option<&'a str>, HttpError> {
+) -> Result<Option<&'a str>, ChunkHttpError> {
     let mut values = headers.get_all(name).iter();
     let value = values.next();
     if values.next().is_some() {
-        return Err(HttpError::invalid(format!("the header {name} is given twice")));
+        return Err(ChunkHttpError::invalid(format!("the header {name} is given twice")));
     }
     let text = value.map(|v| v.to_str()).transpose();
-    text.map_err(|_| HttpError::invalid(format!("the header {name} is not text")))
+    text.map_err(|_| ChunkHttpError::invalid(format!("the header {name} is not text")))
 }

@@ -1,38 +1,38 @@
-//! What a request's path names.
+//! Parsing the volume and the chunk from a request.
 
-use super::{HttpError, answer};
+use super::{ChunkHttpError, response};
 use http::{HeaderMap, Uri};
 use model::{ChunkName, VolumeId};
 
 /// A chunk on a volume.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Target {
+pub(super) struct ChunkTarget {
     pub(super) volume: VolumeId,
     pub(super) chunk: ChunkName,
 }
 
-impl Target {
-    /// Parses `/v1/volumes/{id}/chunks/{name}`. There is one spelling of each path: no escapes,
-    /// empty parts, leading zeros or query.
-    pub(super) fn parse(uri: &Uri) -> Result<Self, HttpError> {
-        let wrong = || HttpError::invalid("the path must be /v1/volumes/{id}/chunks/{name}");
+impl ChunkTarget {
+    /// Parses `/v1/volumes/{id}/chunks/{name}`. Only the canonical form is accepted: no escapes, empty segments,
+    /// leading zeros or query.
+    pub(super) fn parse(uri: &Uri) -> Result<Self, ChunkHttpError> {
+        let invalid = || ChunkHttpError::invalid("the path must be /v1/volumes/{id}/chunks/{name}");
         if uri.query().is_some() {
-            return Err(wrong());
+            return Err(invalid());
         }
-        let rest = uri.path().strip_prefix("/v1/volumes/").ok_or_else(wrong)?;
-        let (volume, chunk) = rest.split_once("/chunks/").ok_or_else(wrong)?;
-        let id: VolumeId = volume.parse().map_err(|_| wrong())?;
+        let rest = uri.path().strip_prefix("/v1/volumes/").ok_or_else(invalid)?;
+        let (volume, chunk) = rest.split_once("/chunks/").ok_or_else(invalid)?;
+        let id: VolumeId = volume.parse().map_err(|_| invalid())?;
         if id.to_string() != volume {
-            return Err(wrong());
+            return Err(invalid());
         }
         Ok(Self { volume: id, chunk: chunk.parse()? })
     }
 }
 
 /// The new name of a copy.
-pub(super) fn destination(headers: &HeaderMap) -> Result<ChunkName, HttpError> {
-    let to = answer::header_text(headers, &answer::DESTINATION)?;
-    let to = to.ok_or_else(|| HttpError::invalid("COPY needs a destination: header"))?;
+pub(super) fn destination(headers: &HeaderMap) -> Result<ChunkName, ChunkHttpError> {
+    let to = response::header_text(headers, &response::DESTINATION)?;
+    let to = to.ok_or_else(|| ChunkHttpError::invalid("COPY needs the header `destination`"))?;
     Ok(to.parse()?)
 }
 
@@ -43,9 +43,9 @@ mod tests {
     const NAME: &str = "000102030405060708090a0b0c0d0e0f.7.11.0123456789abcdef";
 
     #[test]
-    fn a_path_has_one_spelling() {
+    fn only_canonical_paths_are_accepted() {
         let good: Uri = format!("/v1/volumes/12/chunks/{NAME}").parse().unwrap();
-        let target = Target::parse(&good).unwrap();
+        let target = ChunkTarget::parse(&good).unwrap();
         assert_eq!((target.volume.0, target.chunk.to_string()), (12, NAME.to_owned()));
         for bad in [
             "/".to_owned(),
@@ -67,7 +67,7 @@ mod tests {
             format!("/v1/volumes/12/chunks/{}", "0".repeat(60_000)),
         ] {
             let uri: Uri = bad.parse().unwrap();
-            assert!(Target::parse(&uri).is_err(), "{bad}");
+            assert!(ChunkTarget::parse(&uri).is_err(), "{bad}");
         }
     }
 
@@ -75,7 +75,7 @@ mod tests {
         #[test]
         fn no_path_panics(path in "/[ -~]{0,120}") {
             if let Ok(uri) = path.parse::<Uri>() {
-                let _ = Target::parse(&uri);
+                let _ = ChunkTarget::parse(&uri);
             }
         }
     }
