@@ -1,5 +1,5 @@
-//! Who has no capability gets nothing, and who has one gets what it says.
-#![allow(clippy::unwrap_used, reason = "a test may")]
+//! A caller without a capability gets nothing; a capability grants exactly its operations.
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod support;
 
@@ -7,27 +7,32 @@ use bytes::Bytes;
 use http::{StatusCode, request::Builder};
 use http_body_util::Full;
 use model::{ChunkName, VolumeId};
-use support::{Answer, Fixture, capabilities, chunk, name, strangers_request};
+use support::{BufferedResponse, ServerFixture, anonymous_request, capabilities, chunk, name};
 use transport::{CAPABILITY, DESTINATION_CAPABILITY, Secret, Verbs};
 
 const METHODS: [&str; 5] = ["PUT", "GET", "HEAD", "DELETE", "COPY"];
-const ALL: Verbs = Verbs::PUT.and(Verbs::GET).and(Verbs::COPY).and(Verbs::DELETE);
+const ALL_VERBS: Verbs = Verbs::PUT.and(Verbs::GET).and(Verbs::COPY).and(Verbs::DELETE);
 
-/// Far enough from now.
-const LATER: u64 = u64::MAX;
+/// An expiry that is never reached.
+const FAR_FUTURE: u64 = u64::MAX;
 
-fn allowed(method: &str, of: &ChunkName, verbs: Verbs, expires: u64) -> Builder {
-    let shown = capabilities().mint(&of.blob, VolumeId(1), verbs, expires);
-    strangers_request(method, of).header(CAPABILITY, shown.to_text())
+fn request_with_capability(
+    method: &str,
+    chunk_name: &ChunkName,
+    verbs: Verbs,
+    expires: u64,
+) -> Builder {
+    let presented = capabilities().mint(&chunk_name.blob, VolumeId(1), verbs, expires);
+    anonymous_request(method, chunk_name).header(CAPABILITY, presented.to_text())
 }
 
-async fn send(fixture: &Fixture, request: Builder, body: Bytes) -> Answer {
+async fn send(fixture: &ServerFixture, request: Builder, body: Bytes) -> BufferedResponse {
     fixture.send(request.body(Full::new(body)).unwrap()).await
 }
 
 #[tokio::test]
-async fn a_capability_is_for_its_verb() {
-    let fixture = Fixture::new().await;
+async fn a_capability_allows_only_its_verb() {
+    let fixture = ServerFixture::new().await;
     let body = chunk(&name(1), name(1).blob, 70_000);
     for (method, verb, status) in [
         ("PUT", Verbs::PUT, StatusCode::CREATED),
@@ -37,41 +42,46 @@ async fn a_capability_is_for_its_verb() {
     ] {
         for other in [Verbs::PUT, Verbs::GET, Verbs::COPY, Verbs::DELETE] {
             if other != verb {
-                let refused = allowed(method, &name(1), other, LATER);
-                let refused = send(&fixture, refused, body.clone()).await;
-                assert_eq!(refused.status, StatusCode::FORBIDDEN, "{method} with {other:?}");
-                assert_eq!(refused.header("x-cairn-kind"), "denied");
+                let rejected = request_with_capability(method, &name(1), other, FAR_FUTURE);
+                let rejected = send(&fixture, rejected, body.clone()).await;
+                assert_eq!(rejected.status, StatusCode::FORBIDDEN, "{method} with {other:?}");
+                assert_eq!(rejected.header("x-cairn-kind"), "denied");
             }
         }
-        let done = send(&fixture, allowed(method, &name(1), verb, LATER), body.clone()).await;
-        assert_eq!(done.status, status, "{method}");
+        let response = send(
+            &fixture,
+            request_with_capability(method, &name(1), verb, FAR_FUTURE),
+            body.clone(),
+        )
+        .await;
+        assert_eq!(response.status, status, "{method}");
     }
 }
 
 #[tokio::test]
-async fn a_copy_needs_leave_to_read_and_leave_to_make() {
-    let fixture = Fixture::new().await;
+async fn a_copy_needs_a_read_and_a_copy_capability() {
+    let fixture = ServerFixture::new().await;
     fixture.put(&name(1), chunk(&name(1), name(1).blob, 70_000)).await;
-    let copy = |from: Option<Verbs>, to: Option<Verbs>, of: &ChunkName| {
+    let copy = |from: Option<Verbs>, to: Option<Verbs>, chunk_name: &ChunkName| {
         let mut request = match from {
-            Some(verbs) => allowed("COPY", &name(1), verbs, LATER),
-            None => strangers_request("COPY", &name(1)),
+            Some(verbs) => request_with_capability("COPY", &name(1), verbs, FAR_FUTURE),
+            None => anonymous_request("COPY", &name(1)),
         };
         if let Some(verbs) = to {
-            let shown = capabilities().mint(&of.blob, VolumeId(1), verbs, LATER);
-            request = request.header(DESTINATION_CAPABILITY, shown.to_text());
+            let presented = capabilities().mint(&chunk_name.blob, VolumeId(1), verbs, FAR_FUTURE);
+            request = request.header(DESTINATION_CAPABILITY, presented.to_text());
         }
         request.header("destination", name(2).to_string())
     };
-    let (read, make) = (Some(Verbs::GET), Some(Verbs::COPY));
+    let (read, create) = (Some(Verbs::GET), Some(Verbs::COPY));
     for (request, status) in [
         (copy(read, None, &name(2)), StatusCode::UNAUTHORIZED),
-        (copy(None, make, &name(2)), StatusCode::UNAUTHORIZED),
-        (copy(make, make, &name(2)), StatusCode::FORBIDDEN),
+        (copy(None, create, &name(2)), StatusCode::UNAUTHORIZED),
+        (copy(create, create, &name(2)), StatusCode::FORBIDDEN),
         (copy(read, read, &name(2)), StatusCode::FORBIDDEN),
         (copy(read, Some(Verbs::PUT), &name(2)), StatusCode::FORBIDDEN),
-        (copy(read, make, &name(3)), StatusCode::FORBIDDEN),
-        (copy(read, make, &name(2)), StatusCode::CREATED),
+        (copy(read, create, &name(3)), StatusCode::FORBIDDEN),
+        (copy(read, create, &name(2)), StatusCode::CREATED),
     ] {
         assert_eq!(send(&fixture, request, Bytes::new()).await.status, status);
     }
@@ -79,40 +89,53 @@ async fn a_copy_needs_leave_to_read_and_leave_to_make() {
 }
 
 #[tokio::test]
-async fn who_has_none_learns_nothing_of_what_is_there() {
-    let fixture = Fixture::new().await;
-    let (there, missing) = (name(1), name(2));
-    fixture.put(&there, chunk(&there, there.blob, 70_000)).await;
-    let foreign = Secret::new([6; 32]).keys().capabilities;
-    let (ours, one) = (capabilities(), VolumeId(1));
-    let shown = |of: &ChunkName| {
+async fn unauthorized_callers_cannot_tell_whether_a_chunk_exists() {
+    let fixture = ServerFixture::new().await;
+    let (existing, missing) = (name(1), name(2));
+    fixture.put(&existing, chunk(&existing, existing.blob, 70_000)).await;
+    let foreign_key = Secret::new([6; 32]).keys().capabilities;
+    let (our_key, volume) = (capabilities(), VolumeId(1));
+    let presented = |chunk_name: &ChunkName| {
         vec![
             (None, StatusCode::UNAUTHORIZED),
-            (Some(foreign.mint(&of.blob, one, ALL, LATER).to_text()), StatusCode::FORBIDDEN),
-            (Some(ours.mint(&of.blob, one, ALL, 1).to_text()), StatusCode::FORBIDDEN),
-            (Some(ours.mint(&of.blob, VolumeId(2), ALL, LATER).to_text()), StatusCode::FORBIDDEN),
-            (Some(ours.mint(&name(3).blob, one, ALL, LATER).to_text()), StatusCode::FORBIDDEN),
+            (
+                Some(foreign_key.mint(&chunk_name.blob, volume, ALL_VERBS, FAR_FUTURE).to_text()),
+                StatusCode::FORBIDDEN,
+            ),
+            (
+                Some(our_key.mint(&chunk_name.blob, volume, ALL_VERBS, 1).to_text()),
+                StatusCode::FORBIDDEN,
+            ),
+            (
+                Some(our_key.mint(&chunk_name.blob, VolumeId(2), ALL_VERBS, FAR_FUTURE).to_text()),
+                StatusCode::FORBIDDEN,
+            ),
+            (
+                Some(our_key.mint(&name(3).blob, volume, ALL_VERBS, FAR_FUTURE).to_text()),
+                StatusCode::FORBIDDEN,
+            ),
             (Some("00".repeat(25)), StatusCode::FORBIDDEN),
             (Some("nonsense".into()), StatusCode::FORBIDDEN),
             (Some(String::new()), StatusCode::FORBIDDEN),
         ]
     };
     for method in METHODS {
-        let mut answers = [Vec::new(), Vec::new()];
-        for (of, answers) in [&there, &missing].into_iter().zip(&mut answers) {
-            for (shown, status) in shown(of) {
+        let mut responses = [Vec::new(), Vec::new()];
+        for (chunk_name, responses) in [&existing, &missing].into_iter().zip(&mut responses) {
+            for (presented, status) in presented(chunk_name) {
+                let request = anonymous_request(method, chunk_name)
+                    .header("destination", name(9).to_string());
                 let request =
-                    strangers_request(method, of).header("destination", name(9).to_string());
-                let request = shown.iter().fold(request, |r, shown| r.header(CAPABILITY, shown));
-                let answer = send(&fixture, request, Bytes::new()).await;
-                assert_eq!(answer.status, status, "{method}");
-                answers.push((answer.status, answer.text()));
+                    presented.iter().fold(request, |r, presented| r.header(CAPABILITY, presented));
+                let response = send(&fixture, request, Bytes::new()).await;
+                assert_eq!(response.status, status, "{method}");
+                responses.push((response.status, response.text()));
             }
         }
-        assert_eq!(answers[0], answers[1], "{method} tells what is there");
+        assert_eq!(responses[0], responses[1], "{method} reveals whether the chunk exists");
     }
-    // Not even which volumes there are.
-    let elsewhere = http::Request::builder().uri(format!("/v1/volumes/7/chunks/{there}"));
+    // Nor does the response reveal which volumes exist.
+    let elsewhere = http::Request::builder().uri(format!("/v1/volumes/7/chunks/{existing}"));
     assert_eq!(send(&fixture, elsewhere, Bytes::new()).await.status, StatusCode::UNAUTHORIZED);
     assert_eq!(fixture.chunks().len(), 1);
 }

@@ -1,11 +1,14 @@
 //! Registration and heartbeats, against a directory that misbehaves.
-#![allow(clippy::unwrap_used, reason = "a test may")]
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod support;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use chunk::{Beat, DirectoryApi, Heard, Registered, Registration, identity::Identity};
+use chunk::{
+    DirectoryApi, HeartbeatReply, RegistrationReply, VolumeHeartbeat, VolumeRegistration,
+    identity::VolumeIdentity,
+};
 use disk::OsDisk;
 use http_body_util::Full;
 use model::{ClusterId, Error, ErrorKind, RequestId, Subject, VolumeId, VolumeReport};
@@ -16,18 +19,18 @@ use std::{
     time::Duration,
 };
 use support::{
-    CLUSTER, Fixture,
-    disk::{Call, EIO, ENOSPC, HANG},
+    CLUSTER, ServerFixture,
+    disk::{DiskCall, EDQUOT, EIO, ENOSPC, HANG},
 };
 use tokio::time::Instant;
 use transport::{CAPABILITY, Verbs};
 
-/// Answers as it is told, and as a good directory would when it is told nothing.
+/// A directory that returns the errors that a test sets, and otherwise behaves correctly.
 #[derive(Default)]
-struct Directory {
-    registrations: Mutex<Vec<Registration>>,
-    beats: Mutex<Vec<(Instant, Beat)>>,
-    refusals: Mutex<VecDeque<Error>>,
+struct FakeDirectory {
+    registrations: Mutex<Vec<VolumeRegistration>>,
+    heartbeats: Mutex<Vec<(Instant, VolumeHeartbeat)>>,
+    rejections: Mutex<VecDeque<Error>>,
     unknown: Mutex<Vec<VolumeId>>,
     down: Mutex<bool>,
     /// The cluster's time.
@@ -35,191 +38,200 @@ struct Directory {
 }
 
 #[async_trait]
-impl DirectoryApi for Directory {
-    async fn register(&self, registration: Registration) -> Result<Registered, Error> {
+impl DirectoryApi for FakeDirectory {
+    async fn register(&self, registration: VolumeRegistration) -> Result<RegistrationReply, Error> {
         self.registrations.lock().push(registration);
-        match self.refusals.lock().pop_front() {
+        match self.rejections.lock().pop_front() {
             Some(error) => Err(error),
-            None => Ok(Registered { id: VolumeId(41), cluster: CLUSTER }),
+            None => Ok(RegistrationReply { id: VolumeId(41), cluster: CLUSTER }),
         }
     }
 
-    async fn heartbeat(&self, address: &str, beats: Vec<Beat>) -> Result<Heard, Error> {
+    async fn heartbeat(
+        &self,
+        address: &str,
+        heartbeats: Vec<VolumeHeartbeat>,
+    ) -> Result<HeartbeatReply, Error> {
         assert_eq!(address, "127.0.0.1:7000");
         let now = Instant::now();
-        self.beats.lock().extend(beats.into_iter().map(|b| (now, b)));
+        self.heartbeats.lock().extend(heartbeats.into_iter().map(|b| (now, b)));
         if *self.down.lock() {
             return Err(Error::unavailable("no leader"));
         }
         let unknown = std::mem::take(&mut *self.unknown.lock());
-        Ok(Heard { unknown, time: *self.time.lock(), ..Heard::default() })
+        Ok(HeartbeatReply { unknown, time: *self.time.lock(), ..HeartbeatReply::default() })
     }
 }
 
-impl Directory {
-    fn last(&self) -> Beat {
-        self.beats.lock().last().unwrap().1.clone()
+impl FakeDirectory {
+    fn last_heartbeat(&self) -> VolumeHeartbeat {
+        self.heartbeats.lock().last().unwrap().1.clone()
     }
 }
 
 /// Lets some seconds of heartbeats pass.
-async fn seconds(n: u64) {
+async fn wait_seconds(n: u64) {
     tokio::time::sleep(Duration::from_millis(n * 1000 + 500)).await;
 }
 
-fn start(
-    fixture: &Fixture,
-    directory: &Arc<Directory>,
+fn start_heartbeats(
+    fixture: &ServerFixture,
+    directory: &Arc<FakeDirectory>,
 ) -> tokio::task::JoinHandle<Result<(), Error>> {
     tokio::spawn(fixture.server.run_heartbeats(directory.clone(), std::future::pending()))
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_volume_gets_its_number_and_its_cluster_for_good() {
-    let fixture = Fixture::new().await;
+async fn a_new_volume_saves_its_id_and_its_cluster() {
+    let fixture = ServerFixture::new().await;
     let before = fixture.server.volumes().all()[0].identity();
-    let directory = Arc::new(Directory::default());
+    let directory = Arc::new(FakeDirectory::default());
     let (stop, stopped) = tokio::sync::oneshot::channel::<()>();
     let shutdown = async move { drop(stopped.await) };
-    let heart = tokio::spawn(fixture.server.run_heartbeats(directory.clone(), shutdown));
-    seconds(3).await;
+    let sender = tokio::spawn(fixture.server.run_heartbeats(directory.clone(), shutdown));
+    wait_seconds(3).await;
     let registration = directory.registrations.lock()[0].clone();
     assert_eq!(registration.identity, before.identity);
     assert_eq!(registration.location.as_str(), "host.v1");
     assert!(registration.capacity > 0);
-    let written = Identity::read(&OsDisk, &fixture.paths().identity()).unwrap().unwrap();
+    let written = VolumeIdentity::read(&OsDisk, &fixture.paths().identity()).unwrap().unwrap();
     assert_eq!((written.id, written.cluster), (Some(VolumeId(41)), Some(CLUSTER)));
     assert!(fixture.server.volumes().get(VolumeId(41)).is_ok());
     assert!(fixture.server.volumes().get(VolumeId(1)).is_err());
-    let beat = directory.last();
-    assert_eq!((beat.report.id, beat.report.failed), (VolumeId(41), None));
-    assert!(beat.report.score > 0);
-    assert!((3..=5).contains(&directory.beats.lock().len()));
+    let heartbeat = directory.last_heartbeat();
+    assert_eq!((heartbeat.report.id, heartbeat.report.failed), (VolumeId(41), None));
+    assert!(heartbeat.report.score > 0);
+    assert!((3..=5).contains(&directory.heartbeats.lock().len()));
     stop.send(()).unwrap();
-    assert_eq!(heart.await.unwrap(), Ok(()));
-    let Beat { report, .. } = directory.last();
+    assert_eq!(sender.await.unwrap(), Ok(()));
+    let VolumeHeartbeat { report, .. } = directory.last_heartbeat();
     assert_eq!(report.failed.as_deref(), Some("its server was stopped"));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_full_disk_gets_its_number_when_there_is_room() {
-    let fixture = Fixture::new().await;
-    let directory = Arc::new(Directory::default());
-    fixture.disk.fail(Call::Write, ENOSPC);
-    let _heart = start(&fixture, &directory);
-    seconds(60).await;
-    let tries = directory.registrations.lock().len();
-    assert!((4..=12).contains(&tries), "{tries} tries in a minute");
+async fn a_full_disk_saves_its_id_once_it_has_free_space() {
+    let fixture = ServerFixture::new().await;
+    let directory = Arc::new(FakeDirectory::default());
+    fixture.disk.fail(DiskCall::Write, ENOSPC);
+    let _sender = start_heartbeats(&fixture, &directory);
+    wait_seconds(60).await;
+    let attempts = directory.registrations.lock().len();
+    assert!((4..=12).contains(&attempts), "{attempts} attempts in a minute");
     assert!(fixture.server.volumes().get(VolumeId(41)).is_err());
-    assert!(fixture.server.health().is_ok(), "it is full, not failed");
-    fixture.disk.fail(Call::Write, 0);
-    seconds(20).await;
+    assert!(fixture.server.health().is_ok(), "the volume is full, not failed");
+    fixture.disk.fail(DiskCall::Write, 0);
+    wait_seconds(20).await;
     assert!(fixture.server.volumes().get(VolumeId(41)).is_ok());
-    assert_eq!(directory.last().report.failed, None);
+    assert_eq!(directory.last_heartbeat().report.failed, None);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_directory_that_lost_its_memory_or_its_leader_is_told_again() {
-    let fixture = Fixture::new().await;
-    let directory = Arc::new(Directory::default());
-    // Answers that say nothing of the outcome: the same request is sent again.
+async fn registrations_and_heartbeats_are_retried() {
+    let fixture = ServerFixture::new().await;
+    let directory = Arc::new(FakeDirectory::default());
+    // The outcome is unknown, so the same request is sent again.
     let lost = Error::indeterminate("connection reset");
-    directory.refusals.lock().extend([lost.clone(), lost]);
-    let _heart = start(&fixture, &directory);
-    seconds(20).await;
+    directory.rejections.lock().extend([lost.clone(), lost]);
+    let _sender = start_heartbeats(&fixture, &directory);
+    wait_seconds(20).await;
     let requests: Vec<RequestId> =
-        directory.registrations.lock().iter().map(|r| r.request).collect();
+        directory.registrations.lock().iter().map(|registration| registration.request).collect();
     assert_eq!((requests.len(), requests[0]), (3, requests[2]));
 
     *directory.unknown.lock() = vec![VolumeId(41)];
-    seconds(3).await;
+    wait_seconds(3).await;
     assert_eq!(directory.registrations.lock().len(), 4);
     assert_ne!(directory.registrations.lock()[3].request, requests[0]);
 
     *directory.down.lock() = true;
-    directory.beats.lock().clear();
-    seconds(60).await;
-    let tries = directory.beats.lock().len();
-    assert!((25..=35).contains(&tries), "{tries} tries in a minute");
+    directory.heartbeats.lock().clear();
+    wait_seconds(60).await;
+    let attempts = directory.heartbeats.lock().len();
+    assert!((25..=35).contains(&attempts), "{attempts} attempts in a minute");
     *directory.down.lock() = false;
-    seconds(3).await;
-    directory.beats.lock().clear();
-    seconds(5).await;
-    assert!(directory.beats.lock().len() >= 5, "back to one a second");
+    wait_seconds(3).await;
+    directory.heartbeats.lock().clear();
+    wait_seconds(5).await;
+    assert!(directory.heartbeats.lock().len() >= 5, "back to one a second");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_refusal_of_every_volume_ends_the_server_with_the_reason() {
-    let fixture = Fixture::new().await;
-    let directory = Arc::new(Directory::default());
-    let taken = Error::new(ErrorKind::Conflict, Subject::Volume, "it is alive at 10.0.0.7:7000");
-    directory.refusals.lock().push_back(taken.clone());
-    let heart = start(&fixture, &directory);
-    assert_eq!(heart.await.unwrap(), Err(taken));
-    assert!(directory.beats.lock().is_empty());
+async fn the_server_exits_with_the_reason_if_every_volume_is_rejected() {
+    let fixture = ServerFixture::new().await;
+    let directory = Arc::new(FakeDirectory::default());
+    let conflict = Error::new(ErrorKind::Conflict, Subject::Volume, "it is alive at 10.0.0.7:7000");
+    directory.rejections.lock().push_back(conflict.clone());
+    let sender = start_heartbeats(&fixture, &directory);
+    assert_eq!(sender.await.unwrap(), Err(conflict));
+    assert!(directory.heartbeats.lock().is_empty());
 
-    // A directory of another cluster that does not look.
+    // A directory of another cluster, which accepts the volume without checking.
     let mut identity = fixture.server.volumes().all()[0].identity();
     identity.cluster = Some(ClusterId([7; 16]));
     identity.write(&OsDisk, &fixture.paths().identity()).unwrap();
     std::fs::remove_file(fixture.dir.path().join("data/volumes.json")).unwrap();
-    let fixture = fixture.crash().await;
-    let error = start(&fixture, &Arc::new(Directory::default())).await.unwrap().unwrap_err();
+    let fixture = fixture.restart().await;
+    let error =
+        start_heartbeats(&fixture, &Arc::new(FakeDirectory::default())).await.unwrap().unwrap_err();
     assert!(error.message.contains("belongs to cluster"), "{error}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn trouble_is_told() {
-    let fixture = Fixture::new().await;
-    let directory = Arc::new(Directory::default());
-    let _heart = start(&fixture, &directory);
-    seconds(2).await;
-    let good = directory.last().report.score;
+async fn heartbeats_report_full_and_failed_volumes() {
+    let fixture = ServerFixture::new().await;
+    let directory = Arc::new(FakeDirectory::default());
+    let _sender = start_heartbeats(&fixture, &directory);
+    wait_seconds(2).await;
+    let initial_score = directory.last_heartbeat().report.score;
     fixture.disk.free.store(1 << 20, Ordering::SeqCst);
-    seconds(2).await;
-    assert_eq!((directory.last().report.score, directory.last().report.free), (0, 1 << 20));
+    wait_seconds(2).await;
+    assert_eq!(
+        (directory.last_heartbeat().report.score, directory.last_heartbeat().report.free),
+        (0, 1 << 20)
+    );
     assert!(fixture.server.warnings()[0].contains("is full"));
     fixture.disk.free.store(0, Ordering::SeqCst);
-    seconds(1).await;
-    let rising = directory.last().report.score;
-    assert!(rising > 0 && rising <= 10.min(good), "{rising}");
+    wait_seconds(1).await;
+    let rising = directory.last_heartbeat().report.score;
+    assert!(rising > 0 && rising <= 10.min(initial_score), "{rising}");
 
-    fixture.disk.fail(Call::SyncData, EIO);
+    fixture.disk.fail(DiskCall::SyncData, EIO);
     let engine = fixture.server.volumes().all()[0].engine().unwrap().clone();
     let writer = engine.put(&support::name(1), None).await.unwrap();
     assert!(writer.commit().await.is_err());
-    seconds(2).await;
-    let Beat { report, .. } = directory.last();
+    wait_seconds(2).await;
+    let VolumeHeartbeat { report, .. } = directory.last_heartbeat();
     assert_eq!(report.score, 0);
     assert!(report.failed.unwrap().contains("sync a chunk"));
 }
 
 #[tokio::test(start_paused = true)]
-async fn capabilities_expire_by_the_time_that_the_directory_tells() {
+async fn capabilities_expire_by_the_clusters_time() {
     const HOUR: u64 = 3600;
-    let fixture = Fixture::new().await;
-    let directory = Arc::new(Directory::default());
+    let fixture = ServerFixture::new().await;
+    let directory = Arc::new(FakeDirectory::default());
     let clock = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
-    let asked = async |expires| {
+    let status_with = async |expires| {
         let chunk = support::name(1);
-        let shown = support::capabilities().mint(&chunk.blob, VolumeId(41), Verbs::GET, expires);
-        let request = support::strangers_request("GET", &chunk)
+        let capability =
+            support::capabilities().mint(&chunk.blob, VolumeId(41), Verbs::GET, expires);
+        let request = support::anonymous_request("GET", &chunk)
             .uri(format!("/v1/volumes/41/chunks/{chunk}"))
-            .header(CAPABILITY, shown.to_text());
+            .header(CAPABILITY, capability.to_text());
         fixture.send(request.body(Full::new(Bytes::new())).unwrap()).await.status.as_u16()
     };
-    assert_eq!(asked(clock - HOUR).await, 403, "nobody told the time");
-    let _heart = start(&fixture, &directory);
+    assert_eq!(status_with(clock - HOUR).await, 403, "the cluster's time is not known yet");
+    let _sender = start_heartbeats(&fixture, &directory);
     for time in [clock - 2 * HOUR, clock + 2 * HOUR] {
         *directory.time.lock() = time * 1_000_000;
-        seconds(2).await;
-        assert_eq!(asked(time + HOUR).await, 404, "allowed, and there is no such chunk");
-        assert_eq!(asked(time - HOUR).await, 403);
+        wait_seconds(2).await;
+        assert_eq!(status_with(time + HOUR).await, 404, "allowed, and there is no such chunk");
+        assert_eq!(status_with(time - HOUR).await, 403);
     }
 }
 
-/// A request for a chunk on the volume under the number that the directory gave it.
-async fn send(fixture: &Fixture, method: &str, n: u32) -> u16 {
+/// Sends a request for a chunk, with the volume ID that the directory assigned. Returns the status.
+async fn send(fixture: &ServerFixture, method: &str, n: u32) -> u16 {
     let chunk = support::name(n);
     let body = match method {
         "PUT" => support::chunk(&chunk, chunk.blob, 1000),
@@ -229,12 +241,13 @@ async fn send(fixture: &Fixture, method: &str, n: u32) -> u16 {
     fixture.send(request.body(Full::new(body)).unwrap()).await.status.as_u16()
 }
 
-/// Waits until the last heartbeat is as wanted.
-async fn heard(directory: &Directory, wanted: impl Fn(&VolumeReport) -> bool) {
+/// Waits until the last heartbeat satisfies a condition.
+async fn wait_for_report(directory: &FakeDirectory, condition: impl Fn(&VolumeReport) -> bool) {
     let since = Instant::now();
     loop {
-        let last = directory.beats.lock().last().map(|(_, beat)| beat.report.clone());
-        if last.as_ref().is_some_and(&wanted) {
+        let last =
+            directory.heartbeats.lock().last().map(|(_, heartbeat)| heartbeat.report.clone());
+        if last.as_ref().is_some_and(&condition) {
             return;
         }
         assert!(since.elapsed() < Duration::from_secs(60), "{last:?}");
@@ -243,63 +256,141 @@ async fn heard(directory: &Directory, wanted: impl Fn(&VolumeReport) -> bool) {
 }
 
 #[tokio::test]
-async fn a_disk_that_hangs_gets_no_more_chunks_until_it_answers() {
-    let fixture = Fixture::new().await;
-    let directory = Arc::new(Directory::default());
-    let _heart = start(&fixture, &directory);
-    heard(&directory, |report| report.failed.is_none()).await;
+async fn a_hung_disk_gets_no_chunks_until_it_responds() {
+    let fixture = ServerFixture::new().await;
+    let directory = Arc::new(FakeDirectory::default());
+    let _sender = start_heartbeats(&fixture, &directory);
+    wait_for_report(&directory, |report| report.failed.is_none()).await;
     assert_eq!(send(&fixture, "PUT", 1).await, 201);
 
-    fixture.disk.fail(Call::SyncData, HANG);
-    let told = async {
+    fixture.disk.fail(DiskCall::SyncData, HANG);
+    let observe = async {
         let hangs = |why: &String| why.contains("hangs");
-        heard(&directory, |r| r.failed.as_ref().is_some_and(hangs) && r.score == 0).await;
-        assert!(fixture.server.health().is_err(), "it is the only volume");
-        assert_eq!(send(&fixture, "PUT", 3).await, 503, "refused, not waited for");
-        assert_eq!(send(&fixture, "GET", 1).await, 200, "what can be read is read");
-        fixture.disk.fail(Call::SyncData, 0);
+        wait_for_report(&directory, |r| r.failed.as_ref().is_some_and(hangs) && r.score == 0).await;
+        assert!(fixture.server.health().is_err(), "the server's only volume hangs");
+        assert_eq!(send(&fixture, "PUT", 3).await, 503, "rejected without waiting");
+        assert_eq!(send(&fixture, "GET", 1).await, 200, "reads still work");
+        fixture.disk.fail(DiskCall::SyncData, 0);
     };
-    let (stuck, ()) = tokio::join!(send(&fixture, "PUT", 2), told);
-    assert_eq!(stuck, 201, "it was late, and it is durable");
-    heard(&directory, |report| report.failed.is_none() && report.score > 0).await;
+    let (stuck, ()) = tokio::join!(send(&fixture, "PUT", 2), observe);
+    assert_eq!(stuck, 201, "the write was slow, but is durable");
+    wait_for_report(&directory, |report| report.failed.is_none() && report.score > 0).await;
     assert_eq!(send(&fixture, "PUT", 3).await, 201);
 }
 
 #[tokio::test]
-async fn reads_that_hang_are_noticed_although_the_file_system_tells_its_space() {
-    let fixture = Fixture::new().await;
-    let directory = Arc::new(Directory::default());
-    let _heart = start(&fixture, &directory);
-    heard(&directory, |report| report.failed.is_none()).await;
+async fn hung_reads_are_detected_although_space_queries_succeed() {
+    let fixture = ServerFixture::new().await;
+    let directory = Arc::new(FakeDirectory::default());
+    let _sender = start_heartbeats(&fixture, &directory);
+    wait_for_report(&directory, |report| report.failed.is_none()).await;
     assert_eq!(send(&fixture, "PUT", 1).await, 201);
 
-    fixture.disk.fail(Call::Read, HANG);
-    let told = async {
-        heard(&directory, |r| r.failed.as_ref().is_some_and(|why| why.contains("hangs"))).await;
-        fixture.disk.fail(Call::Read, 0);
+    fixture.disk.fail(DiskCall::Read, HANG);
+    let observe = async {
+        wait_for_report(&directory, |r| r.failed.as_ref().is_some_and(|why| why.contains("hangs")))
+            .await;
+        fixture.disk.fail(DiskCall::Read, 0);
     };
-    let (stuck, ()) = tokio::join!(send(&fixture, "GET", 1), told);
+    let (stuck, ()) = tokio::join!(send(&fixture, "GET", 1), observe);
     assert_eq!(stuck, 200);
-    heard(&directory, |report| report.failed.is_none()).await;
+    wait_for_report(&directory, |report| report.failed.is_none()).await;
 }
 
 #[tokio::test]
 async fn a_disk_that_turned_read_only_is_noticed_before_anybody_writes() {
-    let fixture = Fixture::new().await;
-    let directory = Arc::new(Directory::default());
-    let _heart = start(&fixture, &directory);
-    heard(&directory, |report| report.failed.is_none()).await;
+    let fixture = ServerFixture::new().await;
+    let directory = Arc::new(FakeDirectory::default());
+    let _sender = start_heartbeats(&fixture, &directory);
+    wait_for_report(&directory, |report| report.failed.is_none()).await;
     assert_eq!(send(&fixture, "PUT", 1).await, 201);
     assert!(fixture.server.warnings().is_empty());
 
     fixture.disk.read_only.store(true, Ordering::SeqCst);
     let is_read_only = |why: &String| why.contains("is read-only");
-    heard(&directory, |r| r.failed.as_ref().is_some_and(is_read_only) && r.score == 0).await;
+    wait_for_report(&directory, |r| r.failed.as_ref().is_some_and(is_read_only) && r.score == 0)
+        .await;
     assert!(is_read_only(&fixture.server.warnings()[0]));
     assert_eq!(send(&fixture, "PUT", 2).await, 503);
     assert_eq!(send(&fixture, "GET", 1).await, 200);
 
     fixture.disk.read_only.store(false, Ordering::SeqCst);
-    heard(&directory, |report| report.failed.is_none() && report.score > 0).await;
+    wait_for_report(&directory, |report| report.failed.is_none() && report.score > 0).await;
     assert_eq!(send(&fixture, "PUT", 2).await, 201);
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_kind_of_shortage_is_reported_and_allows_reads_and_deletes() {
+    let fixture = ServerFixture::new().await;
+    let directory = Arc::new(FakeDirectory::default());
+    let _sender = start_heartbeats(&fixture, &directory);
+    wait_seconds(1).await;
+    let disk = &fixture.disk;
+    let causes: [(&str, &dyn Fn(bool)); 3] = [
+        ("its reserve is", &|full| disk.free.store(u64::from(full), Ordering::SeqCst)),
+        ("200 inodes are free", &|full| *disk.inodes.lock() = full.then_some(200)),
+        ("quota", &|full| disk.fail(DiskCall::Write, if full { EDQUOT } else { 0 })),
+    ];
+    for (message, set_full) in causes {
+        assert_eq!(send(&fixture, "PUT", 1).await, 201, "{message}");
+        set_full(true);
+        assert_eq!(send(&fixture, "PUT", 2).await, 507, "{message}");
+        wait_seconds(10).await;
+        let VolumeReport { score, failed, vitals, .. } = directory.last_heartbeat().report;
+        assert_eq!((score, failed), (0, None), "{message}");
+        assert!(vitals.shortage.as_ref().unwrap().contains(message), "{vitals:?}");
+        assert_eq!(send(&fixture, "GET", 1).await, 200, "{message}");
+        assert_eq!(send(&fixture, "DELETE", 1).await, 204, "{message}");
+        set_full(false);
+        wait_for_report(&directory, |report| report.score > 0 && report.vitals.shortage.is_none())
+            .await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_read_only_volume_stays_open_for_repairs_after_it_is_abandoned() {
+    let fixture = ServerFixture::new().await;
+    let directory = Arc::new(FakeDirectory::default());
+    let _sender = start_heartbeats(&fixture, &directory);
+    let abandoned = [fixture.server.volumes().all()[0].identity().identity].into();
+    let is_locked = || std::fs::File::open(fixture.paths().lock()).unwrap().try_lock().is_err();
+    fixture.server.replace_disks(&abandoned).await.unwrap();
+    wait_seconds(3).await;
+    assert!(is_locked(), "a volume that works stays open");
+    fixture.disk.read_only.store(true, Ordering::SeqCst);
+    wait_seconds(3).await;
+    assert!(
+        is_locked() && fixture.server.has_missing_disks(),
+        "the volume stays open, so that its chunks can be read"
+    );
+    fixture.server.replace_disks(&abandoned).await.unwrap();
+    wait_seconds(3).await;
+    assert!(is_locked());
+}
+
+#[tokio::test]
+async fn chunks_that_a_read_misses_or_cannot_read_are_reported() {
+    let fixture = ServerFixture::new().await;
+    let [intact, bad_sector, bad_inode, missing] = [1, 2, 3, 4].map(support::name);
+    for name in [intact, bad_sector, bad_inode] {
+        let put = fixture.put(&name, support::chunk(&name, name.blob, 1000)).await;
+        assert!(put.status.is_success(), "{}", put.text());
+    }
+    assert!(fixture.get(&intact).await.body.is_ok());
+    for (call, name) in [(DiskCall::Read, bad_sector), (DiskCall::Open, bad_inode)] {
+        fixture.disk.fail(call, EIO);
+        let response = fixture.get(&name).await;
+        assert!(response.body.is_err() || !response.status.is_success(), "{call:?}");
+        fixture.disk.fail(call, 0);
+    }
+    assert!(!fixture.get(&missing).await.status.is_success());
+
+    let directory = Arc::new(FakeDirectory::default());
+    let _sender = start_heartbeats(&fixture, &directory);
+    let deadline = Instant::now() + Duration::from_secs(120);
+    while directory.heartbeats.lock().is_empty() {
+        assert!(Instant::now() < deadline, "no heartbeat arrived");
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    assert_eq!(directory.last_heartbeat().damaged, [bad_sector, bad_inode, missing]);
 }

@@ -1,5 +1,5 @@
-//! Bodies over HTTP, asked in process: what is stored, what is refused, what is left behind.
-#![allow(clippy::unwrap_used, reason = "a test may")]
+//! The HTTP API, called in process: what it stores, what it rejects, and that it leaves no stray files.
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod support;
 
@@ -10,28 +10,28 @@ use http_body::Frame;
 use http_body_util::{Full, StreamBody};
 use model::{BlobId, ChunkName};
 use std::convert::Infallible;
-use support::{Fixture, chunk, name, put_of, request};
+use support::{ServerFixture, chunk, name, put_with_origin, request};
 
 #[tokio::test]
-async fn what_was_put_is_what_is_got() {
-    let fixture = Fixture::new().await;
+async fn get_returns_the_bytes_of_a_put() {
+    let fixture = ServerFixture::new().await;
     for (n, length) in [(1, 1), (2, 65_536), (3, 65_537), (4, 3_000_000)] {
         let (name, body) = (name(n), chunk(&name(n), name(n).blob, length));
         let put = fixture.put(&name, body.clone()).await;
         assert_eq!(put.status, StatusCode::CREATED, "{}", put.text());
         assert_eq!(put.header("x-cairn-bytes"), body.len().to_string());
-        let got = fixture.get(&name).await;
-        assert_eq!((got.status, got.body.as_ref().unwrap()), (StatusCode::OK, &body));
-        assert_eq!(got.header("content-length"), body.len().to_string());
+        let response = fixture.get(&name).await;
+        assert_eq!((response.status, response.body.as_ref().unwrap()), (StatusCode::OK, &body));
+        assert_eq!(response.header("content-length"), body.len().to_string());
     }
     assert!(fixture.temporaries().await.is_empty());
     assert_eq!(fixture.server.volumes().all()[0].chunks(), 4);
-    assert_eq!(fixture.server.volumes().all()[0].health().under_way(), 0);
+    assert_eq!(fixture.server.volumes().all()[0].health().in_flight(), 0);
 }
 
 #[tokio::test]
-async fn ranges_and_heads_are_answered_from_the_stored_bytes() {
-    let fixture = Fixture::new().await;
+async fn range_and_head_requests_are_served_from_the_stored_bytes() {
+    let fixture = ServerFixture::new().await;
     let (name, body) = (name(1), chunk(&name(1), name(1).blob, 700_000));
     fixture.put(&name, body.clone()).await;
     let ranged = async |range: &str| {
@@ -44,9 +44,9 @@ async fn ranges_and_heads_are_answered_from_the_stored_bytes() {
     assert_eq!(middle.header("content-range"), format!("bytes 65544-131087/{}", body.len()));
     assert_eq!(ranged("bytes=-20").await.body.unwrap(), body.slice(body.len() - 20..));
     assert_eq!(ranged("bytes=5-").await.body.unwrap(), body.slice(5..));
-    let behind = ranged(&format!("bytes={}-", body.len())).await;
-    assert_eq!(behind.status, StatusCode::RANGE_NOT_SATISFIABLE);
-    assert_eq!(behind.header("content-range"), format!("bytes */{}", body.len()));
+    let beyond = ranged(&format!("bytes={}-", body.len())).await;
+    assert_eq!(beyond.status, StatusCode::RANGE_NOT_SATISFIABLE);
+    assert_eq!(beyond.header("content-range"), format!("bytes */{}", body.len()));
     assert_eq!(ranged("bytes=1-2,5-6").await.status, StatusCode::BAD_REQUEST);
 
     let head = fixture.send(request("HEAD", &name).body(Full::new(Bytes::new())).unwrap()).await;
@@ -63,8 +63,8 @@ async fn ranges_and_heads_are_answered_from_the_stored_bytes() {
 }
 
 #[tokio::test]
-async fn deletes_and_copies_keep_names_exclusive() {
-    let fixture = Fixture::new().await;
+async fn a_copy_needs_a_new_name_and_outlives_its_source() {
+    let fixture = ServerFixture::new().await;
     let (a, b) = (name(1), name(2));
     let body = chunk(&a, a.blob, 100_000);
     fixture.put(&a, body.clone()).await;
@@ -88,48 +88,48 @@ async fn deletes_and_copies_keep_names_exclusive() {
     assert_eq!(delete(&a).await, StatusCode::NO_CONTENT);
     assert_eq!(delete(&a).await, StatusCode::NOT_FOUND);
     assert_eq!(fixture.get(&a).await.status, StatusCode::NOT_FOUND);
-    assert_eq!(fixture.get(&b).await.body.unwrap(), body, "the copy lives on");
-    // The copy's bytes are those of their origin, which a rebuild sends along.
+    assert_eq!(fixture.get(&b).await.body.unwrap(), body, "the copy survives");
+    // A PUT of the same bytes under another blob must send their origin, the blob that first stored them, in a header.
     let again = name(3);
-    let put = put_of(&again, a.blob).body(Full::new(body)).unwrap();
+    let put = put_with_origin(&again, a.blob).body(Full::new(body)).unwrap();
     assert_eq!(fixture.send(put).await.status, StatusCode::CREATED);
 }
 
 #[tokio::test]
-async fn a_taken_name_is_refused_and_its_chunk_stays() {
-    let fixture = Fixture::new().await;
+async fn an_existing_chunk_is_never_overwritten() {
+    let fixture = ServerFixture::new().await;
     let first = chunk(&name(1), name(1).blob, 1000);
     let second = chunk(&name(1), name(1).blob, 2000);
     assert_eq!(fixture.put(&name(1), first.clone()).await.status, StatusCode::CREATED);
-    let refused = fixture.put(&name(1), second).await;
-    assert_eq!(refused.status, StatusCode::CONFLICT);
-    assert_eq!(refused.header("x-cairn-kind"), "already_exists");
+    let rejected = fixture.put(&name(1), second).await;
+    assert_eq!(rejected.status, StatusCode::CONFLICT);
+    assert_eq!(rejected.header("x-cairn-kind"), "already_exists");
     assert_eq!(fixture.get(&name(1)).await.body.unwrap(), first);
 
-    // Of many at once exactly one wins.
+    // Exactly one of many concurrent writes succeeds.
     let (second, body) = (name(2), chunk(&name(2), name(2).blob, 300_000));
     let puts = (0..8).map(|_| fixture.put(&second, body.clone()));
-    let answers = futures::future::join_all(puts).await;
-    let won = answers.iter().filter(|a| a.status == StatusCode::CREATED).count();
-    let lost = answers.iter().filter(|a| a.status == StatusCode::CONFLICT).count();
+    let responses = futures::future::join_all(puts).await;
+    let won = responses.iter().filter(|a| a.status == StatusCode::CREATED).count();
+    let lost = responses.iter().filter(|a| a.status == StatusCode::CONFLICT).count();
     assert_eq!((won, lost), (1, 7));
     assert!(fixture.temporaries().await.is_empty());
 }
 
 #[tokio::test]
-async fn damaged_cut_and_foreign_bodies_leave_nothing() {
-    let fixture = Fixture::new().await;
+async fn corrupt_truncated_and_foreign_bodies_store_nothing() {
+    let fixture = ServerFixture::new().await;
     let body = chunk(&name(1), name(1).blob, 1_000_000);
     let mut damaged = body.to_vec();
     damaged[300_000] ^= 1;
-    let refused = fixture.put(&name(1), damaged.into()).await;
-    assert_eq!(refused.status, StatusCode::BAD_REQUEST);
-    assert!(refused.text().contains("block 4"), "{}", refused.text());
+    let rejected = fixture.put(&name(1), damaged.into()).await;
+    assert_eq!(rejected.status, StatusCode::BAD_REQUEST);
+    assert!(rejected.text().contains("block 4"), "{}", rejected.text());
     for cut in [0, 1, 65_544, body.len() - 1] {
-        let refused = fixture.put(&name(1), body.slice(..cut)).await;
-        assert_eq!(refused.status, StatusCode::BAD_REQUEST, "cut at {cut}");
+        let rejected = fixture.put(&name(1), body.slice(..cut)).await;
+        assert_eq!(rejected.status, StatusCode::BAD_REQUEST, "cut at {cut}");
     }
-    let foreign = put_of(&name(1), BlobId([1; 16])).body(Full::new(body.clone())).unwrap();
+    let foreign = put_with_origin(&name(1), BlobId([1; 16])).body(Full::new(body.clone())).unwrap();
     assert_eq!(fixture.send(foreign).await.status, StatusCode::BAD_REQUEST);
     let nonsense = request("PUT", &name(1)).header("x-cairn-origin", "zz");
     let nonsense = nonsense.body(Full::new(body.clone())).unwrap();
@@ -143,23 +143,27 @@ async fn damaged_cut_and_foreign_bodies_leave_nothing() {
 }
 
 #[tokio::test]
-async fn an_endless_body_is_refused_by_its_length_or_on_the_way() {
-    let fixture = Fixture::new().await;
+async fn an_oversized_body_is_rejected_by_its_length_or_while_streaming() {
+    let fixture = ServerFixture::new().await;
     let announced = request("PUT", &name(1)).header("content-length", "70000000");
-    let refused = fixture.send(announced.body(Full::new(Bytes::new())).unwrap()).await;
-    assert_eq!(refused.status, StatusCode::PAYLOAD_TOO_LARGE);
+    let rejected = fixture.send(announced.body(Full::new(Bytes::new())).unwrap()).await;
+    assert_eq!(rejected.status, StatusCode::PAYLOAD_TOO_LARGE);
 
     let piece = chunk(&name(1), name(1).blob, 65_536).slice(..65_544);
     let frames = stream::repeat_with(move || Ok::<_, Infallible>(Frame::data(piece.clone())));
-    let refused =
+    let rejected =
         fixture.send(request("PUT", &name(1)).body(StreamBody::new(frames)).unwrap()).await;
-    assert_eq!(refused.status, StatusCode::BAD_REQUEST, "block 1 is not block 0");
+    assert_eq!(
+        rejected.status,
+        StatusCode::BAD_REQUEST,
+        "the repeated block fails its checksum as block 1"
+    );
     assert!(fixture.temporaries().await.is_empty());
 }
 
 #[tokio::test]
-async fn a_client_that_goes_away_leaves_nothing() {
-    let fixture = Fixture::new().await;
+async fn a_client_that_disconnects_leaves_no_files() {
+    let fixture = ServerFixture::new().await;
     let body = chunk(&name(1), name(1).blob, 2_000_000);
     let half = body.slice(..1_200_000);
 
@@ -169,12 +173,12 @@ async fn a_client_that_goes_away_leaves_nothing() {
         fixture.send(request("PUT", &name(1)).body(StreamBody::new(frames)).unwrap()).await;
     assert_eq!(broken.status, StatusCode::BAD_REQUEST);
 
-    // The request is dropped where it stands.
+    // The request's future is dropped midway.
     use futures::StreamExt;
     let frames = stream::iter([Ok::<_, Infallible>(Frame::data(half))]).chain(stream::pending());
     let put = request("PUT", &name(1)).body(StreamBody::new(frames)).unwrap();
     let handler = fixture.handler();
-    let task = tokio::spawn(async move { handler.answer(put).await.status() });
+    let task = tokio::spawn(async move { handler.respond(put).await.status() });
     while support::names_in(&fixture.paths().temporaries()).is_empty() {
         tokio::time::sleep(std::time::Duration::from_millis(1)).await;
     }
@@ -182,13 +186,13 @@ async fn a_client_that_goes_away_leaves_nothing() {
     assert!(task.await.unwrap_err().is_cancelled());
     assert!(fixture.temporaries().await.is_empty());
     assert!(fixture.chunks().is_empty());
-    assert_eq!(fixture.server.volumes().all()[0].health().under_way(), 0);
+    assert_eq!(fixture.server.volumes().all()[0].health().in_flight(), 0);
     assert_eq!(fixture.put(&name(1), body).await.status, StatusCode::CREATED);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stalled_body_is_given_up() {
-    let fixture = Fixture::new().await;
+async fn a_stalled_body_times_out() {
+    let fixture = ServerFixture::new().await;
     let frames = stream::pending::<Result<Frame<Bytes>, Infallible>>();
     let stalled =
         fixture.send(request("PUT", &name(1)).body(StreamBody::new(frames)).unwrap()).await;
@@ -197,9 +201,9 @@ async fn a_stalled_body_is_given_up() {
 }
 
 #[tokio::test]
-async fn nonsense_is_answered() {
-    let fixture = Fixture::new().await;
-    let ask = async |method: &str, uri: &str| {
+async fn invalid_requests_get_error_responses() {
+    let fixture = ServerFixture::new().await;
+    let send = async |method: &str, uri: &str| {
         let request =
             http::Request::builder().method(method).uri(uri).extension(transport::Caller::Daemon);
         fixture.send(request.body(Full::new(Bytes::new())).unwrap()).await
@@ -212,22 +216,26 @@ async fn nonsense_is_answered() {
         ("POST", format!("/v1/volumes/1/chunks/{}", name(1)), 405),
         ("COPY", format!("/v1/volumes/1/chunks/{}", name(1)), 400),
     ] {
-        let answer = ask(method, &uri).await;
-        assert_eq!(answer.status.as_u16(), status, "{method} {uri}");
-        let json: serde_json::Value = serde_json::from_str(&answer.text()).unwrap();
-        assert_eq!(json["kind"], answer.header("x-cairn-kind"));
+        let response = send(method, &uri).await;
+        assert_eq!(response.status.as_u16(), status, "{method} {uri}");
+        let json: serde_json::Value = serde_json::from_str(&response.text()).unwrap();
+        assert_eq!(json["kind"], response.header("x-cairn-kind"));
         assert!(json["message"].as_str().unwrap().len() > 10);
     }
 }
 
-async fn short_read(fixture: &Fixture, name: &ChunkName, range: &str) -> support::Answer {
+async fn short_read(
+    fixture: &ServerFixture,
+    name: &ChunkName,
+    range: &str,
+) -> support::BufferedResponse {
     let get = request("GET", name).header("range", range).header(transport::SHORT_READ, "1");
     fixture.send(get.body(Full::new(Bytes::new())).unwrap()).await
 }
 
 #[tokio::test]
-async fn a_short_read_is_answered_like_any_range() {
-    let mut fixture = Fixture::new().await;
+async fn a_short_read_returns_the_same_as_any_range_read() {
+    let mut fixture = ServerFixture::new().await;
     support::make_volume(&fixture.dir.path().join("real/v1"), 1);
     let config = support::config(&fixture.dir.path().join("real"), &["v1"]);
     fixture.server =
@@ -240,7 +248,7 @@ async fn a_short_read_is_answered_like_any_range() {
         let range = format!("bytes={range}");
         let get = request("GET", &name).header("range", &range);
         let usual = fixture.send(get.body(Full::new(Bytes::new())).unwrap()).await;
-        // The second one finds the file open.
+        // The second read finds the file in the cache.
         for _ in 0..2 {
             let short = short_read(&fixture, &name, &range).await;
             assert_eq!((short.status, &short.headers), (usual.status, &usual.headers), "{range}");
@@ -250,8 +258,8 @@ async fn a_short_read_is_answered_like_any_range() {
 }
 
 #[tokio::test]
-async fn a_file_that_is_kept_open_hides_no_deletion_and_no_loss() {
-    let fixture = Fixture::new().await;
+async fn the_file_cache_hides_no_deletion_and_no_loss() {
+    let fixture = ServerFixture::new().await;
     let status = async |n| short_read(&fixture, &name(n), "bytes=0-9").await.status;
     for n in 1..=3 {
         fixture.put(&name(n), chunk(&name(n), name(n).blob, 100)).await;

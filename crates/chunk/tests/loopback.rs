@@ -1,5 +1,5 @@
-//! A server on a socket, with clients as they come: bodies and control on one port.
-#![allow(clippy::unwrap_used, reason = "a test may")]
+//! A server on a real socket, with HTTP and gRPC on one port.
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod support;
 
@@ -9,23 +9,23 @@ use http_body_util::{BodyExt, StreamBody};
 use proto::v1::{self, volumes_client::VolumesClient};
 use std::{sync::Arc, time::Duration};
 use support::{
-    Fixture, chunk,
-    disk::{Call, EIO},
+    ServerFixture, chunk,
+    disk::{DiskCall, EIO},
     name,
 };
 use tokio::io::AsyncWriteExt;
 use transport::{AccessKey, App, HttpPool, Secret, TcpConnector, full_body, serve};
 
-struct Served {
-    fixture: Fixture,
+struct LoopbackServer {
+    fixture: ServerFixture,
     address: String,
     pool: HttpPool,
     key: AccessKey,
     _stop: tokio::sync::oneshot::Sender<()>,
 }
 
-async fn served() -> Served {
-    let fixture = Fixture::new().await;
+async fn start_server() -> LoopbackServer {
+    let fixture = ServerFixture::new().await;
     let key = Secret::new([5; 32]).access_key();
     let grpc = tonic::service::Routes::new(fixture.server.grpc_service(support::pool()));
     let server = fixture.server.clone();
@@ -38,10 +38,10 @@ async fn served() -> Served {
     let shutdown = async move { drop(stopped.await) };
     tokio::spawn(serve(listener, app, shutdown, Duration::from_secs(1)));
     let pool = HttpPool::new(Arc::new(TcpConnector), &key);
-    Served { fixture, address, pool, key, _stop: stop }
+    LoopbackServer { fixture, address, pool, key, _stop: stop }
 }
 
-impl Served {
+impl LoopbackServer {
     async fn send(
         &self,
         method: &str,
@@ -57,20 +57,20 @@ impl Served {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn bodies_and_control_share_a_port() {
-    let served = served().await;
+async fn http_and_grpc_share_a_port() {
+    let served = start_server().await;
     let body = chunk(&name(1), name(1).blob, 5_000_000);
     let put = served.send("PUT", 1, full_body(body.clone())).await;
     assert_eq!(put.0, StatusCode::CREATED, "{put:?}");
-    // Chunked, in pieces of a strange size.
+    // Chunked transfer encoding, in pieces of an odd size.
     let second = chunk(&name(2), name(2).blob, 700_000);
     let pieces: Vec<_> = second.chunks(10_007).map(Bytes::copy_from_slice).collect();
     let frames = futures::stream::iter(pieces.into_iter().map(|p| Ok(http_body::Frame::data(p))));
     let put = served.send("PUT", 2, StreamBody::new(frames).boxed_unsync()).await;
     assert_eq!(put.0, StatusCode::CREATED, "{put:?}");
     for (n, body) in [(1, &body), (2, &second)] {
-        let got = served.send("GET", n, full_body("")).await;
-        assert_eq!(got, (StatusCode::OK, Ok(body.clone())));
+        let response = served.send("GET", n, full_body("")).await;
+        assert_eq!(response, (StatusCode::OK, Ok(body.clone())));
         let head = served.send("HEAD", n, full_body("")).await;
         assert_eq!(head, (StatusCode::OK, Ok(Bytes::new())));
     }
@@ -91,21 +91,21 @@ async fn bodies_and_control_share_a_port() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_read_that_fails_midway_breaks_the_connection() {
-    let served = served().await;
+    let served = start_server().await;
     let body = chunk(&name(1), name(1).blob, 20_000_000);
     assert_eq!(served.send("PUT", 1, full_body(body.clone())).await.0, StatusCode::CREATED);
     let get = support::request("GET", &name(1)).body(full_body("")).unwrap();
     let response = served.pool.send(&served.address, get).await.unwrap();
     let mut received = response.into_body();
     received.frame().await.unwrap().unwrap();
-    served.fixture.disk.fail(Call::Read, EIO);
+    served.fixture.disk.fail(DiskCall::Read, EIO);
     let rest = received.collect().await;
-    assert!(rest.is_err(), "{} bytes came of {}", rest.unwrap().to_bytes().len(), body.len());
+    assert!(rest.is_err(), "received {} of {} bytes", rest.unwrap().to_bytes().len(), body.len());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_connection_that_breaks_in_a_put_leaves_nothing() {
-    let served = served().await;
+    let served = start_server().await;
     let body = chunk(&name(1), name(1).blob, 3_000_000);
     let mut socket = tokio::net::TcpStream::connect(&served.address).await.unwrap();
     let head = format!(
@@ -127,8 +127,8 @@ async fn a_connection_that_breaks_in_a_put_leaves_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_refusal_reaches_a_client_that_is_still_sending() {
-    let served = served().await;
+async fn a_rejection_reaches_a_client_that_is_still_sending() {
+    let served = start_server().await;
     for length in [1000, 3_000_000, 30_000_000] {
         let body = chunk(&name(length), name(length).blob, length as usize);
         let put = served.send("PUT", length, full_body(body.clone())).await;
@@ -141,13 +141,13 @@ async fn a_refusal_reaches_a_client_that_is_still_sending() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn strangers_learn_nothing() {
-    let served = served().await;
+async fn a_wrong_secret_is_unauthorized() {
+    let served = start_server().await;
     let stranger = HttpPool::new(Arc::new(TcpConnector), &Secret::new([6; 32]).access_key());
     for n in [1, 2] {
         let get: Request<transport::Body> =
             support::request("GET", &name(n)).body(full_body("")).unwrap();
-        let refused = stranger.send(&served.address, get).await.unwrap();
-        assert_eq!(refused.status(), StatusCode::UNAUTHORIZED);
+        let rejected = stranger.send(&served.address, get).await.unwrap();
+        assert_eq!(rejected.status(), StatusCode::UNAUTHORIZED);
     }
 }

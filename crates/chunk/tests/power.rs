@@ -1,15 +1,15 @@
-//! The power fails before every single change that a run makes to its disk, and takes what was
-//! not synced or leaves it: what was acknowledged is there, and nothing is there by halves.
-#![allow(clippy::unwrap_used, reason = "a test may")]
+//! Cuts the power before each change that a run makes to its disk, with and without losing unsynced data. Every
+//! acknowledged chunk survives, and no chunk is partial.
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod support;
 
 use bytes::Bytes;
 use chunk::{
-    ChunkServer, Config, Seams, VolumeConfig,
-    files::Paths,
-    http::Handler,
-    identity::{Identity, VOLUME_FORMAT},
+    ChunkDependencies, ChunkServer, Config, VolumeConfig,
+    files::VolumePaths,
+    http::ChunkHandler,
+    identity::{VOLUME_FORMAT, VolumeIdentity},
     index::MemoryIndexes,
 };
 use disk::Disk;
@@ -18,20 +18,20 @@ use model::{ChunkName, VolumeId};
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 use support::{
     CLUSTER, chunk,
-    memory::{MemoryDisk, Survives},
-    name, put_of, request,
+    memory::{MemoryDisk, SurvivingChanges},
+    name, put_with_origin, request,
 };
 
 const ROOT: &str = "/v1";
 
-fn formatted() -> MemoryDisk {
+fn formatted_disk() -> MemoryDisk {
     let disk = MemoryDisk::default();
-    let paths = Paths::new(Path::new(ROOT), 1);
-    for n in 0..paths.fan_outs() {
-        disk.create_dir_all(&paths.nth_fan_out(n)).unwrap();
+    let paths = VolumePaths::new(Path::new(ROOT), 1);
+    for n in 0..paths.chunk_dir_count() {
+        disk.create_dir_all(&paths.nth_chunk_dir(n)).unwrap();
     }
     disk.create_dir_all(&paths.temporaries()).unwrap();
-    let identity = Identity {
+    let identity = VolumeIdentity {
         format: VOLUME_FORMAT,
         identity: "1".repeat(32),
         fan_out_digits: 1,
@@ -42,77 +42,87 @@ fn formatted() -> MemoryDisk {
     disk
 }
 
-async fn open(disk: &MemoryDisk) -> Result<ChunkServer, chunk::OpenError> {
+async fn open(disk: &MemoryDisk) -> Result<ChunkServer, chunk::VolumeOpenError> {
     let config = Config {
         data_dir: "/data".into(),
         volumes: vec![VolumeConfig::disk(ROOT.into(), "disk".parse().unwrap())],
         address: "127.0.0.1:7000".into(),
         cluster: None,
         format: false,
+        needs_volume: true,
         reserve_bytes: None,
     };
     let indexes = Arc::new(MemoryIndexes);
-    ChunkServer::open_with(config, Seams { indexes, ..Seams::new(Arc::new(disk.clone())) }).await
+    ChunkServer::open_with(
+        config,
+        ChunkDependencies { indexes, ..ChunkDependencies::new(Arc::new(disk.clone())) },
+    )
+    .await
 }
 
-/// What is known of a chunk from the answers alone.
+/// The state of a chunk, as far as the responses promise it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Known {
-    There,
-    Gone,
-    Open,
+enum PromisedState {
+    Present,
+    Deleted,
+    Unknown,
 }
 
-async fn ask(
-    handler: &Handler,
+async fn send(
+    handler: &ChunkHandler,
     method: &str,
     name: ChunkName,
-    more: (&str, String),
+    extra_header: (&str, String),
     body: Bytes,
 ) -> u16 {
-    let request = request(method, &name).header(more.0, more.1).body(Full::new(body)).unwrap();
-    handler.answer(request).await.status().as_u16()
+    let request = request(method, &name)
+        .header(extra_header.0, extra_header.1)
+        .body(Full::new(body))
+        .unwrap();
+    handler.respond(request).await.status().as_u16()
 }
 
-/// A run of puts, a copy and deletes; what its answers promised.
-async fn run(disk: &MemoryDisk) -> BTreeMap<ChunkName, Known> {
-    let mut known = BTreeMap::new();
-    let Ok(server) = open(disk).await else { return known };
+/// Runs puts, a copy and deletes, and returns what their responses promised.
+async fn run(disk: &MemoryDisk) -> BTreeMap<ChunkName, PromisedState> {
+    let mut promised = BTreeMap::new();
+    let Ok(server) = open(disk).await else { return promised };
     let handler = server.http_handler(support::capabilities());
-    let none = || ("x-nothing", String::new());
+    let no_header = || ("x-nothing", String::new());
     let origin = name(0).blob;
     for n in 0..4 {
         let body = chunk(&name(n), origin, 1 + n as usize * 250_000);
-        let put = put_of(&name(n), origin).body(Full::new(body)).unwrap();
-        let stored = handler.answer(put).await.status().as_u16() == 201;
-        known.insert(name(n), if stored { Known::There } else { Known::Open });
+        let put = put_with_origin(&name(n), origin).body(Full::new(body)).unwrap();
+        let stored = handler.respond(put).await.status().as_u16() == 201;
+        promised
+            .insert(name(n), if stored { PromisedState::Present } else { PromisedState::Unknown });
     }
     let to = ("destination", name(10).to_string());
-    let copied = ask(&handler, "COPY", name(1), to, Bytes::new()).await == 201;
-    known.insert(name(10), if copied { Known::There } else { Known::Open });
+    let copied = send(&handler, "COPY", name(1), to, Bytes::new()).await == 201;
+    promised.insert(name(10), if copied { PromisedState::Present } else { PromisedState::Unknown });
     for n in [1, 2] {
-        let deleted = ask(&handler, "DELETE", name(n), none(), Bytes::new()).await == 204;
-        known.insert(name(n), if deleted { Known::Gone } else { Known::Open });
+        let deleted = send(&handler, "DELETE", name(n), no_header(), Bytes::new()).await == 204;
+        promised
+            .insert(name(n), if deleted { PromisedState::Deleted } else { PromisedState::Unknown });
     }
-    known
+    promised
 }
 
 #[tokio::test]
-async fn every_moment_of_a_power_cut_keeps_what_was_acknowledged() {
+async fn acknowledged_changes_survive_a_power_loss_at_any_moment() {
     let mut cuts = 0;
     for survives in [(false, false), (true, false), (false, true), (true, true)] {
-        let survives = Survives { names: survives.0, content: survives.1 };
-        for at in 0.. {
-            let disk = formatted();
-            disk.restart(Survives { names: true, content: true });
-            disk.fail_after(at);
-            let known = run(&disk).await;
-            let cut = disk.failed();
+        let survives = SurvivingChanges { names: survives.0, data: survives.1 };
+        for cut_at in 0.. {
+            let disk = formatted_disk();
+            disk.restart(SurvivingChanges { names: true, data: true });
+            disk.cut_power_after(cut_at);
+            let promised = run(&disk).await;
+            let was_cut = disk.is_power_cut();
             disk.restart(survives);
-            check(&disk, &known, at, survives).await;
+            check(&disk, &promised, cut_at, survives).await;
             cuts += 1;
-            if !cut {
-                assert!(known.values().all(|k| *k != Known::Open), "{known:?}");
+            if !was_cut {
+                assert!(promised.values().all(|k| *k != PromisedState::Unknown), "{promised:?}");
                 break;
             }
         }
@@ -120,22 +130,27 @@ async fn every_moment_of_a_power_cut_keeps_what_was_acknowledged() {
     assert!(cuts > 100, "{cuts} cuts");
 }
 
-async fn check(disk: &MemoryDisk, known: &BTreeMap<ChunkName, Known>, at: u64, survives: Survives) {
+async fn check(
+    disk: &MemoryDisk,
+    promised: &BTreeMap<ChunkName, PromisedState>,
+    cut_at: u64,
+    survives: SurvivingChanges,
+) {
     let server = open(disk).await.unwrap();
     let handler = server.http_handler(support::capabilities());
-    for (name, known) in known {
-        let answer = handler.answer(request("GET", name).body(Full::new(Bytes::new())).unwrap());
-        let answer = support::Answer::from(answer.await).await;
-        let found = answer.status.as_u16() == 200;
-        let place = format!("{name} is {known:?}, cut at {at}, {survives:?}");
-        assert!(*known != Known::There || found, "{place}");
-        assert!(*known != Known::Gone || !found, "{place}");
-        if found {
-            let mut verifier = layout::Verifier::new(name, support::name(0).blob);
-            verifier.push(answer.body.unwrap()).unwrap();
-            verifier.finish().expect(&place);
+    for (name, promised) in promised {
+        let response = handler.respond(request("GET", name).body(Full::new(Bytes::new())).unwrap());
+        let response = support::BufferedResponse::from(response.await).await;
+        let exists = response.status.as_u16() == 200;
+        let context = format!("{name} is {promised:?}, cut at {cut_at}, {survives:?}");
+        assert!(*promised != PromisedState::Present || exists, "{context}");
+        assert!(*promised != PromisedState::Deleted || !exists, "{context}");
+        if exists {
+            let mut verifier = stripe::ChunkVerifier::new(name, support::name(0).blob);
+            verifier.push(response.body.unwrap()).unwrap();
+            verifier.finish().expect(&context);
         }
     }
-    let paths = Paths::new(Path::new(ROOT), 1);
-    assert!(disk.read_dir(&paths.temporaries()).unwrap().is_empty(), "cut at {at}");
+    let paths = VolumePaths::new(Path::new(ROOT), 1);
+    assert!(disk.read_dir(&paths.temporaries()).unwrap().is_empty(), "cut at {cut_at}");
 }

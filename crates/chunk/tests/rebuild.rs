@@ -1,17 +1,17 @@
-//! Lost chunks made anew: byte for byte what was lost, from whatever is left, or nothing.
-#![allow(clippy::unwrap_used, reason = "a test may")]
+//! A rebuild produces exactly the lost chunk from the remaining ones, or stores nothing.
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod support;
 
 use bytes::Bytes;
-use chunk::{ChunkServer, Seams};
+use chunk::{ChunkDependencies, ChunkServer};
 use disk::OsDisk;
-use layout::{Footer, Geometry, Seed, StripeSum, StripesHash};
 use model::{BlobId, ChunkName, Method, WriteId};
 use proto::v1::{self, volumes_server::Volumes as _};
 use reed_solomon_erasure::galois_8::ReedSolomon;
 use std::{path::PathBuf, sync::Arc, time::Duration};
-use support::{Answer, make_volume, names_in};
+use stripe::{BlockSeed, StoredFooter, StripeGeometry, StripeHasher, StripesHash};
+use support::{BufferedResponse, make_volume, names_in};
 use tokio::sync::oneshot;
 use tonic::{Code, Request, Status};
 use transport::{App, serve};
@@ -20,12 +20,11 @@ const BLOCK: usize = 65_536;
 const BLOB: BlobId = BlobId([3; 16]);
 const ORIGIN: BlobId = BlobId([9; 16]);
 
-/// A server on a socket, whose volume `p + 1` is for position `p`, and one more for what is
-/// rebuilt.
-struct Scene {
+/// A server on a socket. Volume `p + 1` holds position `p`, and one more volume is the target of rebuilds.
+struct RebuildFixture {
     dir: tempfile::TempDir,
     server: ChunkServer,
-    service: chunk::service::Service,
+    service: chunk::grpc::ControlService,
     address: String,
     method: Method,
     length: usize,
@@ -33,21 +32,22 @@ struct Scene {
     _stop: oneshot::Sender<()>,
 }
 
-/// The chunks of a metachunk as FORMAT.md has them, encoded by the oracle.
+/// The chunks of a metachunk as FORMAT.md describes them, encoded by the reference library.
 fn encode(method: Method, length: usize, blob: BlobId) -> Vec<(ChunkName, Vec<u8>)> {
-    let geometry = Geometry::new(method);
-    let content: Vec<u8> = (0..length).map(|i| (i * 31 + i / 251 + i / 70_001) as u8).collect();
+    let geometry = StripeGeometry::new(method);
+    let metachunk_data: Vec<u8> =
+        (0..length).map(|i| (i * 31 + i / 251 + i / 70_001) as u8).collect();
     let (k, width) = (method.data(), method.width());
     let mut bodies = vec![Vec::new(); width];
-    let mut sums = StripesHash::new();
-    for (number, data) in (0..).zip(content.chunks(k * BLOCK)) {
+    let mut stripes_hash = StripesHash::new();
+    for (number, data) in (0..).zip(metachunk_data.chunks(k * BLOCK)) {
         let stripe = geometry.stripe(data.len() as u64, 0).unwrap();
         let mut fragments = vec![vec![0; stripe.fragment_bytes()]; width];
-        let mut sum = StripeSum::new(stripe.fragment_bytes());
+        let mut stripe_hasher = StripeHasher::new(stripe.fragment_bytes());
         for (j, fragment) in fragments.iter_mut().take(k).enumerate() {
             let part = &data[stripe.fragment(j)];
             fragment[..part.len()].copy_from_slice(part);
-            sum.push(part);
+            stripe_hasher.push(part);
         }
         match method {
             Method::Copies { .. } => {
@@ -58,22 +58,22 @@ fn encode(method: Method, length: usize, blob: BlobId) -> Vec<(ChunkName, Vec<u8
                 ReedSolomon::new(k, width - k).unwrap().encode(&mut fragments).unwrap();
             }
         }
-        let stripe_crc = sum.finish();
-        sums.push(stripe_crc);
+        let stripe_crc = stripe_hasher.finish();
+        stripes_hash.push(stripe_crc);
         for (position, fragment) in fragments.iter().enumerate() {
-            let seed = Seed::new(ORIGIN, 2, position as u8);
+            let seed = BlockSeed::new(ORIGIN, 2, position as u8);
             bodies[position].extend(fragment);
             bodies[position].extend(seed.tail(number, fragment, stripe_crc));
         }
     }
-    let whole = |(position, mut body): (u8, Vec<u8>)| {
-        let footer = Footer {
+    let with_footer = |(position, mut body): (u8, Vec<u8>)| {
+        let footer = StoredFooter {
             origin: ORIGIN,
             content: BlobId([7; 16]),
             metachunk: 2,
             position,
             length: length as u64,
-            stripes: sums.finish(),
+            stripes_hash: stripes_hash.finish(),
             policy: "P".parse().unwrap(),
             method,
             account: "acme".parse().unwrap(),
@@ -83,11 +83,11 @@ fn encode(method: Method, length: usize, blob: BlobId) -> Vec<(ChunkName, Vec<u8
         body.extend(footer.encode());
         (ChunkName { blob, metachunk: 2, position, write: WriteId(1 << 20) }, body)
     };
-    (0..).zip(bodies).map(whole).collect()
+    (0..).zip(bodies).map(with_footer).collect()
 }
 
-impl Scene {
-    /// With the chunks of a metachunk, linked: the blob is not the origin.
+impl RebuildFixture {
+    /// Stores the chunks of a copied metachunk, whose blob is not the origin.
     async fn new(method: &str, length: usize) -> Self {
         let method: Method = method.parse().unwrap();
         let dir = tempfile::tempdir().unwrap();
@@ -97,7 +97,8 @@ impl Scene {
         }
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let config = support::config(dir.path(), &names);
-        let server = ChunkServer::open_with(config, Seams::new(Arc::new(OsDisk))).await.unwrap();
+        let server =
+            ChunkServer::open_with(config, ChunkDependencies::new(Arc::new(OsDisk))).await.unwrap();
         let grpc = tonic::service::Routes::new(server.grpc_service(support::pool()));
         let handler = Arc::new(server.http_handler(support::capabilities()));
         let app = App::new(support::key(), grpc, Some(handler), Arc::new(|| Ok(())), None);
@@ -105,13 +106,13 @@ impl Scene {
         let address = listener.local_addr().unwrap().to_string();
         let (stop, stopped) = oneshot::channel::<()>();
         tokio::spawn(serve(listener, app, async move { drop(stopped.await) }, Duration::ZERO));
-        let service = chunk::service::Service::new(server.volumes().clone(), support::pool());
+        let service = chunk::grpc::ControlService::new(server.volumes().clone(), support::pool());
         let chunks = encode(method, length, BLOB);
-        let scene = Self { dir, server, service, address, method, length, chunks, _stop: stop };
-        for (name, body) in &scene.chunks {
-            scene.put(u32::from(name.position) + 1, name, body.clone()).await;
+        let fixture = Self { dir, server, service, address, method, length, chunks, _stop: stop };
+        for (name, body) in &fixture.chunks {
+            fixture.put(u32::from(name.position) + 1, name, body.clone()).await;
         }
-        scene
+        fixture
     }
 
     async fn put(&self, volume: u32, name: &ChunkName, body: Vec<u8>) {
@@ -120,19 +121,20 @@ impl Scene {
         let request = http::Request::put(uri).header(chunk::http::ORIGIN, origin);
         let request = request.extension(transport::Caller::Daemon);
         let request = request.body(http_body_util::Full::new(Bytes::from(body))).unwrap();
-        let answer =
-            Answer::from(self.server.http_handler(support::capabilities()).answer(request).await)
-                .await;
-        assert_eq!(answer.status, http::StatusCode::CREATED, "{}", answer.text());
+        let response = BufferedResponse::from(
+            self.server.http_handler(support::capabilities()).respond(request).await,
+        )
+        .await;
+        assert_eq!(response.status, http::StatusCode::CREATED, "{}", response.text());
     }
 
-    fn spare(&self) -> u32 {
+    fn spare_volume(&self) -> u32 {
         self.method.width() as u32 + 1
     }
 
-    /// Asks for a position on the spare volume, from sources whose bits are set.
-    fn request(&self, position: u8, write: u64, from: u32) -> v1::RebuildChunkRequest {
-        let sources = self.chunks.iter().filter(|(name, _)| from >> name.position & 1 == 1);
+    /// A request to rebuild a position on the spare volume, from the positions whose bits are set in `source_mask`.
+    fn request(&self, position: u8, write: u64, source_mask: u32) -> v1::RebuildChunkRequest {
+        let sources = self.chunks.iter().filter(|(name, _)| source_mask >> name.position & 1 == 1);
         let source = |(name, _): &(ChunkName, Vec<u8>)| v1::rebuild_chunk_request::Source {
             position: name.position.into(),
             write: name.write.0,
@@ -141,7 +143,7 @@ impl Scene {
         };
         v1::RebuildChunkRequest {
             era: 0,
-            volume: self.spare(),
+            volume: self.spare_volume(),
             chunk: new_name(position, write).to_string(),
             origin: ORIGIN.0.to_vec(),
             method: self.method.to_string(),
@@ -151,7 +153,7 @@ impl Scene {
         }
     }
 
-    async fn ask(
+    async fn rebuild(
         &self,
         request: v1::RebuildChunkRequest,
     ) -> Result<v1::RebuildChunkResponse, Status> {
@@ -159,7 +161,7 @@ impl Scene {
     }
 
     fn path(&self, volume: u32, name: &ChunkName) -> PathBuf {
-        chunk::files::Paths::new(&self.dir.path().join(format!("v{volume}")), 1).chunk(name)
+        chunk::files::VolumePaths::new(&self.dir.path().join(format!("v{volume}")), 1).chunk(name)
     }
 
     /// Damages the stored chunk of a position.
@@ -170,23 +172,25 @@ impl Scene {
         std::fs::write(path, stored).unwrap();
     }
 
-    fn check(&self, position: u8, write: u64) {
+    fn assert_rebuilt(&self, position: u8, write: u64) {
         let name = new_name(position, write);
-        let rebuilt = std::fs::read(self.path(self.spare(), &name)).unwrap();
+        let rebuilt = std::fs::read(self.path(self.spare_volume(), &name)).unwrap();
         assert!(rebuilt == self.chunks[usize::from(position)].1, "{name} differs");
     }
 
-    /// Names on the spare volume, and its temporaries once removals are over.
-    async fn leftovers(&self) -> usize {
-        let paths =
-            chunk::files::Paths::new(&self.dir.path().join(format!("v{}", self.spare())), 1);
+    /// Counts the chunks on the spare volume, and its temporary files once pending removals are done.
+    async fn files_on_spare(&self) -> usize {
+        let paths = chunk::files::VolumePaths::new(
+            &self.dir.path().join(format!("v{}", self.spare_volume())),
+            1,
+        );
         for _ in 0..3000 {
             if names_in(&paths.temporaries()).is_empty() {
                 break;
             }
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
-        let chunks = (0..paths.fan_outs()).map(|n| names_in(&paths.nth_fan_out(n)).len());
+        let chunks = (0..paths.chunk_dir_count()).map(|n| names_in(&paths.nth_chunk_dir(n)).len());
         chunks.sum::<usize>() + names_in(&paths.temporaries()).len()
     }
 }
@@ -196,160 +200,160 @@ fn new_name(position: u8, write: u64) -> ChunkName {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_loss_that_can_be_survived_is_made_good_byte_for_byte() {
-    // Last stripes that are full, short, shorter than there are fragments, and alone.
+async fn every_survivable_loss_is_rebuilt_byte_for_byte() {
+    // Last stripes that are full, short, shorter than k bytes, and the only stripe.
     for length in [1, 5, 4 * BLOCK, 4 * BLOCK + 3, 6 * BLOCK + 12_345] {
-        let scene = Scene::new("ec/algo=rs_vand,k=4,m=2", length).await;
-        let all = (1u32 << 6) - 1;
+        let fixture = RebuildFixture::new("ec/algo=rs_vand,k=4,m=2", length).await;
+        let all_positions = (1u32 << 6) - 1;
         let mut write = 2 << 20;
-        for lost in (1..=all).filter(|lost| lost.count_ones() <= 2) {
+        for lost in (1..=all_positions).filter(|lost| lost.count_ones() <= 2) {
             for position in (0..6u8).filter(|p| lost >> p & 1 == 1) {
                 write += 1;
-                // Without what was made before, which would be cloned.
-                let spare = scene.path(scene.spare(), &new_name(position, write));
+                // Remove earlier results, which would be cloned.
+                let spare = fixture.path(fixture.spare_volume(), &new_name(position, write));
                 for old in std::fs::read_dir(spare.parent().unwrap()).unwrap() {
                     std::fs::remove_file(old.unwrap().path()).unwrap();
                 }
-                let request = scene.request(position, write, all & !lost);
-                let rebuilt = scene.ask(request).await.unwrap();
+                let request = fixture.request(position, write, all_positions & !lost);
+                let rebuilt = fixture.rebuild(request).await.unwrap();
                 assert!(rebuilt.lost.is_empty() && rebuilt.read > 0, "{rebuilt:?}");
-                scene.check(position, write);
+                fixture.assert_rebuilt(position, write);
             }
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn copies_are_copied_and_a_chunk_itself_is_its_best_source() {
-    let scene = Scene::new("plain/nb_copy=3", 3 * BLOCK + 77).await;
-    for (position, from) in [(0, 0b110), (1, 0b100), (2, 0b001)] {
-        let rebuilt = scene.ask(scene.request(position, 5, from)).await.unwrap();
+async fn a_replica_is_copied_without_decoding() {
+    let fixture = RebuildFixture::new("plain/nb_copy=3", 3 * BLOCK + 77).await;
+    for (position, source_mask) in [(0, 0b110), (1, 0b100), (2, 0b001)] {
+        let rebuilt = fixture.rebuild(fixture.request(position, 5, source_mask)).await.unwrap();
         assert_eq!(rebuilt.read, 3 * BLOCK as u64 + 77);
-        scene.check(position, 5);
+        fixture.assert_rebuilt(position, 5);
     }
-    let scene = Scene::new("ec/algo=rs_vand,k=4,m=2", 5 * BLOCK).await;
-    let rebuilt = scene.ask(scene.request(3, 5, 0b111111)).await.unwrap();
+    let fixture = RebuildFixture::new("ec/algo=rs_vand,k=4,m=2", 5 * BLOCK).await;
+    let rebuilt = fixture.rebuild(fixture.request(3, 5, 0b111111)).await.unwrap();
     assert_eq!(rebuilt.read, BLOCK as u64 + BLOCK as u64 / 4, "one chunk was read");
-    scene.check(3, 5);
+    fixture.assert_rebuilt(3, 5);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn sources_that_are_damaged_missing_or_silent_are_made_up_for() {
-    let scene = Scene::new("ec/algo=rs_vand,k=4,m=3", 9 * BLOCK).await;
-    // A flipped bit in the second block, a chunk that is gone.
-    scene.damage(1, |stored| stored[BLOCK + 100] ^= 1);
-    std::fs::remove_file(scene.path(3, &scene.chunks[2].0)).unwrap();
-    let mut rebuilt = scene.ask(scene.request(0, 5, 0b1111110)).await.unwrap();
+async fn damaged_missing_and_silent_sources_are_replaced_by_others() {
+    let fixture = RebuildFixture::new("ec/algo=rs_vand,k=4,m=3", 9 * BLOCK).await;
+    // A flipped bit in the second block, and a missing chunk.
+    fixture.damage(1, |stored| stored[BLOCK + 100] ^= 1);
+    std::fs::remove_file(fixture.path(3, &fixture.chunks[2].0)).unwrap();
+    let mut rebuilt = fixture.rebuild(fixture.request(0, 5, 0b1111110)).await.unwrap();
     rebuilt.lost.sort_unstable();
     assert_eq!(rebuilt.lost, [1, 2]);
-    scene.check(0, 5);
-    // A third one is too many: nothing is left behind.
-    let error = scene.ask(scene.request(3, 6, 0b1110110)).await.unwrap_err();
+    fixture.assert_rebuilt(0, 5);
+    // A third loss is too many, and the rebuild leaves no file behind.
+    let error = fixture.rebuild(fixture.request(3, 6, 0b1110110)).await.unwrap_err();
     assert_eq!(error.code(), Code::DataLoss, "{error}");
     assert!(error.message().contains("position 1: corrupt"), "{error}");
-    assert_eq!(scene.leftovers().await, 1);
+    assert_eq!(fixture.files_on_spare().await, 1);
 
-    // A server that takes connections and says nothing.
-    let scene = Scene::new("ec/algo=rs_vand,k=4,m=2", 5 * BLOCK).await;
+    // A server that accepts connections and never responds.
+    let fixture = RebuildFixture::new("ec/algo=rs_vand,k=4,m=2", 5 * BLOCK).await;
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let mut request = scene.request(0, 5, 0b111110);
+    let mut request = fixture.request(0, 5, 0b111110);
     request.sources[1].address = silent.local_addr().unwrap().to_string();
-    let rebuilt = scene.ask(request.clone()).await.unwrap();
-    assert_eq!(rebuilt.lost, [0u32; 0], "silence says nothing of the chunk");
-    scene.check(0, 5);
-    // With it as the only other source there is nothing to be had, within the deadline.
+    let rebuilt = fixture.rebuild(request.clone()).await.unwrap();
+    assert_eq!(rebuilt.lost, [0u32; 0], "a timeout does not mean that the chunk is lost");
+    fixture.assert_rebuilt(0, 5);
+    // If that server is needed, the rebuild fails at its deadline.
     request.chunk = new_name(0, 6).to_string();
-    std::fs::remove_file(scene.path(scene.spare(), &new_name(0, 5))).unwrap();
+    std::fs::remove_file(fixture.path(fixture.spare_volume(), &new_name(0, 5))).unwrap();
     request.sources.truncate(4);
     request.deadline = 700;
-    let error = scene.ask(request).await.unwrap_err();
+    let error = fixture.rebuild(request).await.unwrap_err();
     assert_eq!(error.code(), Code::Unavailable, "{error}");
-    assert_eq!(scene.leftovers().await, 0);
+    assert_eq!(fixture.files_on_spare().await, 0);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_sound_block_of_wrong_bytes_does_not_spoil_a_rebuild() {
-    let scene = Scene::new("ec/algo=rs_vand,k=4,m=3", 4 * BLOCK).await;
-    let (name, stored) = scene.chunks[5].clone();
-    // Wrong parity with right sums: only what is decoded tells.
-    scene.damage(5, |bytes| {
+async fn wrong_data_with_a_valid_checksum_does_not_corrupt_a_rebuild() {
+    let fixture = RebuildFixture::new("ec/algo=rs_vand,k=4,m=3", 4 * BLOCK).await;
+    let (name, stored) = fixture.chunks[5].clone();
+    // Wrong parity with valid checksums, which only decoding reveals.
+    fixture.damage(5, |bytes| {
         bytes[77] ^= 8;
         let stripe_crc = u32::from_le_bytes(stored[BLOCK + 4..BLOCK + 8].try_into().unwrap());
-        let tail = Seed::of(&name, ORIGIN).tail(0, &bytes[..BLOCK], stripe_crc);
+        let tail = BlockSeed::of(&name, ORIGIN).tail(0, &bytes[..BLOCK], stripe_crc);
         bytes[BLOCK..BLOCK + 8].copy_from_slice(&tail);
     });
-    // Positions 4 and 5 must help out for 0 and 1; 6 settles who is wrong.
-    let rebuilt = scene.ask(scene.request(0, 5, 0b1111100)).await.unwrap();
+    // Positions 4 and 5 must replace 0 and 1; position 6 shows which of them is wrong.
+    let rebuilt = fixture.rebuild(fixture.request(0, 5, 0b1111100)).await.unwrap();
     assert_eq!(rebuilt.lost, [5]);
-    scene.check(0, 5);
-    // The chunk itself, with a stripe's sum that is another: the others are turned to.
-    scene.damage(2, |bytes| bytes[BLOCK + 4] ^= 1);
-    scene.ask(scene.request(2, 5, 0b1011111)).await.unwrap();
-    scene.check(2, 5);
-    let copies = Scene::new("plain/nb_copy=3", 2 * BLOCK).await;
+    fixture.assert_rebuilt(0, 5);
+    // The chunk's replica has a wrong stripe checksum, so the other chunks are used.
+    fixture.damage(2, |bytes| bytes[BLOCK + 4] ^= 1);
+    fixture.rebuild(fixture.request(2, 5, 0b1011111)).await.unwrap();
+    fixture.assert_rebuilt(2, 5);
+    let copies = RebuildFixture::new("plain/nb_copy=3", 2 * BLOCK).await;
     copies.damage(0, |bytes| bytes[BLOCK + 4] ^= 1);
-    let rebuilt = copies.ask(copies.request(2, 5, 0b011)).await.unwrap();
+    let rebuilt = copies.rebuild(copies.request(2, 5, 0b011)).await.unwrap();
     assert_eq!(rebuilt.lost, [0]);
-    copies.check(2, 5);
+    copies.assert_rebuilt(2, 5);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_repetition_changes_nothing_and_a_twin_is_cloned() {
-    let scene = Scene::new("ec/algo=rs_vand,k=4,m=2", 5 * BLOCK).await;
-    let request = scene.request(0, 5, 0b111110);
-    let twice = tokio::join!(scene.ask(request.clone()), scene.ask(request.clone()));
+async fn rebuilds_are_idempotent_and_clone_a_local_replica() {
+    let fixture = RebuildFixture::new("ec/algo=rs_vand,k=4,m=2", 5 * BLOCK).await;
+    let request = fixture.request(0, 5, 0b111110);
+    let twice = tokio::join!(fixture.rebuild(request.clone()), fixture.rebuild(request.clone()));
     assert_eq!((twice.0.unwrap().bytes, twice.1.unwrap().bytes), {
-        let bytes = scene.chunks[0].1.len() as u64;
+        let bytes = fixture.chunks[0].1.len() as u64;
         (bytes, bytes)
     });
-    let again = scene.ask(request.clone()).await.unwrap();
+    let again = fixture.rebuild(request.clone()).await.unwrap();
     assert_eq!(again.read, 0);
-    // One of another attempt is as good, without any source.
-    let clone = scene.ask(scene.request(0, 6, 0)).await.unwrap();
+    // The result of another attempt is cloned, without any source.
+    let clone = fixture.rebuild(fixture.request(0, 6, 0)).await.unwrap();
     assert_eq!((clone.read, clone.bytes), (0, again.bytes));
-    scene.check(0, 6);
-    // The chunk that this one was linked from is on the volume.
-    let origin = &encode(scene.method, scene.length, ORIGIN)[1];
-    scene.put(scene.spare(), &origin.0, origin.1.clone()).await;
-    let clone = scene.ask(scene.request(1, 5, 0)).await.unwrap();
+    fixture.assert_rebuilt(0, 6);
+    // The spare volume holds the origin's chunk, of which the lost chunk was a copy.
+    let origin = &encode(fixture.method, fixture.length, ORIGIN)[1];
+    fixture.put(fixture.spare_volume(), &origin.0, origin.1.clone()).await;
+    let clone = fixture.rebuild(fixture.request(1, 5, 0)).await.unwrap();
     assert_eq!(clone.read, 0);
-    scene.check(1, 5);
-    // A damaged twin is none; a damaged chunk under the name itself is not replaced.
-    let path = scene.path(scene.spare(), &new_name(0, 5));
+    fixture.assert_rebuilt(1, 5);
+    // A damaged chunk under the target name is not replaced.
+    let path = fixture.path(fixture.spare_volume(), &new_name(0, 5));
     std::fs::write(&path, b"not a chunk").unwrap();
-    let error = scene.ask(request).await.unwrap_err();
+    let error = fixture.rebuild(request).await.unwrap_err();
     assert_eq!(error.code(), Code::AlreadyExists, "{error}");
     assert_eq!(std::fs::read(path).unwrap(), b"not a chunk");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_deletion_ends_the_rebuild_of_its_chunk() {
-    let scene = Scene::new("ec/algo=rs_vand,k=4,m=2", 5 * BLOCK).await;
+async fn a_deletion_cancels_the_rebuild_of_its_chunk() {
+    let fixture = RebuildFixture::new("ec/algo=rs_vand,k=4,m=2", 5 * BLOCK).await;
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let mut request = scene.request(0, 5, 0b111110);
+    let mut request = fixture.request(0, 5, 0b111110);
     for source in &mut request.sources {
         source.address = silent.local_addr().unwrap().to_string();
     }
     let chunk = request.chunk.clone();
-    let rebuild = scene.ask(request);
+    let rebuild = fixture.rebuild(request);
     let delete = async {
-        // The rebuild asks its sources: it is under way.
+        // The rebuild connects to its sources, so it is running.
         let connection = silent.accept().await.unwrap();
         let request =
-            v1::DeleteChunksRequest { volume: scene.spare(), chunks: vec![chunk], era: 0 };
-        let answer = scene.service.delete_chunks(Request::new(request)).await.unwrap();
+            v1::DeleteChunksRequest { volume: fixture.spare_volume(), chunks: vec![chunk], era: 0 };
+        let response = fixture.service.delete_chunks(Request::new(request)).await.unwrap();
         drop(connection);
-        answer.into_inner().failures
+        response.into_inner().failures
     };
     let (rebuilt, failures) = tokio::join!(rebuild, delete);
     assert_eq!(rebuilt.unwrap_err().code(), Code::Aborted);
     assert!(failures.is_empty());
-    assert_eq!(scene.leftovers().await, 0);
+    assert_eq!(fixture.files_on_spare().await, 0);
 }
 
 #[tokio::test]
-async fn what_cannot_be_a_rebuild_is_refused() {
-    let scene = Scene::new("ec/algo=rs_vand,k=2,m=1", 100).await;
+async fn invalid_rebuild_requests_are_rejected() {
+    let fixture = RebuildFixture::new("ec/algo=rs_vand,k=2,m=1", 100).await;
     type Edit = fn(&mut v1::RebuildChunkRequest);
     let edits: [(Edit, Code); 8] = [
         (|r| r.chunk = "x".into(), Code::InvalidArgument),
@@ -362,13 +366,14 @@ async fn what_cannot_be_a_rebuild_is_refused() {
         (|r| r.volume = 99, Code::NotFound),
     ];
     for (number, (edit, code)) in edits.into_iter().enumerate() {
-        let mut request = scene.request(0, 5, 0b110);
+        let mut request = fixture.request(0, 5, 0b110);
         edit(&mut request);
-        let error = scene.ask(request).await.unwrap_err();
+        let error = fixture.rebuild(request).await.unwrap_err();
         assert_eq!(error.code(), code, "{number}: {error}");
     }
-    // A metachunk of another length than the sources have.
-    let error = scene.ask(v1::RebuildChunkRequest { length: 99, ..scene.request(0, 5, 0b110) });
+    // The request has another metachunk length than the sources.
+    let error =
+        fixture.rebuild(v1::RebuildChunkRequest { length: 99, ..fixture.request(0, 5, 0b110) });
     assert_eq!(error.await.unwrap_err().code(), Code::DataLoss);
-    assert_eq!(scene.leftovers().await, 0);
+    assert_eq!(fixture.files_on_spare().await, 0);
 }

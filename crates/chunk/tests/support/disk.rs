@@ -1,6 +1,6 @@
 //! The machine's disk, with faults on demand.
 
-use disk::{Disk, Entry, File, Mode, OsDisk, Space};
+use disk::{DirEntry, Disk, DiskSpace, File, InodeCounts, OpenMode, OsDisk};
 use parking_lot::Mutex;
 use std::{
     io,
@@ -14,7 +14,7 @@ use std::{
 
 /// An operation that can be made to fail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Call {
+pub enum DiskCall {
     Open,
     Read,
     Write,
@@ -30,42 +30,45 @@ pub const ENOMEM: i32 = 12;
 pub const EMFILE: i32 = 24;
 pub const ENOSPC: i32 = 28;
 pub const EMLINK: i32 = 31;
+pub const EDQUOT: i32 = 122;
 
-/// A disk whose calls fail with an error of the operating system where one is set.
+/// A disk whose calls fail with the errno that a test sets.
 #[derive(Default)]
 pub struct FaultyDisk {
     faults: Arc<[AtomicU64; CALLS]>,
-    /// Bytes said to be free, if not 0.
+    /// The free bytes to report, unless 0.
     pub free: AtomicU64,
-    /// Whether it says that it is read-only.
+    /// The free inodes to report, of 10,000; no limit if `None`.
+    pub inodes: Mutex<Option<u64>>,
+    /// Whether to report a read-only file system.
     pub read_only: AtomicBool,
-    /// Nothing below it is found or locked until it is `None`: these calls hang.
-    pub hangs: Mutex<Option<PathBuf>>,
+    /// Lookups and locks below this path hang until it is reset to `None`.
+    pub hanging_path: Mutex<Option<PathBuf>>,
     /// Directory syncs so far.
     pub dir_syncs: AtomicU64,
 }
 
 impl FaultyDisk {
-    /// Lets a call fail from now on; 0 repairs it.
-    pub fn fail(&self, call: Call, errno: i32) {
+    /// Makes a call fail from now on; errno 0 makes it work again.
+    pub fn fail(&self, call: DiskCall, errno: i32) {
         self.faults[call as usize].store(errno as u64, Ordering::SeqCst);
     }
 
-    fn check(&self, call: Call) -> io::Result<()> {
+    fn check(&self, call: DiskCall) -> io::Result<()> {
         check(&self.faults, call)
     }
 
-    fn reach(&self, path: &Path) {
-        while self.hangs.lock().as_ref().is_some_and(|hangs| path.starts_with(hangs)) {
+    fn wait_if_hung(&self, path: &Path) {
+        while self.hanging_path.lock().as_ref().is_some_and(|hangs| path.starts_with(hangs)) {
             std::thread::sleep(Duration::from_millis(5));
         }
     }
 }
 
-/// No error: the call does not return before another one is set.
+/// A pseudo errno: the call blocks until another errno is set.
 pub const HANG: i32 = i32::MAX;
 
-fn check(faults: &[AtomicU64; CALLS], call: Call) -> io::Result<()> {
+fn check(faults: &[AtomicU64; CALLS], call: DiskCall) -> io::Result<()> {
     let fault = &faults[call as usize];
     while fault.load(Ordering::SeqCst) == HANG as u64 {
         std::thread::sleep(Duration::from_millis(5));
@@ -83,21 +86,22 @@ struct FaultyFile {
 
 impl File for FaultyFile {
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
-        check(&self.faults, Call::Read)?;
+        check(&self.faults, DiskCall::Read)?;
         self.file.read_at(buf, offset)
     }
     fn write_all_at(&self, bufs: &[io::IoSlice<'_>], offset: u64) -> io::Result<()> {
-        check(&self.faults, Call::Write)?;
+        check(&self.faults, DiskCall::Write)?;
         self.file.write_all_at(bufs, offset)
     }
     fn sync_data(&self) -> io::Result<()> {
-        check(&self.faults, Call::SyncData)?;
+        check(&self.faults, DiskCall::SyncData)?;
         self.file.sync_data()
     }
     fn start_writeback(&self, offset: u64, len: u64) -> io::Result<()> {
         self.file.start_writeback(offset, len)
     }
     fn allocate(&self, len: u64) -> io::Result<()> {
+        check(&self.faults, DiskCall::Write)?;
         self.file.allocate(len)
     }
     fn set_len(&self, len: u64) -> io::Result<()> {
@@ -109,8 +113,8 @@ impl File for FaultyFile {
 }
 
 impl Disk for FaultyDisk {
-    fn open(&self, path: &Path, mode: Mode) -> io::Result<Arc<dyn File>> {
-        self.check(Call::Open)?;
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
+        self.check(DiskCall::Open)?;
         let file = OsDisk.open(path, mode)?;
         Ok(Arc::new(FaultyFile { file, faults: self.faults.clone() }))
     }
@@ -118,11 +122,11 @@ impl Disk for FaultyDisk {
         OsDisk.rename(from, to)
     }
     fn rename_new(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.check(Call::Rename)?;
+        self.check(DiskCall::Rename)?;
         OsDisk.rename_new(from, to)
     }
     fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.check(Call::Link)?;
+        self.check(DiskCall::Link)?;
         OsDisk.hard_link(from, to)
     }
     fn remove_file(&self, path: &Path) -> io::Result<()> {
@@ -132,27 +136,28 @@ impl Disk for FaultyDisk {
         OsDisk.create_dir_all(path)
     }
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
-        self.check(Call::SyncDir)?;
+        self.check(DiskCall::SyncDir)?;
         self.dir_syncs.fetch_add(1, Ordering::SeqCst);
         OsDisk.sync_dir(path)
     }
-    fn read_dir(&self, path: &Path) -> io::Result<Vec<Entry>> {
+    fn read_dir(&self, path: &Path) -> io::Result<Vec<DirEntry>> {
         OsDisk.read_dir(path)
     }
     fn exists(&self, path: &Path) -> io::Result<bool> {
-        self.reach(path);
+        self.wait_if_hung(path);
         OsDisk.exists(path)
     }
-    fn space(&self, path: &Path) -> io::Result<Space> {
+    fn space(&self, path: &Path) -> io::Result<DiskSpace> {
         let read_only = self.read_only.load(Ordering::SeqCst);
-        let space = Space { read_only, ..OsDisk.space(path)? };
+        let inodes = self.inodes.lock().map(|free| InodeCounts { total: 10_000, free });
+        let space = DiskSpace { read_only, inodes, ..OsDisk.space(path)? };
         match self.free.load(Ordering::SeqCst) {
             0 => Ok(space),
-            free => Ok(Space { free, ..space }),
+            free => Ok(DiskSpace { free, ..space }),
         }
     }
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>> {
-        self.reach(path);
+        self.wait_if_hung(path);
         OsDisk.lock(path)
     }
     fn blocks(&self) -> bool {

@@ -1,6 +1,6 @@
-//! A disk in memory that loses power: data that was not synced may be gone, or may not.
+//! An in-memory disk that simulates power loss: unsynced data may or may not survive.
 
-use disk::{Disk, Entry, File, Mode, Space};
+use disk::{DirEntry, Disk, DiskSpace, File, OpenMode};
 use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,
@@ -9,50 +9,50 @@ use std::{
     sync::Arc,
 };
 
-/// How much of the data that was not synced survives.
+/// Which unsynced changes survive a power loss.
 #[derive(Debug, Clone, Copy)]
-pub struct Survives {
-    /// Changes of names.
+pub struct SurvivingChanges {
+    /// Created, renamed and removed names.
     pub names: bool,
-    /// Content of files.
-    pub content: bool,
+    /// File data.
+    pub data: bool,
 }
 
 #[derive(Default)]
-struct Content {
-    now: Vec<u8>,
+struct FileData {
+    current: Vec<u8>,
     synced: Vec<u8>,
 }
 
 #[derive(Clone)]
-enum Node {
-    File(Arc<Mutex<Content>>),
-    Directory(Arc<Mutex<Directory>>),
+enum MemoryNode {
+    File(Arc<Mutex<FileData>>),
+    Directory(Arc<Mutex<MemoryDirectory>>),
 }
 
 #[derive(Default)]
-struct Directory {
-    now: BTreeMap<String, Node>,
-    synced: BTreeMap<String, Node>,
+struct MemoryDirectory {
+    current: BTreeMap<String, MemoryNode>,
+    synced: BTreeMap<String, MemoryNode>,
 }
 
 /// A file system in memory. Cheap to clone: clones are the same disk.
 #[derive(Clone, Default)]
 pub struct MemoryDisk {
-    root: Arc<Mutex<Directory>>,
-    power: Arc<Mutex<Power>>,
+    root: Arc<Mutex<MemoryDirectory>>,
+    power: Arc<Mutex<PowerSupply>>,
 }
 
 #[derive(Default)]
-struct Power {
+struct PowerSupply {
     /// Changes so far.
     changes: u64,
     /// The power fails before this change.
     fails_at: Option<u64>,
 }
 
-impl Power {
-    fn spend(&mut self) -> io::Result<()> {
+impl PowerSupply {
+    fn count_change(&mut self) -> io::Result<()> {
         self.changes += 1;
         match self.fails_at {
             Some(at) if self.changes > at => Err(io::Error::other("the power is gone")),
@@ -62,35 +62,34 @@ impl Power {
 }
 
 impl MemoryDisk {
-    /// Lets the power fail after so many more changes; every call that changes something
-    /// fails then.
-    pub fn fail_after(&self, changes: u64) {
+    /// Cuts the power after this many more changes. From then on, every call that changes the disk fails.
+    pub fn cut_power_after(&self, changes: u64) {
         let mut power = self.power.lock();
         power.fails_at = Some(power.changes + changes);
     }
 
     /// Whether the power has failed.
-    pub fn failed(&self) -> bool {
+    pub fn is_power_cut(&self) -> bool {
         let power = self.power.lock();
         power.fails_at.is_some_and(|at| power.changes > at)
     }
 
-    /// Power is back; the disk is as it survived.
-    pub fn restart(&self, survives: Survives) {
+    /// Restores the power, and discards the changes that did not survive.
+    pub fn restart(&self, survives: SurvivingChanges) {
         restart(&self.root, survives);
         self.power.lock().fails_at = None;
     }
 
     fn change(&self) -> io::Result<()> {
-        self.power.lock().spend()
+        self.power.lock().count_change()
     }
 
-    fn directory(&self, path: &Path) -> io::Result<Arc<Mutex<Directory>>> {
+    fn directory(&self, path: &Path) -> io::Result<Arc<Mutex<MemoryDirectory>>> {
         let mut at = self.root.clone();
         for part in parts(path) {
-            let next = match at.lock().now.get(&part) {
-                Some(Node::Directory(next)) => next.clone(),
-                Some(Node::File(_)) => return Err(io::ErrorKind::NotADirectory.into()),
+            let next = match at.lock().current.get(&part) {
+                Some(MemoryNode::Directory(next)) => next.clone(),
+                Some(MemoryNode::File(_)) => return Err(io::ErrorKind::NotADirectory.into()),
                 None => return Err(io::ErrorKind::NotFound.into()),
             };
             at = next;
@@ -98,30 +97,30 @@ impl MemoryDisk {
         Ok(at)
     }
 
-    fn parent(&self, path: &Path) -> io::Result<(Arc<Mutex<Directory>>, String)> {
+    fn parent(&self, path: &Path) -> io::Result<(Arc<Mutex<MemoryDirectory>>, String)> {
         let name = parts(path).pop().ok_or(io::ErrorKind::InvalidInput)?;
         Ok((self.directory(path.parent().unwrap())?, name))
     }
 
-    fn find(&self, path: &Path) -> io::Result<Node> {
+    fn find(&self, path: &Path) -> io::Result<MemoryNode> {
         let (parent, name) = self.parent(path)?;
-        let found = parent.lock().now.get(&name).cloned();
-        found.ok_or_else(|| io::ErrorKind::NotFound.into())
+        let node = parent.lock().current.get(&name).cloned();
+        node.ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 
-    fn insert_new(&self, path: &Path, node: Node) -> io::Result<()> {
+    fn insert_new(&self, path: &Path, node: MemoryNode) -> io::Result<()> {
         let (parent, name) = self.parent(path)?;
         let mut parent = parent.lock();
-        if parent.now.contains_key(&name) {
+        if parent.current.contains_key(&name) {
             return Err(io::ErrorKind::AlreadyExists.into());
         }
-        parent.now.insert(name, node);
+        parent.current.insert(name, node);
         Ok(())
     }
 
-    fn take(&self, path: &Path) -> io::Result<Node> {
+    fn take(&self, path: &Path) -> io::Result<MemoryNode> {
         let (parent, name) = self.parent(path)?;
-        let taken = parent.lock().now.remove(&name);
+        let taken = parent.lock().current.remove(&name);
         taken.ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 }
@@ -134,21 +133,21 @@ fn parts(path: &Path) -> Vec<String> {
     parts.collect()
 }
 
-fn restart(directory: &Arc<Mutex<Directory>>, survives: Survives) {
+fn restart(directory: &Arc<Mutex<MemoryDirectory>>, survives: SurvivingChanges) {
     let mut directory = directory.lock();
     if survives.names {
-        directory.synced = directory.now.clone();
+        directory.synced = directory.current.clone();
     }
-    directory.now = directory.synced.clone();
-    for node in directory.now.values() {
+    directory.current = directory.synced.clone();
+    for node in directory.current.values() {
         match node {
-            Node::Directory(inner) => restart(inner, survives),
-            Node::File(content) => {
+            MemoryNode::Directory(inner) => restart(inner, survives),
+            MemoryNode::File(content) => {
                 let mut content = content.lock();
-                if survives.content {
-                    content.synced = content.now.clone();
+                if survives.data {
+                    content.synced = content.current.clone();
                 } else {
-                    content.now = content.synced.clone();
+                    content.current = content.synced.clone();
                 }
             }
         }
@@ -156,33 +155,33 @@ fn restart(directory: &Arc<Mutex<Directory>>, survives: Survives) {
 }
 
 struct MemoryFile {
-    content: Arc<Mutex<Content>>,
-    power: Arc<Mutex<Power>>,
+    content: Arc<Mutex<FileData>>,
+    power: Arc<Mutex<PowerSupply>>,
 }
 
 impl File for MemoryFile {
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
         let content = self.content.lock();
-        let from = content.now.get(offset as usize..).unwrap_or_default();
+        let from = content.current.get(offset as usize..).unwrap_or_default();
         let bytes = from.len().min(buf.len());
         buf[..bytes].copy_from_slice(&from[..bytes]);
         Ok(bytes)
     }
     fn write_all_at(&self, bufs: &[io::IoSlice<'_>], offset: u64) -> io::Result<()> {
-        self.power.lock().spend()?;
+        self.power.lock().count_change()?;
         let bytes: Vec<u8> = bufs.iter().flat_map(|b| b.iter().copied()).collect();
         let mut content = self.content.lock();
         let end = offset as usize + bytes.len();
-        if content.now.len() < end {
-            content.now.resize(end, 0);
+        if content.current.len() < end {
+            content.current.resize(end, 0);
         }
-        content.now[offset as usize..end].copy_from_slice(&bytes);
+        content.current[offset as usize..end].copy_from_slice(&bytes);
         Ok(())
     }
     fn sync_data(&self) -> io::Result<()> {
-        self.power.lock().spend()?;
+        self.power.lock().count_change()?;
         let mut content = self.content.lock();
-        content.synced = content.now.clone();
+        content.synced = content.current.clone();
         Ok(())
     }
     fn start_writeback(&self, _: u64, _: u64) -> io::Result<()> {
@@ -192,31 +191,33 @@ impl File for MemoryFile {
         self.set_len(len)
     }
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.power.lock().spend()?;
-        self.content.lock().now.resize(len as usize, 0);
+        self.power.lock().count_change()?;
+        self.content.lock().current.resize(len as usize, 0);
         Ok(())
     }
     fn len(&self) -> io::Result<u64> {
-        Ok(self.content.lock().now.len() as u64)
+        Ok(self.content.lock().current.len() as u64)
     }
 }
 
 impl Disk for MemoryDisk {
-    fn open(&self, path: &Path, mode: Mode) -> io::Result<Arc<dyn File>> {
-        if mode == Mode::CreateNew {
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
+        if mode == OpenMode::CreateNew {
             self.change()?;
-            self.insert_new(path, Node::File(Default::default()))?;
+            self.insert_new(path, MemoryNode::File(Default::default()))?;
         }
         match self.find(path)? {
-            Node::File(content) => Ok(Arc::new(MemoryFile { content, power: self.power.clone() })),
-            Node::Directory(_) => Err(io::ErrorKind::IsADirectory.into()),
+            MemoryNode::File(content) => {
+                Ok(Arc::new(MemoryFile { content, power: self.power.clone() }))
+            }
+            MemoryNode::Directory(_) => Err(io::ErrorKind::IsADirectory.into()),
         }
     }
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.change()?;
         let node = self.take(from)?;
         let (parent, name) = self.parent(to)?;
-        parent.lock().now.insert(name, node);
+        parent.lock().current.insert(name, node);
         Ok(())
     }
     fn rename_new(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -238,8 +239,8 @@ impl Disk for MemoryDisk {
         for part in parts(path) {
             let parent = self.directory(&at)?;
             let mut parent = parent.lock();
-            let node = parent.now.entry(part.clone());
-            let node = node.or_insert_with(|| Node::Directory(Default::default())).clone();
+            let node = parent.current.entry(part.clone());
+            let node = node.or_insert_with(|| MemoryNode::Directory(Default::default())).clone();
             parent.synced.insert(part.clone(), node);
             at.push(part);
         }
@@ -249,17 +250,17 @@ impl Disk for MemoryDisk {
         self.change()?;
         let directory = self.directory(path)?;
         let mut directory = directory.lock();
-        directory.synced = directory.now.clone();
+        directory.synced = directory.current.clone();
         Ok(())
     }
-    fn read_dir(&self, path: &Path) -> io::Result<Vec<Entry>> {
+    fn read_dir(&self, path: &Path) -> io::Result<Vec<DirEntry>> {
         let directory = self.directory(path)?;
         let directory = directory.lock();
-        let entry = |(name, node): (&String, &Node)| Entry {
+        let entry = |(name, node): (&String, &MemoryNode)| DirEntry {
             name: name.clone(),
-            is_dir: matches!(node, Node::Directory(_)),
+            is_dir: matches!(node, MemoryNode::Directory(_)),
         };
-        Ok(directory.now.iter().map(entry).collect())
+        Ok(directory.current.iter().map(entry).collect())
     }
     fn exists(&self, path: &Path) -> io::Result<bool> {
         match self.find(path) {
@@ -268,8 +269,8 @@ impl Disk for MemoryDisk {
             Err(e) => Err(e),
         }
     }
-    fn space(&self, _: &Path) -> io::Result<Space> {
-        Ok(Space { total: 1 << 40, free: 1 << 39, read_only: false })
+    fn space(&self, _: &Path) -> io::Result<DiskSpace> {
+        Ok(DiskSpace { total: 1 << 40, free: 1 << 39, read_only: false, inodes: None })
     }
     fn lock(&self, _: &Path) -> io::Result<Box<dyn Send + Sync>> {
         Ok(Box::new(()))

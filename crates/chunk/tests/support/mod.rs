@@ -1,31 +1,32 @@
-//! A server over a temporary directory, chunks to give it, and a disk that fails on demand.
+//! A server in a temporary directory, test chunks, and a disk that fails on demand.
 #![allow(dead_code, reason = "not every test needs everything")]
-#![allow(clippy::unwrap_used, reason = "a test may")]
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 pub mod disk;
+pub mod index;
 pub mod memory;
 
 use self::disk::FaultyDisk;
 use bytes::Bytes;
 use chunk::{
-    ChunkServer, Config, OpenError, Seams, VolumeConfig,
-    files::Paths,
-    http::{Handler, ORIGIN},
-    identity::{Identity, VOLUME_FORMAT},
+    ChunkDependencies, ChunkServer, Config, VolumeConfig, VolumeOpenError,
+    files::VolumePaths,
+    http::{ChunkHandler, ORIGIN},
+    identity::{VOLUME_FORMAT, VolumeIdentity},
 };
 use http::{Request, Response, StatusCode};
 use http_body_util::{BodyExt, Full};
-use layout::{Footer, Geometry, Seed, StripesHash, fragment_crc};
 use model::{BlobId, ChunkName, ClusterId, Method, VolumeId, WriteId};
 use std::{
     path::{Path, PathBuf},
     sync::Arc,
 };
+use stripe::{BlockSeed, StoredFooter, StripeGeometry, StripesHash, fragment_crc};
 use transport::{AccessKey, Body, Caller, CapabilityKey, HttpPool, Secret, TcpConnector};
 
 pub const CLUSTER: ClusterId = ClusterId([0xc1; 16]);
 
-/// A chunk's name that differs in its blob.
+/// A chunk name whose blob depends on `n`.
 pub fn name(n: u32) -> ChunkName {
     let mut blob = [0xb0; 16];
     blob[2..6].copy_from_slice(&n.wrapping_mul(0x9e37_79b9).to_be_bytes());
@@ -33,10 +34,10 @@ pub fn name(n: u32) -> ChunkName {
     ChunkName { blob: BlobId(blob), metachunk: 2, position: 1, write: WriteId(0x0123_4567_89ab) }
 }
 
-/// A chunk as a writer sends it, of a metachunk with `length` bytes, kept in two copies.
+/// A chunk as a writer sends it, for a metachunk of `length` bytes with two replicas.
 pub fn chunk(name: &ChunkName, origin: BlobId, length: usize) -> Bytes {
-    let geometry = Geometry::new(Method::Copies { copies: 2 });
-    let seed = Seed::of(name, origin);
+    let geometry = StripeGeometry::new(Method::Copies { copies: 2 });
+    let seed = BlockSeed::of(name, origin);
     let content: Vec<u8> = (0..length).map(|i| (i * 31 + i / 251) as u8).collect();
     let mut stripes = StripesHash::new();
     let mut out = Vec::new();
@@ -46,13 +47,13 @@ pub fn chunk(name: &ChunkName, origin: BlobId, length: usize) -> Bytes {
         out.extend(seed.tail(number, fragment, crc));
         stripes.push(crc);
     }
-    let footer = Footer {
+    let footer = StoredFooter {
         origin,
         content: origin,
         metachunk: name.metachunk,
         position: name.position,
         length: length as u64,
-        stripes: stripes.finish(),
+        stripes_hash: stripes.finish(),
         policy: "TWOCOPIES".parse().unwrap(),
         method: Method::Copies { copies: 2 },
         account: "acme".parse().unwrap(),
@@ -64,19 +65,18 @@ pub fn chunk(name: &ChunkName, origin: BlobId, length: usize) -> Bytes {
     out.into()
 }
 
-/// Makes a directory a volume with the number `id` and 16 fan-out directories: formatting 4096
-/// takes longer than most tests.
-pub fn make_volume(path: &Path, id: u32) -> Identity {
-    let identity = Identity {
+/// Formats a volume with the ID `id` and only 16 chunk directories: a real format takes longer than most tests.
+pub fn make_volume(path: &Path, id: u32) -> VolumeIdentity {
+    let identity = VolumeIdentity {
         format: VOLUME_FORMAT,
         identity: format!("{id:032x}"),
         fan_out_digits: 1,
         cluster: Some(CLUSTER),
         id: Some(VolumeId(id)),
     };
-    let paths = Paths::new(path, 1);
-    for n in 0..paths.fan_outs() {
-        std::fs::create_dir_all(paths.nth_fan_out(n)).unwrap();
+    let paths = VolumePaths::new(path, 1);
+    for n in 0..paths.chunk_dir_count() {
+        std::fs::create_dir_all(paths.nth_chunk_dir(n)).unwrap();
     }
     std::fs::create_dir_all(paths.temporaries()).unwrap();
     identity.write(&::disk::OsDisk, &paths.identity()).unwrap();
@@ -97,18 +97,19 @@ pub fn config(dir: &Path, volumes: &[&str]) -> Config {
         address: "127.0.0.1:7000".into(),
         cluster: None,
         format: false,
+        needs_volume: true,
         reserve_bytes: None,
     }
 }
 
-/// A server with the volume number 1, `v1`, over a disk that can be made to fail.
-pub struct Fixture {
+/// A server with the volume `v1`, whose ID is 1, on a disk that can be made to fail.
+pub struct ServerFixture {
     pub dir: tempfile::TempDir,
     pub disk: Arc<FaultyDisk>,
     pub server: ChunkServer,
 }
 
-impl Fixture {
+impl ServerFixture {
     pub async fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
         make_volume(&dir.path().join("v1"), 1);
@@ -117,21 +118,21 @@ impl Fixture {
         Self { dir, disk, server }
     }
 
-    /// Opens the server again, as after a crash: nothing is closed.
-    pub async fn crash(self) -> Self {
+    /// Drops the server and opens it again. Unless the test has closed the server first, this simulates a crash.
+    pub async fn restart(self) -> Self {
         let Self { dir, disk, server } = self;
         drop(server);
-        // Whatever still ran on other threads ends and lets go of its locks.
+        // Retry until work on other threads has finished and released its locks.
         for _ in 0..100 {
             match open(dir.path(), disk.clone()).await {
                 Ok(server) => return Self { dir, disk, server },
                 Err(_) => tokio::time::sleep(std::time::Duration::from_millis(20)).await,
             }
         }
-        panic!("the locks are never free");
+        panic!("the locks were never released");
     }
 
-    pub fn handler(&self) -> Handler {
+    pub fn handler(&self) -> ChunkHandler {
         self.server.http_handler(capabilities())
     }
 
@@ -139,24 +140,24 @@ impl Fixture {
         self.dir.path().join("v1")
     }
 
-    pub fn paths(&self) -> Paths {
-        Paths::new(&self.volume(), 1)
+    pub fn paths(&self) -> VolumePaths {
+        VolumePaths::new(&self.volume(), 1)
     }
 
-    pub async fn put(&self, name: &ChunkName, body: Bytes) -> Answer {
+    pub async fn put(&self, name: &ChunkName, body: Bytes) -> BufferedResponse {
         self.send(request("PUT", name).body(Full::new(body)).unwrap()).await
     }
 
-    pub async fn get(&self, name: &ChunkName) -> Answer {
+    pub async fn get(&self, name: &ChunkName) -> BufferedResponse {
         self.send(request("GET", name).body(Full::new(Bytes::new())).unwrap()).await
     }
 
-    pub async fn send<B>(&self, request: Request<B>) -> Answer
+    pub async fn send<B>(&self, request: Request<B>) -> BufferedResponse
     where
         B: http_body::Body<Data = Bytes> + Send + 'static,
         B::Error: std::fmt::Display + Send,
     {
-        Answer::from(self.handler().answer(request).await).await
+        BufferedResponse::from(self.handler().respond(request).await).await
     }
 
     /// Names of files in `tmp/`; waits a little for those being removed.
@@ -173,15 +174,15 @@ impl Fixture {
     /// Names of all chunks on the disk.
     pub fn chunks(&self) -> Vec<String> {
         let paths = self.paths();
-        let mut all: Vec<_> =
-            (0..paths.fan_outs()).flat_map(|n| names_in(&paths.nth_fan_out(n))).collect();
-        all.sort();
-        all
+        let mut names: Vec<_> =
+            (0..paths.chunk_dir_count()).flat_map(|n| names_in(&paths.nth_chunk_dir(n))).collect();
+        names.sort();
+        names
     }
 }
 
-pub async fn open(dir: &Path, disk: Arc<FaultyDisk>) -> Result<ChunkServer, OpenError> {
-    ChunkServer::open_with(config(dir, &["v1"]), Seams::new(disk)).await
+pub async fn open(dir: &Path, disk: Arc<FaultyDisk>) -> Result<ChunkServer, VolumeOpenError> {
+    ChunkServer::open_with(config(dir, &["v1"]), ChunkDependencies::new(disk)).await
 }
 
 pub fn names_in(dir: &Path) -> Vec<String> {
@@ -199,36 +200,36 @@ pub fn key() -> AccessKey {
     Secret::new([5; 32]).access_key()
 }
 
-/// What capabilities are signed with.
+/// The key that signs capabilities.
 pub fn capabilities() -> CapabilityKey {
     Secret::new([5; 32]).keys().capabilities
 }
 
 /// A daemon's request for a chunk on volume 1.
 pub fn request(method: &str, name: &ChunkName) -> http::request::Builder {
-    strangers_request(method, name).extension(Caller::Daemon)
+    anonymous_request(method, name).extension(Caller::Daemon)
 }
 
-/// The same from somebody who showed nothing.
-pub fn strangers_request(method: &str, name: &ChunkName) -> http::request::Builder {
+/// A request without credentials for a chunk on volume 1.
+pub fn anonymous_request(method: &str, name: &ChunkName) -> http::request::Builder {
     Request::builder().method(method).uri(format!("/v1/volumes/1/chunks/{name}"))
 }
 
-/// The same with an origin.
-pub fn put_of(name: &ChunkName, origin: BlobId) -> http::request::Builder {
+/// A daemon's PUT with an origin.
+pub fn put_with_origin(name: &ChunkName, origin: BlobId) -> http::request::Builder {
     request("PUT", name).header(ORIGIN, origin.to_string())
 }
 
-/// An answer, received whole.
+/// A fully received response.
 #[derive(Debug)]
-pub struct Answer {
+pub struct BufferedResponse {
     pub status: StatusCode,
     pub headers: http::HeaderMap,
-    /// `Err` if the body broke off.
+    /// `Err` if the body was interrupted.
     pub body: Result<Bytes, String>,
 }
 
-impl Answer {
+impl BufferedResponse {
     pub async fn from(response: Response<Body>) -> Self {
         let (head, body) = response.into_parts();
         let body = body.collect().await.map(|b| b.to_bytes()).map_err(|e| e.to_string());
