@@ -1,6 +1,6 @@
-//! What flows to one position of a metachunk: a queue that feeds the body of its PUT.
+//! The queue that feeds the PUT body of one chunk position.
 //!
-//! A lane needs no bound of its own: every stripe in it holds a share of its stream's window.
+//! The queue needs no bound of its own: every stripe in it holds a slot in its transfer's window.
 
 use bytes::Bytes;
 use http_body::Frame;
@@ -17,48 +17,47 @@ use std::{
 use transport::BoxError;
 
 #[derive(Default)]
-struct State {
+struct BodyQueueState {
     queue: VecDeque<Bytes>,
-    /// Nothing follows what is queued.
+    /// No more data will be pushed.
     ended: bool,
-    /// The server wants the body.
-    open: bool,
-    /// The position was given up.
-    closed: bool,
-    /// Which try of the position feeds from here; bodies of earlier ones fail.
+    /// The server is ready for the body.
+    is_server_ready: bool,
+    /// The position was dropped.
+    is_dropped: bool,
+    /// The current attempt. The bodies of earlier attempts fail.
     attempt: u32,
     waker: Option<Waker>,
 }
 
-/// A piece on its way: what is behind the connection's buffers has left us, and is counted. A
-/// connection takes a whole window into its buffers while its server stands still, so what it
-/// took says nothing of progress.
-struct Sent {
+/// A buffer in flight, counted as sent when the connection drops it. A connection buffers a whole window even
+/// while its server is stalled, so handing a buffer over is no evidence of progress.
+struct InFlightBuffer {
     piece: Bytes,
-    counter: Arc<AtomicU64>,
+    bytes_sent: Arc<AtomicU64>,
 }
 
-impl AsRef<[u8]> for Sent {
+impl AsRef<[u8]> for InFlightBuffer {
     fn as_ref(&self) -> &[u8] {
         &self.piece
     }
 }
 
-impl Drop for Sent {
+impl Drop for InFlightBuffer {
     fn drop(&mut self) {
-        self.counter.fetch_add(self.piece.len() as u64, Relaxed);
+        self.bytes_sent.fetch_add(self.piece.len() as u64, Relaxed);
     }
 }
 
 /// The queue of one position. Cheap to clone.
 #[derive(Clone, Default)]
-pub(crate) struct Lane {
-    state: Arc<Mutex<State>>,
+pub(crate) struct BodyQueue {
+    state: Arc<Mutex<BodyQueueState>>,
     sent: Arc<AtomicU64>,
 }
 
-impl Lane {
-    fn change(&self, change: impl FnOnce(&mut State)) {
+impl BodyQueue {
+    fn change(&self, change: impl FnOnce(&mut BodyQueueState)) {
         let waker = {
             let mut state = self.state.lock();
             change(&mut state);
@@ -69,68 +68,68 @@ impl Lane {
         }
     }
 
-    /// Adds what comes next; nothing if the position was given up.
+    /// Appends data, unless the position was dropped.
     pub(crate) fn push(&self, pieces: impl IntoIterator<Item = Bytes>) {
         self.change(|state| {
-            if !state.closed {
+            if !state.is_dropped {
                 state.queue.extend(pieces.into_iter().filter(|p| !p.is_empty()));
             }
         });
     }
 
-    /// Nothing follows.
+    /// Marks the end of the data.
     pub(crate) fn end(&self) {
         self.change(|state| state.ended = true);
     }
 
-    /// Gives the position up: frees what is queued and fails the body.
+    /// Drops the position: frees the queued data and fails the body.
     pub(crate) fn close(&self) {
         self.change(|state| {
-            state.closed = true;
+            state.is_dropped = true;
             state.queue.clear();
         });
     }
 
-    /// Lets bytes flow into the body of this try.
+    /// Lets data flow into the body of this attempt.
     pub(crate) fn open(&self, attempt: u32) {
-        self.change(|state| state.open |= state.attempt == attempt);
+        self.change(|state| state.is_server_ready |= state.attempt == attempt);
     }
 
-    /// Bytes that left this process, as far as it can tell.
-    pub(crate) fn taken(&self) -> u64 {
+    /// The number of bytes that the connection has finished sending.
+    pub(crate) fn bytes_sent(&self) -> u64 {
         self.sent.load(Relaxed)
     }
 
-    /// Whether nothing follows what is queued.
+    /// Whether the end of the data was marked.
     pub(crate) fn is_ended(&self) -> bool {
         self.state.lock().ended
     }
 
-    /// Whether everything went into the body.
+    /// Whether the body has consumed all data.
     pub(crate) fn is_drained(&self) -> bool {
         let state = self.state.lock();
         state.ended && state.queue.is_empty()
     }
 
-    /// The body of a new try. Only before bytes have flowed: they are not kept.
-    pub(crate) fn body(&self) -> (u32, LaneBody) {
+    /// Returns the body for a new attempt. Valid only before any data was sent, since sent data is not retained.
+    pub(crate) fn body(&self) -> (u32, QueuedBody) {
         let mut attempt = 0;
         self.change(|state| {
             state.attempt += 1;
-            state.open = false;
+            state.is_server_ready = false;
             attempt = state.attempt;
         });
-        (attempt, LaneBody { lane: self.clone(), attempt })
+        (attempt, QueuedBody { queue: self.clone(), attempt })
     }
 }
 
 /// The body of a PUT. It ends with the footer, or fails.
-pub(crate) struct LaneBody {
-    lane: Lane,
+pub(crate) struct QueuedBody {
+    queue: BodyQueue,
     attempt: u32,
 }
 
-impl http_body::Body for LaneBody {
+impl http_body::Body for QueuedBody {
     type Data = Bytes;
     type Error = BoxError;
 
@@ -138,13 +137,13 @@ impl http_body::Body for LaneBody {
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
-        let mut state = self.lane.state.lock();
-        if state.closed || state.attempt != self.attempt {
-            return Poll::Ready(Some(Err("the position was given up".into())));
+        let mut state = self.queue.state.lock();
+        if state.is_dropped || state.attempt != self.attempt {
+            return Poll::Ready(Some(Err("the upload dropped this chunk".into())));
         }
-        if state.open {
+        if state.is_server_ready {
             if let Some(piece) = state.queue.pop_front() {
-                let sent = Sent { piece, counter: self.lane.sent.clone() };
+                let sent = InFlightBuffer { piece, bytes_sent: self.queue.sent.clone() };
                 return Poll::Ready(Some(Ok(Frame::data(Bytes::from_owner(sent)))));
             }
             if state.ended {
@@ -163,18 +162,18 @@ mod tests {
     use http_body_util::BodyExt;
 
     #[test]
-    fn bytes_in_a_connections_buffers_are_no_progress() {
-        let lane = Lane::default();
-        let (attempt, mut body) = lane.body();
-        lane.open(attempt);
-        lane.push([Bytes::from_static(b"stripe"), Bytes::from_static(b"tail")]);
+    fn bytes_buffered_by_the_connection_do_not_count_as_sent() {
+        let queue = BodyQueue::default();
+        let (attempt, mut body) = queue.body();
+        queue.open(attempt);
+        queue.push([Bytes::from_static(b"stripe"), Bytes::from_static(b"tail")]);
         let mut next = || body.frame().now_or_never().flatten().unwrap().unwrap();
         let buffered = [next(), next()];
-        assert_eq!(lane.taken(), 0, "buffered, not sent");
+        assert_eq!(queue.bytes_sent(), 0, "buffered, not sent");
         let [first, second] = buffered;
         drop(first);
-        assert_eq!(lane.taken(), 6);
+        assert_eq!(queue.bytes_sent(), 6);
         drop(second);
-        assert_eq!(lane.taken(), 10);
+        assert_eq!(queue.bytes_sent(), 10);
     }
 }

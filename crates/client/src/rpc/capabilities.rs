@@ -1,4 +1,4 @@
-//! Capabilities: leaders give them, and chunk servers ask for them with each read and write.
+//! Capabilities: signed permissions that partition leaders issue and chunk servers require for each request.
 
 use crate::VolumeRef;
 use http::HeaderValue;
@@ -8,61 +8,61 @@ use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 use tokio::time::Instant;
 use transport::{ANY_VOLUME, Capability};
 
-/// The capabilities of one answer of a leader, by blob and volume. Cheap to clone.
+/// The capabilities from one leader response, by blob and volume. Cheap to clone.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub(crate) struct Capabilities {
-    proofs: Arc<BTreeMap<(BlobId, VolumeId), Capability>>,
-    /// From when on it is asked for anew; nothing where it lasts.
-    stale: Option<Instant>,
+pub(crate) struct CapabilitySet {
+    by_blob_and_volume: Arc<BTreeMap<(BlobId, VolumeId), Capability>>,
+    /// When renewal is due; `None` if the capabilities do not expire.
+    renew_at: Option<Instant>,
 }
 
-impl fmt::Debug for Capabilities {
+impl fmt::Debug for CapabilitySet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Capabilities({})", self.proofs.len())
+        write!(f, "Capabilities({})", self.by_blob_and_volume.len())
     }
 }
 
-impl Capabilities {
-    /// What came in an answer to what was asked at `asked`, good for so many seconds from then.
-    pub(crate) fn new(given: Vec<v1::Capability>, seconds: u32, asked: Instant) -> Self {
-        let capability = |m: v1::Capability| {
-            let blob = BlobId::try_from(&m.blob[..]).ok()?;
-            Some(((blob, VolumeId(m.volume)), Capability::from_bytes(&m.proof)?))
+impl CapabilitySet {
+    /// Parses the capabilities for a request sent at `sent_at`. They are valid for `seconds` from then.
+    pub(crate) fn new(issued: Vec<v1::Capability>, seconds: u32, sent_at: Instant) -> Self {
+        let capability = |message: v1::Capability| {
+            let blob = BlobId::try_from(&message.blob[..]).ok()?;
+            Some(((blob, VolumeId(message.volume)), Capability::from_bytes(&message.proof)?))
         };
         let lifetime = Duration::from_secs(seconds.into());
         Self {
-            // What cannot be read is of no use, and is missed where it is needed.
-            proofs: Arc::new(given.into_iter().filter_map(capability).collect()),
-            stale: (seconds > 0).then(|| asked + lifetime / 2),
+            // Skip malformed capabilities; a request that needs one fails later.
+            by_blob_and_volume: Arc::new(issued.into_iter().filter_map(capability).collect()),
+            renew_at: (seconds > 0).then(|| sent_at + lifetime / 2),
         }
     }
 
-    /// Whether it is time to ask for it anew. From then on it is good for as long again.
+    /// Whether renewal is due: half of the lifetime has passed.
     pub(crate) fn is_stale(&self) -> bool {
-        self.stale.is_some_and(|stale| Instant::now() >= stale)
+        self.renew_at.is_some_and(|renew_at| Instant::now() >= renew_at)
     }
 
-    /// What is shown for the chunks of a blob on a volume.
+    /// The header value that authorizes access to a blob's chunks on a volume.
     pub(crate) fn header(&self, blob: &BlobId, volume: VolumeId) -> Option<HeaderValue> {
-        let of = |volume| self.proofs.get(&(*blob, volume));
-        let capability = of(volume).or_else(|| of(ANY_VOLUME))?;
+        let for_volume = |volume| self.by_blob_and_volume.get(&(*blob, volume));
+        let capability = for_volume(volume).or_else(|| for_volume(ANY_VOLUME))?;
         let mut header = HeaderValue::from_str(&capability.to_text()).ok()?;
         header.set_sensitive(true);
         Some(header)
     }
 }
 
-/// The volumes of an answer, with the capabilities that came with them.
+/// Attaches a response's capabilities to its volumes.
 pub(crate) fn volumes_with_capabilities(
     volumes: Vec<v1::VolumeRef>,
-    given: Vec<v1::Capability>,
+    issued: Vec<v1::Capability>,
     seconds: u32,
-    asked: Instant,
+    sent_at: Instant,
 ) -> Vec<VolumeRef> {
-    let capabilities = Capabilities::new(given, seconds, asked);
+    let capabilities = CapabilitySet::new(issued, seconds, sent_at);
     volumes
         .into_iter()
-        .map(|m| VolumeRef { capabilities: capabilities.clone(), ..m.into() })
+        .map(|message| VolumeRef { capabilities: capabilities.clone(), ..message.into() })
         .collect()
 }
 
@@ -72,14 +72,14 @@ mod tests {
     use transport::{Secret, Verbs};
 
     #[tokio::test(start_paused = true)]
-    async fn a_capability_is_for_a_blob_on_a_volume_and_grows_stale() {
+    async fn capability_covers_one_blob_and_volume_and_needs_renewal() {
         let (blob, volume) = (BlobId([1; 16]), VolumeId(2));
         let key = Secret::new([1; 32]).keys().capabilities;
         let proof = key.mint(&blob, volume, Verbs::GET, 100);
-        let given = |proof: &[u8]| {
+        let issued = |proof: &[u8]| {
             vec![v1::Capability { blob: blob.0.to_vec(), volume: volume.0, proof: proof.to_vec() }]
         };
-        let capabilities = Capabilities::new(given(proof.as_bytes()), 10, Instant::now());
+        let capabilities = CapabilitySet::new(issued(proof.as_bytes()), 10, Instant::now());
         assert_eq!(capabilities.header(&blob, volume).unwrap(), proof.to_text().as_str());
         assert!(capabilities.header(&blob, volume).unwrap().is_sensitive());
         assert_eq!(capabilities.header(&blob, VolumeId(3)), None);
@@ -87,9 +87,9 @@ mod tests {
         assert!(!capabilities.is_stale());
         tokio::time::advance(Duration::from_secs(5)).await;
         assert!(capabilities.is_stale());
-        assert!(!Capabilities::default().is_stale());
-        let nonsense = Capabilities::new(given(b"nonsense"), 10, Instant::now());
-        assert_eq!(nonsense.header(&blob, volume), None);
+        assert!(!CapabilitySet::default().is_stale());
+        let malformed = CapabilitySet::new(issued(b"nonsense"), 10, Instant::now());
+        assert_eq!(malformed.header(&blob, volume), None);
         assert!(!format!("{capabilities:?}").contains(&proof.to_text()));
     }
 }

@@ -1,41 +1,45 @@
-//! Talking to chunk servers: one chunk, one request.
+//! HTTP requests to chunk servers, each for a single chunk.
 
-use crate::{capabilities::Capabilities, health::VolumeHealth, lane::LaneBody};
+use crate::rpc::{
+    body_queue::QueuedBody, capabilities::CapabilitySet, volume_health::VolumeTracker,
+};
 use bytes::Bytes;
 use http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
-use layout::{Footer, MAX_FOOTER_BYTES};
 use model::{
     AccountName, BlobId, ChunkName, ContainerName, Hash, ObjectName, PolicyName, TraceId, VolumeId,
 };
-use recovery::Loss;
 use serde::{Deserialize, Serialize};
 use std::{ops::Range, sync::Arc, time::Duration};
+use stripe::read::ChunkLoss;
+use stripe::{MAX_FOOTER_BYTES, StoredFooter};
 use tokio::time::timeout;
-use transport::{CAPABILITY, DESTINATION_CAPABILITY, HttpPool, PoolError};
+use transport::{
+    ACCOUNT_HEADER, AccountTag, CAPABILITY, DESTINATION_CAPABILITY, HttpPool, PoolError, SHORT_READ,
+};
 
-/// Where a volume is reached, and whether trying is worth it.
+/// A volume's address and state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct VolumeRef {
     /// The volume.
     pub id: VolumeId,
-    /// Its chunk server, `host:port`.
+    /// The address (`host:port`) of the volume's chunk server.
     pub address: String,
-    /// Whether the directory believes that it answers.
+    /// Whether the cluster map lists the volume as up.
     pub up: bool,
-    /// 0 (poor) to 100.
+    /// The volume's score, from 0 (poor) to 100.
     pub score: u32,
-    /// Whether it is a bucket at a provider.
+    /// Whether this is a remote volume, whose chunks are at a cloud provider.
     #[serde(skip)]
     pub(crate) remote: bool,
-    /// The capability or key that its chunk server is shown.
+    /// The capabilities to present to the chunk server.
     #[serde(skip)]
-    pub(crate) capabilities: Capabilities,
+    pub(crate) capabilities: CapabilitySet,
 }
 
 impl VolumeRef {
-    /// A volume that the answer at hand does not tell of.
+    /// A placeholder for a volume that a response does not describe.
     pub(crate) fn unknown(id: VolumeId) -> Self {
         Self {
             id,
@@ -43,15 +47,22 @@ impl VolumeRef {
             up: false,
             score: 0,
             remote: false,
-            capabilities: Capabilities::default(),
+            capabilities: CapabilitySet::default(),
         }
     }
 }
 
 impl From<proto::v1::VolumeRef> for VolumeRef {
-    fn from(m: proto::v1::VolumeRef) -> Self {
-        let (id, capabilities) = (VolumeId(m.id), Capabilities::default());
-        Self { id, address: m.address, up: m.up, score: m.score, remote: m.remote, capabilities }
+    fn from(message: proto::v1::VolumeRef) -> Self {
+        let (id, capabilities) = (VolumeId(message.id), CapabilitySet::default());
+        Self {
+            id,
+            address: message.address,
+            up: message.up,
+            score: message.score,
+            remote: message.remote,
+            capabilities,
+        }
     }
 }
 
@@ -59,52 +70,51 @@ impl From<proto::v1::VolumeRef> for VolumeRef {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "state", rename_all = "lowercase")]
 pub enum ChunkState {
-    /// It has it.
+    /// The server has the chunk.
     Present {
-        /// Bytes of the chunk, footer included. Of a pack's chunk only the blocks are counted.
+        /// The chunk's size in bytes, including its footer. For a pack's chunk, only the blocks are counted.
         bytes: u64,
         /// The chunk's footer, if it was read.
         #[serde(flatten, skip_serializing_if = "Option::is_none")]
         footer: Option<Box<ChunkFooter>>,
     },
-    /// It does not.
+    /// The server does not have the chunk.
     Missing,
-    /// It has something that does not end as a chunk does.
+    /// The chunk exists, but is corrupt or has no valid footer.
     Damaged {
-        /// The fault.
+        /// The defect.
         reason: String,
     },
-    /// It did not say.
+    /// The server did not report a state.
     Unknown {
-        /// Why.
+        /// The reason, such as a timeout.
         reason: String,
     },
 }
 
-/// The footer of a chunk. It tells where the bytes were first written, which a link does not
-/// change.
+/// A chunk's footer. It describes the object that the data was first written for; links do not change it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ChunkFooter {
-    /// The blob its bytes were first written under.
+    /// The blob that the data was first written for.
     pub origin: BlobId,
-    /// The account of the object they were written for.
+    /// The account of the original object.
     pub account: AccountName,
-    /// Its container.
+    /// The container of the original object.
     pub container: ContainerName,
-    /// Its name.
+    /// The name of the original object.
     pub object: ObjectName,
-    /// The policy they were written with.
+    /// The storage policy that the data was written with.
     pub policy: PolicyName,
-    /// How they were encoded.
+    /// The erasure code, or the number of copies.
     pub method: model::Method,
-    /// Bytes of content in the metachunk.
+    /// Bytes of object data in the metachunk.
     pub metachunk_length: u64,
-    /// BLAKE3 over the check sums of the metachunk's stripes, the same in all its chunks.
+    /// The BLAKE3 of the metachunk's stripe checksums, which is the same in all its chunks.
     pub metachunk_hash: Hash,
 }
 
-impl From<Footer> for ChunkFooter {
-    fn from(footer: Footer) -> Self {
+impl From<StoredFooter> for ChunkFooter {
+    fn from(footer: StoredFooter) -> Self {
         Self {
             origin: footer.origin,
             account: footer.account,
@@ -113,70 +123,72 @@ impl From<Footer> for ChunkFooter {
             policy: footer.policy,
             method: footer.method,
             metachunk_length: footer.length,
-            metachunk_hash: footer.stripes,
+            metachunk_hash: footer.stripes_hash,
         }
     }
 }
 
-/// The header with the blob that a chunk's bytes were first written under.
-const ORIGIN: &str = "x-cairn-origin";
+/// The header with the blob that a chunk's data was first written for.
+const ORIGIN_HEADER: &str = "x-cairn-origin";
 
-/// How long a question about one chunk may take.
-const ASK_TIMEOUT: Duration = Duration::from_secs(10);
+/// Timeout of a request that transfers no bulk data.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Bytes of an error's explanation that are read.
-const MAX_EXPLANATION_BYTES: usize = 4096;
+/// Maximum number of bytes read from an error response.
+const MAX_ERROR_BODY_BYTES: usize = 4096;
 
-/// How long the copy of a chunk may take: where a volume knows no links, its bytes are copied.
+/// Timeout of a chunk copy. A volume without hard links must copy the data.
 const COPY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Why a chunk was not copied.
 #[derive(Debug)]
-pub(crate) enum NotCopied {
+pub(crate) enum ChunkCopyError {
     /// The volume has no such chunk.
     Missing,
-    /// It refused, or did not answer.
+    /// The server rejected the request, or did not respond.
     Failed {
-        /// For people.
+        /// A human-readable reason.
         reason: String,
-        /// Whether the volume had no room for it.
+        /// Whether the volume is full.
         full: bool,
     },
 }
 
 /// Why a chunk was not stored.
 #[derive(Debug)]
-pub(crate) struct NotStored {
-    /// For people.
+pub(crate) struct ChunkPutError {
+    /// A human-readable reason.
     pub(crate) reason: String,
-    /// Whether the volume had no room for it.
+    /// Whether the volume is full.
     pub(crate) full: bool,
 }
 
-impl NotStored {
+impl ChunkPutError {
     pub(crate) fn new(reason: impl Into<String>) -> Self {
         Self { reason: reason.into(), full: false }
     }
 }
 
-/// The chunk servers of a cluster. Shared by everything a client does.
-pub(crate) struct ChunkServers {
+/// The client for all chunk servers of a cluster, shared by all operations.
+pub(crate) struct ChunkClient {
     pool: HttpPool,
-    pub(crate) health: Arc<VolumeHealth>,
-    /// The request of the application that they are asked for, if it was said.
+    pub(crate) health: Arc<VolumeTracker>,
+    /// The trace ID sent with all requests, if set.
     pub(crate) trace: Option<TraceId>,
+    /// The account that reads and writes are charged to. Chunk servers share their memory among accounts.
+    account: AccountTag,
 }
 
 fn request(method: Method, volume: &VolumeRef, chunk: &ChunkName) -> http::request::Builder {
     let uri = format!("/v1/volumes/{}/chunks/{chunk}", volume.id);
     let request = Request::builder().method(method).uri(uri);
     match volume.capabilities.header(&chunk.blob, volume.id) {
-        Some(shown) => request.header(CAPABILITY, shown),
+        Some(capability) => request.header(CAPABILITY, capability),
         None => request,
     }
 }
 
-fn chain(error: &dyn std::error::Error) -> String {
+fn error_chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(error) = cause {
@@ -187,38 +199,49 @@ fn chain(error: &dyn std::error::Error) -> String {
     text
 }
 
-/// The body of a chunk server's refusal, which also names the kind.
+/// The JSON body of a chunk server's error response. Its error kind is not needed here.
 #[derive(Deserialize)]
-struct Explanation {
+struct ChunkErrorBody {
     message: String,
 }
 
-/// The sentence with which a chunk server refuses, or else the status and the text of the answer.
-async fn explain(response: Response<Incoming>) -> String {
-    let status = response.status();
-    let body = Limited::new(response.into_body(), MAX_EXPLANATION_BYTES).collect();
-    match timeout(ASK_TIMEOUT, body).await {
-        Ok(Ok(body)) => {
-            let body = body.to_bytes();
-            if let Ok(explanation) = serde_json::from_slice::<Explanation>(&body) {
-                return explanation.message;
+/// Returns the message of an error response, or else its status and raw body.
+async fn error_message(response: Response<impl http_body::Body<Data = Bytes> + Unpin>) -> String {
+    let (status, mut frames, mut body) = (response.status(), response.into_body(), Vec::new());
+    let read = async {
+        while body.len() < MAX_ERROR_BODY_BYTES
+            && let Some(Ok(frame)) = frames.frame().await
+        {
+            body.extend(frame.into_data().unwrap_or_default().iter().take(MAX_ERROR_BODY_BYTES));
+        }
+    };
+    match timeout(REQUEST_TIMEOUT, read).await {
+        Ok(()) => {
+            if let Ok(error_body) = serde_json::from_slice::<ChunkErrorBody>(&body) {
+                return error_body.message;
             }
             let text = String::from_utf8_lossy(&body).trim().to_owned();
             if text.is_empty() { status.to_string() } else { format!("{status}: {text}") }
         }
-        _ => status.to_string(),
+        Err(_) => status.to_string(),
     }
 }
 
-impl ChunkServers {
+impl ChunkClient {
     pub(crate) fn new(pool: HttpPool) -> Self {
-        Self { pool, health: Arc::default(), trace: None }
+        Self { pool, health: Arc::default(), trace: None, account: AccountTag::default() }
     }
 
-    /// The same servers, which are shown that all is for this request.
+    /// Returns a handle that sends this trace ID with all requests.
     pub(crate) fn traced(&self, trace: &TraceId) -> Self {
         let (pool, health) = (self.pool.traced(trace), self.health.clone());
-        Self { pool, health, trace: Some(trace.clone()) }
+        Self { pool, health, trace: Some(trace.clone()), account: self.account }
+    }
+
+    /// Returns a handle for the transfers of one account.
+    pub(crate) fn for_account(&self, account: &AccountName) -> Arc<Self> {
+        let (pool, health, trace) = (self.pool.clone(), self.health.clone(), self.trace.clone());
+        Arc::new(Self { pool, health, trace, account: AccountTag::of(account.as_str()) })
     }
 
     async fn send(
@@ -227,90 +250,109 @@ impl ChunkServers {
         request: Result<Request<transport::Body>, http::Error>,
     ) -> Result<Response<Incoming>, String> {
         let request = request.map_err(|error| error.to_string())?;
-        self.pool.send(&volume.address, request).await.map_err(|error: PoolError| chain(&error))
+        self.pool
+            .send(&volume.address, request)
+            .await
+            .map_err(|error: PoolError| error_chain(&error))
     }
 
-    /// Writes a chunk. `wanted` is called when the server asks for the body, which it does once the
-    /// volume has begun a file for it.
+    /// Writes a chunk. Calls `on_ready` when the server requests the body, which it does once the volume has created
+    /// the file. Until then a spare can replace the volume.
     pub(crate) async fn put(
         &self,
         volume: &VolumeRef,
         chunk: &ChunkName,
         origin: BlobId,
-        body: LaneBody,
-        wanted: impl Fn() + Send + Sync + 'static,
-    ) -> Result<(), NotStored> {
+        body: QueuedBody,
+        on_ready: impl Fn() + Send + Sync + 'static,
+    ) -> Result<(), ChunkPutError> {
         let request = request(Method::PUT, volume, chunk)
-            .header(ORIGIN, origin.to_string())
-            // The server says when it wants the body: until then it can be replaced.
-            .header(header::EXPECT, HeaderValue::from_static("100-continue"))
+            .header(ORIGIN_HEADER, origin.to_string())
+            .header(ACCOUNT_HEADER, HeaderValue::from(self.account))
             .body(body.boxed_unsync());
-        let mut request = request.map_err(|error| NotStored::new(error.to_string()))?;
-        hyper::ext::on_informational(&mut request, move |response| {
-            if response.status() == StatusCode::CONTINUE {
-                wanted();
+        let request = request.map_err(|error| ChunkPutError::new(error.to_string()))?;
+        let sent = tokio::select! {
+            biased;
+            sent = self.pool.upload(&volume.address, request, Box::new(on_ready)) => sent,
+            () = self.until_unresponsive(volume), if volume.remote => {
+                return Err(ChunkPutError::new("its chunk server stopped responding"));
             }
-        });
-        let sent = self.pool.send(&volume.address, request).await;
-        let response = sent.map_err(|error| NotStored::new(chain(&error)))?;
+        };
+        let response = sent.map_err(|error| ChunkPutError::new(error_chain(&error)))?;
         match response.status() {
             StatusCode::CREATED => Ok(()),
             status => {
                 let full = status == StatusCode::INSUFFICIENT_STORAGE;
-                Err(NotStored { full, reason: explain(response).await })
+                Err(ChunkPutError { full, reason: error_message(response).await })
             }
         }
     }
 
-    /// The bytes of a part of a chunk.
+    /// Returns when a server has missed two consecutive health checks. An upload to a remote volume may take minutes,
+    /// during which nothing else shows that its server is alive.
+    async fn until_unresponsive(&self, volume: &VolumeRef) {
+        let mut missed = 0;
+        while missed < 2 {
+            tokio::time::sleep(REQUEST_TIMEOUT * 2).await;
+            let check = Request::get("/health/live").body(transport::full_body(Bytes::new()));
+            let response = timeout(REQUEST_TIMEOUT, self.send(volume, check)).await;
+            missed = if matches!(response, Ok(Ok(_))) { 0 } else { missed + 1 };
+        }
+    }
+
+    /// Streams a byte range of a chunk.
     pub(crate) async fn get(
         &self,
         volume: &VolumeRef,
         chunk: &ChunkName,
         range: &Range<u64>,
-    ) -> Result<Incoming, Loss> {
+    ) -> Result<transport::Body, ChunkLoss> {
         let last = range.end.saturating_sub(1);
         let request = request(Method::GET, volume, chunk)
             .header(header::RANGE, format!("bytes={}-{last}", range.start))
-            .body(transport::full_body(Bytes::new()));
-        let response = self.send(volume, request).await.map_err(Loss::Unreachable)?;
+            .header(ACCOUNT_HEADER, HeaderValue::from(self.account))
+            .body(())
+            .map_err(|error| ChunkLoss::Unreachable(error_chain(&error)))?;
+        let sent = self.pool.fetch(&volume.address, request).await;
+        let response = sent.map_err(|error| ChunkLoss::Unreachable(error_chain(&error)))?;
         match response.status() {
             StatusCode::PARTIAL_CONTENT => Ok(response.into_body()),
             StatusCode::OK if range.start == 0 => Ok(response.into_body()),
-            StatusCode::NOT_FOUND | StatusCode::GONE => Err(Loss::Missing),
+            StatusCode::NOT_FOUND | StatusCode::GONE => Err(ChunkLoss::Missing),
             StatusCode::RANGE_NOT_SATISFIABLE => {
-                Err(Loss::Corrupt("the chunk is cut short".to_owned()))
+                Err(ChunkLoss::Corrupt("the chunk is truncated".to_owned()))
             }
-            _ => Err(Loss::Unreachable(explain(response).await)),
+            _ => Err(ChunkLoss::Unreachable(error_message(response).await)),
         }
     }
 
-    /// A few bytes of a chunk, unverified. All failures count alike.
+    /// Fetches a short range of a chunk without verifying it. Every failure is reported as `Unreachable`.
     pub(crate) async fn fetch(
         &self,
         volume: &VolumeRef,
         chunk: &ChunkName,
         range: &Range<u64>,
-    ) -> Result<Bytes, Loss> {
-        let failed = |error: &dyn std::error::Error| Loss::Unreachable(chain(error));
+    ) -> Result<Bytes, ChunkLoss> {
+        let failed = |error: &dyn std::error::Error| ChunkLoss::Unreachable(error_chain(error));
         let request = request(Method::GET, volume, chunk)
             .header(header::RANGE, format!("bytes={}-{}", range.start, range.end.saturating_sub(1)))
+            .header(SHORT_READ, HeaderValue::from_static("1"))
             .body(())
             .map_err(|error| failed(&error))?;
         let response =
             self.pool.fetch(&volume.address, request).await.map_err(|error| failed(&error))?;
         if response.status() != StatusCode::PARTIAL_CONTENT {
-            return Err(Loss::Unreachable(response.status().to_string()));
+            return Err(ChunkLoss::Unreachable(response.status().to_string()));
         }
-        let (mut body, wanted) = (response.into_body(), (range.end - range.start) as usize);
+        let (mut body, length) = (response.into_body(), (range.end - range.start) as usize);
         let mut bytes = Vec::new();
-        while bytes.len() < wanted
+        while bytes.len() < length
             && let Some(frame) = body.frame().await
         {
-            let frame = frame.map_err(|error| Loss::Unreachable(error.to_string()))?;
+            let frame = frame.map_err(|error| ChunkLoss::Unreachable(error.to_string()))?;
             match frame.into_data().unwrap_or_default() {
-                all if all.len() == wanted => return Ok(all),
-                some => bytes.extend_from_slice(&some),
+                total if total.len() == length => return Ok(total),
+                piece => bytes.extend_from_slice(&piece),
             }
         }
         Ok(bytes.into())
@@ -319,8 +361,8 @@ impl ChunkServers {
     /// The state of a chunk as its server reports it, with the chunk's footer.
     pub(crate) async fn inspect(&self, volume: &VolumeRef, chunk: &ChunkName) -> ChunkState {
         let unknown = |reason| ChunkState::Unknown { reason };
-        match timeout(ASK_TIMEOUT, self.read_footer(volume, chunk)).await {
-            Ok(Ok((bytes, end))) => match Footer::parse(&end) {
+        match timeout(REQUEST_TIMEOUT, self.read_footer(volume, chunk)).await {
+            Ok(Ok((bytes, tail))) => match StoredFooter::parse(&tail) {
                 Ok((footer, _))
                     if (footer.metachunk, footer.position) == (chunk.metachunk, chunk.position) =>
                 {
@@ -328,76 +370,78 @@ impl ChunkServers {
                 }
                 Ok((footer, _)) => ChunkState::Damaged {
                     reason: format!(
-                        "its footer is that of metachunk {}, position {}",
+                        "its footer belongs to metachunk {}, position {}",
                         footer.metachunk, footer.position
                     ),
                 },
                 Err(error) => ChunkState::Damaged { reason: error.to_string() },
             },
-            Ok(Err(Loss::Missing)) => ChunkState::Missing,
-            Ok(Err(Loss::Corrupt(reason))) => ChunkState::Damaged { reason },
+            Ok(Err(ChunkLoss::Missing)) => ChunkState::Missing,
+            Ok(Err(ChunkLoss::Corrupt(reason))) => ChunkState::Damaged { reason },
             Ok(Err(loss)) => unknown(loss.to_string()),
-            Err(_) => unknown(format!("no answer within {ASK_TIMEOUT:?}")),
+            Err(_) => unknown(format!("no response within {REQUEST_TIMEOUT:?}")),
         }
     }
 
-    /// Bytes of a chunk, and the last of them.
+    /// Returns a chunk's size and its last bytes, which contain the footer.
     async fn read_footer(
         &self,
         volume: &VolumeRef,
         chunk: &ChunkName,
-    ) -> Result<(u64, Bytes), Loss> {
+    ) -> Result<(u64, Bytes), ChunkLoss> {
         let request = request(Method::GET, volume, chunk)
             .header(header::RANGE, format!("bytes=-{MAX_FOOTER_BYTES}"))
             .body(transport::full_body(Bytes::new()));
-        let response = self.send(volume, request).await.map_err(Loss::Unreachable)?;
+        let response = self.send(volume, request).await.map_err(ChunkLoss::Unreachable)?;
         match response.status() {
             StatusCode::PARTIAL_CONTENT => {}
-            StatusCode::NOT_FOUND | StatusCode::GONE => return Err(Loss::Missing),
+            StatusCode::NOT_FOUND | StatusCode::GONE => return Err(ChunkLoss::Missing),
             StatusCode::RANGE_NOT_SATISFIABLE => {
-                return Err(Loss::Corrupt("the chunk is empty".to_owned()));
+                return Err(ChunkLoss::Corrupt("the chunk is empty".to_owned()));
             }
-            _ => return Err(Loss::Unreachable(explain(response).await)),
+            _ => return Err(ChunkLoss::Unreachable(error_message(response).await)),
         }
-        let all = response.headers().get(header::CONTENT_RANGE);
-        let all = all.and_then(|r| r.to_str().ok()?.rsplit_once('/')?.1.parse().ok());
-        let all = all.ok_or_else(|| Loss::Unreachable("its length was not said".to_owned()))?;
-        let end = Limited::new(response.into_body(), MAX_FOOTER_BYTES).collect().await;
-        let end = end.map_err(|error| Loss::Unreachable(error.to_string()))?.to_bytes();
-        Ok((all, end))
+        let total = response.headers().get(header::CONTENT_RANGE);
+        let total = total.and_then(|r| r.to_str().ok()?.rsplit_once('/')?.1.parse().ok());
+        let total = total.ok_or_else(|| {
+            ChunkLoss::Unreachable("the response lacks the chunk's length".to_owned())
+        })?;
+        let tail = Limited::new(response.into_body(), MAX_FOOTER_BYTES).collect().await;
+        let tail = tail.map_err(|error| ChunkLoss::Unreachable(error.to_string()))?.to_bytes();
+        Ok((total, tail))
     }
 
-    /// Gives a chunk a second name on its volume, durably. It is asked once: after an answer that
-    /// was lost, nobody could tell whether the name that is there is durable.
+    /// Durably gives a chunk a second name on its volume. The request is never retried: after a lost response, a retry
+    /// could not tell whether the existing name is durable.
     pub(crate) async fn copy(
         &self,
         volume: &VolumeRef,
         from: &ChunkName,
         to: &ChunkName,
-        capabilities: &Capabilities,
-    ) -> Result<(), NotCopied> {
-        let failed = |reason| NotCopied::Failed { reason, full: false };
+        capabilities: &CapabilitySet,
+    ) -> Result<(), ChunkCopyError> {
+        let failed = |reason| ChunkCopyError::Failed { reason, full: false };
         let copy = Method::from_bytes(b"COPY").map_err(|error| failed(error.to_string()))?;
         let mut request = request(copy, volume, from).header("destination", to.to_string());
-        if let Some(shown) = capabilities.header(&to.blob, volume.id) {
-            request = request.header(DESTINATION_CAPABILITY, shown);
+        if let Some(capability) = capabilities.header(&to.blob, volume.id) {
+            request = request.header(DESTINATION_CAPABILITY, capability);
         }
         let request = request.body(transport::full_body(Bytes::new()));
         let response = timeout(COPY_TIMEOUT, self.send(volume, request))
             .await
-            .map_err(|_| failed(format!("no answer within {COPY_TIMEOUT:?}")))?
+            .map_err(|_| failed(format!("no response within {COPY_TIMEOUT:?}")))?
             .map_err(failed)?;
         match response.status() {
             StatusCode::CREATED => Ok(()),
-            StatusCode::NOT_FOUND | StatusCode::GONE => Err(NotCopied::Missing),
+            StatusCode::NOT_FOUND | StatusCode::GONE => Err(ChunkCopyError::Missing),
             status => {
                 let full = status == StatusCode::INSUFFICIENT_STORAGE;
-                Err(NotCopied::Failed { reason: explain(response).await, full })
+                Err(ChunkCopyError::Failed { reason: error_message(response).await, full })
             }
         }
     }
 
-    /// Deletes a chunk; says whether it was there.
+    /// Deletes a chunk, and returns whether it existed.
     pub(crate) async fn delete(
         &self,
         volume: &VolumeRef,
@@ -405,13 +449,13 @@ impl ChunkServers {
     ) -> Result<bool, String> {
         let request =
             request(Method::DELETE, volume, chunk).body(transport::full_body(Bytes::new()));
-        let response = timeout(ASK_TIMEOUT, self.send(volume, request))
+        let response = timeout(REQUEST_TIMEOUT, self.send(volume, request))
             .await
-            .map_err(|_| format!("no answer within {ASK_TIMEOUT:?}"))??;
+            .map_err(|_| format!("no response within {REQUEST_TIMEOUT:?}"))??;
         match response.status() {
             status if status.is_success() => Ok(true),
             StatusCode::NOT_FOUND | StatusCode::GONE => Ok(false),
-            _ => Err(explain(response).await),
+            _ => Err(error_message(response).await),
         }
     }
 }

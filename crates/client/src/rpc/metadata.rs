@@ -1,20 +1,20 @@
-//! Reaching the metadata: which partition, which server, and again until the deadline.
+//! Routing and retries of metadata calls.
 //!
-//! A call goes to the leader of its partition as last heard of, follows the hint of a server
-//! that is not the leader, and is repeated elsewhere until the deadline. A server that is silent for
-//! a second may hang or be at work: the others are asked as well, and the first answer counts. A
-//! repeated mutation carries the same request id, so servers apply it once.
+//! A call is sent to the partition's last known leader, follows leader hints, and is retried on other servers
+//! until the deadline. A server that is silent for a second may be hung or just busy, so the others are tried
+//! concurrently and the first response wins. A retried mutation keeps its request ID and is applied only once.
 
-mod intake;
-mod map;
-mod refusal;
-mod turns;
+mod failover;
+mod inline_limits;
+mod map_cache;
+mod rejection;
 
-pub(crate) use refusal::{Refusal, explain_older};
+pub(crate) use rejection::{AttemptError, explain_older_release};
 
-use crate::{Error, random::Random, session::Session};
+use crate::{Error, random::RandomSource, rpc::session::AuthSession};
+use failover::{CallFailure, HEDGE_DELAY, MAX_BACKOFF};
 use futures::{FutureExt, TryFutureExt, future::BoxFuture};
-use map::CachedMap;
+use map_cache::CachedMap;
 use model::{ClusterMap, ErrorKind, PartitionId, Slot, TraceId};
 use parking_lot::Mutex;
 use std::{
@@ -26,34 +26,32 @@ use std::{
     time::Duration,
 };
 use tokio::time::{Instant, timeout_at};
-use tonic::{
-    Request, Response, Status, metadata::MetadataValue, service::interceptor::InterceptedService,
-};
-use transport::{Authenticated, ClusterTime, Connect};
-use turns::{LONGEST_PAUSE, SILENCE, Unanswered};
+use tonic::{Request, Response, Status, service::interceptor::InterceptedService};
+use transport::{AuthInterceptor, ClusterTime, Connect};
 
 /// A connection to one metadata node.
-pub(crate) type Channel = InterceptedService<transport::Channel, Authenticated>;
+pub(crate) type NodeChannel = InterceptedService<transport::Channel, AuthInterceptor>;
 
-/// The answer of any call.
-type Answer = Box<dyn Any + Send>;
+/// The type-erased response of any call.
+type AnyResponse = Box<dyn Any + Send>;
 
 /// Sends a call to one node.
-type Sender<'a> = &'a (dyn Fn(Channel) -> BoxFuture<'a, Result<Response<Answer>, Status>> + Sync);
+type SendFn<'a> =
+    &'a (dyn Fn(NodeChannel) -> BoxFuture<'a, Result<Response<AnyResponse>, Status>> + Sync);
 
-/// Listing pages have up to 8 MiB of entries; chunk tables can be as large.
+/// A listing page has up to 8 MiB of entries, and a chunk map can be as large.
 pub(crate) const MAX_MESSAGE_BYTES: usize = 16 << 20;
 
-/// Whose leader a call is for.
+/// Selects the partition whose leader receives a call.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Route {
+pub(crate) enum CallRoute {
     /// The partition that owns the slot.
     Slot(Slot),
     /// This partition.
     Partition(PartitionId),
 }
 
-impl Route {
+impl CallRoute {
     fn partition(self, map: &ClusterMap) -> PartitionId {
         match self {
             Self::Slot(slot) => map.slots.partition_of(slot),
@@ -62,355 +60,375 @@ impl Route {
     }
 }
 
-/// The leader of the directory.
-pub(crate) const DIRECTORY: Route = Route::Partition(PartitionId::DIRECTORY);
+/// The route to the leader of the directory partition.
+pub(crate) const DIRECTORY: CallRoute = CallRoute::Partition(PartitionId::DIRECTORY);
 
-/// Whether repeating a call can matter.
+/// Whether a call changes state, which matters when its outcome is unknown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Effect {
-    /// It only reads.
+pub(crate) enum CallEffect {
+    /// The call only reads.
     Read,
-    /// It changes something, once per request id.
+    /// The call changes state, at most once per request ID.
     Write,
 }
 
-/// Calls the metadata or directory service: `ask!(metadata, route, effect, client method,
-/// request)`. A request that the first release does not know has its feature level as last argument.
-macro_rules! ask {
+/// Sends a metadata RPC with routing and retries: `call!(metadata, route, effect, Client::method, request)`. For a
+/// request unknown to release 0.1, pass the feature level that it needs as the last argument.
+macro_rules! call {
     ($metadata:expr, $route:expr, $effect:ident, $client:ident :: $method:ident, $request:expr
      $(, $level:expr)?) => {{
         let request = $request;
-        $metadata.call($route, $crate::metadata::Effect::$effect, move |channel| {
-            let request = $crate::metadata::with_level(request.clone());
+        $metadata.call($route, $crate::rpc::metadata::CallEffect::$effect, move |channel| {
+            let request = $crate::rpc::metadata::with_level(request.clone());
             async move {
                 $client::new(channel)
-                    .max_decoding_message_size($crate::metadata::MAX_MESSAGE_BYTES)
-                    .max_encoding_message_size($crate::metadata::MAX_MESSAGE_BYTES)
+                    .max_decoding_message_size($crate::rpc::metadata::MAX_MESSAGE_BYTES)
+                    .max_encoding_message_size($crate::rpc::metadata::MAX_MESSAGE_BYTES)
                     .$method(request)
                     .await
-                    $(.map_err(|status| $crate::metadata::explain_older(status, $level)))?
+                    $(.map_err(|status| $crate::rpc::metadata::explain_older_release(status, $level)))?
             }
         })
     }};
 }
-pub(crate) use ask;
+pub(crate) use call;
 
-/// A request that metadata nodes can tell from those of the first release.
+/// Adds the feature level header, which distinguishes this client from release 0.1.
 pub(crate) fn with_level<T>(message: T) -> Request<T> {
     let mut request = Request::new(message);
-    request
-        .metadata_mut()
-        .insert(proto::LEVEL_HEADER, MetadataValue::from_static(proto::KNOWN_LEVEL));
+    request.metadata_mut().insert(proto::LEVEL_HEADER, model::level::HIGHEST.into());
     request
 }
 
-/// The metadata servers of a cluster, as a client sees them.
-pub(crate) struct Metadata {
-    shared: Arc<Shared>,
-    session: Arc<Session>,
-    /// The request of the application that all calls are for, if it was said.
+/// The client for the metadata nodes of a cluster.
+pub(crate) struct MetadataRpc {
+    shared: Arc<MetadataConnections>,
+    session: Arc<AuthSession>,
+    /// The trace ID sent with all calls, if set.
     trace: Option<TraceId>,
-    /// When every call must have ended, whatever the deadline of one of them.
-    end: Option<Instant>,
+    /// An absolute deadline for all calls, in addition to each call's timeout.
+    absolute_deadline: Option<Instant>,
+    /// Whether account quotas apply to the calls, regardless of the caller's role.
+    within_quotas: bool,
 }
 
-impl std::ops::Deref for Metadata {
-    type Target = Shared;
-    fn deref(&self) -> &Shared {
+impl std::ops::Deref for MetadataRpc {
+    type Target = MetadataConnections;
+    fn deref(&self) -> &MetadataConnections {
         &self.shared
     }
 }
 
-/// The state that a client shares with those derived from it. A gateway derives one for each request.
-pub(crate) struct Shared {
+/// The state that a client shares with the clients derived from it. A gateway derives a client for each request.
+pub(crate) struct MetadataConnections {
     connector: Arc<dyn Connect>,
     seeds: Arc<[String]>,
-    deadline: Duration,
-    random: Random,
+    call_timeout: Duration,
+    random: RandomSource,
     channels: Mutex<BTreeMap<String, transport::Channel>>,
     leaders: Mutex<BTreeMap<PartitionId, String>>,
-    /// Servers that left their last call unanswered for [`SILENCE`]. They are asked last.
-    silent: Mutex<BTreeSet<String>>,
+    /// Servers that did not respond to their last call within the hedge delay. They are tried last.
+    unresponsive: Mutex<BTreeSet<String>>,
     map: Mutex<CachedMap>,
-    /// The cluster's time, as the maps told it.
+    /// The cluster time, from the timestamps in cluster maps.
     pub(crate) time: ClusterTime,
 }
 
-impl Metadata {
+impl MetadataRpc {
     pub(crate) fn new(
         connector: Arc<dyn Connect>,
-        session: Arc<Session>,
+        session: Arc<AuthSession>,
         seeds: Vec<String>,
         deadline: Duration,
-        random: Random,
+        random: RandomSource,
     ) -> Self {
-        let shared = Shared {
+        let shared = MetadataConnections {
             connector,
             seeds: seeds.into(),
-            deadline,
+            call_timeout: deadline,
             random,
             channels: Mutex::default(),
             leaders: Mutex::default(),
-            silent: Mutex::default(),
+            unresponsive: Mutex::default(),
             map: Mutex::default(),
             time: ClusterTime::default(),
         };
-        Self { shared: Arc::new(shared), session, trace: None, end: None }
+        Self {
+            shared: Arc::new(shared),
+            session,
+            trace: None,
+            absolute_deadline: None,
+            within_quotas: false,
+        }
     }
 
-    /// Every metadata node known, in turn by chance.
+    /// All known metadata nodes, rotated to a random start.
     pub(crate) fn known_servers(&self) -> Vec<String> {
-        let known = self.known_map();
-        let nodes = known.iter().flat_map(|map| map.nodes.iter().map(|n| n.address.clone()));
+        let cached_map = self.known_map();
+        let nodes = cached_map.iter().flat_map(|map| map.nodes.iter().map(|n| n.address.clone()));
         let mut addresses: Vec<String> = nodes.chain(self.seeds.iter().cloned()).collect();
         let turn = self.random.below(addresses.len().max(1) as u64) as usize;
         addresses.rotate_left(turn);
         addresses
     }
 
-    /// Spreads a pause.
+    /// Adds jitter to a delay.
     pub(crate) fn jitter(&self, pause: Duration) -> Duration {
         self.random.jitter(pause)
     }
 
-    /// The same servers, for calls that end by `end`.
-    pub(crate) fn until(&self, end: Instant) -> Self {
-        self.ending(Some(self.end.map_or(end, |earlier| earlier.min(end))))
+    /// Returns a handle whose calls must finish by `deadline`.
+    pub(crate) fn until(&self, deadline: Instant) -> Self {
+        self.with_deadline(Some(
+            self.absolute_deadline.map_or(deadline, |earlier| earlier.min(deadline)),
+        ))
     }
 
-    /// The same servers, for calls that have only their own deadline: what must be found out
-    /// when another has passed.
-    pub(crate) fn without_end(&self) -> Arc<Self> {
-        Arc::new(self.ending(None))
+    /// Returns a handle without the absolute deadline, to determine an outcome after that deadline has passed.
+    pub(crate) fn without_deadline(&self) -> Arc<Self> {
+        Arc::new(self.with_deadline(None))
     }
 
-    /// The same servers, which are shown that all calls are for this request.
+    /// Returns a handle that sends this trace ID with all calls.
     pub(crate) fn traced(&self, trace: &TraceId) -> Self {
-        Self { trace: Some(trace.clone()), ..self.ending(self.end) }
+        Self { trace: Some(trace.clone()), ..self.with_deadline(self.absolute_deadline) }
     }
 
-    /// The same servers, for another caller.
-    pub(crate) fn of_session(&self, session: Session) -> Self {
-        Self { session: Arc::new(session), ..self.ending(self.end) }
+    /// Returns a handle that authenticates with another session.
+    pub(crate) fn with_session(&self, session: AuthSession) -> Self {
+        Self { session: Arc::new(session), ..self.with_deadline(self.absolute_deadline) }
     }
 
-    fn ending(&self, end: Option<Instant>) -> Self {
+    /// Returns a handle whose calls are subject to account quotas.
+    pub(crate) fn within_quotas(&self) -> Self {
+        Self { within_quotas: true, ..self.with_deadline(self.absolute_deadline) }
+    }
+
+    fn with_deadline(&self, deadline: Option<Instant>) -> Self {
         let (shared, session) = (self.shared.clone(), self.session.clone());
-        Self { shared, session, trace: self.trace.clone(), end }
+        Self {
+            shared,
+            session,
+            trace: self.trace.clone(),
+            absolute_deadline: deadline,
+            within_quotas: self.within_quotas,
+        }
     }
 
-    /// When its calls must have ended, if that was said.
-    pub(crate) fn end(&self) -> Option<Instant> {
-        self.end
+    /// The absolute deadline, if set.
+    pub(crate) fn absolute_deadline(&self) -> Option<Instant> {
+        self.absolute_deadline
     }
 
-    /// Whether that time has passed.
-    pub(crate) fn is_late(&self) -> bool {
-        self.end.is_some_and(|end| end <= Instant::now())
+    /// Whether the absolute deadline has passed.
+    pub(crate) fn is_past_deadline(&self) -> bool {
+        self.absolute_deadline.is_some_and(|deadline| deadline <= Instant::now())
     }
 
-    /// The error for a refusal that came inside an answer.
-    pub(crate) fn refusal(&self, failure: proto::v1::Failure) -> Error {
+    /// Converts a failure embedded in a response.
+    pub(crate) fn embedded_error(&self, failure: proto::v1::Failure) -> Error {
         Error::from(model::Error::from(failure)).traced(self.trace.as_ref())
     }
 
-    /// When a call that begins now is given up.
-    pub(crate) fn end_of_call(&self) -> Instant {
-        let end = Instant::now() + self.deadline;
-        self.end.map_or(end, |earlier| earlier.min(end))
+    /// The deadline of a call that starts now.
+    pub(crate) fn call_deadline(&self) -> Instant {
+        let deadline = Instant::now() + self.call_timeout;
+        self.absolute_deadline.map_or(deadline, |earlier| earlier.min(deadline))
     }
 
-    /// A new request id.
+    /// Generates a request ID.
     pub(crate) fn request_id(&self) -> Vec<u8> {
         self.random.bytes::<16>().to_vec()
     }
 
-    /// Random bytes, for an id.
+    /// Generates random bytes, for an ID or a key.
     pub(crate) fn random_bytes<const N: usize>(&self) -> [u8; N] {
         self.random.bytes()
     }
 
-    /// Calls until there is a definite answer or the deadline passes.
+    /// Retries a call until it gets a definite response or the deadline passes.
     pub(crate) async fn call<T, F, Fut>(
         self: &Arc<Self>,
-        route: Route,
-        effect: Effect,
+        route: CallRoute,
+        effect: CallEffect,
         send: F,
     ) -> Result<T, Error>
     where
         T: Send + 'static,
-        F: Fn(Channel) -> Fut + Sync,
+        F: Fn(NodeChannel) -> Fut + Sync,
         Fut: Future<Output = Result<Response<T>, Status>> + Send,
     {
-        let erase = |response: Response<T>| response.map(|answer| Box::new(answer) as Answer);
-        let answer =
+        let erase = |response: Response<T>| response.map(|reply| Box::new(reply) as AnyResponse);
+        let reply =
             self.call_erased(route, effect, &|channel| send(channel).map_ok(erase).boxed()).await?;
-        Ok(*answer.downcast().expect("the answer is that of `send`"))
+        Ok(*reply.downcast().expect("the response has the type that `send` returns"))
     }
 
-    /// Compiled once. A copy of the retries for each call and each crate took over 8 MB of the binary.
+    /// The retry logic of `call`. It is not generic, so it is compiled once: a copy for each call and crate added over
+    /// 8 MB to the binary.
     #[inline(never)]
     fn call_erased<'a>(
         self: &'a Arc<Self>,
-        route: Route,
-        effect: Effect,
-        send: Sender<'a>,
-    ) -> BoxFuture<'a, Result<Answer, Error>> {
-        let answer = self.call_until_answered(route, effect, send);
-        answer.map_err(|error| error.traced(self.trace.as_ref())).boxed()
+        route: CallRoute,
+        effect: CallEffect,
+        send: SendFn<'a>,
+    ) -> BoxFuture<'a, Result<AnyResponse, Error>> {
+        let response = self.call_with_retries(route, effect, send);
+        response.map_err(|error| error.traced(self.trace.as_ref())).boxed()
     }
 
-    async fn call_until_answered(
+    async fn call_with_retries(
         self: &Arc<Self>,
-        route: Route,
-        effect: Effect,
-        send: Sender<'_>,
-    ) -> Result<Answer, Error> {
-        let end = self.end_of_call();
-        if end <= Instant::now() {
-            // A fast server must not make what is too late succeed.
+        route: CallRoute,
+        effect: CallEffect,
+        send: SendFn<'_>,
+    ) -> Result<AnyResponse, Error> {
+        let deadline = self.call_deadline();
+        if deadline <= Instant::now() {
+            // A call past its deadline must fail even if the server is fast.
             return Err(Error::unavailable("the deadline had passed before the call"));
         }
-        let first = self.map_before(end).await?;
-        // The map may change while the call goes on.
-        let place = || {
-            let map = self.known_map().unwrap_or_else(|| first.clone());
+        let initial_map = self.map_with_deadline(deadline).await?;
+        // The map may change during the call.
+        let current_route = || {
+            let map = self.known_map().unwrap_or_else(|| initial_map.clone());
             let partition = route.partition(&map);
             (map, partition)
         };
         let start = self.random.below(1 << 16) as usize;
         let servers = |turn| {
             if turn > 0 {
-                self.refresh_soon();
+                self.refresh_in_background();
             }
-            let (map, partition) = place();
+            let (map, partition) = current_route();
             self.servers(&map, partition, start)
         };
-        let (place, send) = (&place, &send);
-        let ask = |address: String| async move {
-            let answer = self.attempt(&address, end, send).await;
-            let leader = match &answer {
+        let (current_route, send) = (&current_route, &send);
+        let try_server = |address: String| async move {
+            let response = self.attempt(&address, deadline, send).await;
+            let leader = match &response {
                 Ok(_) => Some(address),
-                Err(refusal) if refusal.repeat => {
-                    refusal.leader.clone().filter(|leader| *leader != address)
+                Err(failure) if failure.retryable => {
+                    failure.leader.clone().filter(|leader| *leader != address)
                 }
-                Err(_) => return answer,
+                Err(_) => return response,
             };
-            self.note_leader(place().1, leader);
-            answer
+            self.record_leader(current_route().1, leader);
+            response
         };
-        let Unanswered { refusal, unknown } = match self.ask_in_turn(end, servers, ask).await {
-            Ok((_, answer)) => return Ok(answer),
-            Err(unanswered) => unanswered,
-        };
-        // A write that was sent and not answered may still be applied, even if other servers refuse
-        // it.
-        let unknown = unknown && effect == Effect::Write;
-        if refusal.repeat {
-            return Err(self.given_up(refusal.error, unknown));
+        let CallFailure { last_error: failure, may_be_applied } =
+            match self.call_with_failover(deadline, servers, try_server).await {
+                Ok((_, response)) => return Ok(response),
+                Err(call_failure) => call_failure,
+            };
+        // A write that was sent without a response may still be applied, even if other servers reject it.
+        let may_be_applied = may_be_applied && effect == CallEffect::Write;
+        if failure.retryable {
+            return Err(self.gave_up_error(failure.error, may_be_applied));
         }
-        let knows = refusal.is_by_the_partition();
-        let error = Error::from(refusal.error);
-        Err(match unknown && !knows {
-            true => Error::indeterminate(format!("an earlier try was not answered; {error}")),
+        let is_final = failure.is_partition_verdict();
+        let error = Error::from(failure.error);
+        Err(match may_be_applied && !is_final {
+            true => Error::indeterminate(format!("an earlier attempt got no response; {error}")),
             false => error,
         })
     }
 
-    /// Asks one server, as the user of this client; once more where it does not take the token.
+    /// Calls one server as this client's user. Retries once if the token is rejected.
     pub(crate) async fn attempt<T, F, Fut>(
         &self,
         address: &str,
-        end: Instant,
+        deadline: Instant,
         send: &F,
-    ) -> Result<T, Refusal>
+    ) -> Result<T, AttemptError>
     where
-        F: Fn(Channel) -> Fut,
+        F: Fn(NodeChannel) -> Fut,
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
-        let mut again = true;
+        let mut may_retry = true;
         loop {
-            let number = self.session.ready(self, end).await.map_err(Refusal::before)?;
-            let answer = self.ask_server(address, end, send).await;
-            match &answer {
-                Err(refusal)
-                    if again
-                        && refusal.error.kind == ErrorKind::Unauthenticated
-                        && self.session.refused(number) =>
+            let token_number =
+                self.session.ensure_token(self, deadline).await.map_err(AttemptError::not_sent)?;
+            let response = self.call_server(address, deadline, send).await;
+            match &response {
+                Err(failure)
+                    if may_retry
+                        && failure.error.kind == ErrorKind::Unauthenticated
+                        && self.session.invalidate(token_number) =>
                 {
-                    again = false;
+                    may_retry = false;
                 }
-                _ => return answer,
+                _ => return response,
             }
         }
     }
 
-    /// Asks one server with what there is to show.
-    pub(crate) async fn ask_server<T, F, Fut>(
+    /// Calls one server with the current token, without logging in.
+    pub(crate) async fn call_server<T, F, Fut>(
         &self,
         address: &str,
-        end: Instant,
+        deadline: Instant,
         send: &F,
-    ) -> Result<T, Refusal>
+    ) -> Result<T, AttemptError>
     where
-        F: Fn(Channel) -> Fut,
+        F: Fn(NodeChannel) -> Fut,
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
-        let channel = self.channel(address).map_err(|error| Refusal {
+        let channel = self.channel(address).map_err(|error| AttemptError {
             error,
-            repeat: true,
-            unknown: false,
+            retryable: true,
+            may_be_applied: false,
             leader: None,
         })?;
         let mut sent = pin!(send(channel));
-        let answer = match timeout_at(end.min(Instant::now() + SILENCE), &mut sent).await {
-            Ok(answer) => {
-                self.silent.lock().remove(address);
-                Ok(answer)
+        let reply = match timeout_at(deadline.min(Instant::now() + HEDGE_DELAY), &mut sent).await {
+            Ok(reply) => {
+                self.unresponsive.lock().remove(address);
+                Ok(reply)
             }
             Err(_) => {
-                self.silent.lock().insert(address.to_owned());
-                timeout_at(end, sent).await
+                self.unresponsive.lock().insert(address.to_owned());
+                timeout_at(deadline, sent).await
             }
         };
-        match answer {
+        match reply {
             Ok(Ok(response)) => Ok(response.into_inner()),
             Ok(Err(status)) => {
-                let mut refusal = Refusal::of(&status);
-                if refusal.repeat {
-                    refusal.error.message = format!("{address}: {}", refusal.error.message);
+                let mut failure = AttemptError::from_status(&status);
+                if failure.retryable {
+                    failure.error.message = format!("{address}: {}", failure.error.message);
                 }
-                Err(refusal)
+                Err(failure)
             }
-            Err(_) => Err(self.unanswered(address)),
+            Err(_) => Err(self.timeout_error(address)),
         }
     }
 
-    /// A call that was not answered before its deadline.
-    fn unanswered(&self, address: &str) -> Refusal {
+    /// The error of an attempt that got no response before its deadline.
+    fn timeout_error(&self, address: &str) -> AttemptError {
         let connected = self.channels.lock().get(address).is_some_and(|c| c.has_connected());
         let error = match connected {
-            true => {
-                model::Error::indeterminate(format!("{address} did not answer before the deadline"))
-            }
+            true => model::Error::indeterminate(format!(
+                "{address} did not respond before the deadline"
+            )),
             false => model::Error::unavailable(format!(
-                "no connection to {address} came about before the deadline"
+                "cannot connect to {address} before the deadline"
             )),
         };
-        Refusal { error, repeat: true, unknown: connected, leader: None }
+        AttemptError { error, retryable: true, may_be_applied: connected, leader: None }
     }
 
-    fn given_up(&self, last: model::Error, indeterminate: bool) -> Error {
-        let message = match self.end {
-            Some(end) if end <= Instant::now() + LONGEST_PAUSE => {
-                format!("given up before the deadline; the last try: {last}")
+    fn gave_up_error(&self, last_error: model::Error, indeterminate: bool) -> Error {
+        let message = match self.absolute_deadline {
+            Some(deadline) if deadline <= Instant::now() + MAX_BACKOFF => {
+                format!("gave up at the deadline; last attempt: {last_error}")
             }
-            _ => format!("given up after {:?}; the last try: {last}", self.deadline),
+            _ => format!("gave up after {:?}; last attempt: {last_error}", self.call_timeout),
         };
         if indeterminate { Error::indeterminate(message) } else { Error::unavailable(message) }
     }
 
-    pub(crate) fn note_leader(&self, partition: PartitionId, leader: Option<String>) {
+    pub(crate) fn record_leader(&self, partition: PartitionId, leader: Option<String>) {
         let mut leaders = self.leaders.lock();
         match leader {
             Some(leader) => leaders.insert(partition, leader),
@@ -418,8 +436,7 @@ impl Metadata {
         };
     }
 
-    /// The servers to ask: the leader as last heard of, then the members from the one at `start`
-    /// on.
+    /// The servers to try, in order: the last known leader, then the members, rotated by `start`.
     fn servers(&self, map: &ClusterMap, partition: PartitionId, start: usize) -> Vec<String> {
         let members = map.partitions.iter().find(|p| p.id == partition).map(|p| &p.members);
         let mut addresses: Vec<&str> = match members {
@@ -437,16 +454,22 @@ impl Metadata {
         leader.into_iter().chain(addresses.into_iter().map(str::to_owned)).collect()
     }
 
-    pub(crate) fn channel(&self, address: &str) -> Result<Channel, model::Error> {
+    pub(crate) fn channel(&self, address: &str) -> Result<NodeChannel, model::Error> {
         let mut channels = self.channels.lock();
         let channel = match channels.get(address) {
             Some(channel) => channel.clone(),
             None => {
-                let new = transport::Channel::to(self.connector.clone(), address, self.deadline)?;
-                channels.insert(address.to_owned(), new.clone());
-                new
+                let new_channel = transport::Channel::for_address(
+                    self.connector.clone(),
+                    address,
+                    self.call_timeout,
+                )?;
+                channels.insert(address.to_owned(), new_channel.clone());
+                new_channel
             }
         };
-        Ok(channel.shows(self.session.bearer(), self.trace.as_ref()))
+        let bearer = self.session.bearer().clone();
+        let credentials = AuthInterceptor::new(bearer, self.trace.as_ref(), self.within_quotas);
+        Ok(InterceptedService::new(channel, credentials))
     }
 }

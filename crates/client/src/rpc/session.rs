@@ -1,10 +1,9 @@
-//! The identity of a client: the key or token that it shows to servers, and the login that gives
-//! it.
+//! Authentication: the key or token that a client presents to servers, and the login that obtains the token.
 //!
-//! A user's key is shown to log in, and a token that is good for minutes with every other call.
-//! It is renewed before it expires, and once more where a server does not take it.
+//! A user's key is sent only to log in. All other calls carry a token that is valid for some minutes. The token is
+//! renewed before it expires, and when a server rejects it.
 
-use crate::{Error, metadata::Metadata};
+use crate::{Error, rpc::metadata::MetadataRpc};
 use model::{PartitionId, UserKey, UserName};
 use parking_lot::Mutex;
 use proto::v1::{self, users_client::UsersClient};
@@ -14,134 +13,143 @@ use transport::{AccessKey, Bearer};
 
 /// The user or daemon that a client acts as.
 #[derive(Debug, Clone)]
-pub(crate) enum Identity {
+pub(crate) enum ClientIdentity {
     /// A user, who logs in.
     User(UserName, UserKey),
-    /// A daemon, or another program that has the cluster's secret.
+    /// A daemon, or another program that has the cluster secret.
     Daemon(AccessKey),
 }
 
-/// The token or key that a client shows, and the means to renew it.
-pub(crate) struct Session {
+/// The token or key that a client presents, and the means to renew it.
+pub(crate) struct AuthSession {
     user: Option<(UserName, UserKey)>,
     bearer: Bearer,
-    token: Mutex<Option<Token>>,
-    /// Held by who logs in: the others wait for the outcome.
-    turn: tokio::sync::Mutex<()>,
+    token: Mutex<Option<TokenLifetime>>,
+    /// Held during a login, so that concurrent callers wait for its outcome.
+    login_lock: tokio::sync::Mutex<()>,
 }
 
-/// A token, as its times go. The token itself is in the bearer.
+/// The lifetime of a token. The token itself is in `AuthSession::bearer`.
 #[derive(Clone, Copy)]
-struct Token {
-    /// Which one it is, counted from the first.
+struct TokenLifetime {
+    /// The token's sequence number, from 1.
     number: u64,
-    /// From when on it is time for the next.
-    stale: Instant,
-    /// From when on it is worth nothing.
+    /// When renewal is due.
+    renew_at: Instant,
+    /// When the token expires.
     expires: Instant,
 }
 
-impl Session {
-    pub(crate) fn new(identity: Identity) -> Self {
+impl AuthSession {
+    pub(crate) fn new(identity: ClientIdentity) -> Self {
         let (user, bearer) = match identity {
-            Identity::User(user, key) => (Some((user, key)), Bearer::default()),
-            Identity::Daemon(key) => (None, Bearer::from(&key)),
+            ClientIdentity::User(user, key) => (Some((user, key)), Bearer::default()),
+            ClientIdentity::Daemon(key) => (None, Bearer::from(&key)),
         };
-        Self { user, bearer, token: Mutex::default(), turn: tokio::sync::Mutex::default() }
+        Self { user, bearer, token: Mutex::default(), login_lock: tokio::sync::Mutex::default() }
     }
 
-    /// A session that shows one token, and cannot renew it.
-    pub(crate) fn of_token(token: &str) -> Self {
+    /// Creates a session with a fixed token, which cannot be renewed.
+    pub(crate) fn from_token(token: &str) -> Self {
         let bearer = Bearer::default();
         bearer.set(token);
-        Self { user: None, bearer, token: Mutex::default(), turn: tokio::sync::Mutex::default() }
+        Self {
+            user: None,
+            bearer,
+            token: Mutex::default(),
+            login_lock: tokio::sync::Mutex::default(),
+        }
     }
 
-    /// The token or key that is shown.
+    /// The token or key to present.
     pub(crate) fn bearer(&self) -> &Bearer {
         &self.bearer
     }
 
-    /// The key that chunk servers are shown beside capabilities. They know only daemons, so a
-    /// user's token is not shown to them.
-    pub(crate) fn shown_to_chunk_servers(&self) -> Bearer {
+    /// The key to send to chunk servers in addition to capabilities. They authenticate only daemons, so a user's token
+    /// is never sent to them.
+    pub(crate) fn chunk_server_bearer(&self) -> Bearer {
         if self.user.is_some() { Bearer::default() } else { self.bearer.clone() }
     }
 
-    /// Waits until there is something good to show; its number, for [`Session::refused`].
-    pub(crate) async fn ready(&self, metadata: &Metadata, end: Instant) -> Result<u64, Error> {
+    /// Logs in if necessary, and returns the number of the valid token, for [`AuthSession::invalidate`].
+    pub(crate) async fn ensure_token(
+        &self,
+        metadata: &MetadataRpc,
+        deadline: Instant,
+    ) -> Result<u64, Error> {
         let Some((user, key)) = &self.user else { return Ok(0) };
         let now = Instant::now();
-        let seen = *self.token.lock();
-        if let Some(token) = seen.filter(|token| now < token.stale) {
+        let current = *self.token.lock();
+        if let Some(token) = current.filter(|token| now < token.renew_at) {
             return Ok(token.number);
         }
-        let good = seen.filter(|token| now < token.expires);
-        // While the old one is good, one caller renews it and the others go on.
-        let _turn = match (good, self.turn.try_lock()) {
-            (_, Ok(turn)) => turn,
+        let valid_token = current.filter(|token| now < token.expires);
+        // While the old token is valid, one caller renews it and the others continue to use it.
+        let _guard = match (valid_token, self.login_lock.try_lock()) {
+            (_, Ok(guard)) => guard,
             (Some(token), Err(_)) => return Ok(token.number),
-            (None, Err(_)) => self.turn.lock().await,
+            (None, Err(_)) => self.login_lock.lock().await,
         };
-        let before = *self.token.lock();
-        if let Some(token) = before.filter(|token| Instant::now() < token.stale) {
+        let latest_token = *self.token.lock();
+        if let Some(token) = latest_token.filter(|token| Instant::now() < token.renew_at) {
             return Ok(token.number);
         }
-        let number = before.map_or(1, |token| token.number + 1);
-        let asked = Instant::now();
-        match (Box::pin(log_in(metadata, user, key, end)).await, good) {
-            (Ok(answer), _) => {
-                self.take(answer, number, asked);
+        let number = latest_token.map_or(1, |token| token.number + 1);
+        let sent_at = Instant::now();
+        match (Box::pin(log_in(metadata, user, key, deadline)).await, valid_token) {
+            (Ok(response), _) => {
+                self.store_token(response, number, sent_at);
                 Ok(number)
             }
             (Err(error @ Error::Denied(_)), _) | (Err(error), None) => Err(error),
-            // It is tried again by the next call.
+            // The login failed, but the old token is still valid. The next call retries the renewal.
             (Err(_), Some(token)) => Ok(token.number),
         }
     }
 
-    /// A server did not take what was shown. Whether it makes sense to show something else:
-    /// then the next call logs in.
-    pub(crate) fn refused(&self, number: u64) -> bool {
+    /// Invalidates a token that a server rejected, so that the next call logs in. Returns false if the session cannot
+    /// log in.
+    pub(crate) fn invalidate(&self, number: u64) -> bool {
         if self.user.is_none() {
             return false;
         }
         let mut token = self.token.lock();
         if let Some(token) = token.as_mut().filter(|token| token.number == number) {
-            token.stale = Instant::now();
-            token.expires = token.stale;
+            token.renew_at = Instant::now();
+            token.expires = token.renew_at;
         }
         true
     }
 
-    fn take(&self, answer: v1::LoginResponse, number: u64, asked: Instant) {
-        let lifetime = Duration::from_secs(answer.seconds.into());
-        self.bearer.set(&answer.token);
-        let (stale, expires) = (asked + lifetime * 2 / 3, asked + lifetime);
-        *self.token.lock() = Some(Token { number, stale, expires });
+    fn store_token(&self, response: v1::LoginResponse, number: u64, sent_at: Instant) {
+        let lifetime = Duration::from_secs(response.seconds.into());
+        self.bearer.set(&response.token);
+        let (renew_at, expires) = (sent_at + lifetime * 2 / 3, sent_at + lifetime);
+        *self.token.lock() = Some(TokenLifetime { number, renew_at, expires });
     }
 }
 
-/// Shows a user's key to the directory's leader, wherever it is, until there is a definite answer.
+/// Sends a user's key to the directory's leader, and retries until there is a definite response.
 pub(crate) async fn log_in(
-    metadata: &Metadata,
+    metadata: &MetadataRpc,
     user: &UserName,
     key: &UserKey,
-    end: Instant,
+    deadline: Instant,
 ) -> Result<v1::LoginResponse, Error> {
-    let ask = |address: String| async move {
+    let try_server = |address: String| async move {
         let request = v1::LoginRequest { user: user.to_string(), key: key.reveal().to_owned() };
         let send = |channel| {
             let request = request.clone();
             async move { UsersClient::new(channel).login(request).await }
         };
-        metadata.ask_server(&address, end, &send).await
+        metadata.call_server(&address, deadline, &send).await
     };
-    match metadata.ask_in_turn(end, |_| metadata.known_servers(), ask).await {
-        Ok((leader, answer)) => {
-            metadata.note_leader(PartitionId::DIRECTORY, Some(leader));
-            Ok(answer)
+    match metadata.call_with_failover(deadline, |_| metadata.known_servers(), try_server).await {
+        Ok((leader, response)) => {
+            metadata.record_leader(PartitionId::DIRECTORY, Some(leader));
+            Ok(response)
         }
-        Err(unanswered) => Err(unanswered.or_unavailable(&format!("nobody let {user} log in"))),
+        Err(failure) => Err(failure.or_unavailable(&format!("cannot log in as {user}"))),
     }
 }

@@ -1,6 +1,6 @@
-//! Asking several servers for one answer.
+//! Failover and hedging of one call across metadata servers.
 
-use super::{Metadata, Refusal};
+use super::{AttemptError, MetadataRpc};
 use crate::Error;
 use futures::{
     StreamExt,
@@ -10,165 +10,173 @@ use futures::{
 use std::{future::Future, pin::Pin, time::Duration};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-/// How long a server may be silent before the next one is asked as well.
-pub(super) const SILENCE: Duration = Duration::from_secs(1);
+/// How long to wait for a server before also trying the next one.
+pub(super) const HEDGE_DELAY: Duration = Duration::from_secs(1);
 
-/// Pause after the first refusal; it doubles up to the longest.
-const FIRST_PAUSE: Duration = Duration::from_millis(20);
-pub(super) const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+/// The backoff after the first failure. It doubles up to the maximum.
+const MIN_BACKOFF: Duration = Duration::from_millis(20);
+pub(super) const MAX_BACKOFF: Duration = Duration::from_secs(1);
 
-/// Hints followed in a row before pausing: an election can make servers point at each other.
-const HINTS_IN_A_ROW: u32 = 3;
+/// Maximum number of leader hints followed without a backoff: during an election, servers can point at each other.
+const MAX_CONSECUTIVE_HINTS: u32 = 3;
 
-/// A try that is under way, or one that has ended.
-type Try<F> = Either<Pin<Box<F>>, Ready<<F as Future>::Output>>;
+/// An attempt that is still pending, or has finished.
+type AttemptFuture<F> = Either<Pin<Box<F>>, Ready<<F as Future>::Output>>;
 
-/// The end of a call that no server took.
-pub(crate) struct Unanswered {
-    /// The refusal that ended it, or the last one before the deadline (which says `repeat`).
-    pub(super) refusal: Refusal,
-    /// Whether the call was sent to a server that did not say what became of it.
-    pub(super) unknown: bool,
+/// The result of a call that no server accepted.
+pub(crate) struct CallFailure {
+    /// The non-retryable error that ended the call, or else the last error before the deadline.
+    pub(super) last_error: AttemptError,
+    /// Whether the call was sent to a server that did not report its outcome.
+    pub(super) may_be_applied: bool,
 }
 
-impl Unanswered {
+impl CallFailure {
     fn without_servers() -> Self {
-        let none = Error::unavailable("no address of a metadata node is known");
-        Self { refusal: Refusal::before(none), unknown: false }
+        let no_address_error = Error::unavailable("no address of a metadata node is known");
+        Self { last_error: AttemptError::not_sent(no_address_error), may_be_applied: false }
     }
 
-    /// The refusal that ended the call, or that the deadline passed and `what` did not happen.
-    pub(crate) fn or_unavailable(self, what: &str) -> Error {
-        match self.refusal.repeat {
-            true => Error::unavailable(format!("{what}; the last try: {}", self.refusal.error)),
-            false => self.refusal.error.into(),
+    /// Returns a non-retryable error as is. If the retries ran out instead, returns `Unavailable` with `context` and the last
+    /// error.
+    pub(crate) fn or_unavailable(self, context: &str) -> Error {
+        match self.last_error.retryable {
+            true => {
+                Error::unavailable(format!("{context}; last attempt: {}", self.last_error.error))
+            }
+            false => self.last_error.error.into(),
         }
     }
 }
 
-impl Metadata {
-    /// Asks one server after the other until one answers, and the leaders that they point to first.
-    /// `servers` names them, the best first, for each turn but those of leaders. Tries end by `end`.
+impl MetadataRpc {
+    /// Tries servers in turn until one responds, following leader hints first. When there is no hint, `servers`
+    /// supplies the candidates, best first; its argument is the number of attempts so far. Attempts must finish by
+    /// `deadline`.
     ///
-    /// A server that is silent is not given up: it may be at work on the call. It is not asked again
-    /// before it has refused; the others are, once a second, because one of them leads soon if it
-    /// hangs. The first definite answer counts, with the server that gave it.
-    pub(crate) async fn ask_in_turn<T, F>(
+    /// An attempt on a silent server stays open, since the server may be processing it, and that server is not retried
+    /// until the attempt fails. Meanwhile the other servers are tried once a second: if the silent server is hung, one
+    /// of them will soon be leader. Returns the first definite response, with its server.
+    pub(crate) async fn call_with_failover<T, F>(
         &self,
-        end: Instant,
+        deadline: Instant,
         servers: impl Fn(usize) -> Vec<String>,
-        ask: impl Fn(String) -> F,
-    ) -> Result<(String, T), Unanswered>
+        try_server: impl Fn(String) -> F,
+    ) -> Result<(String, T), CallFailure>
     where
-        F: Future<Output = Result<T, Refusal>>,
+        F: Future<Output = Result<T, AttemptError>>,
     {
         let address =
-            self.next_server(servers(0), &[], &[]).ok_or_else(Unanswered::without_servers)?;
-        // Nearly all calls end with their first try, which needs none of the bookkeeping of turns.
-        let (mut first, silent_at) = (Box::pin(ask(address.clone())), Instant::now() + SILENCE);
-        let first = match timeout_at(silent_at, &mut first).await {
-            Ok(Ok(answer)) => return Ok((address, answer)),
-            Ok(refused) => Either::Right(ready(refused)),
+            self.next_server(servers(0), &[], &[]).ok_or_else(CallFailure::without_servers)?;
+        // Nearly all calls succeed on the first attempt, which needs none of the bookkeeping for failover.
+        let (mut first, hedge_at) =
+            (Box::pin(try_server(address.clone())), Instant::now() + HEDGE_DELAY);
+        let first = match timeout_at(hedge_at, &mut first).await {
+            Ok(Ok(response)) => return Ok((address, response)),
+            Ok(failed) => Either::Right(ready(failed)),
             Err(_) => Either::Left(first),
         };
-        Box::pin(self.take_turns(end, servers, ask, (address, first, silent_at))).await
+        Box::pin(self.continue_failover(deadline, servers, try_server, (address, first, hedge_at)))
+            .await
     }
 
-    /// Goes on after a first try that was refused, or still unanswered at `silent_at`.
-    async fn take_turns<T, F>(
+    /// Continues after a first attempt that failed, or was still pending at `hedge_at`.
+    async fn continue_failover<T, F>(
         &self,
-        end: Instant,
+        deadline: Instant,
         servers: impl Fn(usize) -> Vec<String>,
-        ask: impl Fn(String) -> F,
-        (address, first, silent_at): (String, Try<F>, Instant),
-    ) -> Result<(String, T), Unanswered>
+        try_server: impl Fn(String) -> F,
+        (address, first, hedge_at): (String, AttemptFuture<F>, Instant),
+    ) -> Result<(String, T), CallFailure>
     where
-        F: Future<Output = Result<T, Refusal>>,
+        F: Future<Output = Result<T, AttemptError>>,
     {
-        let mut last = Unanswered::without_servers();
-        // The servers of all turns, and those that have not answered yet.
-        let (mut asked, mut at_work) = (vec![address.clone()], vec![address.clone()]);
-        let named = |address: String, answer: Try<F>| async move { (address, answer.await) };
-        let mut tries = FuturesUnordered::from_iter([named(address, first)]);
-        // Those that refused for good.
-        let mut refused = Vec::new();
-        let (mut hint, mut hints, mut pause) = (None, 0, FIRST_PAUSE);
-        // When the next server is asked; at once if there is no time.
-        let mut next_turn = Some(silent_at);
+        let mut call_failure = CallFailure::without_servers();
+        // The server of every attempt so far, and the servers that have not responded yet.
+        let (mut tried, mut pending) = (vec![address.clone()], vec![address.clone()]);
+        let with_address =
+            |address: String, response: AttemptFuture<F>| async move { (address, response.await) };
+        let mut attempts = FuturesUnordered::from_iter([with_address(address, first)]);
+        // The servers that returned a non-retryable error.
+        let mut rejected = Vec::new();
+        let (mut hint, mut hints_followed, mut backoff) = (None, 0, MIN_BACKOFF);
+        // When to try the next server; `None` means immediately.
+        let mut next_turn = Some(hedge_at);
         loop {
-            let answer = match next_turn {
+            let response = match next_turn {
                 None => None,
-                Some(at) if tries.is_empty() && at >= end => return Err(last),
-                Some(at) if tries.is_empty() => {
+                Some(at) if attempts.is_empty() && at >= deadline => return Err(call_failure),
+                Some(at) if attempts.is_empty() => {
                     sleep_until(at).await;
                     None
                 }
-                Some(at) if at >= end => tries.next().await,
-                Some(at) => timeout_at(at, tries.next()).await.ok().flatten(),
+                Some(at) if at >= deadline => attempts.next().await,
+                Some(at) => timeout_at(at, attempts.next()).await.ok().flatten(),
             };
-            let Some((address, answer)) = answer else {
+            let Some((address, response)) = response else {
                 let next = hint.take();
-                match next.or_else(|| self.next_server(servers(asked.len()), &asked, &at_work)) {
+                match next.or_else(|| self.next_server(servers(tried.len()), &tried, &pending)) {
                     Some(address) => {
-                        asked.push(address.clone());
-                        at_work.push(address.clone());
-                        let answer = Either::Left(Box::pin(ask(address.clone())));
-                        tries.push(named(address, answer));
+                        tried.push(address.clone());
+                        pending.push(address.clone());
+                        let response = Either::Left(Box::pin(try_server(address.clone())));
+                        attempts.push(with_address(address, response));
                     }
-                    None if tries.is_empty() => return Err(last),
+                    None if attempts.is_empty() => return Err(call_failure),
                     None => {}
                 }
-                next_turn = Some(Instant::now() + SILENCE);
+                next_turn = Some(Instant::now() + HEDGE_DELAY);
                 continue;
             };
-            at_work.retain(|other| *other != address);
-            let refusal = match answer {
-                Ok(answer) => return Ok((address, answer)),
-                Err(refusal) => refusal,
+            pending.retain(|other| *other != address);
+            let failure = match response {
+                Ok(response) => return Ok((address, response)),
+                Err(failure) => failure,
             };
-            last.unknown |= refusal.unknown;
-            if !refusal.repeat {
-                refused.push(address.clone());
+            call_failure.may_be_applied |= failure.may_be_applied;
+            if !failure.retryable {
+                rejected.push(address.clone());
             }
-            // A server at work may still take what this one does not. Who the caller is, any of them
-            // can judge, but one with a wrong clock or an older release judges wrongly.
-            let all_refused = || {
-                let mut others = servers(asked.len()).into_iter().filter(|s| !at_work.contains(s));
-                others.all(|server| refused.contains(&server))
+            // A non-retryable error is not always final: a pending server may still accept the call. That includes
+            // authentication errors, which a server with a wrong clock or an older release may return wrongly.
+            let all_rejected = || {
+                let mut others = servers(tried.len()).into_iter().filter(|s| !pending.contains(s));
+                others.all(|server| rejected.contains(&server))
             };
-            let ends = !refusal.repeat
-                && (at_work.is_empty()
-                    || refusal.is_by_the_partition()
-                    || (refusal.is_of_the_caller() && all_refused()));
-            let leader = refusal.leader.clone();
-            last.refusal = refusal;
-            if ends {
-                last.unknown |= !at_work.is_empty();
-                return Err(last);
+            let is_final = !failure.retryable
+                && (pending.is_empty()
+                    || failure.is_partition_verdict()
+                    || (failure.is_auth_failure() && all_rejected()));
+            let leader = failure.leader.clone();
+            call_failure.last_error = failure;
+            if is_final {
+                call_failure.may_be_applied |= !pending.is_empty();
+                return Err(call_failure);
             }
-            hint = leader.filter(|leader| *leader != address && !at_work.contains(leader));
-            if hint.is_some() && hints < HINTS_IN_A_ROW {
-                hints += 1;
+            hint = leader.filter(|leader| *leader != address && !pending.contains(leader));
+            if hint.is_some() && hints_followed < MAX_CONSECUTIVE_HINTS {
+                hints_followed += 1;
                 next_turn = None;
                 continue;
             }
-            (hint, hints) = (None, 0);
-            let wait = if at_work.is_empty() { pause } else { LONGEST_PAUSE };
+            (hint, hints_followed) = (None, 0);
+            let wait = if pending.is_empty() { backoff } else { MAX_BACKOFF };
             next_turn = Some(Instant::now() + self.jitter(wait));
-            pause = (pause * 2).min(LONGEST_PAUSE);
+            backoff = (backoff * 2).min(MAX_BACKOFF);
         }
     }
 
-    /// The first of those that were asked least often; a silent one after the others.
+    /// Picks the first of the servers that were tried least often, preferring responsive ones.
     fn next_server(
         &self,
         servers: Vec<String>,
-        asked: &[String],
-        at_work: &[String],
+        tried: &[String],
+        pending: &[String],
     ) -> Option<String> {
-        let silent = self.silent.lock();
-        let times = |address: &String| asked.iter().filter(|other| *other == address).count();
-        let free = servers.into_iter().filter(|address| !at_work.contains(address));
-        free.min_by_key(|address| (times(address), silent.contains(address)))
+        let unresponsive = self.unresponsive.lock();
+        let attempt_count =
+            |address: &String| tried.iter().filter(|other| *other == address).count();
+        let candidates = servers.into_iter().filter(|address| !pending.contains(address));
+        candidates.min_by_key(|address| (attempt_count(address), unresponsive.contains(address)))
     }
 }

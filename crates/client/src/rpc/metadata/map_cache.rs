@@ -1,92 +1,92 @@
-//! The cluster map as a client keeps it.
+//! The client's cached copy of the cluster map.
 
-use super::{MAX_MESSAGE_BYTES, Metadata, intake::Intakes};
+use super::{MAX_MESSAGE_BYTES, MetadataRpc, inline_limits::InlineLimits};
 use crate::Error;
 use model::ClusterMap;
 use proto::v1;
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
 
-/// Age from which the map is fetched again, beside the call that noticed.
-const MAP_AGE: Duration = Duration::from_secs(10);
+/// Age at which the map is refreshed in the background.
+const MAP_REFRESH_AGE: Duration = Duration::from_secs(10);
 
-/// How long fetching it beside a call may take.
+/// Timeout of a background refresh.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 pub(super) struct CachedMap {
     map: Option<(Arc<ClusterMap>, Instant)>,
     refreshing: bool,
-    pub(super) intakes: Intakes,
+    pub(super) inline_limits: InlineLimits,
 }
 
-impl Metadata {
-    /// The cluster map, at most a little older than ten seconds unless no server answers.
+impl MetadataRpc {
+    /// Returns the cached cluster map, and refreshes it in the background if it is over ten seconds old.
     pub(crate) async fn map(self: &Arc<Self>) -> Result<Arc<ClusterMap>, Error> {
-        let map = self.map_before(self.end_of_call()).await;
+        let map = self.map_with_deadline(self.call_deadline()).await;
         map.map_err(|error| error.traced(self.trace.as_ref()))
     }
 
-    pub(super) async fn map_before(
+    pub(super) async fn map_with_deadline(
         self: &Arc<Self>,
-        end: Instant,
+        deadline: Instant,
     ) -> Result<Arc<ClusterMap>, Error> {
         let cached = self.map.lock().map.clone();
-        if let Some((map, fetched)) = cached {
-            if fetched.elapsed() > MAP_AGE {
-                self.refresh_soon();
+        if let Some((map, fetched_at)) = cached {
+            if fetched_at.elapsed() > MAP_REFRESH_AGE {
+                self.refresh_in_background();
             }
             return Ok(map);
         }
-        Box::pin(self.fetch_map(end)).await
+        Box::pin(self.fetch_map(deadline)).await
     }
 
-    /// Asks the known metadata nodes in turn.
-    async fn fetch_map(&self, end: Instant) -> Result<Arc<ClusterMap>, Error> {
+    /// Fetches the map from the first known metadata node that responds.
+    async fn fetch_map(&self, deadline: Instant) -> Result<Arc<ClusterMap>, Error> {
         let send = |channel| async move {
             v1::directory_client::DirectoryClient::new(channel)
                 .max_decoding_message_size(MAX_MESSAGE_BYTES)
                 .get_map(v1::GetMapRequest { leader: false })
                 .await
         };
-        let ask = |address: String| async move {
-            let asked = Instant::now();
-            Ok((self.attempt(&address, end, &send).await?, asked))
+        let try_server = |address: String| async move {
+            let sent_at = Instant::now();
+            Ok((self.attempt(&address, deadline, &send).await?, sent_at))
         };
-        match self.ask_in_turn(end, |_| self.known_servers(), ask).await {
-            Ok((_, (answer, asked))) => self.remember(answer, asked),
-            Err(unanswered) => Err(unanswered.or_unavailable("no metadata node answered")),
+        match self.call_with_failover(deadline, |_| self.known_servers(), try_server).await {
+            Ok((_, (response, sent_at))) => self.cache_map(response, sent_at),
+            Err(failure) => Err(failure.or_unavailable("no metadata node responded")),
         }
     }
 
-    /// The map as it was last fetched.
+    /// The cached map, if one was fetched.
     pub(crate) fn known_map(&self) -> Option<Arc<ClusterMap>> {
         self.map.lock().map.as_ref().map(|(map, _)| map.clone())
     }
 
-    /// Keeps a map that was asked for and fetched, unless a newer one is there.
-    pub(crate) fn remember(
+    /// Caches a map that was requested at `sent_at`, unless the cached map is newer. Returns the newer of the two.
+    pub(crate) fn cache_map(
         &self,
-        answer: v1::ClusterMap,
-        asked: Instant,
+        response: v1::ClusterMap,
+        sent_at: Instant,
     ) -> Result<Arc<ClusterMap>, Error> {
-        self.time.told(answer.time, asked);
-        let small_bytes = answer.small_bytes;
-        let map: Arc<ClusterMap> = Arc::new(answer.try_into()?);
+        self.time.update(response.time, sent_at);
+        let small_bytes = response.small_bytes;
+        let map: Arc<ClusterMap> = Arc::new(response.try_into()?);
         let mut cached = self.map.lock();
-        if let Some((newer, fetched)) = &mut cached.map
+        if let Some((newer, fetched_at)) = &mut cached.map
             && newer.epoch > map.epoch
         {
-            *fetched = Instant::now();
+            *fetched_at = Instant::now();
             return Ok(newer.clone());
         }
-        cached.intakes.limit_of_map = small_bytes.into();
+        cached.inline_limits.map_limit = small_bytes.into();
         cached.map = Some((map.clone(), Instant::now()));
         Ok(map)
     }
 
-    /// Fetches the map beside the caller, once at a time.
-    pub(super) fn refresh_soon(self: &Arc<Self>) {
+    /// Starts a background refresh unless one is running.
+    pub(super) fn refresh_in_background(self: &Arc<Self>) {
         {
             let mut cached = self.map.lock();
             if cached.refreshing {
@@ -97,7 +97,7 @@ impl Metadata {
         let metadata = self.clone();
         tokio::spawn(async move {
             if let Err(error) = metadata.fetch_map(Instant::now() + REFRESH_TIMEOUT).await {
-                tracing::debug!(%error, "the cluster map could not be refreshed");
+                tracing::debug!(%error, "cannot refresh the cluster map");
             }
             metadata.map.lock().refreshing = false;
         });

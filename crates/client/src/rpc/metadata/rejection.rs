@@ -1,72 +1,73 @@
-//! Refusals of metadata servers, and how a call goes on after each.
+//! Classifies errors from metadata servers for the retry logic.
 
 use crate::Error;
 use model::{ErrorKind, Subject};
 use tonic::Status;
 
-/// An answer that is no success, and how a call goes on after it.
-pub(crate) struct Refusal {
+/// A failed attempt, and whether to retry it.
+pub(crate) struct AttemptError {
     pub(crate) error: model::Error,
-    /// Ask again, here or elsewhere.
-    pub(crate) repeat: bool,
-    /// The call may have been applied.
-    pub(crate) unknown: bool,
+    /// Whether to retry, on this server or another.
+    pub(crate) retryable: bool,
+    /// Whether the call may have been applied despite the error.
+    pub(crate) may_be_applied: bool,
+    /// The leader's address, if the server sent a hint.
     pub(crate) leader: Option<String>,
 }
 
-impl Refusal {
-    pub(crate) fn of(status: &Status) -> Self {
+impl AttemptError {
+    pub(crate) fn from_status(status: &Status) -> Self {
         let mut error = proto::from_status(status);
-        if never_left(status) {
+        if is_connect_error(status) {
             error.kind = ErrorKind::Unavailable;
         }
-        let moved = error.subject == Subject::Partition;
-        // A frozen container stays so for longer than a call lasts: its caller decides.
-        let frozen = error.kind == ErrorKind::Unavailable && error.subject == Subject::Container;
-        let passing = matches!(error.kind, ErrorKind::Unavailable | ErrorKind::Indeterminate);
+        let is_wrong_partition = error.subject == Subject::Partition;
+        // A container stays frozen for longer than a call lasts, so the caller decides whether to retry.
+        let is_frozen = error.kind == ErrorKind::Unavailable && error.subject == Subject::Container;
+        let is_transient = matches!(error.kind, ErrorKind::Unavailable | ErrorKind::Indeterminate);
         Self {
-            repeat: !needs_level(&error) && (moved || (passing && !frozen)),
-            unknown: error.kind == ErrorKind::Indeterminate,
+            retryable: !needs_higher_level(&error)
+                && (is_wrong_partition || (is_transient && !is_frozen)),
+            may_be_applied: error.kind == ErrorKind::Indeterminate,
             leader: proto::leader_of(status).map(str::to_owned),
             error,
         }
     }
 
-    /// Whether this is the partition's final verdict. Other refusals say nothing about earlier
-    /// attempts.
-    pub(super) fn is_by_the_partition(&self) -> bool {
-        !self.is_of_the_caller() && !self.is_by_one_server()
+    /// Whether this is the partition's final verdict. Other errors imply nothing about earlier attempts.
+    pub(super) fn is_partition_verdict(&self) -> bool {
+        !self.is_auth_failure() && !self.is_server_specific()
     }
 
-    /// Whether the server does not let the caller do this. A lock refuses every caller.
-    pub(super) fn is_of_the_caller(&self) -> bool {
+    /// Whether the server rejected the caller's identity or role. An object lock, by contrast, rejects every caller.
+    pub(super) fn is_auth_failure(&self) -> bool {
         matches!(self.error.kind, ErrorKind::Unauthenticated | ErrorKind::Denied)
             && self.error.subject != Subject::Object
     }
 
-    /// Whether another server may well take the same call.
-    fn is_by_one_server(&self) -> bool {
+    /// Whether another server might accept the same call.
+    fn is_server_specific(&self) -> bool {
         match self.error.kind {
             ErrorKind::Internal => true,
-            // An earlier try may reach the log after the level was raised.
-            ErrorKind::Unavailable if needs_level(&self.error) => true,
+            // An earlier attempt may still reach the log after the feature level is upgraded.
+            ErrorKind::Unavailable if needs_higher_level(&self.error) => true,
             ErrorKind::Exhausted => self.error.subject == Subject::Node,
-            // A server whose map is old does not know the newest policies.
+            // A server with a stale map does not have the newest policies.
             _ => self.error.subject == Subject::Policy,
         }
     }
 
-    /// A call that was not sent.
-    pub(super) fn before(error: Error) -> Self {
+    /// The error of a call that was never sent.
+    pub(super) fn not_sent(error: Error) -> Self {
         let kind = error.kind();
         let error = model::Error::new(kind, Subject::Request, error.to_string());
-        let repeat = matches!(kind, ErrorKind::Unavailable | ErrorKind::Indeterminate);
-        Self { error, repeat, unknown: false, leader: None }
+        let retryable = matches!(kind, ErrorKind::Unavailable | ErrorKind::Indeterminate);
+        Self { error, retryable, may_be_applied: false, leader: None }
     }
 }
 
-/// Whether no connection came about, so that the server cannot have seen the call.
-fn never_left(status: &Status) -> bool {
+/// Whether connecting failed, so that the server cannot have received the call.
+fn is_connect_error(status: &Status) -> bool {
     let mut cause = std::error::Error::source(status);
     while let Some(error) = cause {
         if error.is::<tonic::ConnectError>() {
@@ -77,16 +78,17 @@ fn never_left(status: &Status) -> bool {
     false
 }
 
-/// Whether the request is above the level of the partition, or of the server's release.
-fn needs_level(error: &model::Error) -> bool {
+/// Whether the request needs a higher feature level than the partition has, or than the server's release supports.
+fn needs_higher_level(error: &model::Error) -> bool {
     error.kind == ErrorKind::Unavailable && error.message.starts_with(proto::NEEDS_LEVEL)
 }
 
-/// Explains the refusal of a request of `level` by a server whose release lacks that level. Such a
-/// server denies methods that it does not know, and calls unknown values invalid.
-pub(crate) fn explain_older(status: Status, level: u32) -> Status {
-    let older = proto::level_of(&status).is_some_and(|known| known < level);
-    if !older || !matches!(proto::from_status(&status).kind, ErrorKind::Denied | ErrorKind::Invalid)
+/// If the server's release predates the feature level `level`, replaces its error with advice to upgrade. Such a server
+/// denies unknown methods, and rejects unknown values as invalid.
+pub(crate) fn explain_older_release(status: Status, level: u32) -> Status {
+    let is_older_release = proto::level_of(&status).is_some_and(|known| known < level);
+    if !is_older_release
+        || !matches!(proto::from_status(&status).kind, ErrorKind::Denied | ErrorKind::Invalid)
     {
         return status;
     }
