@@ -1,16 +1,15 @@
-//! The blocks of one chunk as they come from its server, each checked on arrival.
+//! Streams the blocks of one chunk from its server and verifies each on arrival.
 
-use crate::{VolumeRef, servers::ChunkServers};
+use crate::{VolumeRef, rpc::chunk_servers::ChunkClient};
 use http_body_util::BodyExt;
-use hyper::body::Incoming;
-use layout::{Seed, Stripe};
 use model::{BlobId, ChunkName};
-use recovery::{Blocks, Fragment, Loss};
 use std::{ops::Range, sync::Arc, time::Duration};
+use stripe::read::{BlockBuffer, ChunkLoss, Fragment};
+use stripe::{BlockSeed, Stripe};
 use tokio::time::{Instant, timeout};
 
-/// How long a server may send nothing.
-const STALL: Duration = Duration::from_secs(5);
+/// Idle timeout of a chunk read.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A chunk to read from.
 #[derive(Debug, Clone)]
@@ -19,96 +18,103 @@ pub(crate) struct ChunkSource {
     pub(crate) name: ChunkName,
 }
 
-/// One GET, and what came of it that is not taken yet.
+/// One GET of a chunk, with the blocks that were received but not yet consumed.
 pub(crate) struct BlockStream {
-    servers: Arc<ChunkServers>,
+    servers: Arc<ChunkClient>,
     source: ChunkSource,
-    /// Bytes of the chunk that are still to come.
-    left: Range<u64>,
-    body: Option<Incoming>,
-    blocks: Blocks,
-    first: u32,
-    next: u32,
-    end: u32,
+    /// The byte range of the chunk that is still to be received.
+    remaining: Range<u64>,
+    body: Option<transport::Body>,
+    blocks: BlockBuffer,
+    /// The stripe at which the current GET started.
+    first_stripe: u32,
+    next_stripe: u32,
+    /// One past the last stripe to read.
+    end_stripe: u32,
 }
 
 impl BlockStream {
-    /// Will read the blocks of stripes `first` to `last`.
+    /// Prepares to read the blocks of the stripes `first` to `last`.
     pub(crate) fn new(
-        servers: Arc<ChunkServers>,
+        servers: Arc<ChunkClient>,
         source: ChunkSource,
         origin: BlobId,
         first: &Stripe,
         last: &Stripe,
     ) -> Self {
-        let seed = Seed::of(&source.name, origin);
+        let seed = BlockSeed::of(&source.name, origin);
         Self {
             servers,
             source,
-            left: first.block().start..last.block().end,
+            remaining: first.block().start..last.block().end,
             body: None,
-            blocks: Blocks::new(seed),
-            first: first.number(),
-            next: first.number(),
-            end: last.number() + 1,
+            blocks: BlockBuffer::new(seed),
+            first_stripe: first.number(),
+            next_stripe: first.number(),
+            end_stripe: last.number() + 1,
         }
     }
 
-    /// Begins anew at a stripe, if blocks were taken before; else there is no use in it.
+    /// Restarts at `stripe`. Returns whether the previous GET had delivered blocks, which makes a retry worthwhile.
     pub(crate) fn reopen(&mut self, stripe: &Stripe) -> bool {
-        let first = self.first == stripe.number();
+        let first = self.first_stripe == stripe.number();
         self.body = None;
         self.blocks.clear();
-        self.first = stripe.number();
-        self.next = stripe.number();
-        self.left.start = stripe.block().start;
+        self.first_stripe = stripe.number();
+        self.next_stripe = stripe.number();
+        self.remaining.start = stripe.block().start;
         !first
     }
 
-    /// Whether the block of a stripe comes next.
+    /// Whether the next block belongs to this stripe.
     pub(crate) fn is_at(&self, stripe: u32) -> bool {
-        self.next == stripe && stripe < self.end
+        self.next_stripe == stripe && stripe < self.end_stripe
     }
 
-    /// The next block, which is that of `stripe`.
-    pub(crate) async fn next(&mut self, stripe: &Stripe) -> Result<Fragment, Loss> {
-        let taken = self.take(stripe).await;
-        if let Err(Loss::Slow | Loss::Unreachable(_)) = &taken {
-            self.servers.health.failed(self.source.volume.id);
+    /// Reads and verifies the next block, which must belong to `stripe`.
+    pub(crate) async fn next(&mut self, stripe: &Stripe) -> Result<Fragment, ChunkLoss> {
+        let result = self.read_block(stripe).await;
+        if let Err(ChunkLoss::Slow | ChunkLoss::Unreachable(_)) = &result {
+            self.servers.health.record_failure(self.source.volume.id);
         }
-        taken
+        result
     }
 
-    fn patience(&self) -> Duration {
-        if self.source.volume.remote { STALL * 4 } else { STALL }
+    fn idle_timeout(&self) -> Duration {
+        if self.source.volume.remote { IDLE_TIMEOUT * 4 } else { IDLE_TIMEOUT }
     }
 
-    async fn take(&mut self, stripe: &Stripe) -> Result<Fragment, Loss> {
+    async fn read_block(&mut self, stripe: &Stripe) -> Result<Fragment, ChunkLoss> {
         if self.body.is_none() {
-            let asked = Instant::now();
-            let get = self.servers.get(&self.source.volume, &self.source.name, &self.left);
-            self.body = Some(timeout(self.patience(), get).await.map_err(|_| Loss::Slow)??);
-            self.servers.health.answered(self.source.volume.id, asked.elapsed());
+            let sent_at = Instant::now();
+            let get = self.servers.get(&self.source.volume, &self.source.name, &self.remaining);
+            self.body =
+                Some(timeout(self.idle_timeout(), get).await.map_err(|_| ChunkLoss::Slow)??);
+            self.servers.health.record_latency(self.source.volume.id, sent_at.elapsed());
         }
-        while !self.blocks.has(stripe) {
+        while !self.blocks.has_block(stripe) {
             self.receive().await?;
         }
-        self.next += 1;
+        self.next_stripe += 1;
         self.blocks.take(stripe)
     }
 
-    async fn receive(&mut self) -> Result<(), Loss> {
-        let patience = self.patience();
-        let Some(body) = &mut self.body else { return Err(Loss::Slow) };
-        let frame = timeout(patience, body.frame()).await.map_err(|_| Loss::Slow)?;
+    async fn receive(&mut self) -> Result<(), ChunkLoss> {
+        let idle_timeout = self.idle_timeout();
+        let Some(body) = &mut self.body else { return Err(ChunkLoss::Slow) };
+        let frame = timeout(idle_timeout, body.frame()).await.map_err(|_| ChunkLoss::Slow)?;
         let frame = match frame {
             Some(Ok(frame)) => frame,
-            Some(Err(error)) => return Err(Loss::Unreachable(format!("it broke off: {error}"))),
-            None => return Err(Loss::Corrupt("the chunk is cut short".to_owned())),
+            Some(Err(error)) => {
+                return Err(ChunkLoss::Unreachable(format!(
+                    "the transfer was interrupted: {error}"
+                )));
+            }
+            None => return Err(ChunkLoss::Corrupt("the chunk is truncated".to_owned())),
         };
-        // Trailers say nothing of interest.
+        // Ignore trailers.
         let Ok(data) = frame.into_data() else { return Ok(()) };
-        self.left.start += data.len() as u64;
+        self.remaining.start += data.len() as u64;
         self.blocks.push(data);
         Ok(())
     }

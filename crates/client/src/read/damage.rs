@@ -1,20 +1,20 @@
-//! What readers found wrong with chunks.
+//! Chunk damage detected by readers.
 
 use model::{ChunkName, Object, VolumeId};
 use parking_lot::Mutex;
-use recovery::Loss;
 use serde::Serialize;
 use std::{fmt, sync::Arc};
+use stripe::read::ChunkLoss;
 
-/// What was wrong with a chunk.
+/// The kind of a chunk's damage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum DamageKind {
-    /// Its server says it has no such chunk.
+    /// The server does not have the chunk.
     Missing,
-    /// Its bytes are not what they should be.
+    /// The data is corrupt.
     Corrupt,
-    /// Its bytes did not come.
+    /// The read timed out.
     Slow,
 }
 
@@ -28,37 +28,36 @@ impl fmt::Display for DamageKind {
     }
 }
 
-/// A chunk that a reader had to do without.
+/// A chunk that a reader could not use.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Damage {
     /// The chunk.
     pub chunk: ChunkName,
-    /// Where it should be.
+    /// The volume that should hold the chunk.
     pub volume: VolumeId,
-    /// What was wrong.
+    /// The kind of damage.
     pub kind: DamageKind,
-    /// The same for people, with what was seen.
+    /// A human-readable description.
     pub detail: String,
 }
 
-/// The damages a download met so far. Cheap to clone; it stays readable when the download is
-/// over.
+/// The damage that a download has found so far. Cheap to clone, and still readable after the download.
 #[derive(Debug, Clone, Default)]
 pub struct Damages(Arc<Mutex<Vec<Damage>>>);
 
 impl Damages {
-    /// What was met so far.
+    /// Returns the damage found so far.
     pub fn list(&self) -> Vec<Damage> {
         self.0.lock().clone()
     }
 
-    /// Notes a loss, unless it says nothing about the chunk itself or is known already.
-    pub(crate) fn note(&self, chunk: ChunkName, volume: VolumeId, loss: &Loss) {
+    /// Records a failed read, unless the server was unreachable or the chunk is already recorded.
+    pub(crate) fn record(&self, chunk: ChunkName, volume: VolumeId, loss: &ChunkLoss) {
         let kind = match loss {
-            Loss::Missing => DamageKind::Missing,
-            Loss::Corrupt(_) => DamageKind::Corrupt,
-            Loss::Slow => DamageKind::Slow,
-            Loss::Unreachable(_) => return,
+            ChunkLoss::Missing => DamageKind::Missing,
+            ChunkLoss::Corrupt(_) => DamageKind::Corrupt,
+            ChunkLoss::Slow => DamageKind::Slow,
+            ChunkLoss::Unreachable(_) => return,
         };
         let mut damages = self.0.lock();
         if !damages.iter().any(|d| d.chunk == chunk && d.volume == volume) {
@@ -66,14 +65,17 @@ impl Damages {
         }
     }
 
-    /// Those that are worth a look at the chunk's own server, of chunks that the object still
-    /// names. A chunk that was only slow is not: its server would read all of it, and be slower.
-    pub(crate) fn confirmed_by(&self, object: &Object) -> Vec<Damage> {
-        let named = |damage: &Damage| {
+    /// Returns the damage that is worth verifying on the chunk server: missing or corrupt chunks that `object` still
+    /// references. Slow chunks are excluded: verifying them would slow their server further.
+    pub(crate) fn defects_in(&self, object: &Object) -> Vec<Damage> {
+        let is_referenced = |damage: &Damage| {
             let mut chunks = object.extents().iter().flat_map(|extent| extent.chunks());
             chunks.any(|chunk| chunk == (damage.volume, damage.chunk))
         };
-        let wrong = |damage: &Damage| damage.kind != DamageKind::Slow;
-        self.list().into_iter().filter(|damage| wrong(damage) && named(damage)).collect()
+        let is_defect = |damage: &Damage| damage.kind != DamageKind::Slow;
+        self.list()
+            .into_iter()
+            .filter(|damage| is_defect(damage) && is_referenced(damage))
+            .collect()
     }
 }

@@ -1,6 +1,8 @@
-//! The bytes of an object on their way to the caller.
+//! The stream that delivers an object's data to the caller.
 
-use crate::{Damages, Error, locate::Found, memory::Room, timings::Stopwatch};
+use crate::{
+    Damages, Error, memory::MemoryPermit, read::locate::LocatedRevision, timings::StageTimer,
+};
 use boxed::boxed;
 use bytes::{Bytes, BytesMut};
 use futures::{Stream, StreamExt, future::BoxFuture};
@@ -19,34 +21,38 @@ use tokio::{
 };
 use tokio_util::task::AbortOnDropHandle;
 
-/// What the reading task sends: the bytes of a stripe or two, the end, or why there is none.
-pub(crate) enum Part {
-    Bytes(Vec<Bytes>, Room),
+/// A message from the reader task: the data of a stripe or two, the end of the stream, or an error.
+pub(crate) enum ReaderMessage {
+    Bytes(Vec<Bytes>, MemoryPermit),
     End,
     Failed(Error),
 }
 
 /// The origin of a download's bytes.
-enum Feed {
+enum DownloadFeed {
     /// A task reads ahead.
-    Task { object: Box<Object>, parts: mpsc::Receiver<Part>, _task: AbortOnDropHandle<()> },
-    /// A small content is read whole when the stream is first polled. The mutex is never locked: it
-    /// keeps the download `Sync`.
-    Small { found: Arc<Found>, content: Mutex<BoxFuture<'static, Result<Bytes, Error>>> },
+    Task {
+        object: Box<Object>,
+        messages: mpsc::Receiver<ReaderMessage>,
+        _task: AbortOnDropHandle<()>,
+    },
+    /// A small object is read whole when the stream is first polled. The mutex is never locked: it only keeps the
+    /// download `Sync`.
+    Small { located: Arc<LocatedRevision>, data: Mutex<BoxFuture<'static, Result<Bytes, Error>>> },
 }
 
-/// The content of an object as a stream of bytes, with what is known of the object.
+/// An object's data as a stream of bytes, with the object's metadata.
 ///
-/// The stream gives exactly the bytes asked for or ends in an error; a whole content is checked
-/// against its hash before the stream ends. Dropping it cancels the read.
+/// The stream yields exactly the requested bytes or an error. A whole object is verified against its hash
+/// before the stream finishes. Dropping the stream cancels the read.
 pub struct Download {
-    feed: Feed,
+    feed: DownloadFeed,
     ranges: Vec<Range<u64>>,
     damages: Damages,
-    /// What is next, and its room, which is given back when the caller asks for more.
-    current: (std::vec::IntoIter<Bytes>, Option<Room>),
-    over: bool,
-    watch: Stopwatch,
+    /// The next buffers and their memory permit, which is released when the caller polls for more.
+    current: (std::vec::IntoIter<Bytes>, Option<MemoryPermit>),
+    finished: bool,
+    timer: StageTimer,
 }
 
 impl fmt::Debug for Download {
@@ -63,82 +69,87 @@ impl Download {
         object: Object,
         ranges: Vec<Range<u64>>,
         damages: Damages,
-        parts: mpsc::Receiver<Part>,
+        messages: mpsc::Receiver<ReaderMessage>,
         task: AbortOnDropHandle<()>,
     ) -> Self {
-        Self::of(Feed::Task { object: Box::new(object), parts, _task: task }, ranges, damages)
+        Self::with_feed(
+            DownloadFeed::Task { object: Box::new(object), messages, _task: task },
+            ranges,
+            damages,
+        )
     }
 
-    /// Ranges of a small content. `content` gives all its bytes, verified.
-    pub(crate) fn of_small(
-        found: Arc<Found>,
+    /// Creates a download of ranges of a small object. The future `data` yields all of the object's data, verified.
+    pub(crate) fn from_small(
+        located: Arc<LocatedRevision>,
         ranges: Vec<Range<u64>>,
         damages: Damages,
-        content: BoxFuture<'static, Result<Bytes, Error>>,
+        data: BoxFuture<'static, Result<Bytes, Error>>,
     ) -> Self {
-        Self::of(Feed::Small { found, content: Mutex::new(content) }, ranges, damages)
+        Self::with_feed(DownloadFeed::Small { located, data: Mutex::new(data) }, ranges, damages)
     }
 
-    fn of(feed: Feed, ranges: Vec<Range<u64>>, damages: Damages) -> Self {
+    fn with_feed(feed: DownloadFeed, ranges: Vec<Range<u64>>, damages: Damages) -> Self {
         let current = (Vec::new().into_iter(), None);
-        let watch = Stopwatch::start(None);
-        Self { feed, ranges, damages, current, over: false, watch }
+        let timer = StageTimer::start(None);
+        Self { feed, ranges, damages, current, finished: false, timer }
     }
 
-    /// Measures when the first bytes and when the last come.
-    pub(crate) fn timed(self, watch: Stopwatch) -> Self {
-        Self { watch, ..self }
+    /// Makes the download record the times to the first and the last byte.
+    pub(crate) fn with_timer(self, timer: StageTimer) -> Self {
+        Self { timer, ..self }
     }
 
-    /// The object, as [`OpenObject::object`](crate::OpenObject::object).
+    /// The object's metadata; the same as [`OpenObject::object`](crate::OpenObject::object).
     pub fn object(&self) -> &Object {
         match &self.feed {
-            Feed::Task { object, .. } => object,
-            Feed::Small { found, .. } => &found.object,
+            DownloadFeed::Task { object, .. } => object,
+            DownloadFeed::Small { located, .. } => &located.object,
         }
     }
 
-    /// The parts of the content that the stream gives, one after the other: as asked for,
-    /// clipped at its end; one with everything if no range was asked for.
+    /// The ranges that the stream yields, in request order and clipped to the object's size. Without requested
+    /// ranges, one range covers the whole object.
     pub fn ranges(&self) -> &[Range<u64>] {
         &self.ranges
     }
 
-    /// Bytes that the stream gives in all.
+    /// Total length of the stream in bytes.
     pub fn length(&self) -> u64 {
         self.ranges.iter().map(|r| r.end - r.start).sum()
     }
 
-    /// The chunks this read had to do without so far. The list goes on growing while the
-    /// stream is read.
+    /// The damaged chunks found so far. The list grows while the stream is read.
     pub fn damages(&self) -> Damages {
         self.damages.clone()
     }
 
-    /// Collects everything in memory.
+    /// Collects all data in memory.
     ///
     /// # Errors
-    /// Whatever the read fails with.
+    /// Any read error.
     #[boxed]
     pub async fn bytes(mut self) -> Result<Bytes, Error> {
-        let mut all = BytesMut::new();
+        let mut data = BytesMut::new();
         while let Some(bytes) = self.next().await.transpose()? {
-            if all.is_empty() && bytes.len() as u64 == self.length() {
-                // All in one piece, but the end must be seen: errors come there.
+            if data.is_empty() && bytes.len() as u64 == self.length() {
+                // All data arrived in one buffer, but poll to the end, where errors are reported.
                 return match self.next().await.transpose()? {
                     None => Ok(bytes),
-                    Some(_) => Err(Error::internal("more bytes were read than there are")),
+                    Some(_) => {
+                        Err(Error::internal("the download returned more bytes than its length"))
+                    }
                 };
             }
-            all.extend_from_slice(&bytes);
+            data.extend_from_slice(&bytes);
         }
-        Ok(all.freeze())
+        Ok(data.freeze())
     }
 
-    /// Writes everything to a destination, and flushes it; gives the number of bytes.
+    /// Writes all data to a destination and flushes it. Returns the number of bytes.
     ///
     /// # Errors
-    /// Whatever the read fails with; [`Error::Destination`] if writing fails.
+    /// Any read error; [`Error::Destination`] if writing fails.
     pub async fn write_to(
         mut self,
         destination: &mut (impl AsyncWrite + Unpin),
@@ -152,7 +163,7 @@ impl Download {
         Ok(written)
     }
 
-    /// The stream as a reader. Errors of the read are inside its I/O errors.
+    /// Converts the stream into an `AsyncRead`. Read errors are wrapped in `io::Error`.
     pub fn into_reader(self) -> impl AsyncRead + Send {
         tokio_util::io::StreamReader::new(self.map(|item| item.map_err(io::Error::other)))
     }
@@ -165,39 +176,47 @@ impl Stream for Download {
         let this = &mut *self;
         loop {
             if let Some(bytes) = this.current.0.next() {
-                this.watch.split(|s| &mut s.ttfb);
+                this.timer.record_since_start(|s| &mut s.ttfb);
                 return Poll::Ready(Some(Ok(bytes)));
             }
-            if this.over {
+            if this.finished {
                 return Poll::Ready(None);
             }
             this.current.1 = None;
-            let part = match &mut this.feed {
-                Feed::Task { parts, .. } => ready!(parts.poll_recv(cx)),
-                Feed::Small { content, .. } => match ready!(content.get_mut().as_mut().poll(cx)) {
-                    Ok(bytes) => {
-                        let cut = |r: &Range<u64>| bytes.slice(r.start as usize..r.end as usize);
-                        this.current.0 = Vec::from_iter(this.ranges.iter().map(cut)).into_iter();
-                        this.watch.split(|s| &mut s.ttfb);
-                        Some(Part::End)
+            let message = match &mut this.feed {
+                DownloadFeed::Task { messages, .. } => ready!(messages.poll_recv(cx)),
+                DownloadFeed::Small { data, .. } => {
+                    match ready!(data.get_mut().as_mut().poll(cx)) {
+                        Ok(bytes) => {
+                            let slice_of =
+                                |r: &Range<u64>| bytes.slice(r.start as usize..r.end as usize);
+                            this.current.0 =
+                                Vec::from_iter(this.ranges.iter().map(slice_of)).into_iter();
+                            this.timer.record_since_start(|s| &mut s.ttfb);
+                            Some(ReaderMessage::End)
+                        }
+                        Err(error) => Some(ReaderMessage::Failed(error)),
                     }
-                    Err(error) => Some(Part::Failed(error)),
-                },
-            };
-            match part {
-                Some(Part::Bytes(bytes, room)) => this.current = (bytes.into_iter(), Some(room)),
-                Some(Part::End) => {
-                    this.over = true;
-                    this.watch.split(|s| &mut s.ttlb);
                 }
-                Some(Part::Failed(error)) => {
-                    this.over = true;
+            };
+            match message {
+                Some(ReaderMessage::Bytes(bytes, permit)) => {
+                    this.current = (bytes.into_iter(), Some(permit))
+                }
+                Some(ReaderMessage::End) => {
+                    this.finished = true;
+                    this.timer.record_since_start(|s| &mut s.ttlb);
+                }
+                Some(ReaderMessage::Failed(error)) => {
+                    this.finished = true;
                     return Poll::Ready(Some(Err(error)));
                 }
-                // The task ended without saying so: that is never the end of the content.
+                // The task exited without sending `End`, so the data is incomplete.
                 None => {
-                    this.over = true;
-                    return Poll::Ready(Some(Err(Error::internal("the read was cut off"))));
+                    this.finished = true;
+                    return Poll::Ready(Some(Err(Error::internal(
+                        "the read stopped before the end of the data",
+                    ))));
                 }
             }
         }

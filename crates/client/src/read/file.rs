@@ -1,6 +1,6 @@
-//! Downloads into files: under its name there is the whole new file, or the former one.
+//! Atomic downloads into files: the path holds either the complete new file or the previous one.
 
-use crate::{Download, Error, SparseFile, source::about};
+use crate::{Download, Error, SparseFile, error::with_path};
 use futures::StreamExt;
 use std::{
     ffi::OsString,
@@ -9,99 +9,105 @@ use std::{
 };
 use tokio::{fs::OpenOptions, task::spawn_blocking};
 
-/// Characters of a file's name in that of its unfinished one: at most 200 bytes.
-const NAME_SHOWN: usize = 50;
+/// Characters of the target's name kept in the temporary name: at most 200 bytes.
+const MAX_NAME_CHARS: usize = 50;
 
 impl Download {
-    /// Writes everything to a file; gives the number of bytes. The file takes the place of one that
-    /// is there, with its permissions, once all bytes are verified and on disk. Until then they are
-    /// beside it, in `.NAME.XXXX.part`, which is removed if the download fails. Long runs of zeros
-    /// become holes. A link is followed; what is no file, such as a pipe, is written to directly.
+    /// Writes the data to a file and returns the number of bytes. The data first goes to `.NAME.XXXX.part` in the
+    /// same directory, which is removed on failure. Once verified and synced, it replaces any existing file and
+    /// keeps that file's permissions. Long runs of zeros become holes. Symlinks are followed; special files, such
+    /// as pipes, are written directly.
     ///
     /// # Errors
-    /// Whatever the read fails with; [`Error::Destination`] if the file cannot be written.
+    /// Any read error; [`Error::Destination`] if the file cannot be written.
     pub async fn to_file(mut self, path: impl AsRef<Path>) -> Result<u64, Error> {
         let path = path.as_ref();
-        let failed = |error| Error::Destination(about(path, error));
+        let destination_error = |error| Error::Destination(with_path(path, error));
         match tokio::fs::metadata(path).await {
-            Ok(there) if there.is_dir() => Err(failed(io::ErrorKind::IsADirectory.into())),
-            Ok(there) if !there.is_file() => {
+            Ok(existing) if existing.is_dir() => {
+                Err(destination_error(io::ErrorKind::IsADirectory.into()))
+            }
+            Ok(existing) if !existing.is_file() => {
                 let file = OpenOptions::new().write(true).open(path).await;
-                self.write_to(&mut file.map_err(failed)?).await
+                self.write_to(&mut file.map_err(destination_error)?).await
             }
             _ => {
-                let mut new = UnfinishedFile::beside(path).await.map_err(failed)?;
+                let mut unfinished =
+                    UnfinishedFile::beside(path).await.map_err(destination_error)?;
                 let mut bytes = 0;
-                while let Some(part) = self.next().await.transpose()? {
-                    new.write(&part).await.map_err(failed)?;
-                    bytes += part.len() as u64;
+                while let Some(piece) = self.next().await.transpose()? {
+                    unfinished.write(&piece).await.map_err(destination_error)?;
+                    bytes += piece.len() as u64;
                 }
-                new.finish().await.map_err(failed)?;
+                unfinished.finish().await.map_err(destination_error)?;
                 Ok(bytes)
             }
         }
     }
 }
 
-/// A file that has no final name yet: it gets it once it is whole, with the permissions of the file
-/// that has it. Dropped before that, it is removed.
+/// A temporary file that is renamed over its target when complete, keeping the target's permissions. It is
+/// removed if dropped earlier.
 #[derive(Debug)]
 pub struct UnfinishedFile {
     file: SparseFile,
-    /// Its present name, until it has the other.
-    here: Option<PathBuf>,
+    /// The temporary path, until the rename.
+    temp_path: Option<PathBuf>,
     path: PathBuf,
 }
 
 impl UnfinishedFile {
-    /// In the directory of the file of this name. A link is followed: it stays.
+    /// Creates the temporary file in the target's directory. A symlink is followed, not replaced.
     ///
     /// # Errors
-    /// Those of creating a file; or `path` names none.
+    /// Fails if the file cannot be created, or if `path` has no file name.
     pub async fn beside(path: &Path) -> io::Result<Self> {
         let path = tokio::fs::canonicalize(path).await.unwrap_or_else(|_| path.to_path_buf());
         let name = path.file_name().ok_or(io::ErrorKind::InvalidFilename)?.to_string_lossy();
-        let mut here = OsString::from(".");
-        here.push(name.chars().take(NAME_SHOWN).collect::<String>());
-        here.push(format!(".{:016x}.part", rand::random::<u64>()));
-        let here = path.with_file_name(here);
-        let file = OpenOptions::new().write(true).create_new(true).open(&here).await?;
-        let new = Self { file: SparseFile::new(file.into_std().await), here: Some(here), path };
-        if let (Ok(there), Some(here)) = (tokio::fs::metadata(&new.path).await, &new.here) {
-            tokio::fs::set_permissions(here, there.permissions()).await?;
+        let mut temp_path = OsString::from(".");
+        temp_path.push(name.chars().take(MAX_NAME_CHARS).collect::<String>());
+        temp_path.push(format!(".{:016x}.part", rand::random::<u64>()));
+        let temp_path = path.with_file_name(temp_path);
+        let file = OpenOptions::new().write(true).create_new(true).open(&temp_path).await?;
+        let unfinished =
+            Self { file: SparseFile::new(file.into_std().await), temp_path: Some(temp_path), path };
+        if let (Ok(existing), Some(temp_path)) =
+            (tokio::fs::metadata(&unfinished.path).await, &unfinished.temp_path)
+        {
+            tokio::fs::set_permissions(temp_path, existing.permissions()).await?;
         }
-        Ok(new)
+        Ok(unfinished)
     }
 
-    /// Takes the next bytes.
+    /// Appends bytes.
     ///
     /// # Errors
-    /// As [`SparseFile::write`].
+    /// The errors of [`SparseFile::write`].
     pub async fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.file.write(bytes).await
     }
 
-    /// All bytes are there: makes them durable, and gives the file its name.
+    /// Syncs the file and renames it to its target.
     ///
     /// # Errors
-    /// Those of writing and renaming. The file that has the name stays then.
+    /// Fails if writing or renaming fails. The target is then unchanged.
     pub async fn finish(mut self) -> io::Result<()> {
         let file = self.file.finish().await?;
-        // Without it a crash soon after could leave the name on a file without its bytes.
+        // Without the sync, a crash soon after the rename could leave the target without its data.
         spawn_blocking(move || file.sync_data()).await.map_err(io::Error::other)??;
-        if let Some(here) = &self.here {
-            tokio::fs::rename(here, &self.path).await?;
+        if let Some(temp_path) = &self.temp_path {
+            tokio::fs::rename(temp_path, &self.path).await?;
         }
-        self.here = None;
+        self.temp_path = None;
         Ok(())
     }
 }
 
 impl Drop for UnfinishedFile {
     fn drop(&mut self) {
-        if let Some(here) = self.here.take() {
-            // A file that cannot be removed is left for its owner to see.
-            std::fs::remove_file(here).ok();
+        if let Some(temp_path) = self.temp_path.take() {
+            // If the removal fails, the file is left for its owner to clean up.
+            std::fs::remove_file(temp_path).ok();
         }
     }
 }
@@ -112,16 +118,16 @@ mod tests {
     use std::{fs, os::unix::fs::PermissionsExt};
 
     #[tokio::test]
-    async fn any_name_can_be_written_and_permissions_stay() {
+    async fn long_names_work_and_permissions_are_preserved() {
         let dir = tempfile::tempdir().unwrap();
-        let long = dir.path().join("\u{e9}".repeat(127));
-        fs::write(&long, "before").unwrap();
-        fs::set_permissions(&long, fs::Permissions::from_mode(0o600)).unwrap();
-        let mut file = UnfinishedFile::beside(&long).await.unwrap();
+        let long_path = dir.path().join("\u{e9}".repeat(127));
+        fs::write(&long_path, "before").unwrap();
+        fs::set_permissions(&long_path, fs::Permissions::from_mode(0o600)).unwrap();
+        let mut file = UnfinishedFile::beside(&long_path).await.unwrap();
         file.write(b"secret").await.unwrap();
         file.finish().await.unwrap();
-        assert_eq!(fs::read(&long).unwrap(), b"secret");
-        assert_eq!(fs::metadata(&long).unwrap().permissions().mode() & 0o777, 0o600);
+        assert_eq!(fs::read(&long_path).unwrap(), b"secret");
+        assert_eq!(fs::metadata(&long_path).unwrap().permissions().mode() & 0o777, 0o600);
         drop(UnfinishedFile::beside(&dir.path().join("other")).await.unwrap());
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
         assert!(UnfinishedFile::beside(Path::new("/")).await.is_err());

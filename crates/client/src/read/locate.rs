@@ -1,46 +1,53 @@
-//! Asking the metadata for a revision and the place of its content.
+//! Fetches the metadata of a revision (a version or a delete marker), and the location of its data.
 
 use crate::{
-    Error, VolumeRef, capabilities::volumes_with_capabilities, container::Place, level::REVISIONS,
-    metadata::ask, small::Small,
+    Error, VolumeRef,
+    read::small::SmallLocation,
+    rpc::{
+        capabilities::volumes_with_capabilities, container_handle::ContainerHandle, metadata::call,
+    },
 };
-use model::{Object, ObjectName, SmallPlace, Which};
+use model::{Object, ObjectName, SmallPlace, Which, level};
 use proto::{
     convert::rules_to,
     v1::{self, metadata_client::MetadataClient},
 };
 use tokio::time::Instant;
 
-/// The answer that a caller needs about a small content. Other contents come with their chunks.
+/// The information that a caller needs if the object is small. Other objects always come with their chunk maps.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Want {
-    /// Chunks of its own, which it is given first.
-    Chunks,
-    /// Its bytes, or a pack that the caller can read.
-    Bytes,
-    /// Its place, and its pack if it has one.
-    Place,
-    /// Also the states of the pack's chunks that hold it.
-    States,
+pub(crate) enum LocateMode {
+    /// Chunks of the object's own: the server first moves the data out of the metadata or its pack.
+    OwnChunks,
+    /// Access to the data: the inline data itself, or the pack's chunk map with read capabilities.
+    Data,
+    /// Only the data's location, including its pack if it has one.
+    LocationOnly,
+    /// Like `LocationOnly`, plus the states of the pack's chunks that hold the data.
+    ChunkStates,
 }
 
-/// A revision that was located.
+/// A revision's metadata, and the location of its data.
 #[derive(Clone)]
-pub(crate) struct Found {
-    /// Without extents if its content is small or made of parts.
+pub(crate) struct LocatedRevision {
+    /// The metadata. It has no extents if the object is small or multipart.
     pub(crate) object: Object,
     pub(crate) volumes: Vec<VolumeRef>,
-    pub(crate) small: Option<Small>,
+    /// The location of the data, if it is inline or packed.
+    pub(crate) small: Option<SmallLocation>,
 }
 
-impl Found {
-    pub(crate) fn of(answer: v1::LocateResponse, asked: Instant) -> Result<Self, Error> {
-        let lacks = || Error::internal("an object was located without being described");
-        let (given, seconds) = (answer.capabilities, answer.capability_seconds);
+impl LocatedRevision {
+    pub(crate) fn from_response(
+        response: v1::LocateResponse,
+        sent_at: Instant,
+    ) -> Result<Self, Error> {
+        let missing_object_error = || Error::internal("the locate response lacks the object");
+        let (issued, seconds) = (response.capabilities, response.capability_seconds);
         Ok(Self {
-            object: answer.object.ok_or_else(lacks)?.try_into()?,
-            volumes: volumes_with_capabilities(answer.volumes, given, seconds, asked),
-            small: answer.small.map(Small::of).transpose()?,
+            object: response.object.ok_or_else(missing_object_error)?.try_into()?,
+            volumes: volumes_with_capabilities(response.volumes, issued, seconds, sent_at),
+            small: response.small.map(SmallLocation::from_message).transpose()?,
         })
     }
 
@@ -49,14 +56,14 @@ impl Found {
     }
 }
 
-fn request(place: &Place, object: &ObjectName, which: Which) -> v1::LocateRequest {
+fn base_request(handle: &ContainerHandle, object: &ObjectName, which: Which) -> v1::LocateRequest {
     v1::LocateRequest {
-        account: place.account.to_string(),
-        container: place.container.to_string(),
+        account: handle.account.to_string(),
+        container: handle.container.to_string(),
         object: object.to_string(),
         version: which.number().map(|v| v.0),
         null: which == Which::Null,
-        rules: rules_to(place.rules),
+        rules: rules_to(handle.rules),
         markers: false,
         pages: true,
         cipher_text: true,
@@ -66,49 +73,51 @@ fn request(place: &Place, object: &ObjectName, which: Which) -> v1::LocateReques
     }
 }
 
-/// A revision of an object without its chunk tables. With `markers`, a delete marker is found in
-/// place of the current version.
-pub(crate) async fn show(
-    place: &Place,
+/// Fetches a revision's metadata without its chunk maps. With `markers`, returns the delete marker of a deleted object.
+pub(crate) async fn fetch_metadata(
+    handle: &ContainerHandle,
     object: &ObjectName,
     which: Which,
     markers: bool,
 ) -> Result<Object, Error> {
-    let request = v1::LocateRequest { markers, ..request(place, object, which) };
-    let (metadata, route) = (&place.metadata, place.route());
-    let answer = if request.null || markers {
-        ask!(metadata, route, Read, MetadataClient::show_revision, request, REVISIONS).await?
+    let request = v1::LocateRequest { markers, ..base_request(handle, object, which) };
+    let (metadata, route) = (&handle.metadata, handle.route());
+    let response = if request.null || markers {
+        call!(metadata, route, Read, MetadataClient::show_revision, request, level::VERSIONS)
+            .await?
     } else {
-        ask!(metadata, route, Read, MetadataClient::show_object, request).await?
+        call!(metadata, route, Read, MetadataClient::show_object, request).await?
     };
-    Ok(answer.try_into()?)
+    Ok(response.try_into()?)
 }
 
 /// Locates a revision.
-pub(crate) async fn find(
-    place: &Place,
+pub(crate) async fn locate_revision(
+    handle: &ContainerHandle,
     object: &ObjectName,
     which: Which,
-    want: Want,
-) -> Result<Found, Error> {
-    let (small, verify) = (want != Want::Chunks, want == Want::States);
-    let place_only = verify || want == Want::Place;
-    let request = v1::LocateRequest { small, place_only, verify, ..request(place, object, which) };
-    let (metadata, route, asked) = (&place.metadata, place.route(), Instant::now());
-    let answer = if request.null {
-        ask!(metadata, route, Read, MetadataClient::locate_revision, request, REVISIONS).await?
+    mode: LocateMode,
+) -> Result<LocatedRevision, Error> {
+    let (small, verify) = (mode != LocateMode::OwnChunks, mode == LocateMode::ChunkStates);
+    let place_only = verify || mode == LocateMode::LocationOnly;
+    let request =
+        v1::LocateRequest { small, place_only, verify, ..base_request(handle, object, which) };
+    let (metadata, route, sent_at) = (&handle.metadata, handle.route(), Instant::now());
+    let response = if request.null {
+        call!(metadata, route, Read, MetadataClient::locate_revision, request, level::VERSIONS)
+            .await?
     } else {
-        ask!(metadata, route, Read, MetadataClient::locate, request).await?
+        call!(metadata, route, Read, MetadataClient::locate, request).await?
     };
-    Found::of(answer, asked)
+    LocatedRevision::from_response(response, sent_at)
 }
 
-/// A version with chunks of its own, and its volumes.
-pub(crate) async fn locate(
-    place: &Place,
+/// Returns a version and its volumes. A small object is first moved into chunks of its own.
+pub(crate) async fn locate_own_chunks(
+    handle: &ContainerHandle,
     object: &ObjectName,
     which: Which,
 ) -> Result<(Object, Vec<VolumeRef>), Error> {
-    let found = find(place, object, which, Want::Chunks).await?;
-    Ok((found.object, found.volumes))
+    let located = locate_revision(handle, object, which, LocateMode::OwnChunks).await?;
+    Ok((located.object, located.volumes))
 }

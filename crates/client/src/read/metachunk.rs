@@ -1,113 +1,107 @@
-//! Reading a part of one metachunk: carries out a [`ReadPlan`] with HTTP GETs.
-
-mod trouble;
+//! Reads a range of one metachunk: runs a [`StripeReader`] over HTTP GETs.
 
 use crate::{
     Error, VolumeRef,
-    blocks::{BlockStream, ChunkSource},
     counters::Counters,
-    reader::{ReadContext, Sink, Whereabouts},
+    read::{
+        blocks::{BlockStream, ChunkSource},
+        reader::{ChunkLocations, ReadContext, ReaderSink},
+    },
 };
 use bytes::Bytes;
-use futures::{StreamExt, stream::FuturesUnordered};
-use layout::{Geometry, Stripe, StripeRange};
 use model::{BlobId, Extent, Metachunk, Method};
-use recovery::{Command, Decoder, Event, Fragment, Gone, Loss, Mask, ReadPlan, has};
-use std::{collections::VecDeque, ops::Range};
-use tokio::time::{Instant, sleep};
+use std::ops::Range;
+use stripe::read::{
+    ChunkLoss, ChunkSources, ChunkStream, Fragment, PositionMask, StripeData, StripeReader, has,
+};
+use stripe::{Stripe, StripeGeometry, StripeHasher, StripeRange};
+use tokio::time::sleep;
 
 /// Reads one metachunk, stripe by stripe.
 pub(crate) struct MetachunkReader<'a> {
     context: &'a ReadContext,
-    whereabouts: &'a mut Whereabouts,
-    extent: usize,
+    locations: &'a mut ChunkLocations,
+    extent_index: usize,
     number: u32,
     method: Method,
     origin: BlobId,
     length: u64,
-    geometry: Geometry,
-    decoder: Option<Decoder>,
-    plan: ReadPlan,
-    streams: Vec<Option<BlockStream>>,
-    fragments: Vec<Option<Fragment>>,
-    losses: Vec<(usize, Loss)>,
-    /// Positions whose volume is down, or failed a moment ago.
-    poor: Mask,
-    /// The last stripe of the part that is read: streams are opened up to it.
-    last: Option<Stripe>,
+    losses: Vec<(usize, ChunkLoss)>,
+    /// Positions whose volume is down, or has failed recently.
+    degraded: PositionMask,
+    /// The last stripe of the range. Each GET requests the blocks up to this stripe.
+    last_stripe: Option<Stripe>,
+    /// Whether the chunk locations were already refreshed for this metachunk.
     relocated: bool,
 }
 
 impl<'a> MetachunkReader<'a> {
     pub(crate) fn new(
         context: &'a ReadContext,
-        whereabouts: &'a mut Whereabouts,
-        extent: usize,
+        locations: &'a mut ChunkLocations,
+        extent_index: usize,
         number: u32,
     ) -> Result<Self, Error> {
-        let (table, row) = row(whereabouts, extent, number)?;
-        let (method, origin, length) = (table.method, table.origin, row.length);
+        let (extent, metachunk) = find_metachunk(locations, extent_index, number)?;
+        let (method, origin, length) = (extent.method, extent.origin, metachunk.length);
         let width = method.width();
-        if row.volumes.len() != width {
+        if metachunk.volumes.len() != width {
             return Err(Error::corrupt(format!(
-                "metachunk {number} has {} positions; its method {method} has {width}",
-                row.volumes.len()
+                "metachunk {number} has {} positions, but its method {method} needs {width}",
+                metachunk.volumes.len()
             )));
         }
-        let volumes = (0..width).zip(&row.volumes);
-        let absent = volumes.filter(|(_, v)| v.is_none()).fold(0, |mask, (p, _)| mask | 1 << p);
-        let copies = matches!(method, Method::Copies { .. });
-        let mut reader = Self {
+        Ok(Self {
             context,
-            whereabouts,
-            extent,
+            locations,
+            extent_index,
             number,
             method,
             origin,
             length,
-            geometry: Geometry::new(method),
-            decoder: Decoder::new(method).map_err(undecodable)?,
-            plan: ReadPlan::new(method.data(), copies, Vec::new(), absent),
-            streams: (0..width).map(|_| None).collect(),
-            fragments: vec![None; width],
             losses: Vec::new(),
-            poor: 0,
-            last: None,
+            degraded: 0,
+            last_stripe: None,
             relocated: false,
-        };
-        reader.poor = reader.find_poor();
-        reader.plan = ReadPlan::new(method.data(), copies, reader.order(), absent);
-        Ok(reader)
+        })
     }
 
-    /// Reads a part of the metachunk into the sink.
-    pub(crate) async fn read(mut self, range: Range<u64>, sink: &mut Sink) -> Result<(), Error> {
-        let parts: Vec<StripeRange> = self.geometry.range(self.length, range).collect();
-        self.last = parts.last().map(|part| part.stripe);
-        for part in &parts {
-            let slices = self.read_stripe(part).await?;
+    /// Reads a range of the metachunk into the sink.
+    pub(crate) async fn read(
+        mut self,
+        range: Range<u64>,
+        sink: &mut ReaderSink,
+    ) -> Result<(), Error> {
+        self.degraded = self.find_degraded();
+        let volumes = self.metachunk()?.1.volumes.iter().enumerate();
+        let absent = volumes.filter(|(_, v)| v.is_none()).fold(0, |mask, (p, _)| mask | 1 << p);
+        let mut reader = StripeReader::new(self.method, self.preferred_order(), absent)?;
+        let stripe_ranges: Vec<StripeRange> =
+            StripeGeometry::new(self.method).range(self.length, range).collect();
+        self.last_stripe = stripe_ranges.last().map(|stripe_range| stripe_range.stripe);
+        for stripe_range in &stripe_ranges {
+            let slices = self.read_stripe(&mut reader, stripe_range).await?;
             sink.push(slices).await?;
         }
         Ok(())
     }
 
-    fn row(&self) -> Result<(&Extent, &Metachunk), Error> {
-        row(self.whereabouts, self.extent, self.number)
+    fn metachunk(&self) -> Result<(&Extent, &Metachunk), Error> {
+        find_metachunk(self.locations, self.extent_index, self.number)
     }
 
-    /// The chunk of a position, if it should have one.
+    /// The chunk at a position, if the chunk map has one.
     fn source(&self, position: usize) -> Option<ChunkSource> {
-        let (table, row) = self.row().ok()?;
-        let id = (*row.volumes.get(position)?)?;
-        let name = table.chunk_name(self.number, position as u8)?;
+        let (extent, metachunk) = self.metachunk().ok()?;
+        let id = (*metachunk.volumes.get(position)?)?;
+        let name = extent.chunk_name(self.number, position as u8)?;
         let unknown = || VolumeRef::unknown(id);
-        let volume = self.whereabouts.volumes.get(&id).cloned().unwrap_or_else(unknown);
+        let volume = self.locations.volumes.get(&id).cloned().unwrap_or_else(unknown);
         Some(ChunkSource { volume, name })
     }
 
-    /// Positions in the order in which they are turned to: data before parity, and among equals
-    /// those that answer, by latency and score.
-    fn order(&self) -> Vec<usize> {
+    /// Positions in order of preference: data before parity, then healthy volumes first, by latency and score.
+    fn preferred_order(&self) -> Vec<usize> {
         let data = match self.method {
             Method::Copies { .. } => 0,
             Method::Erasure { data, .. } => data.into(),
@@ -117,211 +111,199 @@ impl<'a> MetachunkReader<'a> {
         order.sort_by_cached_key(|position| {
             let volume = self.source(*position).map(|s| s.volume);
             let rank = volume.map(|v| {
-                let poor = !v.up || health.is_shunned(v.id);
-                (poor, health.latency(v.id).as_millis(), std::cmp::Reverse(v.score))
+                let degraded = !v.up || health.failed_recently(v.id);
+                (degraded, health.latency(v.id).as_millis(), std::cmp::Reverse(v.score))
             });
             (*position >= data, rank.is_none(), rank, *position)
         });
         order
     }
 
-    fn find_poor(&self) -> Mask {
+    fn find_degraded(&self) -> PositionMask {
         let health = &self.context.servers.health;
-        let poor = |p: &usize| {
+        let is_degraded = |p: &usize| {
             let volume = self.source(*p).map(|s| s.volume);
-            volume.is_some_and(|v| !v.up || health.is_shunned(v.id))
+            volume.is_some_and(|v| !v.up || health.failed_recently(v.id))
         };
-        (0..self.method.width()).filter(poor).fold(0, |mask, p| mask | 1 << p)
+        (0..self.method.width()).filter(is_degraded).fold(0, |mask, p| mask | 1 << p)
     }
 
-    /// The bytes of a part of a stripe.
-    async fn read_stripe(&mut self, part: &StripeRange) -> Result<Vec<Bytes>, Error> {
-        let stripe = part.stripe;
-        let wanted = match self.method {
-            Method::Copies { .. } => 1,
-            Method::Erasure { .. } => part.fragments().fold(0, |mask, (j, _)| mask | 1 << j),
+    /// Reads the requested range of a stripe.
+    async fn read_stripe(
+        &mut self,
+        reader: &mut StripeReader<BlockStream>,
+        stripe_range: &StripeRange,
+    ) -> Result<Vec<Bytes>, Error> {
+        let is_replicated = matches!(self.method, Method::Copies { .. });
+        let needed = if is_replicated {
+            1
+        } else {
+            stripe_range.fragments().fold(0, |mask, (j, _)| mask | 1 << j)
         };
-        self.fragments.fill(None);
-        let mut commands: VecDeque<Command> = self.plan.begin(wanted, self.poor).into();
-        let mut pulls = FuturesUnordered::new();
-        let volumes = self.row()?.1.volumes.clone();
-        let patience = self.context.servers.health.late_after(volumes.into_iter().flatten());
-        let late = sleep(patience);
-        tokio::pin!(late);
-        let (mut hedged, mut mismatched, mut forgiven) = (false, false, false);
-        loop {
-            while let Some(command) = commands.pop_front() {
-                match command {
-                    Command::Fetch(position) => match self.stream(position, &stripe) {
-                        Some(stream) => pulls.push(pull(position, stream, stripe)),
-                        None => {
-                            let event = Event::Lost { position, gone: Gone::Lost };
-                            commands.extend(self.plan.handle(event));
-                        }
-                    },
-                    Command::Direct(position) => {
-                        self.end_stripe();
-                        return self.direct(part, position);
-                    }
-                    Command::Decode(from) => match self.decode(part, from, mismatched)? {
-                        Some(slices) => {
-                            self.end_stripe();
-                            return Ok(slices);
-                        }
-                        None => {
-                            mismatched = true;
-                            commands.extend(self.plan.handle(Event::Mismatch));
-                        }
-                    },
-                    Command::Exhausted => {
-                        commands.extend(self.last_resort(&stripe, &mut forgiven).await?);
-                    }
-                }
-            }
-            tokio::select! {
-                biased;
-                Some((position, stream, result)) = pulls.next() => {
-                    self.streams[position] = stream;
-                    commands.extend(self.arrived(position, result));
-                }
-                () = &mut late, if !hedged => {
-                    // More than one may be late, until nothing is left to ask.
-                    late.as_mut().reset(Instant::now() + patience);
-                    if self.context.servers.health.take_hedge() {
-                        let more = self.plan.handle(Event::Hedge);
-                        hedged = more.is_empty();
-                        Counters::add(&self.context.counters.fetches_hedged, more.len() as u64);
-                        commands.extend(more);
-                    }
-                }
-                else => return Err(Error::internal("a read waits for nothing")),
-            }
+        let (context, avoid) = (self.context, self.degraded);
+        let delay = context
+            .servers
+            .health
+            .hedge_delay(self.metachunk()?.1.volumes.iter().flatten().copied());
+        let (data, slow) =
+            reader.read(self, stripe_range.stripe, needed, avoid, move || sleep(delay)).await?;
+        // The fetches from the `slow` positions were cancelled. Try their volumes last for a while.
+        for source in
+            (0..self.method.width()).filter(|p| has(slow, *p)).filter_map(|p| self.source(p))
+        {
+            context.servers.health.record_failure(source.volume.id);
         }
-    }
-
-    /// The stream of a position's blocks from this stripe on: the open one if it is there.
-    fn stream(&mut self, position: usize, stripe: &Stripe) -> Option<BlockStream> {
-        let open = self.streams[position].take();
-        if let Some(open) = open.filter(|stream| stream.is_at(stripe.number())) {
-            return Some(open);
-        }
-        let source = self.source(position)?;
-        self.context.servers.health.earn_hedge();
-        let last = self.last.unwrap_or(*stripe);
-        let servers = self.context.servers.clone();
-        Some(BlockStream::new(servers, source, self.origin, stripe, &last))
-    }
-
-    fn arrived(&mut self, position: usize, result: Result<Fragment, Loss>) -> Vec<Command> {
-        match result {
-            Ok(fragment) => {
-                let stripe_crc = fragment.stripe_crc;
-                self.fragments[position] = Some(fragment);
-                self.plan.handle(Event::Got { position, stripe_crc })
-            }
-            Err(loss) => {
-                let gone = match loss {
-                    Loss::Slow | Loss::Unreachable(_) => Gone::Late,
-                    Loss::Missing | Loss::Corrupt(_) => Gone::Lost,
-                };
-                self.note_loss(position, loss);
-                self.plan.handle(Event::Lost { position, gone })
-            }
-        }
-    }
-
-    fn note_loss(&mut self, position: usize, loss: Loss) {
-        self.streams[position] = None;
-        if let Some(source) = self.source(position) {
-            tracing::debug!(chunk = %source.name, volume = %source.volume.id, %loss, "a loss");
-            self.context.damages.note(source.name, source.volume.id, &loss);
-        }
-        self.losses.push((position, loss));
-        self.poor = self.find_poor();
-    }
-
-    /// What was late is cut off, and its volume turned to last for a while.
-    fn end_stripe(&mut self) {
-        let late = self.plan.end();
-        for position in (0..self.method.width()).filter(|p| has(late, *p)) {
-            if let Some(source) = self.source(position) {
-                self.context.servers.health.failed(source.volume.id);
-            }
-        }
-    }
-
-    /// What is wanted, from the fragments themselves.
-    fn direct(&mut self, part: &StripeRange, copy: usize) -> Result<Vec<Bytes>, Error> {
-        let missing = || Error::internal("a fragment that came is not there");
         let mut slices = Vec::new();
-        if let Method::Copies { .. } = self.method {
-            let fragment = self.fragments[copy].as_ref().ok_or_else(missing)?;
-            fragment.part(part.range.clone(), &mut slices);
-            return Ok(slices);
+        match data {
+            StripeData::Direct(copy) if is_replicated => {
+                reader.fragment(copy)?.append_range(stripe_range.range.clone(), &mut slices)
+            }
+            StripeData::Direct(_) => {
+                for (j, range) in stripe_range.fragments() {
+                    reader.fragment(j)?.append_range(range, &mut slices);
+                }
+                self.check_stripe_checksums(&stripe_range.stripe, reader.fragments());
+            }
+            StripeData::Decoded(data, _) => {
+                Counters::add(&context.counters.stripes_decoded, 1);
+                slices.extend(stripe_range.fragments().map(|(j, range)| data[j].slice(range)));
+            }
         }
-        for (j, range) in part.fragments() {
-            self.fragments[j].as_ref().ok_or_else(missing)?.part(range, &mut slices);
-        }
-        self.check_stripe_sums(&part.stripe);
         Ok(slices)
     }
 
-    /// What is wanted, decoded; `None` if the fragments do not give the stripe.
-    fn decode(
-        &mut self,
-        part: &StripeRange,
-        from: Mask,
-        mismatched: bool,
-    ) -> Result<Option<Vec<Bytes>>, Error> {
-        let decoder =
-            self.decoder.as_ref().ok_or_else(|| Error::internal("copies were to be decoded"))?;
-        let Some(data) =
-            decoder.decode(&part.stripe, &self.fragments, from).map_err(undecodable)?
-        else {
-            return Ok(None);
-        };
-        Counters::add(&self.context.counters.stripes_decoded, 1);
-        if mismatched {
-            let suspects = self.plan.ready() & !from;
-            let rotten = decoder.rotten(&part.stripe, &self.fragments, from, suspects);
-            let rotten = rotten.map_err(undecodable)?;
-            self.plan.lose(rotten);
-            for position in (0..self.method.width()).filter(|p| has(rotten, *p)) {
-                let why = format!("block {} is not of its stripe", part.stripe.number());
-                self.note_loss(position, Loss::Corrupt(why));
+    /// Records damage for fragments whose data is intact but whose stored stripe checksum is wrong: they can be read
+    /// directly, but not used for decoding. Checks only if all data fragments are present and their stripe checksums
+    /// differ.
+    fn check_stripe_checksums(&self, stripe: &Stripe, fragments: &[Option<Fragment>]) {
+        let k = self.method.data();
+        let data: Vec<_> = fragments.iter().take(k).flatten().collect();
+        let checksums_agree = data.windows(2).all(|pair| pair[0].stripe_crc == pair[1].stripe_crc);
+        if checksums_agree || data.len() < k {
+            return;
+        }
+        let mut hasher = StripeHasher::new(stripe.fragment_bytes());
+        for (j, fragment) in data.iter().enumerate() {
+            hasher.push(&fragment.contiguous()[..stripe.fragment(j).len()]);
+        }
+        let stripe_crc = hasher.finish();
+        for (position, fragment) in fragments.iter().enumerate().take(k) {
+            let stored = fragment.as_ref().map(|f| f.stripe_crc);
+            if let (Some(stored), Some(source)) = (stored, self.source(position))
+                && stored != stripe_crc
+            {
+                let reason = format!(
+                    "block {} has the stripe checksum {stored:08x}, but the data has {stripe_crc:08x}",
+                    stripe.number()
+                );
+                self.context.damages.record(
+                    source.name,
+                    source.volume.id,
+                    &ChunkLoss::Corrupt(reason),
+                );
             }
         }
-        Ok(Some(part.fragments().map(|(j, range)| data[j].slice(range)).collect()))
     }
 }
 
-/// A defect: what was handed to the code does not fit it.
-fn undecodable(error: erasure::Error) -> Error {
-    Error::internal(error.to_string())
+impl ChunkSources<BlockStream> for MetachunkReader<'_> {
+    type Error = Error;
+
+    fn open(&mut self, position: usize, stripe: &Stripe) -> Option<BlockStream> {
+        let source = self.source(position)?;
+        self.context.servers.health.earn_hedge();
+        let last = self.last_stripe.unwrap_or(*stripe);
+        Some(BlockStream::new(self.context.servers.clone(), source, self.origin, stripe, &last))
+    }
+
+    fn record_loss(&mut self, position: usize, loss: ChunkLoss) {
+        if let Some(source) = self.source(position) {
+            tracing::debug!(chunk = %source.name, volume = %source.volume.id, %loss, "cannot read a chunk");
+            self.context.damages.record(source.name, source.volume.id, &loss);
+        }
+        self.losses.push((position, loss));
+        self.degraded = self.find_degraded();
+    }
+
+    fn hedge(&mut self, start: impl FnOnce() -> usize) {
+        if self.context.servers.health.take_hedge() {
+            Counters::add(&self.context.counters.fetches_hedged, start() as u64);
+        }
+    }
+
+    /// Refreshes the chunk locations at most once per metachunk.
+    async fn relocate(&mut self) -> Result<PositionMask, Error> {
+        if std::mem::replace(&mut self.relocated, true) {
+            return Ok(0);
+        }
+        let before: Vec<_> = (0..self.method.width()).map(|p| self.source(p)).collect();
+        // If the capabilities were stale, the servers may have rejected them, so all positions are worth retrying.
+        let stale = self.locations.is_stale();
+        let (object, volumes) = self.context.metadata.locate().await?;
+        *self.locations = ChunkLocations::new(object, volumes);
+        let (extent, metachunk) = self.metachunk()?;
+        if extent.origin != self.origin
+            || extent.method != self.method
+            || metachunk.length != self.length
+        {
+            return Err(Error::unavailable("the object was replaced while it was read"));
+        }
+        let location = |s: &ChunkSource| (s.name, s.volume.id, s.volume.address.clone());
+        let is_worth_retrying = |p: &usize| {
+            let current = self.source(*p);
+            current.is_some()
+                && (stale || current.as_ref().map(location) != before[*p].as_ref().map(location))
+        };
+        Ok((0..self.method.width()).filter(is_worth_retrying).fold(0, |mask, p| mask | 1 << p))
+    }
+
+    fn unreadable_error(&self, stripe: &Stripe) -> Error {
+        let reasons: Vec<_> = self
+            .losses
+            .iter()
+            .map(|(position, loss)| match self.source(*position) {
+                Some(s) => format!("position {position} on volume {}: {loss}", s.volume.id),
+                None => format!("position {position}: {loss}"),
+            })
+            .collect();
+        let message = format!(
+            "stripe {} of metachunk {} cannot be read: fewer than {} intact fragments remain; {}",
+            stripe.number(),
+            self.number,
+            self.method.data(),
+            reasons.join("; ")
+        );
+        if self.losses.iter().any(|(_, loss)| loss.is_transient()) {
+            Error::unavailable(message)
+        } else {
+            Error::corrupt(message)
+        }
+    }
 }
 
-fn row(
-    whereabouts: &Whereabouts,
-    extent: usize,
+impl ChunkStream for BlockStream {
+    fn is_at(&self, stripe: u32) -> bool {
+        BlockStream::is_at(self, stripe)
+    }
+
+    /// Reconnects once if the stream breaks after it has delivered blocks: servers close the connection of a reader
+    /// that pauses for long.
+    async fn read(&mut self, stripe: &Stripe) -> Result<Fragment, ChunkLoss> {
+        let mut result = self.next(stripe).await;
+        if matches!(result, Err(ChunkLoss::Unreachable(_))) && self.reopen(stripe) {
+            result = self.next(stripe).await;
+        }
+        result
+    }
+}
+
+fn find_metachunk(
+    locations: &ChunkLocations,
+    extent_index: usize,
     number: u32,
 ) -> Result<(&Extent, &Metachunk), Error> {
-    let table = whereabouts.object.extents().get(extent);
-    let row = table.and_then(|table| Some((table, table.metachunks.get(number as usize)?)));
-    row.ok_or_else(|| Error::unavailable("the object was replaced while it was read"))
-}
-
-/// Reads the next block. A stream that broke after it had given blocks is worth another
-/// connection: servers close those whose reader pauses for long.
-async fn pull(
-    position: usize,
-    mut stream: BlockStream,
-    stripe: Stripe,
-) -> (usize, Option<BlockStream>, Result<Fragment, Loss>) {
-    let mut result = stream.next(&stripe).await;
-    if let Err(Loss::Unreachable(_)) = &result
-        && stream.reopen(&stripe)
-    {
-        result = stream.next(&stripe).await;
-    }
-    (position, Some(stream), result)
+    let extent = locations.object.extents().get(extent_index);
+    let metachunk =
+        extent.and_then(|extent| Some((extent, extent.metachunks.get(number as usize)?)));
+    metachunk.ok_or_else(|| Error::unavailable("the object was replaced while it was read"))
 }

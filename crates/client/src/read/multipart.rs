@@ -1,73 +1,83 @@
-//! A version made of parts as a reader sees it: each page of parts is a small content of its own.
+//! Reads a multipart object by treating each page of parts as a separate object.
 
-use super::OfMetadata;
 use crate::{
     Damage, Error, VolumeRef,
-    parts::{Page, Parts, Wanted},
-    reader::{Contents, Section, Sections, Span, Whereabouts},
+    read::{
+        parts::{LocatedParts, PartPager, PartQuery},
+        reader::{ChunkLocations, HashedSpan, ReadMetadata, ReadSection, SectionStream},
+        version::VersionMetadata,
+    },
 };
 use futures::{StreamExt, TryStreamExt, future::BoxFuture, stream};
 use model::{Body, Object};
 use std::{ops::Range, sync::Arc};
 
-/// A version made of parts.
-pub(super) struct Paged {
-    pub(super) version: Arc<OfMetadata>,
+/// A multipart version.
+pub(super) struct MultipartRead {
+    pub(super) version: Arc<VersionMetadata>,
     pub(super) object: Object,
-    pub(super) parts: Parts,
-    /// Whether all of it is read. Each part is then checked against its hash.
-    pub(super) whole: bool,
+    pub(super) parts: PartPager,
+    /// Whether the whole object is read. Each part is then verified against its hash.
+    pub(super) is_whole_object: bool,
 }
 
-impl Paged {
-    /// The sections of the ranges, one after the other.
-    pub(super) fn sections(self, ranges: Vec<Range<u64>>) -> Sections {
-        let paged = Arc::new(self);
-        let of_range = move |range: Range<u64>| {
-            let paged = paged.clone();
-            paged.parts.clone().pages(range.clone()).map_ok(move |page| paged.section(page, &range))
+impl MultipartRead {
+    /// Returns the sections that cover the ranges, in order.
+    pub(super) fn sections(self, ranges: Vec<Range<u64>>) -> SectionStream {
+        let read = Arc::new(self);
+        let sections_of_range = move |range: Range<u64>| {
+            let read = read.clone();
+            read.parts.clone().pages(range.clone()).map_ok(move |page| read.section(page, &range))
         };
-        stream::iter(ranges).flat_map(of_range).boxed()
+        stream::iter(ranges).flat_map(sections_of_range).boxed()
     }
 
-    fn section(self: &Arc<Self>, page: Page, range: &Range<u64>) -> Section {
+    fn section(self: &Arc<Self>, page: LocatedParts, range: &Range<u64>) -> ReadSection {
         let Range { start, end } = page.bytes;
-        let span = |from: u64, to: u64, hash| Span {
+        let span = |from: u64, to: u64, hash| HashedSpan {
             ranges: Vec::from_iter(Some(from - start..to - start)),
             hash,
         };
-        let spans = if self.whole {
+        let spans = if self.is_whole_object {
             let parts = page.parts.iter();
-            parts.map(|it| span(it.offset, it.offset + it.part.size, Some(it.part.hash))).collect()
+            parts
+                .map(|located| {
+                    span(
+                        located.offset,
+                        located.offset + located.part.size,
+                        Some(located.part.hash),
+                    )
+                })
+                .collect()
         } else {
             vec![span(range.start.max(start), range.end.min(end), None)]
         };
-        let (object, volumes) = self.as_content(page);
-        Section {
-            contents: Arc::new(OfPage { paged: self.clone(), bytes: start..end }),
-            whereabouts: Whereabouts::new(object, volumes),
+        let (object, volumes) = self.page_as_object(page);
+        ReadSection {
+            metadata: Arc::new(PageMetadata { read: self.clone(), bytes: start..end }),
+            locations: ChunkLocations::new(object, volumes),
             spans,
         }
     }
 
-    fn as_content(&self, mut page: Page) -> (Object, Vec<VolumeRef>) {
+    fn page_as_object(&self, mut page: LocatedParts) -> (Object, Vec<VolumeRef>) {
         (Object { body: Body::Extents(page.take_extents()), ..self.object.clone() }, page.volumes)
     }
 }
 
-/// A page of parts, as the metadata servers know it.
-struct OfPage {
-    paged: Arc<Paged>,
+/// The metadata calls for one page of parts.
+struct PageMetadata {
+    read: Arc<MultipartRead>,
     bytes: Range<u64>,
 }
 
-impl Contents for OfPage {
+impl ReadMetadata for PageMetadata {
     fn locate(&self) -> BoxFuture<'static, Result<(Object, Vec<VolumeRef>), Error>> {
-        let (paged, wanted) = (self.paged.clone(), Wanted::Bytes(self.bytes.clone()));
-        Box::pin(async move { Ok(paged.as_content(paged.parts.page(&wanted).await?)) })
+        let (read, query) = (self.read.clone(), PartQuery::Bytes(self.bytes.clone()));
+        Box::pin(async move { Ok(read.page_as_object(read.parts.page(&query).await?)) })
     }
 
     fn report(&self, damages: Vec<Damage>) -> BoxFuture<'static, Result<(), Error>> {
-        self.paged.version.report(damages)
+        self.read.version.report(damages)
     }
 }

@@ -1,120 +1,129 @@
-//! The parts of a version, page after page. They are found by the upload's id, so a slow reader can
-//! finish a version that was replaced.
+//! Pages through the parts of a multipart version. Parts are looked up by upload ID, so a slow reader can finish a
+//! version that was replaced.
 
 use crate::{
-    Error, VolumeRef, capabilities::volumes_with_capabilities, container::Place, level::UPLOADS,
-    metadata::ask, upload::UploadRef,
+    Error, VolumeRef,
+    rpc::{
+        capabilities::volumes_with_capabilities, container_handle::ContainerHandle, metadata::call,
+        upload_handle::UploadHandle,
+    },
 };
 use futures::{Stream, stream};
-use model::{Extent, ObjectEntry, Part};
+use model::{Extent, ObjectEntry, Part, level};
 use proto::v1::{self, locate_parts_request as request, uploads_client::UploadsClient};
 use std::ops::Range;
 use tokio::time::Instant;
 
-/// The parts of a version.
+/// Fetches the parts of one multipart version, a page at a time.
 #[derive(Clone)]
-pub(crate) struct Parts {
-    upload: UploadRef,
+pub(crate) struct PartPager {
+    upload: UploadHandle,
     pub(crate) count: u64,
-    tables: bool,
+    with_chunk_maps: bool,
 }
 
-/// Some of the parts of a version.
+/// A selection of a version's parts.
 #[derive(Debug, Clone)]
-pub(crate) enum Wanted {
-    /// Those that overlap these bytes of the content.
+pub(crate) enum PartQuery {
+    /// The parts that overlap this byte range of the object.
     Bytes(Range<u64>),
-    /// Those at these positions, counted from 0.
-    Positions(Range<u64>),
+    /// The parts with these ordinals: the object's first part is 0, whatever its part number.
+    Ordinals(Range<u64>),
 }
 
-/// Parts that follow each other; one at least.
-pub(crate) struct Page {
-    pub(crate) parts: Vec<LocatedPart>,
-    /// Their bytes in the content.
+/// One or more consecutive parts.
+pub(crate) struct LocatedParts {
+    pub(crate) parts: Vec<PartLocation>,
+    /// The byte range of the object that the parts cover.
     pub(crate) bytes: Range<u64>,
     pub(crate) volumes: Vec<VolumeRef>,
 }
 
-pub(crate) struct LocatedPart {
-    /// Of its first byte in the content.
+pub(crate) struct PartLocation {
+    /// The offset of the part's first byte in the object.
     pub(crate) offset: u64,
     pub(crate) part: Part,
-    /// An empty part has none.
+    /// The part's chunk map; `None` if the part is empty.
     pub(crate) extent: Option<Extent>,
 }
 
-impl Page {
+impl LocatedParts {
     pub(crate) fn take_extents(&mut self) -> Vec<Extent> {
         self.parts.iter_mut().filter_map(|located| located.extent.take()).collect()
     }
 }
 
-impl Parts {
-    /// Those of a version, if its content is in parts.
-    pub(crate) fn of(place: &Place, entry: &ObjectEntry) -> Option<Self> {
+impl PartPager {
+    /// Returns a pager for a multipart version; `None` for other versions, and if the data was discarded.
+    pub(crate) fn of(handle: &ContainerHandle, entry: &ObjectEntry) -> Option<Self> {
         let assembly = entry.parts.filter(|_| !entry.drained)?;
-        let upload = UploadRef::new(place.clone(), &entry.name, assembly.upload);
-        Some(Self { upload, count: assembly.count.into(), tables: true })
+        let upload = UploadHandle::new(handle.clone(), &entry.name, assembly.upload);
+        Some(Self { upload, count: assembly.count.into(), with_chunk_maps: true })
     }
 
-    /// Its pages have neither extents nor volumes.
-    pub(crate) fn without_tables(self) -> Self {
-        Self { tables: false, ..self }
+    /// Omits extents and volumes from the pages.
+    pub(crate) fn without_chunk_maps(self) -> Self {
+        Self { with_chunk_maps: false, ..self }
     }
 
-    /// The pages that cover a range within the content. Each is asked for when it is needed.
-    pub(crate) fn pages(self, range: Range<u64>) -> impl Stream<Item = Result<Page, Error>> + Send {
+    /// Streams the pages that cover a byte range of the object, fetching each on demand.
+    pub(crate) fn pages(
+        self,
+        range: Range<u64>,
+    ) -> impl Stream<Item = Result<LocatedParts, Error>> + Send {
         stream::try_unfold((self, range), |(parts, rest)| async move {
             if rest.is_empty() {
                 return Ok(None);
             }
-            let page = parts.page(&Wanted::Bytes(rest.clone())).await?;
+            let page = parts.page(&PartQuery::Bytes(rest.clone())).await?;
             let rest = page.bytes.end..rest.end;
             Ok(Some((page, (parts, rest))))
         })
     }
 
-    /// The first of the wanted parts. The version must have one of them.
-    pub(crate) async fn page(&self, wanted: &Wanted) -> Result<Page, Error> {
+    /// Fetches the first page of the selected parts. The selection must not be empty.
+    pub(crate) async fn page(&self, selection: &PartQuery) -> Result<LocatedParts, Error> {
         let range = |range: &Range<u64>| request::Range { start: range.start, end: range.end };
         let request = v1::LocatePartsRequest {
             upload: Some(self.upload.message()),
-            wanted: Some(match wanted {
-                Wanted::Bytes(bytes) => request::Wanted::Bytes(range(bytes)),
-                Wanted::Positions(positions) => request::Wanted::Positions(range(positions)),
+            wanted: Some(match selection {
+                PartQuery::Bytes(bytes) => request::Wanted::Bytes(range(bytes)),
+                PartQuery::Ordinals(ordinals) => request::Wanted::Positions(range(ordinals)),
             }),
-            tables: self.tables,
+            tables: self.with_chunk_maps,
         };
-        let place = &self.upload.place;
-        let (metadata, route, asked) = (&place.metadata, place.route(), Instant::now());
-        let answer = ask!(metadata, route, Read, UploadsClient::locate_parts, request, UPLOADS);
-        let answer = answer.await?;
-        let parts = answer.parts.into_iter().map(located).collect::<Result<Vec<_>, _>>()?;
-        let bytes = self.covered(&parts, wanted).ok_or_else(|| {
-            Error::corrupt(format!("the parts of upload {} do not fit together", self.upload.id))
+        let handle = &self.upload.handle;
+        let (metadata, route, sent_at) = (&handle.metadata, handle.route(), Instant::now());
+        let response =
+            call!(metadata, route, Read, UploadsClient::locate_parts, request, level::UPLOADS);
+        let response = response.await?;
+        let parts =
+            response.parts.into_iter().map(parse_part_location).collect::<Result<Vec<_>, _>>()?;
+        let bytes = self.covered_range(&parts, selection).ok_or_else(|| {
+            Error::corrupt(format!("the parts of upload {} are inconsistent", self.upload.id))
         })?;
-        let (given, seconds) = (answer.capabilities, answer.capability_seconds);
-        let volumes = volumes_with_capabilities(answer.volumes, given, seconds, asked);
-        Ok(Page { parts, bytes, volumes })
+        let (issued, seconds) = (response.capabilities, response.capability_seconds);
+        let volumes = volumes_with_capabilities(response.volumes, issued, seconds, sent_at);
+        Ok(LocatedParts { parts, bytes, volumes })
     }
 
-    /// The bytes of a page, unless it has a gap or begins at the wrong place.
-    fn covered(&self, parts: &[LocatedPart], wanted: &Wanted) -> Option<Range<u64>> {
+    /// Returns the byte range of a page, or `None` if the page has a gap or starts at the wrong offset.
+    fn covered_range(&self, parts: &[PartLocation], selection: &PartQuery) -> Option<Range<u64>> {
         let start = parts.first()?.offset;
-        let end = parts.iter().try_fold(start, |end, LocatedPart { offset, part, extent }| {
-            let whole = !self.tables || extent.as_ref().map_or(0, Extent::length) == part.size;
-            end.checked_add(part.size).filter(|_| whole && *offset == end)
+        let end = parts.iter().try_fold(start, |end, PartLocation { offset, part, extent }| {
+            let is_fully_mapped =
+                !self.with_chunk_maps || extent.as_ref().map_or(0, Extent::length) == part.size;
+            end.checked_add(part.size).filter(|_| is_fully_mapped && *offset == end)
         })?;
-        match wanted {
-            Wanted::Bytes(bytes) if !(start..end).contains(&bytes.start) => None,
+        match selection {
+            PartQuery::Bytes(bytes) if !(start..end).contains(&bytes.start) => None,
             _ => Some(start..end),
         }
     }
 }
 
-fn located(message: v1::LocatedPart) -> Result<LocatedPart, Error> {
-    Ok(LocatedPart {
+fn parse_part_location(message: v1::LocatedPart) -> Result<PartLocation, Error> {
+    Ok(PartLocation {
         offset: message.offset,
         part: message.part.unwrap_or_default().try_into()?,
         extent: message.extent.map(TryInto::try_into).transpose()?,

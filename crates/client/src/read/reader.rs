@@ -1,13 +1,12 @@
-//! Reading parts of a content: which metachunks, in which order, and what to do when chunks
-//! turn out to be elsewhere or gone.
+//! The task behind a download. It maps byte ranges to metachunks, reads them in order, renews capabilities, and reports
+//! damage.
 
 use crate::{
     Damage, Damages, Error, VolumeRef,
     counters::Counters,
-    download::Part,
-    memory::{Memory, Window},
-    metachunk::MetachunkReader,
-    servers::ChunkServers,
+    memory::{TransferMemory, TransferWindow},
+    read::{download::ReaderMessage, metachunk::MetachunkReader},
+    rpc::chunk_servers::ChunkClient,
 };
 use bytes::Bytes;
 use futures::{
@@ -16,127 +15,157 @@ use futures::{
     stream::{self, BoxStream},
 };
 use model::{BlobId, Extent, Hash, Metachunk, Method, Object, ObjectName, VolumeId};
-use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
-use tokio::sync::mpsc;
+use std::{collections::BTreeMap, convert::Infallible, ops::Range, sync::Arc, time::Duration};
+use tokio::{runtime::Handle, sync::mpsc, task::JoinHandle};
 use tokio_util::task::AbortOnDropHandle;
 
-/// Parts that wait for the caller.
-const PARTS_AHEAD: u32 = 4;
+/// Maximum number of batches that are read ahead of the caller.
+const READ_AHEAD_BATCHES: u32 = 4;
 
-/// Bytes that make a part worth sending.
-const PART_BYTES: usize = 256 * 1024;
+/// The size at which a batch is sent to the caller.
+const BATCH_BYTES: usize = 256 * 1024;
 
-/// What a reader asks of the metadata.
-pub(crate) trait Contents: Send + Sync {
-    /// Where the version is now.
+/// The metadata calls that a reader needs.
+pub(crate) trait ReadMetadata: Send + Sync {
+    /// Fetches the version's current chunk locations.
     fn locate(&self) -> BoxFuture<'static, Result<(Object, Vec<VolumeRef>), Error>>;
-    /// Tells of chunks that are damaged.
+    /// Reports damaged chunks.
     fn report(&self, damages: Vec<Damage>) -> BoxFuture<'static, Result<(), Error>>;
+    /// Postpones the deletion of the chunks, even if the version is removed. Returns the delay until this must be
+    /// called again, or `None` if there is nothing to protect.
+    fn postpone_deletion(&self) -> BoxFuture<'static, Option<Duration>> {
+        Box::pin(async { None })
+    }
 }
 
-/// What a read needs.
+/// The state shared by all steps of a read.
 pub(crate) struct ReadContext {
-    pub(crate) servers: Arc<ChunkServers>,
-    pub(crate) memory: Memory,
+    pub(crate) servers: Arc<ChunkClient>,
+    pub(crate) memory: TransferMemory,
     pub(crate) counters: Arc<Counters>,
-    /// Of the section that is being read.
-    pub(crate) contents: Arc<dyn Contents>,
+    /// The metadata of the section that is being read.
+    pub(crate) metadata: Arc<dyn ReadMetadata>,
     pub(crate) damages: Damages,
 }
 
-/// A version and where its volumes are reached, as last located.
-pub(crate) struct Whereabouts {
+/// A version's chunk maps and volume addresses, as last fetched.
+pub(crate) struct ChunkLocations {
     pub(crate) object: Object,
     pub(crate) volumes: BTreeMap<VolumeId, VolumeRef>,
 }
 
-impl Whereabouts {
+impl ChunkLocations {
     pub(crate) fn new(object: Object, volumes: Vec<VolumeRef>) -> Self {
         Self { object, volumes: volumes.into_iter().map(|v| (v.id, v)).collect() }
     }
 
-    /// Whether it is time to locate again, for capabilities to read the rest.
+    /// Whether the capabilities need renewal, by locating the version again.
     pub(crate) fn is_stale(&self) -> bool {
         self.volumes.values().any(|volume| volume.capabilities.is_stale())
     }
 }
 
-/// Chunk tables that are located together, and the bytes that are read from them.
-pub(crate) struct Section {
-    pub(crate) contents: Arc<dyn Contents>,
-    pub(crate) whereabouts: Whereabouts,
-    pub(crate) spans: Vec<Span>,
+/// A part of a read whose chunk locations are fetched together, and the bytes to read from those chunks.
+pub(crate) struct ReadSection {
+    pub(crate) metadata: Arc<dyn ReadMetadata>,
+    pub(crate) locations: ChunkLocations,
+    pub(crate) spans: Vec<HashedSpan>,
 }
 
-/// Ranges of a section, and the hash that their bytes must have.
-pub(crate) struct Span {
+/// Ranges of a section, and the expected hash of their bytes.
+pub(crate) struct HashedSpan {
     pub(crate) ranges: Vec<Range<u64>>,
     pub(crate) hash: Option<Hash>,
 }
 
 /// The sections of a read, in order.
-pub(crate) type Sections = BoxStream<'static, Result<Section, Error>>;
+pub(crate) type SectionStream = BoxStream<'static, Result<ReadSection, Error>>;
 
-impl Section {
-    /// Ranges of a content that was located as a whole. `whole` says that they are all of it, so that
-    /// its hash can be checked.
-    pub(crate) fn only(
-        contents: Arc<dyn Contents>,
-        whereabouts: Whereabouts,
+impl ReadSection {
+    /// Creates the only section of an object that was located in one call. `is_whole_object` means that the ranges
+    /// cover the object, so that its hash can be verified.
+    pub(crate) fn single(
+        metadata: Arc<dyn ReadMetadata>,
+        locations: ChunkLocations,
         ranges: &[Range<u64>],
-        whole: bool,
-    ) -> Sections {
-        let hash = whereabouts.object.entry.hash.filter(|_| whole);
-        let spans = vec![Span { ranges: ranges.to_vec(), hash }];
-        stream::iter([Ok(Self { contents, whereabouts, spans })]).boxed()
+        is_whole_object: bool,
+    ) -> SectionStream {
+        let hash = locations.object.entry.hash.filter(|_| is_whole_object);
+        let spans = vec![HashedSpan { ranges: ranges.to_vec(), hash }];
+        stream::iter([Ok(Self { metadata, locations, spans })]).boxed()
     }
 }
 
-/// Starts reading.
+/// Spawns the reader task.
 pub(crate) fn start(
     context: ReadContext,
-    sections: Sections,
-) -> (mpsc::Receiver<Part>, AbortOnDropHandle<()>) {
-    // Windows bound what waits in it; the end of the content takes a place, too.
-    let (sender, receiver) = mpsc::channel(PARTS_AHEAD as usize + 1);
-    let sink = Sink {
+    sections: SectionStream,
+) -> (mpsc::Receiver<ReaderMessage>, AbortOnDropHandle<()>) {
+    // The window bounds the number of queued batches. The final message needs one more slot.
+    let (sender, receiver) = mpsc::channel(READ_AHEAD_BATCHES as usize + 1);
+    let sink = ReaderSink {
         sender,
         memory: context.memory.clone(),
-        window: Window::new(PARTS_AHEAD),
+        window: TransferWindow::new(READ_AHEAD_BATCHES),
         batch: Vec::new(),
-        batched: 0,
+        batch_bytes: 0,
         hasher: None,
         counters: context.counters.clone(),
     };
-    let reader = Reader { context, sink };
+    let reported = context.damages.list().len();
+    let reader = ReaderTask { context, sink, reported_damages: reported };
     (receiver, AbortOnDropHandle::new(tokio::spawn(reader.run(sections))))
 }
 
-struct Reader {
+struct ReaderTask {
     context: ReadContext,
-    sink: Sink,
+    sink: ReaderSink,
+    /// The number of damaged chunks at the last report.
+    reported_damages: usize,
 }
 
-impl Reader {
-    async fn run(mut self, sections: Sections) {
-        let last = match self.read_all(sections).await {
-            Ok(()) => Part::End,
-            Err(error) => Part::Failed(error.traced(self.context.servers.trace.as_ref())),
-        };
-        // A caller that is gone does not need to know.
-        self.sink.sender.send(last).await.ok();
+/// A cancelled read reports damage too: media players and resumed downloads often stop before the end.
+impl Drop for ReaderTask {
+    fn drop(&mut self) {
+        self.start_report();
+    }
+}
+
+impl ReaderTask {
+    /// Starts a report if the read has found new damage. The report outlives the read.
+    fn start_report(&mut self) -> Option<JoinHandle<()>> {
+        let ReadContext { metadata, damages, .. } = &self.context;
+        let damage_count = damages.list().len();
+        if damage_count == std::mem::replace(&mut self.reported_damages, damage_count) {
+            return None;
+        }
+        Some(Handle::try_current().ok()?.spawn(report(metadata.clone(), damages.clone())))
     }
 
-    async fn read_all(&mut self, mut sections: Sections) -> Result<(), Error> {
-        while let Some(Section { contents, mut whereabouts, spans }) = sections.try_next().await? {
-            self.context.contents = contents.clone();
-            let known = self.context.damages.list().len();
-            let result = self.read_spans(&mut whereabouts, spans).await;
-            if self.context.damages.list().len() > known {
-                let telling = report(contents, self.context.damages.clone());
-                // The bytes are with the caller already. A program that ends with its read would
-                // take the report with it: it waits, but not for long.
-                tokio::time::timeout(REPORT_WAIT, tokio::spawn(telling)).await.ok();
+    async fn run(mut self, sections: SectionStream) {
+        let deletion_guard = keep(self.context.metadata.clone());
+        let outcome = tokio::select! {
+            biased;
+            outcome = self.read_all(sections) => outcome,
+            never = deletion_guard => match never {},
+        };
+        let last_message = match outcome {
+            Ok(()) => ReaderMessage::End,
+            Err(error) => ReaderMessage::Failed(error.traced(self.context.servers.trace.as_ref())),
+        };
+        // Sending fails only if the caller has dropped the download.
+        self.sink.sender.send(last_message).await.ok();
+    }
+
+    async fn read_all(&mut self, mut sections: SectionStream) -> Result<(), Error> {
+        while let Some(ReadSection { metadata, mut locations, spans }) = sections.try_next().await?
+        {
+            self.context.metadata = metadata;
+            let result = self.read_spans(&mut locations, spans).await;
+            if let Some(reporting) = self.start_report() {
+                // The caller already has the data. Wait briefly, because a program that exits after its read would
+                // cancel the report.
+                tokio::time::timeout(REPORT_WAIT, reporting).await.ok();
             }
             result?;
         }
@@ -145,96 +174,118 @@ impl Reader {
 
     async fn read_spans(
         &mut self,
-        whereabouts: &mut Whereabouts,
-        spans: Vec<Span>,
+        locations: &mut ChunkLocations,
+        spans: Vec<HashedSpan>,
     ) -> Result<(), Error> {
-        for Span { ranges, hash } in spans {
+        for HashedSpan { ranges, hash } in spans {
             self.sink.hasher = hash.map(|_| blake3::Hasher::new());
-            self.read(whereabouts, ranges).await?;
-            self.sink.check_hash(hash, &whereabouts.object)?;
+            self.read(locations, ranges).await?;
+            self.sink.check_hash(hash, &locations.object)?;
         }
         Ok(())
     }
 
     async fn read(
         &mut self,
-        whereabouts: &mut Whereabouts,
+        locations: &mut ChunkLocations,
         ranges: Vec<Range<u64>>,
     ) -> Result<(), Error> {
-        // All of them, of one state of the object: it may be located again on the way, and each
-        // piece is then checked to be what it was.
-        let object = &whereabouts.object;
-        let pieces: Vec<Piece> =
+        // Split all ranges using one state of the object. The object may be located again during the read, so the loop
+        // checks that each piece's metachunk is unchanged.
+        let object = &locations.object;
+        let pieces: Vec<MetachunkRange> =
             ranges.into_iter().flat_map(|range| pieces(object, range)).collect();
         for piece in pieces {
-            self.renew(whereabouts).await;
-            if !piece.is_in(&whereabouts.object) {
+            self.renew_capabilities(locations).await;
+            if !piece.is_in(&locations.object) {
                 return Err(Error::unavailable("the object was replaced while it was read"));
             }
             let reader =
-                MetachunkReader::new(&self.context, whereabouts, piece.extent, piece.metachunk)?;
+                MetachunkReader::new(&self.context, locations, piece.extent, piece.metachunk)?;
             Box::pin(reader.read(piece.range, &mut self.sink)).await?;
         }
         self.sink.flush().await
     }
 
-    /// Locates again before a metachunk, if that is due. Where nobody answers, what there is
-    /// has to do: it is good for a while yet.
-    async fn renew(&self, whereabouts: &mut Whereabouts) {
-        if whereabouts.is_stale()
-            && let Ok((object, volumes)) = self.context.contents.locate().await
+    /// Locates the version again if its capabilities need renewal. A failure is ignored, because the old capabilities
+    /// stay valid for a while.
+    async fn renew_capabilities(&self, locations: &mut ChunkLocations) {
+        if locations.is_stale()
+            && let Ok((object, volumes)) = self.context.metadata.locate().await
         {
-            *whereabouts = Whereabouts::new(object, volumes);
+            *locations = ChunkLocations::new(object, volumes);
         }
     }
 }
 
-/// A part of a metachunk.
+/// How long a download runs before it first asks to postpone the deletion of its chunks. A shorter download need not
+/// ask: the chunks of a deleted version are kept for longer than this anyway.
+const POSTPONE_DELETION_AFTER: Duration = Duration::from_secs(1);
+
+/// Postpones the deletion of the version's chunks for as long as this future runs.
+async fn keep(metadata: Arc<dyn ReadMetadata>) -> Infallible {
+    let mut next = Some(POSTPONE_DELETION_AFTER);
+    while let Some(pause) = next {
+        tokio::time::sleep(pause).await;
+        next = metadata.postpone_deletion().await;
+    }
+    std::future::pending().await
+}
+
+/// A byte range of one metachunk.
 #[derive(Debug, PartialEq, Eq)]
-struct Piece {
+struct MetachunkRange {
     extent: usize,
     metachunk: u32,
-    shape: Shape,
-    /// Within the metachunk.
+    identity: MetachunkIdentity,
+    /// Relative to the start of the metachunk.
     range: Range<u64>,
 }
 
-/// What a metachunk is, wherever its chunks are.
+/// The identity of a metachunk, independent of where its chunks are.
 #[derive(Debug, PartialEq, Eq)]
-struct Shape {
+struct MetachunkIdentity {
     origin: BlobId,
     method: Method,
     length: u64,
 }
 
-impl Shape {
-    fn new(extent: &Extent, row: &Metachunk) -> Self {
-        Self { origin: extent.origin, method: extent.method, length: row.length }
+impl MetachunkIdentity {
+    fn new(extent: &Extent, metachunk: &Metachunk) -> Self {
+        Self { origin: extent.origin, method: extent.method, length: metachunk.length }
     }
 }
 
-impl Piece {
-    /// Whether an object that was located later has the metachunk still.
+impl MetachunkRange {
+    /// Whether a newly located object still contains this metachunk.
     fn is_in(&self, object: &Object) -> bool {
         let extent = object.extents().get(self.extent);
-        let shape = extent.and_then(|extent| {
-            extent.metachunks.get(self.metachunk as usize).map(|row| Shape::new(extent, row))
+        let identity = extent.and_then(|extent| {
+            extent
+                .metachunks
+                .get(self.metachunk as usize)
+                .map(|metachunk| MetachunkIdentity::new(extent, metachunk))
         });
-        shape.as_ref() == Some(&self.shape)
+        identity.as_ref() == Some(&self.identity)
     }
 }
 
-/// The parts of metachunks that a range of the content is made of.
-fn pieces(object: &Object, range: Range<u64>) -> Vec<Piece> {
+/// Splits a byte range of the object into ranges of metachunks.
+fn pieces(object: &Object, range: Range<u64>) -> Vec<MetachunkRange> {
     let mut pieces = Vec::new();
     let mut start = 0;
-    for (extent, table) in object.extents().iter().enumerate() {
-        for (metachunk, row) in (0u32..).zip(&table.metachunks) {
-            let end = start + row.length;
+    for (extent_index, extent) in object.extents().iter().enumerate() {
+        for (number, metachunk) in (0u32..).zip(&extent.metachunks) {
+            let end = start + metachunk.length;
             let (from, to) = (range.start.max(start), range.end.min(end));
             if from < to {
-                let shape = Shape::new(table, row);
-                pieces.push(Piece { extent, metachunk, shape, range: from - start..to - start });
+                let identity = MetachunkIdentity::new(extent, metachunk);
+                pieces.push(MetachunkRange {
+                    extent: extent_index,
+                    metachunk: number,
+                    identity,
+                    range: from - start..to - start,
+                });
             }
             start = end;
         }
@@ -242,70 +293,70 @@ fn pieces(object: &Object, range: Range<u64>) -> Vec<Piece> {
     pieces
 }
 
-/// How long the end of a read waits for its damages to be told of; telling goes on afterwards.
-const REPORT_WAIT: Duration = Duration::from_secs(3);
+/// How long a finished read waits for its damage report. The report continues in the background after that.
+pub(crate) const REPORT_WAIT: Duration = Duration::from_secs(3);
 
-/// Chunks in one report: the server has them verified one by one, within the call's deadline.
-const DAMAGES_PER_REPORT: usize = 128;
+/// Maximum number of chunks per report: the server verifies them one by one, within the call's deadline.
+pub(crate) const DAMAGES_PER_REPORT: usize = 128;
 
-/// Tells of damages that are still where they were found.
-async fn report(contents: Arc<dyn Contents>, damages: Damages) {
-    // Chunks may have moved, or the version gone, since the read began.
-    let Ok((object, _)) = contents.locate().await else { return };
-    for confirmed in damages.confirmed_by(&object).chunks(DAMAGES_PER_REPORT) {
-        if let Err(error) = contents.report(confirmed.to_vec()).await {
-            tracing::debug!(%error, "damage could not be reported");
+/// Reports the damaged chunks that the version still references.
+async fn report(metadata: Arc<dyn ReadMetadata>, damages: Damages) {
+    // Since the read began, chunks may have moved or the version may have been deleted.
+    let Ok((object, _)) = metadata.locate().await else { return };
+    for batch in damages.defects_in(&object).chunks(DAMAGES_PER_REPORT) {
+        if let Err(error) = metadata.report(batch.to_vec()).await {
+            tracing::debug!(%error, "cannot report damaged chunks");
             return;
         }
     }
 }
 
-/// Where the bytes go, in order.
-pub(crate) struct Sink {
-    sender: mpsc::Sender<Part>,
-    memory: Memory,
-    window: Window,
+/// Hashes and batches the data, and sends it to the caller in order.
+pub(crate) struct ReaderSink {
+    sender: mpsc::Sender<ReaderMessage>,
+    memory: TransferMemory,
+    window: TransferWindow,
     batch: Vec<Bytes>,
-    batched: usize,
+    batch_bytes: usize,
     hasher: Option<blake3::Hasher>,
     counters: Arc<Counters>,
 }
 
-impl Sink {
-    /// Takes the next bytes.
+impl ReaderSink {
+    /// Appends the next bytes.
     pub(crate) async fn push(&mut self, slices: Vec<Bytes>) -> Result<(), Error> {
         for slice in slices {
             if let Some(hasher) = &mut self.hasher {
                 hasher.update(&slice);
             }
-            self.batched += slice.len();
+            self.batch_bytes += slice.len();
             self.batch.push(slice);
         }
-        if self.batched >= PART_BYTES { self.flush().await } else { Ok(()) }
+        if self.batch_bytes >= BATCH_BYTES { self.flush().await } else { Ok(()) }
     }
 
     async fn flush(&mut self) -> Result<(), Error> {
-        if self.batched == 0 {
+        if self.batch_bytes == 0 {
             return Ok(());
         }
-        Counters::add(&self.counters.bytes_read, self.batched as u64);
-        let room = self.memory.room(&self.window, self.batched).await;
-        self.batched = 0;
-        let part = Part::Bytes(std::mem::take(&mut self.batch), room);
-        let gone = |_| Error::unavailable("the reader of the content went away");
-        self.sender.send(part).await.map_err(gone)
+        Counters::add(&self.counters.bytes_read, self.batch_bytes as u64);
+        let permit = self.memory.reserve(&self.window, self.batch_bytes).await;
+        self.batch_bytes = 0;
+        let message = ReaderMessage::Bytes(std::mem::take(&mut self.batch), permit);
+        let dropped_error = |_| Error::unavailable("the caller dropped the download");
+        self.sender.send(message).await.map_err(dropped_error)
     }
 
     fn check_hash(&self, expected: Option<Hash>, object: &Object) -> Result<(), Error> {
         let Some(hasher) = &self.hasher else { return Ok(()) };
         let actual = *hasher.finalize().as_bytes();
         if expected.is_some_and(|expected| expected.0 != actual) {
-            return Err(wrong_hash(&object.entry.name));
+            return Err(hash_mismatch(&object.entry.name));
         }
         Ok(())
     }
 }
 
-pub(crate) fn wrong_hash(object: &ObjectName) -> Error {
-    Error::corrupt(format!("the content of {object} does not have the hash it was stored with"))
+pub(crate) fn hash_mismatch(object: &ObjectName) -> Error {
+    Error::corrupt(format!("the data of {object} does not match its stored hash"))
 }

@@ -1,14 +1,17 @@
-//! Reading a small content. It is read whole and verified before a caller sees any byte of it.
+//! Reads a small object. All its data is read and verified before the caller receives any of it.
 
-use super::{hash_of, short};
+mod direct;
+
 use crate::{
     Damage, Damages, Download, Error, VolumeRef,
-    client::Inner,
-    container::Place,
     counters::Counters,
-    get::OfMetadata,
-    locate::{Found, Want, find},
-    reader::{self, Contents, ReadContext, Section, Whereabouts, wrong_hash},
+    read::{
+        locate::{LocateMode, LocatedRevision, locate_revision},
+        reader::{self, ChunkLocations, ReadContext, ReadMetadata, ReadSection, hash_mismatch},
+        small::hash_of,
+        version::VersionMetadata,
+    },
+    rpc::{container_handle::ContainerHandle, context::ClientContext},
 };
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -17,129 +20,148 @@ use proto::v1;
 use std::{ops::Range, sync::Arc};
 use tokio::time::Instant;
 
-/// Moves of a content that one read follows.
-const MOST_MOVES: usize = 3;
+/// Maximum number of times that one read follows data that has moved.
+const MAX_MOVES: usize = 3;
 
-/// Reads the small content of an answer to `Locate`, as it is stored.
+/// Reads the small object in a `Locate` response, as stored (without decrypting it).
 pub(crate) async fn read_located(
-    client: &Arc<Inner>,
-    place: Place,
-    answer: v1::LocateResponse,
+    client: &Arc<ClientContext>,
+    handle: ContainerHandle,
+    response: v1::LocateResponse,
 ) -> Result<Bytes, Error> {
-    SmallRead::new(client, &place, &Found::of(answer, Instant::now())?).run().await
+    SmallRead::new(client, &handle, &LocatedRevision::from_response(response, Instant::now())?)
+        .run()
+        .await
 }
 
-/// The read of a version that was located as a small content.
+/// The read of a located small object.
 pub(crate) struct SmallRead<'a> {
-    client: &'a Inner,
-    place: &'a Place,
-    found: &'a Found,
+    client: &'a ClientContext,
+    handle: &'a ContainerHandle,
+    located: &'a LocatedRevision,
     damages: Option<Damages>,
 }
 
 impl<'a> SmallRead<'a> {
-    pub(crate) fn new(client: &'a Inner, place: &'a Place, found: &'a Found) -> Self {
-        Self { client, place, found, damages: None }
+    pub(crate) fn new(
+        client: &'a ClientContext,
+        handle: &'a ContainerHandle,
+        located: &'a LocatedRevision,
+    ) -> Self {
+        Self { client, handle, located, damages: None }
     }
 
-    /// Notes the damages that the read meets in this list.
-    pub(crate) fn noting(self, damages: Damages) -> Self {
+    /// Records the damage that the read finds in this list.
+    pub(crate) fn with_damages(self, damages: Damages) -> Self {
         Self { damages: Some(damages), ..self }
     }
 
     pub(crate) async fn run(self) -> Result<Bytes, Error> {
-        match self.read(self.found).await {
+        match self.read(self.located).await {
             Ok(bytes) => Ok(bytes),
-            Err(error) => Box::pin(self.follow(error)).await,
+            Err(error) => Box::pin(self.retry_after_move(error)).await,
         }
     }
 
-    /// Reads again if the content has moved: its pack was emptied, or it got chunks of its own.
-    async fn follow(&self, mut error: Error) -> Result<Bytes, Error> {
-        let entry = &self.found.object.entry;
-        let mut tried = self.found.small_place();
-        for _ in 0..MOST_MOVES {
-            let now =
-                find(self.place, &entry.name, Which::Number(entry.version), Want::Bytes).await?;
-            if now.small_place() == tried {
+    /// Retries if the data has moved: its pack was compacted, or it got chunks of its own.
+    async fn retry_after_move(&self, mut error: Error) -> Result<Bytes, Error> {
+        let entry = &self.located.object.entry;
+        let mut last_place = self.located.small_place();
+        for _ in 0..MAX_MOVES {
+            let current = locate_revision(
+                self.handle,
+                &entry.name,
+                Which::Number(entry.version),
+                LocateMode::Data,
+            )
+            .await?;
+            if current.small_place() == last_place {
                 break;
             }
-            tried = now.small_place();
-            error = match self.read(&now).await {
+            last_place = current.small_place();
+            error = match self.read(&current).await {
                 Ok(bytes) => return Ok(bytes),
-                // After an append the first bytes are still the content; after a cut they are not.
-                Err(_) if now.object.entry.hash != entry.hash => {
+                // The object was truncated; an append would have left these bytes unchanged. Report it as
+                // replaced, not as corrupt.
+                Err(_) if current.object.entry.hash != entry.hash => {
                     Error::unavailable("the object was replaced while it was read")
                 }
                 Err(error) => error,
             };
         }
-        Err(error.traced(self.client.servers.trace.as_ref()))
+        Err(error.traced(self.client.chunk_servers.trace.as_ref()))
     }
 
-    async fn read(&self, at: &Found) -> Result<Bytes, Error> {
-        let (small, size) = (at.small.as_ref(), self.found.object.entry.size);
-        if let Some(bytes) = small.and_then(|small| small.bytes.clone()) {
-            return self.verified(bytes);
+    async fn read(&self, located: &LocatedRevision) -> Result<Bytes, Error> {
+        let (small, size) = (located.small.as_ref(), self.located.object.entry.size);
+        if let Some(bytes) = small.and_then(|small| small.inline_data.clone()) {
+            return self.verify(bytes);
         }
-        let packed = small.and_then(|small| small.in_pack(size));
+        let packed = small.and_then(|small| small.pack_range(size));
         if let Some((pack, range)) = packed.clone()
-            && let Some(bytes) = short::read(&self.client.servers, &at.volumes, pack, range).await
-            && let Ok(bytes) = self.verified(bytes)
+            && let Some(bytes) =
+                direct::read(&self.client.chunk_servers, &located.volumes, pack, range).await
+            && let Ok(bytes) = self.verify(bytes)
         {
             return Ok(bytes);
         }
         let range = packed.map_or(0..size, |(_, range)| range);
-        self.verified(Box::pin(self.read_blocks(at, range)).await?)
+        self.verify(Box::pin(self.read_blocks(located, range)).await?)
     }
 
-    fn verified(&self, bytes: Bytes) -> Result<Bytes, Error> {
-        let entry = &self.found.object.entry;
+    fn verify(&self, bytes: Bytes) -> Result<Bytes, Error> {
+        let entry = &self.located.object.entry;
         match bytes.len() as u64 == entry.size && Some(hash_of(&bytes)) == entry.hash {
             true => Ok(bytes),
-            false => Err(wrong_hash(&entry.name)),
+            false => Err(hash_mismatch(&entry.name)),
         }
     }
 
-    /// Uses the ordinary reader, which verifies blocks, decodes and reports damage.
-    async fn read_blocks(&self, at: &Found, range: Range<u64>) -> Result<Bytes, Error> {
-        let (object, volumes) = with_chunks(at.clone());
-        let contents = Arc::new(OfPack(OfMetadata::new(self.place.clone(), &object)));
-        // The download counts the bytes that its caller gets.
+    /// Reads a range with the ordinary reader, which verifies blocks, decodes and reports damage.
+    async fn read_blocks(
+        &self,
+        located: &LocatedRevision,
+        range: Range<u64>,
+    ) -> Result<Bytes, Error> {
+        let (object, volumes) = with_pack_as_extent(located.clone());
+        let metadata = Arc::new(PackedMetadata(VersionMetadata::new(self.handle.clone(), &object)));
+        // Separate counters, because the download itself counts the bytes that its caller receives.
         let counters = Arc::<Counters>::default();
         let damages = self.damages.clone().unwrap_or_default();
         let context = ReadContext {
-            servers: self.client.servers.clone(),
+            servers: self.client.chunk_servers.clone(),
             memory: self.client.memory.clone(),
             counters: counters.clone(),
-            contents: contents.clone(),
+            metadata: metadata.clone(),
             damages: damages.clone(),
         };
-        let (whereabouts, ranges) = (Whereabouts::new(object.clone(), volumes), vec![range]);
-        let sections = Section::only(contents, whereabouts, &ranges, false);
-        let (parts, task) = reader::start(context, sections);
-        let bytes = Download::new(object, ranges, damages, parts, task).bytes().await;
+        let (locations, ranges) = (ChunkLocations::new(object.clone(), volumes), vec![range]);
+        let sections = ReadSection::single(metadata, locations, &ranges, false);
+        let (messages, task) = reader::start(context, sections);
+        let bytes = Download::new(object, ranges, damages, messages, task).bytes().await;
         Counters::add(&self.client.counters.stripes_decoded, counters.stripes_decoded());
         Counters::add(&self.client.counters.fetches_hedged, counters.fetches_hedged());
         bytes
     }
 }
 
-/// A version as the ordinary reader needs it: a pack stands in for its extents.
-fn with_chunks(Found { mut object, volumes, small }: Found) -> (Object, Vec<VolumeRef>) {
+/// Converts a version for the ordinary reader, with the pack in place of its extents.
+fn with_pack_as_extent(
+    LocatedRevision { mut object, volumes, small }: LocatedRevision,
+) -> (Object, Vec<VolumeRef>) {
     if let Some(pack) = small.and_then(|small| small.pack) {
         object.body = Body::Extents(vec![pack]);
     }
     (object, volumes)
 }
 
-/// A version whose content may be in a pack, and stays there.
-struct OfPack(OfMetadata);
+/// The metadata calls for a packed version. Locating it does not move it out of its pack.
+struct PackedMetadata(VersionMetadata);
 
-impl Contents for OfPack {
+impl ReadMetadata for PackedMetadata {
     fn locate(&self) -> BoxFuture<'static, Result<(Object, Vec<VolumeRef>), Error>> {
-        let found = self.0.find(Want::Place);
-        Box::pin(async move { found.await.map(with_chunks) })
+        let located = self.0.locate_with(LocateMode::LocationOnly);
+        Box::pin(async move { located.await.map(with_pack_as_extent) })
     }
 
     fn report(&self, damages: Vec<Damage>) -> BoxFuture<'static, Result<(), Error>> {

@@ -1,28 +1,27 @@
-//! The short read: exactly the bytes of a packed content, usually with one request.
+//! The direct read of a packed object: exactly its bytes, usually with one request.
 //!
-//! It sees no check sums of blocks, so its caller must verify the content's hash. It gives up at the
-//! first trouble and leaves decoding and damage reports to the ordinary reader.
+//! Block checksums are not read, so the caller must verify the object's hash. The read gives up at the first error, and
+//! leaves decoding and damage reports to the ordinary reader.
 
-use super::rows;
-use crate::{VolumeRef, servers::ChunkServers};
+use crate::{VolumeRef, read::small::metachunk_ranges, rpc::chunk_servers::ChunkClient};
 use bytes::Bytes;
 use futures::future::try_join_all;
-use layout::Geometry;
 use model::{ChunkName, Extent, Method};
-use recovery::Loss;
 use std::{cmp::Reverse, ops::Range};
+use stripe::StripeGeometry;
+use stripe::read::ChunkLoss;
 use tokio::time::{Instant, timeout};
 
-/// Bytes of one chunk.
-struct Piece<'a> {
+/// A byte range of one chunk.
+struct DirectRange<'a> {
     volume: &'a VolumeRef,
     chunk: ChunkName,
     range: Range<u64>,
 }
 
-/// A range of a pack, if its volumes give it promptly.
+/// Reads a range of a pack. Returns `None` if a volume fails or is slow.
 pub(super) async fn read(
-    servers: &ChunkServers,
+    servers: &ChunkClient,
     volumes: &[VolumeRef],
     pack: &Extent,
     range: Range<u64>,
@@ -36,52 +35,55 @@ pub(super) async fn read(
     }
 }
 
-/// The pieces of a range, unless a chunk is absent or on a volume that is in trouble.
+/// Splits a range into chunk ranges. Returns `None` if a chunk is absent, or its volume is down or failed recently.
 fn pieces<'a>(
-    servers: &ChunkServers,
+    servers: &ChunkClient,
     volumes: &'a [VolumeRef],
     pack: &Extent,
     range: Range<u64>,
-) -> Option<Vec<Piece<'a>>> {
-    let (health, geometry) = (&servers.health, Geometry::new(pack.method));
+) -> Option<Vec<DirectRange<'a>>> {
+    let (health, geometry) = (&servers.health, StripeGeometry::new(pack.method));
     let rank = |volume: &VolumeRef| (health.latency(volume.id).as_millis(), Reverse(volume.score));
     let mut pieces = Vec::new();
-    for (number, range) in rows(pack, range) {
-        let row = pack.metachunks.get(number as usize)?;
-        let sound = |position: usize| {
-            let id = (*row.volumes.get(position)?)?;
+    for (number, range) in metachunk_ranges(pack, range) {
+        let metachunk = pack.metachunks.get(number as usize)?;
+        let usable_volume = |position: usize| {
+            let id = (*metachunk.volumes.get(position)?)?;
             let volume = volumes.iter().find(|volume| volume.id == id)?;
-            (volume.up && !health.is_shunned(id)).then_some((position, volume))
+            (volume.up && !health.failed_recently(id)).then_some((position, volume))
         };
-        let best_copy = || (0..row.volumes.len()).filter_map(sound).min_by_key(|it| rank(it.1));
-        for part in geometry.range(row.length, range) {
-            let block = part.stripe.block().start;
-            for (fragment, within) in part.fragments() {
+        let best_copy = || {
+            (0..metachunk.volumes.len()).filter_map(usable_volume).min_by_key(|copy| rank(copy.1))
+        };
+        for stripe_range in geometry.range(metachunk.length, range) {
+            let block = stripe_range.stripe.block().start;
+            for (fragment, within) in stripe_range.fragments() {
                 let (position, volume) = match pack.method {
                     Method::Copies { .. } => best_copy()?,
-                    Method::Erasure { .. } => sound(fragment)?,
+                    Method::Erasure { .. } => usable_volume(fragment)?,
                 };
                 let chunk = pack.chunk_name(number, position as u8)?;
                 let range = block + within.start as u64..block + within.end as u64;
-                pieces.push(Piece { volume, chunk, range });
+                pieces.push(DirectRange { volume, chunk, range });
             }
         }
     }
     Some(pieces)
 }
 
-impl Piece<'_> {
-    async fn fetch(&self, servers: &ChunkServers) -> Result<Bytes, Loss> {
-        let (health, id, asked) = (&servers.health, self.volume.id, Instant::now());
+impl DirectRange<'_> {
+    async fn fetch(&self, servers: &ChunkClient) -> Result<Bytes, ChunkLoss> {
+        let (health, id, sent_at) = (&servers.health, self.volume.id, Instant::now());
         health.earn_hedge();
-        let patience = health.late_after([id].into_iter());
-        let fetched = timeout(patience, servers.fetch(self.volume, &self.chunk, &self.range)).await;
-        let fetched = fetched.unwrap_or(Err(Loss::Slow));
+        let hedge_delay = health.hedge_delay([id].into_iter());
+        let fetched =
+            timeout(hedge_delay, servers.fetch(self.volume, &self.chunk, &self.range)).await;
+        let fetched = fetched.unwrap_or(Err(ChunkLoss::Slow));
         match fetched {
-            Ok(_) => health.answered(id, asked.elapsed()),
-            // Readers decode around a volume that failed. The budget of hedges bounds that work where
-            // all volumes are slow.
-            Err(Loss::Slow) if health.take_hedge() => health.failed(id),
+            Ok(_) => health.record_latency(id, sent_at.elapsed()),
+            // Mark a slow volume as failed, so that readers decode around it. This spends a hedge token, which bounds
+            // the extra decoding when all volumes are slow.
+            Err(ChunkLoss::Slow) if health.take_hedge() => health.record_failure(id),
             Err(_) => {}
         }
         fetched

@@ -1,0 +1,55 @@
+//! Starts the download of a located version that has chunks of its own.
+
+use crate::{
+    Damages, Download, Error, VolumeRef,
+    read::{
+        multipart::MultipartRead,
+        parts::PartPager,
+        reader::{self, ChunkLocations, ReadContext, ReadSection},
+        version::VersionMetadata,
+    },
+    rpc::{container_handle::ContainerHandle, context::ClientContext},
+};
+use model::Object;
+use std::{ops::Range, sync::Arc};
+
+/// Starts reading ranges of a located version.
+pub(crate) fn start_download(
+    client: &Arc<ClientContext>,
+    handle: ContainerHandle,
+    object: Object,
+    volumes: Vec<VolumeRef>,
+    ranges: Vec<Range<u64>>,
+) -> Result<Download, Error> {
+    let (name, size) = (&object.entry.name, object.entry.size);
+    let mapped_bytes: u64 = object.extents().iter().map(model::Extent::length).sum();
+    let parts = PartPager::of(&handle, &object.entry);
+    if parts.is_none() && mapped_bytes != size {
+        return Err(Error::corrupt(format!(
+            "{name} has {size} bytes, but its chunk maps cover {mapped_bytes}"
+        )));
+    }
+    let damages = Damages::default();
+    let servers = client.chunk_servers.for_account(&handle.account);
+    let version = Arc::new(VersionMetadata::new(handle, &object));
+    let context = ReadContext {
+        servers,
+        memory: client.memory.clone(),
+        counters: client.counters.clone(),
+        metadata: version.clone(),
+        damages: damages.clone(),
+    };
+    let is_whole_object = matches!(ranges.as_slice(), [one] if *one == (0..size));
+    let sections = match parts {
+        Some(parts) => MultipartRead { version, object: object.clone(), parts, is_whole_object }
+            .sections(ranges.clone()),
+        None => ReadSection::single(
+            version,
+            ChunkLocations::new(object.clone(), volumes),
+            &ranges,
+            is_whole_object,
+        ),
+    };
+    let (parts, task) = reader::start(context, sections);
+    Ok(Download::new(object, ranges, damages, parts, task))
+}

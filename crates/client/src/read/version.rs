@@ -1,0 +1,127 @@
+//! The metadata calls that a reader makes about the version that it reads: locate it, postpone its deletion, report
+//! damage.
+
+use crate::{
+    ChunkState, Damage, DamageKind, Error, VolumeRef,
+    read::{
+        locate::{LocateMode, LocatedRevision, locate_revision},
+        reader::{DAMAGES_PER_REPORT, REPORT_WAIT, ReadMetadata},
+    },
+    rpc::{container_handle::ContainerHandle, metadata::call},
+};
+use futures::future::BoxFuture;
+use model::{BlobId, ChunkName, Object, ObjectName, Version, VolumeId, Which};
+use proto::v1::{self, metadata_client::MetadataClient};
+use std::time::Duration;
+
+/// Maximum number of blobs that a download protects from deletion. Only appended objects have more than one.
+const MAX_KEPT_BLOBS: usize = 1024;
+
+/// Retry delay after a failed `keep_content` call. Older metadata nodes reject the call.
+const KEEP_RETRY_DELAY: Duration = Duration::from_secs(20);
+
+/// The metadata calls for one version.
+#[derive(Clone)]
+pub(crate) struct VersionMetadata {
+    handle: ContainerHandle,
+    object: ObjectName,
+    version: Version,
+    /// The version's blob IDs, or the ID of its multipart upload.
+    ids: Vec<BlobId>,
+}
+
+impl VersionMetadata {
+    pub(crate) fn new(handle: ContainerHandle, object: &Object) -> Self {
+        let upload = object.entry.parts.map(|parts| BlobId(parts.upload.0));
+        let blobs = object.extents().iter().map(|extent| extent.blob);
+        let ids = upload.into_iter().chain(blobs).take(MAX_KEPT_BLOBS).collect();
+        Self { handle, object: object.entry.name.clone(), version: object.entry.version, ids }
+    }
+
+    pub(crate) fn locate_with(
+        &self,
+        mode: LocateMode,
+    ) -> BoxFuture<'static, Result<LocatedRevision, Error>> {
+        let Self { handle, object, version, .. } = self.clone();
+        Box::pin(
+            async move { locate_revision(&handle, &object, Which::Number(version), mode).await },
+        )
+    }
+}
+
+impl ReadMetadata for VersionMetadata {
+    fn locate(&self) -> BoxFuture<'static, Result<(Object, Vec<VolumeRef>), Error>> {
+        let located = self.locate_with(LocateMode::OwnChunks);
+        Box::pin(async move { located.await.map(|located| (located.object, located.volumes)) })
+    }
+
+    fn postpone_deletion(&self) -> BoxFuture<'static, Option<Duration>> {
+        let request = v1::KeepContentRequest {
+            account: self.handle.account.to_string(),
+            container: self.handle.container.to_string(),
+            ids: self.ids.iter().map(|id| id.0.to_vec()).collect(),
+        };
+        // The client's deadline does not limit a download.
+        let (metadata, route) = (self.handle.metadata.without_deadline(), self.handle.route());
+        Box::pin(async move {
+            let response =
+                call!(metadata, route, Read, MetadataClient::keep_content, request).await;
+            Some(response.map_or(KEEP_RETRY_DELAY, |response| {
+                Duration::from_millis(response.renew_millis.into())
+            }))
+        })
+    }
+
+    fn report(&self, damages: Vec<Damage>) -> BoxFuture<'static, Result<(), Error>> {
+        let to_message = |damage: Damage| v1::report_damage_request::Damage {
+            chunk: damage.chunk.to_string(),
+            volume: damage.volume.0,
+            reason: damage.kind.to_string(),
+        };
+        let request = v1::ReportDamageRequest {
+            account: self.handle.account.to_string(),
+            container: self.handle.container.to_string(),
+            object: self.object.to_string(),
+            version: self.version.0,
+            damages: damages.into_iter().map(to_message).collect(),
+        };
+        let handle = self.handle.clone();
+        Box::pin(async move {
+            let route = handle.route();
+            // Safe to retry: a duplicate report only causes a second check.
+            call!(handle.metadata, route, Read, MetadataClient::report_damage, request).await?;
+            Ok(())
+        })
+    }
+}
+
+/// Reports a version's missing or unreadable chunks. The caller's result does not depend on the report, so this
+/// waits only briefly.
+pub(crate) async fn report_states(
+    handle: &ContainerHandle,
+    object: &Object,
+    states: Vec<(ChunkName, VolumeId, ChunkState)>,
+) {
+    let damage = |(chunk, volume, state): (_, _, ChunkState)| {
+        let kind = match state {
+            ChunkState::Missing => DamageKind::Missing,
+            ChunkState::Damaged { .. } => DamageKind::Corrupt,
+            ChunkState::Present { .. } | ChunkState::Unknown { .. } => return None,
+        };
+        Some(Damage { chunk, volume, kind, detail: String::new() })
+    };
+    let damages: Vec<_> = states.into_iter().filter_map(damage).collect();
+    if damages.is_empty() {
+        return;
+    }
+    let version = VersionMetadata::new(handle.clone(), object);
+    let reporting = tokio::spawn(async move {
+        for batch in damages.chunks(DAMAGES_PER_REPORT) {
+            if let Err(error) = version.report(batch.to_vec()).await {
+                tracing::debug!(%error, "cannot report damaged chunks");
+                return;
+            }
+        }
+    });
+    tokio::time::timeout(REPORT_WAIT, reporting).await.ok();
+}
