@@ -1,5 +1,5 @@
-//! Whole blobs, for the packer of a metadata node. This is no part of the library's API: it needs a
-//! daemon's client, and takes the node's answers as messages.
+//! Reads and writes of whole blobs, for the packer of a metadata node. This module is not part of the library's API: it
+//! needs a daemon's client, and accepts the node's responses as protobuf messages.
 
 mod read;
 mod write;
@@ -7,13 +7,13 @@ mod write;
 pub use read::BlobReader;
 pub use write::{NewBlob, WrittenBlob};
 
-use crate::{Client, Error, small};
+use crate::{Client, Error, read::small_reader};
 use boxed::boxed;
 use bytes::Bytes;
 use model::{AccountName, ContainerName, ErrorKind, Subject};
 use proto::v1;
 
-/// Reads the whole of a small content that was located, as it is stored.
+/// Reads all data of a located small object, as stored (without decrypting it).
 #[boxed]
 pub async fn read_located(
     client: &Client,
@@ -21,12 +21,12 @@ pub async fn read_located(
     container: &ContainerName,
     located: v1::LocateResponse,
 ) -> Result<Bytes, model::Error> {
-    let place = client.place(account, container);
-    small::read_located(&client.inner, place, located).await.map_err(reported)
+    let handle = client.handle(account, container);
+    small_reader::read_located(&client.inner, handle, located).await.map_err(to_service_error)
 }
 
-/// An error as services report it.
-fn reported(error: Error) -> model::Error {
+/// Converts a client error into the form that services return.
+fn to_service_error(error: Error) -> model::Error {
     let subject = match error.kind() {
         ErrorKind::NotFound | ErrorKind::Corrupt | ErrorKind::Drained => Subject::Object,
         ErrorKind::Exhausted => Subject::Volume,

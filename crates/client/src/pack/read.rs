@@ -1,9 +1,9 @@
-//! Reading a blob by its chunk table alone.
+//! Reads a blob, given only its chunk map.
 
-use super::reported;
+use super::to_service_error;
 use crate::{
     Client, Damage, Damages, Download, Error, VolumeRef,
-    reader::{self, Contents, ReadContext, Section, Whereabouts},
+    read::reader::{self, ChunkLocations, ReadContext, ReadMetadata, ReadSection},
 };
 use boxed::boxed;
 use bytes::{Bytes, BytesMut};
@@ -12,12 +12,12 @@ use model::{Body, Extent, Object};
 use proto::v1;
 use std::{future::ready, ops::Range, sync::Arc};
 
-/// Reads a blob from front to back as a GET does: it verifies blocks, and decodes where it must.
+/// Reads a blob sequentially. Like a GET, it verifies blocks and decodes when necessary.
 pub struct BlobReader {
     download: Download,
-    /// Bytes that have come and were not taken yet.
-    ahead: Bytes,
-    /// The offset of `ahead` in the blob.
+    /// Bytes that were received but not consumed yet.
+    buffered: Bytes,
+    /// The offset of `buffered` in the blob.
     offset: u64,
 }
 
@@ -31,21 +31,21 @@ impl BlobReader {
     ) -> Result<Self, model::Error> {
         let object = as_object(extent)?;
         let volumes: Vec<_> = volumes.into_iter().map(VolumeRef::from).collect();
-        let whereabouts = Whereabouts::new(object.clone(), volumes.clone());
-        let contents = Arc::new(Fixed { object: object.clone(), volumes });
+        let locations = ChunkLocations::new(object.clone(), volumes.clone());
+        let metadata = Arc::new(FixedChunkMap { object: object.clone(), volumes });
         let damages = Damages::default();
         let context = ReadContext {
-            servers: client.inner.servers.clone(),
+            servers: client.inner.chunk_servers.clone(),
             memory: client.inner.memory.clone(),
             counters: client.inner.counters.clone(),
-            contents: contents.clone(),
+            metadata: metadata.clone(),
             damages: damages.clone(),
         };
         let (offset, ranges) = (range.start, vec![range]);
-        let (parts, task) =
-            reader::start(context, Section::only(contents, whereabouts, &ranges, false));
-        let download = Download::new(object, ranges, damages, parts, task);
-        Ok(Self { download, ahead: Bytes::new(), offset })
+        let (messages, task) =
+            reader::start(context, ReadSection::single(metadata, locations, &ranges, false));
+        let download = Download::new(object, ranges, damages, messages, task);
+        Ok(Self { download, buffered: Bytes::new(), offset })
     }
 
     /// Whether the blob has these bytes at `offset`, which must not be before the end of the last read.
@@ -60,7 +60,7 @@ impl BlobReader {
         Ok(true)
     }
 
-    /// A copy of `size` bytes at `offset`, which must not be before the end of the last read.
+    /// Returns a copy of `size` bytes at `offset`, which must not be before the end of the last read.
     #[boxed]
     pub async fn read(&mut self, offset: u64, size: u64) -> Result<Bytes, model::Error> {
         self.skip_to(offset).await?;
@@ -72,14 +72,14 @@ impl BlobReader {
         Ok(bytes.freeze())
     }
 
-    /// The chunks that the read had to do without so far.
+    /// The damaged chunks found so far.
     pub fn damages(&self) -> Vec<Damage> {
         self.download.damages().list()
     }
 
     async fn skip_to(&mut self, offset: u64) -> Result<(), model::Error> {
         if offset < self.offset {
-            return Err(model::Error::internal("two contents of a pack overlap"));
+            return Err(model::Error::internal("two objects in a pack overlap"));
         }
         while self.offset < offset {
             self.next(offset - self.offset).await?;
@@ -87,18 +87,24 @@ impl BlobReader {
         Ok(())
     }
 
-    async fn next(&mut self, most: u64) -> Result<Bytes, model::Error> {
-        if self.ahead.is_empty() {
-            let short = || model::Error::internal("a content lies behind the end of its blob");
-            self.ahead = self.download.try_next().await.map_err(reported)?.ok_or_else(short)?;
+    async fn next(&mut self, max: u64) -> Result<Bytes, model::Error> {
+        if self.buffered.is_empty() {
+            let too_short_error =
+                || model::Error::internal("an object extends beyond the end of its blob");
+            self.buffered = self
+                .download
+                .try_next()
+                .await
+                .map_err(to_service_error)?
+                .ok_or_else(too_short_error)?;
         }
-        let count = most.min(self.ahead.len() as u64);
+        let count = max.min(self.buffered.len() as u64);
         self.offset += count;
-        Ok(self.ahead.split_to(count as usize))
+        Ok(self.buffered.split_to(count as usize))
     }
 }
 
-/// A blob as the object that the reader asks for.
+/// Wraps a blob in the `Object` that the reader requires.
 fn as_object(extent: &Extent) -> Result<Object, model::Error> {
     let entry = v1::ObjectEntry {
         name: extent.blob.to_string(),
@@ -111,18 +117,18 @@ fn as_object(extent: &Extent) -> Result<Object, model::Error> {
     Ok(Object { body: Body::Extents(vec![extent.clone()]), ..object })
 }
 
-/// A chunk table that is never looked up again: the packer repeats a failed read with a new one.
-struct Fixed {
+/// A chunk map that is never refreshed: the packer retries a failed read with a new map.
+struct FixedChunkMap {
     object: Object,
     volumes: Vec<VolumeRef>,
 }
 
-impl Contents for Fixed {
+impl ReadMetadata for FixedChunkMap {
     fn locate(&self) -> BoxFuture<'static, Result<(Object, Vec<VolumeRef>), Error>> {
         Box::pin(ready(Ok((self.object.clone(), self.volumes.clone()))))
     }
 
-    /// The blob is not stored yet, or its contents are leaving it.
+    /// Does nothing, because the blob may not be committed yet. The caller acts on [`BlobReader::damages`].
     fn report(&self, _: Vec<Damage>) -> BoxFuture<'static, Result<(), Error>> {
         Box::pin(ready(Ok(())))
     }

@@ -1,10 +1,13 @@
-//! Writing a blob, and deciding whether its chunks stay.
+//! Writes a blob, and deletes its chunks unless it is committed.
 
-use super::reported;
+use super::to_service_error;
 use crate::{
-    Client, Damage, DamageKind, Error, Source, commit_outcome::abort, container::Place,
-    leftovers::Leftovers, metachunk_writer::Placed, prepare::Prepared, writer::Placer,
-    writing::Writing,
+    Client, Damage, DamageKind, Error, Source,
+    rpc::container_handle::ContainerHandle,
+    write::{
+        blob::BlobWrite, commit_outcome::abort, metachunk::MetachunkPlacement,
+        orphans::OrphanGuard, prepare::PreparedBlob, writer::MetachunkPlacer,
+    },
 };
 use boxed::boxed;
 use bytes::Bytes;
@@ -16,42 +19,46 @@ use proto::v1;
 use std::{future::Future, io, sync::Arc};
 use tokio::time::Instant;
 
-/// Places so many metachunks of one blob, and avoids some volumes.
-type PlaceRows =
+/// Places a number of metachunks of one blob, avoiding the given volumes.
+type PlaceMetachunks =
     dyn Fn(u32, &[VolumeId]) -> Result<v1::PrepareResponse, model::Error> + Send + Sync;
 
 /// A blob that is about to be written.
 pub struct NewBlob {
     /// The account of `container`.
     pub account: AccountName,
-    /// A container in the blob's slot. An abort finds the partition's leader by it, even if the
-    /// container is gone.
+    /// A container in the same hash slot as the blob. Its name routes an abort to the partition's leader, even if the
+    /// container was deleted.
     pub container: ContainerName,
-    /// The object whose content the blob is; `None` for a pack.
+    /// The object whose data the blob holds; `None` for a pack.
     pub object: Option<ObjectName>,
-    /// Its bytes.
+    /// The blob's data.
     pub pieces: Vec<Bytes>,
-    /// Places so many of its metachunks, and avoids some volumes.
-    pub place: Box<PlaceRows>,
+    /// Places a number of the blob's metachunks, avoiding the given volumes.
+    pub place: Box<PlaceMetachunks>,
 }
 
 impl NewBlob {
-    /// Writes it with its policy's quorum.
+    /// Writes the blob with its policy's write quorum.
     #[boxed]
     pub async fn write(self, client: &Client) -> Result<WrittenBlob, model::Error> {
-        let place = client.place(&self.account, &self.container);
-        let leftovers = Arc::new(Leftovers::new(client.inner.servers.clone()));
-        let extent = self.write_chunks(client, &leftovers).await.map_err(reported)?;
-        Ok(WrittenBlob { extent, place, leftovers })
+        let handle = client.handle(&self.account, &self.container);
+        let orphans = Arc::new(OrphanGuard::new(client.inner.chunk_servers.clone()));
+        let extent = self.write_chunks(client, &orphans).await.map_err(to_service_error)?;
+        Ok(WrittenBlob { extent, handle, orphans })
     }
 
     async fn write_chunks(
         self,
         client: &Client,
-        leftovers: &Arc<Leftovers>,
+        orphans: &Arc<OrphanGuard>,
     ) -> Result<Extent, Error> {
         let placer = LocalPlacer(self.place);
         let prepared = placer.prepare(1, &[])?;
+        let mark = match self.object {
+            Some(_) => model::EncryptionMark::Unknown,
+            None => model::EncryptionMark::Plain,
+        };
         let (account, container, object) = match self.object {
             Some(object) => (self.account, self.container, object),
             None => (
@@ -63,64 +70,70 @@ impl NewBlob {
         let length = self.pieces.iter().map(|piece| piece.len() as u64).sum();
         let pieces = stream::iter(self.pieces.into_iter().map(io::Result::Ok));
         let source = Source::stream(pieces).sized(length);
-        let writing = Writing {
+        let blob_write = BlobWrite {
             client: &client.inner,
-            place: &client.place(&account, &container),
+            handle: &client.handle(&account, &container),
             object: &object,
             prepared: &prepared,
-            content: prepared.blob,
-            leftovers,
+            content: mark.apply(prepared.blob),
+            orphans,
             shrinks: false,
         };
-        let writer = writing.writer(Arc::new(placer), Some(length), false)?;
+        let writer = blob_write.writer(Arc::new(placer), Some(length), false)?;
         Ok(prepared.extent(Box::pin(writer.write_unhashed(source)).await?))
     }
 }
 
-struct LocalPlacer(Box<PlaceRows>);
+struct LocalPlacer(Box<PlaceMetachunks>);
 
 impl LocalPlacer {
-    fn prepare(&self, count: u32, avoid: &[VolumeId]) -> Result<Prepared, Error> {
-        Prepared::new((self.0)(count, avoid)?, Instant::now())
+    fn prepare(&self, count: u32, avoid: &[VolumeId]) -> Result<PreparedBlob, Error> {
+        PreparedBlob::new((self.0)(count, avoid)?, Instant::now())
     }
 }
 
-impl Placer for LocalPlacer {
+impl MetachunkPlacer for LocalPlacer {
     fn place(
         &self,
         count: u32,
         avoid: Vec<VolumeId>,
-    ) -> BoxFuture<'static, Result<Vec<Placed>, Error>> {
-        Box::pin(std::future::ready(self.prepare(count, &avoid).map(|it| it.placed)))
+    ) -> BoxFuture<'static, Result<Vec<MetachunkPlacement>, Error>> {
+        Box::pin(std::future::ready(
+            self.prepare(count, &avoid).map(|prepared| prepared.placements),
+        ))
     }
 }
 
-/// A durable blob that no command names yet. Dropping it deletes its chunks.
+/// A durable blob that no command references yet. Dropping it deletes its chunks.
 pub struct WrittenBlob {
     extent: Extent,
-    place: Place,
-    leftovers: Arc<Leftovers>,
+    handle: ContainerHandle,
+    orphans: Arc<OrphanGuard>,
 }
 
 impl WrittenBlob {
-    /// Its chunks.
+    /// The blob's chunk map.
     pub fn extent(&self) -> &Extent {
         &self.extent
     }
 
-    /// Takes missing and corrupt chunks out of the table, so that storing it queues their repair.
+    /// Removes missing and corrupt chunks from the chunk map, so that the commit queues their repair.
     ///
     /// # Errors
-    /// A metachunk is left with less than its quorum.
+    /// Fails if a metachunk falls below its write quorum.
     pub fn leave_out(&mut self, damages: &[Damage]) -> Result<(), model::Error> {
-        let wrong = damages.iter().filter(|damage| damage.kind != DamageKind::Slow);
-        for Damage { chunk, volume, detail, .. } in wrong {
-            let Some(row) = self.extent.metachunks.get_mut(chunk.metachunk as usize) else {
+        let defects = damages.iter().filter(|damage| damage.kind != DamageKind::Slow);
+        for Damage { chunk, volume, detail, .. } in defects {
+            let Some(metachunk) = self.extent.metachunks.get_mut(chunk.metachunk as usize) else {
                 continue;
             };
-            row.volumes.iter_mut().filter(|it| **it == Some(*volume)).for_each(|it| *it = None);
-            self.leftovers.disown(chunk);
-            if row.durable() < self.extent.method.quorum() {
+            metachunk
+                .volumes
+                .iter_mut()
+                .filter(|slot| **slot == Some(*volume))
+                .for_each(|slot| *slot = None);
+            self.orphans.disown(chunk);
+            if metachunk.durable() < self.extent.method.quorum() {
                 return Err(model::Error::unavailable(format!(
                     "too few new chunks can be read back; check volume {volume}: {detail}"
                 )));
@@ -129,20 +142,19 @@ impl WrittenBlob {
         Ok(())
     }
 
-    /// Awaits `store`, which proposes the commands that name the chunks and answers whether one of them
-    /// was accepted. After any other outcome the blob is aborted, and its chunks are deleted only if that
-    /// abort is granted.
+    /// Awaits `store`, which proposes the commands that reference the chunks and returns whether any was accepted.
+    /// After any other outcome the blob is aborted, and its chunks are deleted only if the abort succeeds.
     pub async fn conclude(
         self,
         store: impl Future<Output = Result<bool, model::Error>>,
     ) -> Result<bool, model::Error> {
-        let chunks = self.leftovers.disarm();
+        let chunks = self.orphans.disarm();
         let outcome = store.await;
-        if outcome != Ok(true) && abort(&self.place, &[self.extent.blob]).await.is_ok() {
-            self.leftovers.restore(chunks);
-            self.leftovers.tidy().await;
+        if outcome != Ok(true) && abort(&self.handle, &[self.extent.blob]).await.is_ok() {
+            self.orphans.rearm(chunks);
+            self.orphans.clean_up().await;
         } else {
-            self.leftovers.restore_unnamed();
+            self.orphans.rearm_unreferenced();
         }
         outcome
     }

@@ -1,99 +1,100 @@
-//! Writing what was prepared: the chunks of one blob.
+//! Writes the chunks of one prepared blob.
 
 use crate::{
     Error,
-    client::Inner,
-    container::Place,
-    leftovers::Leftovers,
-    metachunk_writer::WriteContext,
-    prepare::{MetadataPlacer, Prepared},
-    source::Source,
-    writer::{Placer, SOURCE_STALL, Spec, Writer, Written},
+    rpc::{container_handle::ContainerHandle, context::ClientContext},
+    write::{
+        metachunk::WriteContext,
+        orphans::OrphanGuard,
+        prepare::{MetadataPlacer, PreparedBlob},
+        source::Source,
+        writer::{MetachunkPlacer, ObjectWriter, SOURCE_STALL_TIMEOUT, WriteSpec, WrittenData},
+    },
 };
 use model::{BlobId, ObjectName};
 use std::sync::Arc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// A body that is about to be written under the blob of a prepare.
-pub(crate) struct Writing<'a> {
-    pub(crate) client: &'a Arc<Inner>,
-    pub(crate) place: &'a Place,
+/// The write of a source to a prepared blob.
+pub(crate) struct BlobWrite<'a> {
+    pub(crate) client: &'a Arc<ClientContext>,
+    pub(crate) handle: &'a ContainerHandle,
     pub(crate) object: &'a ObjectName,
-    pub(crate) prepared: &'a Prepared,
-    /// The content that the footers of its chunks name.
+    pub(crate) prepared: &'a PreparedBlob,
+    /// The value of the `content` field in the chunks' footers.
     pub(crate) content: BlobId,
-    pub(crate) leftovers: &'a Arc<Leftovers>,
-    /// It takes the place of more than it is.
+    pub(crate) orphans: &'a Arc<OrphanGuard>,
+    /// Whether the write replaces more data than it adds, as in a truncation. Quotas then do not apply.
     pub(crate) shrinks: bool,
 }
 
-impl Writing<'_> {
-    /// Writes the whole source. After an error nothing of it is of use.
-    pub(crate) async fn run(self, source: Source, md5: bool) -> Result<Written, Error> {
+impl BlobWrite<'_> {
+    /// Writes the whole source. After an error, none of the chunks is usable.
+    pub(crate) async fn run(self, source: Source, md5: bool) -> Result<WrittenData, Error> {
         let prepared = self.prepared;
         let placer = MetadataPlacer {
-            // A size that is known by now must not choose another policy in mid-content.
+            // Pin the policy: a size that has become known must not select another one in the middle of the object.
             policy: Some(prepared.policy.name.clone()),
             blob: prepared.blob.0.to_vec(),
-            upload: prepared.upload.clone(),
+            upload_token: prepared.upload_token.clone(),
             shrinks: self.shrinks,
-            ..MetadataPlacer::first(self.place)
+            ..MetadataPlacer::new(self.handle)
         };
         self.writer(Arc::new(placer), source.size, md5)?.write(source).await
     }
 
-    /// A writer that asks `placer` for the metachunks behind the prepared ones.
+    /// Creates a writer that calls `placer` once the prepared placements are used up.
     pub(crate) fn writer(
         &self,
-        placer: Arc<dyn Placer>,
+        placer: Arc<dyn MetachunkPlacer>,
         length: Option<u64>,
         md5: bool,
-    ) -> Result<Writer, Error> {
+    ) -> Result<ObjectWriter, Error> {
         let prepared = self.prepared;
-        let spec = Spec {
-            account: self.place.account.clone(),
-            container: self.place.container.clone(),
+        let spec = WriteSpec {
+            account: self.handle.account.clone(),
+            container: self.handle.container.clone(),
             object: self.object.clone(),
             content: self.content,
             policy: prepared.policy.clone(),
             md5: md5.then(|| self.client.hashers().md5()),
             length,
-            stall: SOURCE_STALL,
+            stall_timeout: SOURCE_STALL_TIMEOUT,
         };
         let context = WriteContext {
-            servers: self.client.servers.clone(),
+            servers: self.client.chunk_servers.for_account(&self.handle.account),
             counters: self.client.counters.clone(),
-            leftovers: self.leftovers.clone(),
+            orphans: self.orphans.clone(),
             blob: prepared.blob,
             quorum: prepared.policy.method.quorum(),
             failed: CancellationToken::new(),
             error: Default::default(),
         };
         let memory = self.client.memory.clone();
-        let placed = prepared.placed.clone();
-        Writer::new(spec, Arc::new(context), placer, memory, placed)
+        let placed = prepared.placements.clone();
+        ObjectWriter::new(spec, Arc::new(context), placer, memory, placed)
     }
 }
 
-impl Place {
-    /// Does a part of a write, unless its deadline passes meanwhile.
-    pub(crate) async fn in_time<T>(
+impl ContainerHandle {
+    /// Runs one stage of a write, and fails with [`Error::DeadlineReached`] if the deadline passes.
+    pub(crate) async fn within_deadline<T>(
         &self,
         stage: &'static str,
         work: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, Error> {
-        let Some(end) = self.metadata.end() else { return work.await };
-        let late = || Error::DeadlineReached { stage };
-        match tokio::time::timeout_at(end, work).await {
-            Ok(Err(Error::Unavailable(_))) if Instant::now() >= end => Err(late()),
+        let Some(deadline) = self.metadata.absolute_deadline() else { return work.await };
+        let deadline_error = || Error::DeadlineReached { stage };
+        match tokio::time::timeout_at(deadline, work).await {
+            Ok(Err(Error::Unavailable(_))) if Instant::now() >= deadline => Err(deadline_error()),
             Ok(outcome) => outcome,
-            Err(_) => Err(late()),
+            Err(_) => Err(deadline_error()),
         }
     }
 
-    /// Makes the first call of a write. With `autocreate`, a missing container is created for it.
-    pub(crate) async fn with_container<T, Fut>(
+    /// Makes the first call of a write. With `autocreate`, creates a missing container and retries.
+    pub(crate) async fn with_autocreate<T, Fut>(
         &self,
         autocreate: bool,
         call: impl Fn() -> Fut,

@@ -1,96 +1,98 @@
-//! Copying the chunks of a version where they are: each under a new name, on its own volume.
+//! Copies each chunk of a version to a new name on the same volume.
 
 use crate::{
     Error, VolumeFailure, VolumeRef,
-    capabilities::Capabilities,
-    client::Inner,
-    leftovers::Leftovers,
-    servers::{ChunkServers, NotCopied},
+    rpc::{
+        capabilities::CapabilitySet,
+        chunk_servers::{ChunkClient, ChunkCopyError},
+        context::ClientContext,
+    },
+    write::orphans::OrphanGuard,
 };
 use futures::{StreamExt, stream};
 use model::{BlobId, ChunkName, Extent, Metachunk, VolumeId, WriteId};
 use std::{collections::BTreeMap, sync::Arc};
 
-/// Chunks copied at the same time.
-const COPIES_AT_ONCE: usize = 64;
+/// Maximum number of concurrent chunk copies.
+const MAX_CONCURRENT_COPIES: usize = 64;
 
-/// The names that copies get.
-pub(crate) struct NewNames {
+/// The blob IDs and the write ID for the copies.
+pub(crate) struct CopyTarget {
+    /// Distinguishes the container from earlier and later ones with the same name.
     pub(crate) incarnation: u64,
-    /// One for each extent, and one where there is none.
+    /// One per extent, and at least one.
     pub(crate) blobs: Vec<BlobId>,
     pub(crate) write: WriteId,
     /// Capabilities to make the copies.
-    pub(crate) capabilities: Capabilities,
+    pub(crate) capabilities: CapabilitySet,
 }
 
 /// A chunk to copy.
 #[derive(Debug, Clone)]
-struct Task {
+struct ChunkCopyTask {
     extent: usize,
-    number: usize,
+    metachunk: usize,
     position: usize,
     volume: VolumeRef,
     from: ChunkName,
     to: ChunkName,
 }
 
-/// A copy of a version's chunks, as far as it has come.
-pub(crate) struct Copy<'a> {
-    client: &'a Arc<Inner>,
-    names: &'a NewNames,
-    leftovers: &'a Leftovers,
+/// The progress of copying a version's chunks.
+pub(crate) struct ExtentCopy<'a> {
+    client: &'a Arc<ClientContext>,
+    target: &'a CopyTarget,
+    orphans: &'a OrphanGuard,
     extents: Vec<Extent>,
     failures: Vec<VolumeFailure>,
-    missing: bool,
-    /// Copies that failed, and may come to be all the same.
-    failed: Vec<Task>,
+    found_missing_chunk: bool,
+    /// Copies that were reported as failed. Their servers may still create the chunks.
+    failed_tasks: Vec<ChunkCopyTask>,
 }
 
-impl<'a> Copy<'a> {
-    /// Of these extents: nothing is copied yet.
+impl<'a> ExtentCopy<'a> {
+    /// Prepares a copy of these extents.
     pub(crate) fn new(
-        client: &'a Arc<Inner>,
-        names: &'a NewNames,
-        leftovers: &'a Leftovers,
+        client: &'a Arc<ClientContext>,
+        target: &'a CopyTarget,
+        orphans: &'a OrphanGuard,
         sources: &[Extent],
     ) -> Self {
-        let row = |row: &Metachunk| Metachunk {
-            length: row.length,
-            write: names.write,
-            volumes: vec![None; row.volumes.len()],
+        let without_chunks = |metachunk: &Metachunk| Metachunk {
+            length: metachunk.length,
+            write: target.write,
+            volumes: vec![None; metachunk.volumes.len()],
             rewritten: Vec::new(),
         };
-        let extents = sources.iter().zip(&names.blobs).map(|(extent, blob)| Extent {
+        let extents = sources.iter().zip(&target.blobs).map(|(extent, blob)| Extent {
             blob: *blob,
-            metachunks: extent.metachunks.iter().map(row).collect(),
+            metachunks: extent.metachunks.iter().map(without_chunks).collect(),
             ..extent.clone()
         });
         let extents = extents.collect();
         Self {
             client,
-            names,
-            leftovers,
+            target,
+            orphans,
             extents,
             failures: Vec::new(),
-            missing: false,
-            failed: Vec::new(),
+            found_missing_chunk: false,
+            failed_tasks: Vec::new(),
         }
     }
 
-    /// Whether a chunk was not where the table says, so that it is worth a second look.
-    pub(crate) fn misses_chunks(&self) -> bool {
-        self.missing
+    /// Whether a chunk was missing from its recorded volume, so that the version should be located again.
+    pub(crate) fn has_missing_chunks(&self) -> bool {
+        self.found_missing_chunk
     }
 
-    /// Copies what is not copied yet. Called again with the version as it was located again, it
-    /// looks where chunks went meanwhile.
+    /// Copies the remaining chunks. Call it again with a fresh chunk map to follow chunks that have moved.
     pub(crate) async fn run(&mut self, sources: &[Extent], volumes: &[VolumeRef]) {
         let volumes = volumes.iter().map(|v| (v.id, v)).collect();
-        let tasks = self.tasks(sources, &volumes);
-        self.missing = false;
-        let servers: Arc<ChunkServers> = self.client.servers.clone();
-        let capabilities = self.names.capabilities.clone();
+        let tasks = self.plan_tasks(sources, &volumes);
+        self.found_missing_chunk = false;
+        let servers: Arc<ChunkClient> = self.client.chunk_servers.clone();
+        let capabilities = self.target.capabilities.clone();
         let mut copies = stream::iter(tasks)
             .map(move |task| {
                 let (servers, capabilities) = (servers.clone(), capabilities.clone());
@@ -100,76 +102,90 @@ impl<'a> Copy<'a> {
                     (task, result)
                 }
             })
-            .buffer_unordered(COPIES_AT_ONCE);
+            .buffer_unordered(MAX_CONCURRENT_COPIES);
         while let Some((task, result)) = copies.next().await {
-            let Task { extent, number, position, ref volume, .. } = task;
+            let ChunkCopyTask { extent, metachunk: number, position, ref volume, .. } = task;
             let (reason, full) = match result {
                 Ok(()) => {
-                    let row = &mut self.extents[extent].metachunks[number];
-                    row.volumes[position] = Some(volume.id);
+                    let metachunk = &mut self.extents[extent].metachunks[number];
+                    metachunk.volumes[position] = Some(volume.id);
                     continue;
                 }
-                Err(NotCopied::Missing) => {
-                    self.missing = true;
-                    ("it does not have the chunk".to_owned(), false)
+                Err(ChunkCopyError::Missing) => {
+                    self.found_missing_chunk = true;
+                    ("the chunk is missing".to_owned(), false)
                 }
-                Err(NotCopied::Failed { reason, full }) => (reason, full),
+                Err(ChunkCopyError::Failed { reason, full }) => (reason, full),
             };
             let address = volume.address.clone();
             self.failures.push(VolumeFailure { volume: volume.id, address, reason, full });
-            self.failed.push(task);
+            self.failed_tasks.push(task);
         }
     }
 
-    fn tasks(&self, sources: &[Extent], volumes: &BTreeMap<VolumeId, &VolumeRef>) -> Vec<Task> {
+    fn plan_tasks(
+        &self,
+        sources: &[Extent],
+        volumes: &BTreeMap<VolumeId, &VolumeRef>,
+    ) -> Vec<ChunkCopyTask> {
         let mut tasks = Vec::new();
         for (index, (source, copy)) in sources.iter().zip(&self.extents).enumerate() {
-            for (number, (row, copied)) in
+            for (number, (metachunk, copied)) in
                 source.metachunks.iter().zip(&copy.metachunks).enumerate()
             {
-                for (position, volume) in row.volumes.iter().enumerate() {
-                    let todo = copied.volumes.get(position).is_some_and(Option::is_none);
-                    // One that a copy of another position went to before both were moved.
-                    let taken = |id: &VolumeId| copied.volumes.contains(&Some(*id));
-                    let volume = volume.filter(|id| !taken(id)).and_then(|id| volumes.get(&id));
-                    let volume = volume.filter(|_| todo);
+                for (position, volume) in metachunk.volumes.iter().enumerate() {
+                    let needs_copy = copied.volumes.get(position).is_some_and(Option::is_none);
+                    // After chunks have moved, this volume may already hold the copy of another position. It must not
+                    // get a second one.
+                    let is_in_use = |id: &VolumeId| copied.volumes.contains(&Some(*id));
+                    let volume = volume.filter(|id| !is_in_use(id)).and_then(|id| volumes.get(&id));
+                    let volume = volume.filter(|_| needs_copy);
                     let from = source.chunk_name(number as u32, position as u8);
                     let (Some(volume), Some(from)) = (volume, from) else { continue };
-                    let (blob, write) = (copy.blob, self.names.write);
+                    let (blob, write) = (copy.blob, self.target.write);
                     let to = ChunkName { blob, write, ..from };
                     let volume = VolumeRef::clone(volume);
-                    let capabilities = self.names.capabilities.clone();
-                    self.leftovers.add(VolumeRef { capabilities, ..volume.clone() }, to);
-                    tasks.push(Task { extent: index, number, position, volume, from, to });
+                    let capabilities = self.target.capabilities.clone();
+                    self.orphans.add(VolumeRef { capabilities, ..volume.clone() }, to);
+                    tasks.push(ChunkCopyTask {
+                        extent: index,
+                        metachunk: number,
+                        position,
+                        volume,
+                        from,
+                        to,
+                    });
                 }
             }
         }
         tasks
     }
 
-    /// The extents of the copy, if every metachunk has its quorum; and what went wrong beside.
+    /// Returns the new extents and any volume failures, provided that every metachunk has its write quorum.
     pub(crate) fn finish(self) -> Result<(Vec<Extent>, Vec<VolumeFailure>), Error> {
         for extent in &self.extents {
             let needed = extent.method.quorum();
-            for (metachunk, row) in (0u32..).zip(&extent.metachunks) {
-                if row.durable() < needed {
+            for (number, metachunk) in (0u32..).zip(&extent.metachunks) {
+                if metachunk.durable() < needed {
                     return Err(Error::BelowQuorum {
-                        metachunk,
-                        durable: row.durable(),
+                        metachunk: number,
+                        durable: metachunk.durable(),
                         needed,
                         failures: self.failures,
                     });
                 }
             }
         }
-        let is_unnamed = |task: &Task| {
-            let row = &self.extents[task.extent].metachunks[task.number];
-            row.volumes[task.position] != Some(task.volume.id)
+        let is_unreferenced = |task: &ChunkCopyTask| {
+            let metachunk = &self.extents[task.extent].metachunks[task.metachunk];
+            metachunk.volumes[task.position] != Some(task.volume.id)
         };
-        let made = |task: Task| {
-            (VolumeRef { capabilities: self.names.capabilities.clone(), ..task.volume }, task.to)
+        let copy_location = |task: ChunkCopyTask| {
+            (VolumeRef { capabilities: self.target.capabilities.clone(), ..task.volume }, task.to)
         };
-        self.leftovers.leave_unnamed(self.failed.into_iter().filter(is_unnamed).map(made));
+        self.orphans.mark_unreferenced(
+            self.failed_tasks.into_iter().filter(is_unreferenced).map(copy_location),
+        );
         Ok((self.extents, self.failures))
     }
 }

@@ -1,65 +1,68 @@
-//! Chunk tables on their way into a commit: in it while they are short, staged before it beyond.
+//! Prepares chunk maps for a commit. Short maps travel in the commit; longer ones are staged in pages before it.
 
-use crate::{Error, container::Place, metadata::ask};
+use crate::{
+    Error,
+    rpc::{container_handle::ContainerHandle, metadata::call},
+};
 use futures::{StreamExt, TryStreamExt, stream};
 use model::Extent;
 use proto::v1::{self, metadata_client::MetadataClient};
 
-/// Rows that all the extents of a commit may bring themselves.
-const INLINE_ROWS: usize = 32;
+/// Maximum number of metachunks, over all extents, that a commit carries itself.
+const MAX_UNSTAGED_METACHUNKS: usize = 32;
 
-/// Rows of a staged page.
-const PAGE_ROWS: usize = 256;
+/// The number of metachunks in a staged page.
+const METACHUNKS_PER_PAGE: usize = 256;
 
-/// Extents whose pages are staged at the same time; those of one go in order.
-const STAGED_AT_ONCE: usize = 4;
+/// Maximum number of extents that are staged concurrently. The pages of one extent are sent in order.
+const MAX_CONCURRENT_STAGING: usize = 4;
 
-/// The extents as a commit brings them. What is staged and not committed expires by itself, and
-/// goes with the abort of its blob.
-pub(crate) async fn new_extents(
-    place: &Place,
+/// Stages long chunk maps, and returns the extents for the commit. Staged pages that are never committed expire, or are
+/// removed by the abort of their blob.
+pub(crate) async fn stage_extents(
+    handle: &ContainerHandle,
     incarnation: u64,
     extents: Vec<Extent>,
 ) -> Result<Vec<v1::NewExtent>, Error> {
-    let mut room = INLINE_ROWS;
+    let mut remaining = MAX_UNSTAGED_METACHUNKS;
     let mut staging = Vec::new();
     for mut extent in extents {
-        let rows = extent.metachunks.len();
-        let staged = if rows <= room {
-            room -= rows;
+        let metachunks = extent.metachunks.len();
+        let staged = if metachunks <= remaining {
+            remaining -= metachunks;
             None
         } else {
             Some(std::mem::take(&mut extent.metachunks))
         };
-        staging.push(stage(place, incarnation, extent, staged));
+        staging.push(stage(handle, incarnation, extent, staged));
     }
-    stream::iter(staging).buffered(STAGED_AT_ONCE).try_collect().await
+    stream::iter(staging).buffered(MAX_CONCURRENT_STAGING).try_collect().await
 }
 
 async fn stage(
-    place: &Place,
+    handle: &ContainerHandle,
     incarnation: u64,
     extent: Extent,
     staged: Option<Vec<model::Metachunk>>,
 ) -> Result<v1::NewExtent, Error> {
-    let Some(rows) = staged else {
+    let Some(metachunks) = staged else {
         return Ok(v1::NewExtent { extent: Some(extent.into()), staged_rows: None });
     };
-    let metadata = &place.metadata;
-    for (page, rows) in (0..).zip(rows.chunks(PAGE_ROWS)) {
+    let metadata = &handle.metadata;
+    for (page, metachunks) in (0..).zip(metachunks.chunks(METACHUNKS_PER_PAGE)) {
         let request = v1::StagePageRequest {
             request_id: metadata.request_id(),
-            account: place.account.to_string(),
-            container: place.container.to_string(),
+            account: handle.account.to_string(),
+            container: handle.container.to_string(),
             incarnation,
             blob: extent.blob.0.to_vec(),
             chunk_method: extent.method.to_string(),
             chunk_blocks: extent.chunk_blocks,
             page,
-            rows: rows.iter().cloned().map(Into::into).collect(),
+            rows: metachunks.iter().cloned().map(Into::into).collect(),
         };
-        ask!(metadata, place.route(), Write, MetadataClient::stage_page, request).await?;
+        call!(metadata, handle.route(), Write, MetadataClient::stage_page, request).await?;
     }
-    let staged_rows = Some(rows.len() as u32);
+    let staged_rows = Some(metachunks.len() as u32);
     Ok(v1::NewExtent { extent: Some(extent.into()), staged_rows })
 }

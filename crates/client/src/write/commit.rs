@@ -1,35 +1,41 @@
-//! Making a version of durable chunks: the end of uploads and of links.
+//! The commit that turns durable chunks into a version: the last step of uploads and links.
 
 use crate::{
-    Changed, Error, VolumeFailure,
-    commit_outcome::{abort, conclude_try},
-    container::Place,
-    leftovers::Leftovers,
-    level,
-    metadata::{Metadata, ask},
-    repeat::{RequestIds, Try},
-    table::new_extents,
+    Error, VolumeFailure,
+    rpc::{
+        container_handle::ContainerHandle,
+        metadata::{MetadataRpc, call},
+        request_ids::{CallerAttempt, RequestIds},
+    },
+    write::{
+        chunk_map::stage_extents,
+        commit_outcome::{abort, commit_or_abort_attempt},
+        orphans::OrphanGuard,
+    },
 };
 use model::{
-    BlobId, Cause, Condition, ContentId, Description, Extent, Hash, Lock, MAX_CONDITIONS, Notes,
-    ObjectName, PolicyName, Precondition, Properties, Protection,
+    BlobId, Cause, Condition, ContentId, Description, EncryptionMark, Extent, Hash, Lock,
+    MAX_CONDITIONS, Notes, ObjectName, PolicyName, Precondition, Properties, Protection, Version,
+    VersionId, level,
 };
 use proto::{
-    convert::{conditions_to, lock_to, properties_to, protection_to, rules_to},
+    convert::{conditions_to, id_from, lock_to, properties_to, protection_to, rules_to},
     v1::{self, CommitMode, metadata_client::MetadataClient},
 };
+use serde::Serialize;
 use std::sync::Arc;
 
-/// The media type of objects whose writer gave none.
+/// The default media type of objects.
 pub(crate) const DEFAULT_MEDIA_TYPE: &str = "application/octet-stream";
 
 /// The options that uploads and links share.
 #[derive(Default)]
-pub(crate) struct Options {
+pub(crate) struct CommitOptions {
     pub(crate) content: Option<ContentId>,
     pub(crate) mode: CommitMode,
     pub(crate) description: Option<Description>,
-    /// In the flat form.
+    /// The media type in the flat form of release 0.1, which may include attributes for listings, such as
+    /// `;swift_bytes=9`.
     pub(crate) mime_type: Option<String>,
     pub(crate) delete_at: Option<u64>,
     pub(crate) precondition: Precondition,
@@ -37,18 +43,25 @@ pub(crate) struct Options {
     pub(crate) lock: Lock,
     pub(crate) protection: Option<Protection>,
     pub(crate) cause: Option<Cause>,
-    pub(crate) this_try: Option<Try>,
+    pub(crate) caller_attempt: Option<CallerAttempt>,
 }
 
-impl Options {
-    /// Whether the first release has all of these options.
+impl CommitOptions {
+    /// The encryption mark for the footers of the object's chunks.
+    pub(crate) fn encryption_mark(&self) -> EncryptionMark {
+        EncryptionMark::new(
+            self.protection.as_ref().is_some_and(|protection| protection.encryption.is_some()),
+        )
+    }
+
+    /// Whether release 0.1 supports all of these options.
     pub(crate) fn are_plain(&self) -> bool {
         self.description.is_none()
             && self.conditions.is_empty()
             && self.lock.is_empty()
             && self.protection.as_ref().is_none_or(Protection::is_empty)
             && self.cause.is_none()
-            && self.this_try.is_none()
+            && self.caller_attempt.is_none()
     }
 
     /// The conditions, with the precondition among them.
@@ -60,36 +73,37 @@ impl Options {
         conditions_to(conditions)
     }
 
-    /// Refuses values that are out of bounds before any chunk is written.
+    /// Rejects out-of-range values before any chunk is written.
     pub(crate) fn check(&self) -> Result<(), Error> {
         let count = self.conditions.len() + usize::from(self.precondition != Precondition::None);
         if count > MAX_CONDITIONS {
-            let message = format!("a request has at most {MAX_CONDITIONS} conditions, not {count}");
+            let message =
+                format!("a request can have at most {MAX_CONDITIONS} conditions, not {count}");
             return Err(Error::invalid(message));
         }
         Ok(self.protection.as_ref().map_or(Ok(()), Protection::check)?)
     }
 
-    /// The description that was given, with the media type and the properties that were given apart.
-    pub(crate) fn describe(&self, properties: Properties) -> Description {
-        let apart = Description::from_flat(
+    /// Merges the separately set media type and properties into the object's metadata.
+    pub(crate) fn build_description(&self, properties: Properties) -> Description {
+        let separate = Description::from_flat(
             self.mime_type.as_deref().unwrap_or(DEFAULT_MEDIA_TYPE),
             properties,
         );
-        let Some(mut description) = self.description.clone() else { return apart };
+        let Some(mut description) = self.description.clone() else { return separate };
         if self.mime_type.is_some() || description.media_type.is_empty() {
-            description.media_type = apart.media_type;
+            description.media_type = separate.media_type;
         }
-        if !apart.notes.is_empty() {
-            description.notes = apart.notes;
+        if !separate.notes.is_empty() {
+            description.notes = separate.notes;
         }
-        description.headers.extend(apart.headers);
-        description.properties.extend(apart.properties);
+        description.headers.extend(separate.headers);
+        description.properties.extend(separate.properties);
         description
     }
 }
 
-/// Whether the flat form holds all of a description.
+/// Whether the flat form of release 0.1 (a media type and properties) can represent all of this metadata.
 fn is_flat(description: &Description) -> bool {
     description.tags.is_empty()
         && description.checksum.is_none()
@@ -98,149 +112,191 @@ fn is_flat(description: &Description) -> bool {
 
 /// A new version whose chunks are durable, or whose bytes are in memory.
 #[derive(Clone)]
-pub(crate) struct Commit<'a> {
-    pub(crate) place: &'a Place,
+pub(crate) struct PendingCommit<'a> {
+    pub(crate) handle: &'a ContainerHandle,
+    /// Distinguishes the container from earlier and later ones with the same name.
     pub(crate) incarnation: u64,
     pub(crate) object: &'a ObjectName,
-    pub(crate) options: &'a Options,
+    pub(crate) options: &'a CommitOptions,
     pub(crate) description: Description,
-    /// The blobs that were prepared: one for each extent, and one for an empty content.
+    /// The prepared blobs: one for each extent, or one for an empty object.
     pub(crate) blobs: &'a [BlobId],
     pub(crate) size: u64,
     pub(crate) hash: Option<Hash>,
     pub(crate) md5: Option<[u8; 16]>,
-    /// Only for a small content may the container choose it.
+    /// `None` selects the container's policy. Only a small object may leave it open.
     pub(crate) policy: Option<&'a PolicyName>,
 }
 
-/// The answer to a commit.
-pub(crate) struct Committed {
-    pub(crate) changed: Changed,
-    pub(crate) content: ContentId,
-    pub(crate) tolerance: u32,
-    pub(crate) dropped: u32,
-    /// Whether the bytes went into the metadata.
-    pub(crate) waiting: bool,
+/// The version that a call changed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Changed {
+    /// The version ID that S3 and Swift clients see. `None` for the null version in a container that shows no version
+    /// IDs ([`Versioning::has_ids`](model::Versioning::has_ids)).
+    pub id: Option<VersionId>,
+    /// The version number.
+    pub version: Version,
+    /// The time of the change in the metadata log, in microseconds since 1970.
+    pub time: u64,
+    /// The ETag: the MD5 in hexadecimal, or else the BLAKE3, if either is known.
+    pub etag: Option<String>,
+    /// The version's size in bytes.
+    pub size: u64,
 }
 
-/// A commit, and the way in which its content was written.
-pub(crate) struct NewVersion {
-    pub(crate) committed: Committed,
-    pub(crate) policy: PolicyName,
-    pub(crate) failures: Vec<VolumeFailure>,
-}
-
-impl Committed {
-    pub(crate) fn of(answer: v1::CommitResponse) -> Result<Self, Error> {
+impl Changed {
+    pub(crate) fn from_response(response: v1::CommitResponse) -> Result<Self, Error> {
+        let version = Version(response.version);
+        // The response to a plain commit may lack the time. A version's number is the time of its first commit.
+        let time = if response.time == 0 { version.0 } else { response.time };
         Ok(Self {
-            content: ContentId::try_from(&answer.content[..])?,
-            tolerance: answer.tolerance,
-            dropped: answer.dropped,
-            waiting: answer.size > 0 && answer.blob == BlobId::NONE.0,
-            changed: Changed::of(answer)?,
+            id: id_from(response.id, version)?,
+            version,
+            time,
+            etag: response.etag,
+            size: response.size,
         })
     }
 }
 
-/// The request of a commit, without its id. Every release takes the plain one, at every feature level.
+/// The result of a commit.
+pub(crate) struct CommitOutcome {
+    pub(crate) changed: Changed,
+    pub(crate) content: ContentId,
+    /// The number of chunk losses that the least redundant metachunk survives.
+    pub(crate) tolerance: u32,
+    /// The number of chunks that were not written, and are queued for repair.
+    pub(crate) dropped: u32,
+    /// Whether the data was stored inline.
+    pub(crate) is_inline: bool,
+}
+
+/// The result of a commit, with the policy and the volume failures of its write.
+pub(crate) struct WriteOutcome {
+    pub(crate) committed: CommitOutcome,
+    pub(crate) policy: PolicyName,
+    pub(crate) failures: Vec<VolumeFailure>,
+}
+
+impl CommitOutcome {
+    pub(crate) fn from_response(response: v1::CommitResponse) -> Result<Self, Error> {
+        Ok(Self {
+            content: ContentId::try_from(&response.content[..])?,
+            tolerance: response.tolerance,
+            dropped: response.dropped,
+            is_inline: response.size > 0 && response.blob == BlobId::NONE.0,
+            changed: Changed::from_response(response)?,
+        })
+    }
+}
+
+/// A commit request without its ID. Every release accepts `Plain`, at every feature level; `Full` needs feature level
+/// 2.
 #[derive(Clone)]
-enum Request {
+enum CommitMessage {
     Plain(Box<v1::CommitRequest>),
     Full(Box<v1::StoreObjectRequest>),
 }
 
-impl Request {
+impl CommitMessage {
     async fn send(
         self,
         request_id: Vec<u8>,
-        metadata: Arc<Metadata>,
-        place: &Place,
+        metadata: Arc<MetadataRpc>,
+        handle: &ContainerHandle,
     ) -> Result<v1::CommitResponse, Error> {
-        let route = place.route();
+        let route = handle.route();
         match self {
             Self::Plain(mut request) => {
                 request.request_id = request_id;
-                ask!(metadata, route, Write, MetadataClient::commit, *request).await
+                call!(metadata, route, Write, MetadataClient::commit, *request).await
             }
             Self::Full(mut request) => {
                 request.request_id = request_id;
-                let level = if request.lock.is_some() { level::LOCKS } else { level::REVISIONS };
-                ask!(metadata, route, Write, MetadataClient::store_object, *request, level).await
+                let level = if request.lock.is_some() { level::LOCKS } else { level::VERSIONS };
+                call!(metadata, route, Write, MetadataClient::store_object, *request, level).await
             }
         }
     }
 }
 
-impl Commit<'_> {
+impl PendingCommit<'_> {
     pub(crate) async fn run(
         self,
         extents: Vec<Extent>,
-        leftovers: &Leftovers,
-    ) -> Result<Committed, Error> {
-        let ids = self.request_ids();
-        self.run_as(&ids, None, extents, leftovers).await
+        orphans: &OrphanGuard,
+    ) -> Result<CommitOutcome, Error> {
+        let (ids, size) = (self.request_ids(), self.size);
+        let outcome = self.run_with_ids(&ids, None, extents, orphans).await;
+        outcome.map_err(|error| error.with_write_size(Some(size)))
     }
 
-    /// Commits under these ids. `open_since` is the log time of an unanswered try that sent the bytes
-    /// under them.
-    pub(crate) async fn run_as(
+    /// Commits with these request IDs. If an inline attempt with the same IDs got no response, `unresolved_since` is
+    /// the log time at which it was sent.
+    pub(crate) async fn run_with_ids(
         self,
         ids: &RequestIds,
-        open_since: Option<u64>,
+        unresolved_since: Option<u64>,
         extents: Vec<Extent>,
-        leftovers: &Leftovers,
-    ) -> Result<Committed, Error> {
-        let (place, blobs) = (self.place, self.blobs);
-        let alone = self.options.this_try.is_none() && open_since.is_none();
-        let repeats = self.options.this_try.is_some_and(|this| this.attempt > 1);
-        let request = match new_extents(place, self.incarnation, extents).await {
-            Ok(extents) if alone && self.is_plain() => {
-                Request::Plain(Box::new(self.plain(extents)))
+        orphans: &OrphanGuard,
+    ) -> Result<CommitOutcome, Error> {
+        let (handle, blobs) = (self.handle, self.blobs);
+        let is_only_attempt = self.options.caller_attempt.is_none() && unresolved_since.is_none();
+        let is_retry = self.options.caller_attempt.is_some_and(|caller| caller.attempt > 1);
+        let request = match stage_extents(handle, self.incarnation, extents).await {
+            Ok(extents) if is_only_attempt && self.is_plain() => {
+                CommitMessage::Plain(Box::new(self.plain_request(extents)))
             }
             Ok(extents) => {
-                let first_sent = open_since.unwrap_or(0);
-                Request::Full(Box::new(v1::StoreObjectRequest { first_sent, ..self.full(extents) }))
+                let first_sent = unresolved_since.unwrap_or(0);
+                CommitMessage::Full(Box::new(v1::StoreObjectRequest {
+                    first_sent,
+                    ..self.full_request(extents)
+                }))
             }
             Err(error) => {
-                // No request names the chunks. Without the abort, staged pages stay until they expire.
-                abort(place, blobs).await.ok();
+                // No request references the chunks. Without the abort, staged pages stay until they expire.
+                abort(handle, blobs).await.ok();
                 return Err(error);
             }
         };
         let request = &request;
-        let send = |metadata: Arc<Metadata>| {
-            ids.send(move |id| request.clone().send(id, metadata.clone(), place))
+        let send = |metadata: Arc<MetadataRpc>| {
+            ids.send(move |id| request.clone().send(id, metadata.clone(), handle))
         };
-        let is_own =
-            |answer: &v1::CommitResponse| alone || blobs.iter().any(|blob| answer.blob == blob.0);
-        Committed::of(conclude_try(place, blobs, leftovers, send, is_own, repeats).await?)
+        let is_own = |response: &v1::CommitResponse| {
+            is_only_attempt || blobs.iter().any(|blob| response.blob == blob.0)
+        };
+        CommitOutcome::from_response(
+            commit_or_abort_attempt(handle, blobs, orphans, send, is_own, is_retry).await?,
+        )
     }
 
     pub(crate) fn request_ids(&self) -> RequestIds {
-        // Each try of an encrypted content stores other bytes, but its MD5 is that of the clear text.
-        let sum: &[u8] = match (&self.md5, &self.hash) {
+        // With encryption, each attempt stores different bytes, but the MD5 is that of the plaintext.
+        let digest: &[u8] = match (&self.md5, &self.hash) {
             (Some(md5), _) => md5,
             (None, Some(hash)) => &hash.0,
             (None, None) => &[],
         };
-        let facts = [b"store", sum, &self.size.to_le_bytes()];
-        RequestIds::new(self.place, self.object, self.options.this_try, &facts)
+        let id_inputs = [b"store", digest, &self.size.to_le_bytes()];
+        RequestIds::new(self.handle, self.object, self.options.caller_attempt, &id_inputs)
     }
 
     fn is_plain(&self) -> bool {
-        // An append that needs more was refused before its upload.
+        // An append is always plain: one with unsupported options was rejected before its upload.
         self.options.mode == CommitMode::Append
-            || (self.place.rules.is_none()
+            || (self.handle.rules.is_none()
                 && self.options.are_plain()
                 && is_flat(&self.description))
     }
 
-    fn plain(self, extents: Vec<v1::NewExtent>) -> v1::CommitRequest {
-        let Self { place, options, .. } = self;
+    fn plain_request(self, extents: Vec<v1::NewExtent>) -> v1::CommitRequest {
+        let Self { handle, options, .. } = self;
         v1::CommitRequest {
             request_id: Vec::new(),
-            account: place.account.to_string(),
-            container: place.container.to_string(),
+            account: handle.account.to_string(),
+            container: handle.container.to_string(),
             incarnation: self.incarnation,
             object: self.object.to_string(),
             blob: self.blobs.first().map(|blob| blob.0.to_vec()).unwrap_or_default(),
@@ -258,12 +314,12 @@ impl Commit<'_> {
         }
     }
 
-    pub(crate) fn full(&self, extents: Vec<v1::NewExtent>) -> v1::StoreObjectRequest {
-        let Self { place, options, .. } = self;
+    pub(crate) fn full_request(&self, extents: Vec<v1::NewExtent>) -> v1::StoreObjectRequest {
+        let Self { handle, options, .. } = self;
         v1::StoreObjectRequest {
             request_id: Vec::new(),
-            account: place.account.to_string(),
-            container: place.container.to_string(),
+            account: handle.account.to_string(),
+            container: handle.container.to_string(),
             incarnation: self.incarnation,
             object: self.object.to_string(),
             blob: self.blobs.first().map(|blob| blob.0.to_vec()).unwrap_or_default(),
@@ -277,7 +333,7 @@ impl Commit<'_> {
             delete_at: options.delete_at,
             description: Some(self.description.clone().into()),
             conditions: options.all_conditions(),
-            rules: rules_to(place.rules),
+            rules: rules_to(handle.rules),
             lock: lock_to(options.lock),
             protection: options.protection.clone().and_then(protection_to),
             cause: options.cause.clone().map(Into::into),

@@ -1,113 +1,115 @@
-//! The end of a write: making it part of the metadata, or finding out that it became none.
+//! Commits a write, or determines that it was not committed.
 //!
-//! The chunks of a write are deleted only if nothing was sent that could name them, or if an
-//! abort, which bars a blob from ever being committed, was answered with success. Otherwise
-//! nothing is deleted.
+//! A write's chunks are deleted only if no request that could reference them was sent, or if an abort
+//! succeeded. An abort permanently prevents a blob from being committed.
 
 use crate::{
     Error,
-    container::Place,
-    leftovers::Leftovers,
-    metadata::{Metadata, ask},
+    rpc::{
+        container_handle::ContainerHandle,
+        metadata::{MetadataRpc, call},
+    },
+    write::orphans::OrphanGuard,
 };
 use model::{BlobId, ErrorKind};
 use proto::v1::{self, metadata_client::MetadataClient};
 use std::{future::Future, sync::Arc};
 
-/// Sends the command that names the chunks of `blobs`, and finds out what became of it. `send`
-/// sends the same request, with the same id, each time.
-pub(crate) async fn conclude<T, Fut>(
-    place: &Place,
+/// Sends the command that references the chunks of `blobs`, and determines its outcome. `send` must send the
+/// same request with the same ID each time.
+pub(crate) async fn commit_or_abort<T, Fut>(
+    handle: &ContainerHandle,
     blobs: &[BlobId],
-    leftovers: &Leftovers,
-    send: impl Fn(Arc<Metadata>) -> Fut,
+    orphans: &OrphanGuard,
+    send: impl Fn(Arc<MetadataRpc>) -> Fut,
 ) -> Result<T, Error>
 where
     Fut: Future<Output = Result<T, Error>>,
 {
-    conclude_try(place, blobs, leftovers, send, |_| true, false).await
+    commit_or_abort_attempt(handle, blobs, orphans, send, |_| true, false).await
 }
 
-/// As [`conclude`], for a write that shares its request ids with other tries. `is_own` says whether an
-/// answer is about this try's blobs, and `repeats` whether a try came before it.
-pub(crate) async fn conclude_try<T, Fut>(
-    place: &Place,
+/// Like [`commit_or_abort`], for a write that shares its request IDs with other attempts. `is_own` checks whether a response
+/// concerns this attempt's blobs; `is_retry` is true if an earlier attempt exists.
+pub(crate) async fn commit_or_abort_attempt<T, Fut>(
+    handle: &ContainerHandle,
     blobs: &[BlobId],
-    leftovers: &Leftovers,
-    send: impl Fn(Arc<Metadata>) -> Fut,
+    orphans: &OrphanGuard,
+    send: impl Fn(Arc<MetadataRpc>) -> Fut,
     is_own: impl Fn(&T) -> bool,
-    repeats: bool,
+    is_retry: bool,
 ) -> Result<T, Error>
 where
     Fut: Future<Output = Result<T, Error>>,
 {
-    let metadata = &place.metadata;
-    if metadata.is_late() {
+    let metadata = &handle.metadata;
+    if metadata.is_past_deadline() {
         return Err(Error::DeadlineReached { stage: "writing" });
     }
     // From here on the chunks may be part of a version.
-    let chunks = leftovers.disarm();
+    let chunks = orphans.disarm();
     let error = match send(metadata.clone()).await {
-        Ok(answer) => {
-            if !is_own(&answer) && abort(place, blobs).await.is_ok() {
-                leftovers.restore(chunks);
+        Ok(response) => {
+            if !is_own(&response) && abort(handle, blobs).await.is_ok() {
+                orphans.rearm(chunks);
             } else {
-                leftovers.restore_unnamed();
+                orphans.rearm_unreferenced();
             }
-            return Ok(answer);
+            return Ok(response);
         }
         Err(error) => error,
     };
     if blobs.is_empty() {
-        // There is nothing to bar, so what became of it stays open if it is open.
+        // There is nothing to abort, so an unknown outcome stays unknown.
         return Err(error);
     }
-    let outcome_open = error.kind() == ErrorKind::Indeterminate;
-    match abort(place, blobs).await {
+    let outcome_unknown = error.kind() == ErrorKind::Indeterminate;
+    match abort(handle, blobs).await {
         Ok(()) => {
-            leftovers.restore(chunks);
-            Err(if outcome_open && repeats {
-                // The abort bars no earlier try, and the lost answer may have been its success.
+            orphans.rearm(chunks);
+            Err(if outcome_unknown && is_retry {
+                // The abort does not cover earlier attempts, and the lost response may have reported their success.
                 error
-            } else if metadata.is_late() && (outcome_open || error.kind() == ErrorKind::Unavailable)
+            } else if metadata.is_past_deadline()
+                && (outcome_unknown || error.kind() == ErrorKind::Unavailable)
             {
                 Error::DeadlineReached { stage: "the commit" }
-            } else if outcome_open {
+            } else if outcome_unknown {
                 Error::unavailable(format!("the write was aborted; {error}"))
             } else {
                 error
             })
         }
-        // It was committed after all: the same request gets the answer that was lost, if it is
-        // kept still. A refusal came from a try behind the one that committed it.
+        // The abort failed because the write was committed after all. Resending the request returns the lost response,
+        // if the partition still caches it. If `error` is a rejection, it came from a retry that followed the
+        // successful attempt.
         Err(Error::Conflict(_) | Error::AlreadyExists(_)) => {
-            let again = send(metadata.without_end()).await;
-            again.map_err(|again| {
+            let resend = send(metadata.without_deadline()).await;
+            resend.map_err(|resend_error| {
                 Error::indeterminate(format!(
-                    "the write was committed, but its answer is lost: {again}"
+                    "the write was committed, but the response was lost: {resend_error}"
                 ))
             })
         }
-        // A refusal is definite even if the abort is not; the chunks are left to garbage
-        // collection.
+        // The abort failed too, so return the original error: a rejection is final, and an unknown outcome stays
+        // unknown. Garbage collection removes the chunks if no version references them.
         Err(_) => Err(error),
     }
 }
 
-/// Bars blobs from being committed. They are committed together or not at all: the first that
-/// is barred, or that was committed, says what holds for all.
+/// Prevents blobs from being committed. They commit atomically, so the outcome for the first applies to all.
 ///
-/// It has a deadline of its own: that of the write may be what ended its commit.
-pub(crate) async fn abort(place: &Place, blobs: &[BlobId]) -> Result<(), Error> {
-    let metadata = place.metadata.without_end();
+/// The abort has its own timeout, because the write's deadline may be the reason why the commit failed.
+pub(crate) async fn abort(handle: &ContainerHandle, blobs: &[BlobId]) -> Result<(), Error> {
+    let metadata = handle.metadata.without_deadline();
     for blob in blobs {
         let request = v1::AbortRequest {
             request_id: metadata.request_id(),
-            account: place.account.to_string(),
-            container: place.container.to_string(),
+            account: handle.account.to_string(),
+            container: handle.container.to_string(),
             blob: blob.0.to_vec(),
         };
-        ask!(metadata, place.route(), Write, MetadataClient::abort, request).await?;
+        call!(metadata, handle.route(), Write, MetadataClient::abort, request).await?;
     }
     Ok(())
 }

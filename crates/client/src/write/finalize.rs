@@ -1,38 +1,38 @@
-//! The step between the last byte of an upload and its commit: checks of the content, and values
-//! that are known only then.
+//! The step between the last byte of an upload and its commit: verifies the data, and adds values that are known only
+//! then.
 
-use crate::{Error, writer::Written};
+use crate::{Error, write::writer::WrittenData};
 use model::{Checksum, Description, Hash, Properties};
 
-/// A content whose last byte is written, as [`PutObject::at_end`](crate::PutObject::at_end) shows it.
+/// Size and hashes of the uploaded data, as passed to [`PutObject::at_end`](crate::PutObject::at_end).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Uploaded {
-    /// Its bytes.
+    /// The size in bytes.
     pub size: u64,
-    /// Its BLAKE3.
+    /// The BLAKE3 of the data.
     pub hash: Hash,
-    /// Its MD5, if that was asked for.
+    /// The MD5 of the data, if it was requested.
     pub md5: Option<[u8; 16]>,
 }
 
 /// Values that are known only at the end of an upload. The default changes nothing.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Ending {
-    /// In place of the description's checksum.
+    /// Replaces the checksum in the object's metadata.
     pub checksum: Option<Checksum>,
-    /// In place of the MD5 that the library computed. It becomes the entity tag.
+    /// Replaces the MD5 that the library computed, and becomes the ETag.
     pub md5: Option<[u8; 16]>,
-    /// More properties. They replace those with the same keys.
+    /// Additional properties, which replace those with the same keys.
     pub properties: Properties,
 }
 
-pub(crate) type AtEnd = Box<dyn FnOnce(&Uploaded) -> Result<Ending, Error> + Send>;
+pub(crate) type AtEndCallback = Box<dyn FnOnce(&Uploaded) -> Result<Ending, Error> + Send>;
 
-/// Asks the caller for its last values, and puts them in their places.
-pub(crate) fn complete(
-    at_end: AtEnd,
-    written: &mut Written,
+/// Runs the caller's `at_end` callback and applies its values.
+pub(crate) fn apply_at_end(
+    at_end: AtEndCallback,
+    written: &mut WrittenData,
     description: &mut Description,
 ) -> Result<(), Error> {
     let ending = at_end(&Uploaded { size: written.size, hash: written.hash, md5: written.md5 })?;
@@ -42,14 +42,14 @@ pub(crate) fn complete(
     Ok(description.check()?)
 }
 
-/// The hash that the caller announced.
+/// The hash that the caller expects.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Expected {
+pub(crate) enum ExpectedHash {
     Blake3(String),
     Md5(String),
 }
 
-impl Expected {
+impl ExpectedHash {
     pub(crate) fn parse(text: &str) -> Result<Self, Error> {
         let digits = text.trim_matches('"').to_ascii_lowercase();
         let is_hex = digits.bytes().all(|b| b.is_ascii_hexdigit());
@@ -57,12 +57,13 @@ impl Expected {
             64 if is_hex => Ok(Self::Blake3(digits)),
             32 if is_hex => Ok(Self::Md5(digits)),
             _ => Err(Error::Invalid(model::Error::invalid(
-                "an expected etag must be a BLAKE3 (64) or an MD5 (32 hexadecimal digits)",
+                "an expected ETag must be a BLAKE3 (64 hexadecimal digits) or an MD5 (32 \
+                 digits)",
             ))),
         }
     }
 
-    pub(crate) fn check(&self, written: &Written) -> Result<(), Error> {
+    pub(crate) fn check(&self, written: &WrittenData) -> Result<(), Error> {
         let (algorithm, expected, actual) = match self {
             Self::Blake3(expected) => ("BLAKE3", expected, written.hash.to_string()),
             Self::Md5(expected) => {

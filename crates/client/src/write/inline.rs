@@ -1,19 +1,24 @@
-//! Storing a small content: in the command, or as chunks if the leader declines the bytes.
+//! Stores a small object: inline in the Raft command, or as chunks if the leader declines inline data.
 //!
-//! Both ways use the same request ids, so the partition applies one of them. An abort cannot bar a try
-//! with bytes, because it has no blob. So a write with an unanswered try fails for certain only once
-//! the partition has recorded a refusal under its id.
+//! Both ways use the same request IDs, so the partition applies only one of them. An inline attempt has no blob, so an
+//! abort cannot stop it. If such an attempt got no response, the write has certainly failed only once the partition has
+//! recorded a rejection for its ID.
 
-use super::{Tries, hash_of};
 use crate::{
     Error,
-    client::Inner,
-    commit::{Commit, Committed, NewVersion},
-    leftovers::Leftovers,
-    metadata::{Metadata, with_level},
-    prepare::MetadataPlacer,
-    repeat::RequestIds,
-    writing::Writing,
+    read::small::hash_of,
+    rpc::{
+        context::ClientContext,
+        metadata::{MetadataRpc, with_level},
+        request_ids::RequestIds,
+    },
+    write::{
+        blob::BlobWrite,
+        commit::{CommitOutcome, PendingCommit, WriteOutcome},
+        inline_attempts::InlineAttempts,
+        orphans::OrphanGuard,
+        prepare::MetadataPlacer,
+    },
 };
 use bytes::Bytes;
 use model::{Condition, ErrorKind, Precondition};
@@ -23,80 +28,88 @@ use proto::{
 };
 use std::sync::Arc;
 
-/// Offers of the bytes before chunks are written: the container may be missing, or the time wrong.
-const MOST_OFFERS: usize = 4;
+/// Maximum number of inline attempts before falling back to chunks. An attempt is repeated if the container was
+/// missing, or the log time was wrong.
+const MAX_INLINE_ATTEMPTS: usize = 4;
 
 /// A new version whose bytes are in memory.
 pub(crate) struct SmallWrite<'a> {
-    client: &'a Arc<Inner>,
-    commit: Commit<'a>,
+    client: &'a Arc<ClientContext>,
+    commit: PendingCommit<'a>,
     bytes: Bytes,
     autocreate: bool,
     ids: RequestIds,
-    tries: Tries,
-    /// Log time of the oldest try that may be open.
+    attempts: InlineAttempts,
+    /// Log time of the oldest attempt whose outcome may be unknown.
     first_sent: u64,
-    /// Whether a leader answered without asking the log.
+    /// Whether a leader responded without proposing a command to the log.
     declined: bool,
 }
 
 impl<'a> SmallWrite<'a> {
-    /// The commit has no blobs. Its incarnation may be 0, for the container that has the name.
+    /// The commit must have no blobs. An incarnation of 0 matches any container with the name.
     pub(crate) fn new(
-        client: &'a Arc<Inner>,
-        commit: Commit<'a>,
+        client: &'a Arc<ClientContext>,
+        commit: PendingCommit<'a>,
         bytes: Bytes,
         autocreate: bool,
     ) -> Self {
-        let (ids, tries) = (commit.request_ids(), Tries::default());
-        Self { client, commit, bytes, autocreate, ids, tries, first_sent: 0, declined: false }
+        let (ids, attempts) = (commit.request_ids(), InlineAttempts::default());
+        Self { client, commit, bytes, autocreate, ids, attempts, first_sent: 0, declined: false }
     }
 
-    pub(crate) async fn run(&mut self) -> Result<NewVersion, Error> {
-        let outcome = match self.offer().await.transpose() {
+    pub(crate) async fn run(&mut self) -> Result<WriteOutcome, Error> {
+        let outcome = match self.send_inline().await.transpose() {
             Some(outcome) => outcome,
             None => Box::pin(self.write_chunks()).await,
         };
         match outcome {
-            Err(error) if self.is_open(&error) => Box::pin(self.cancel(error)).await,
-            outcome => outcome.map_err(|error| self.explain(error)),
+            Err(error) if self.may_be_stored(&error) => Box::pin(self.cancel(error)).await,
+            outcome => outcome.map_err(|error| self.refine_error(error)),
         }
     }
 
-    /// Sends the bytes. Gives nothing if they must be written as chunks.
-    async fn offer(&mut self) -> Result<Option<NewVersion>, Error> {
-        let place = self.commit.place;
-        let (metadata, route) = (&place.metadata, place.route());
-        for _ in 0..MOST_OFFERS {
-            let intake = metadata.intake(route);
-            if !intake.takes(self.commit.size) {
+    /// Sends the data inline. Returns `None` if it must be written as chunks.
+    async fn send_inline(&mut self) -> Result<Option<WriteOutcome>, Error> {
+        let handle = self.commit.handle;
+        let (metadata, route) = (&handle.metadata, handle.route());
+        for _ in 0..MAX_INLINE_ATTEMPTS {
+            let inline_limit = metadata.inline_limit(route);
+            if !inline_limit.accepts(self.commit.size) {
                 break;
             }
-            if !self.tries.are_open() {
-                self.first_sent = intake.log_time;
+            if !self.attempts.any_unresolved() {
+                self.first_sent = inline_limit.log_time;
             }
-            let answer = self.send(metadata, &self.bytes, || self.commit.full(Vec::new())).await?;
-            self.declined = !matches!(answer.outcome, Some(Outcome::Stored(_)));
-            match answer.outcome {
+            let response =
+                self.send(metadata, &self.bytes, || self.commit.full_request(Vec::new())).await?;
+            self.declined = !matches!(response.outcome, Some(Outcome::Stored(_)));
+            match response.outcome {
                 Some(Outcome::Stored(stored)) => {
-                    return self.stored(stored, &answer.policy).map(Some);
+                    return self.to_outcome(stored, &response.policy).map(Some);
                 }
-                Some(Outcome::Refused(failure)) => match metadata.refusal(failure) {
+                Some(Outcome::Refused(failure)) => match metadata.embedded_error(failure) {
                     Error::NoSuchContainer(_) | Error::NoSuchAccount(_) if self.autocreate => {
-                        Box::pin(place.create_container()).await?;
+                        Box::pin(handle.create_container()).await?;
                     }
                     error => return Err(error),
                 },
-                Some(Outcome::Untimely(_)) if self.tries.are_open() => {
-                    return Err(Error::unavailable("the request is too old to be repeated"));
+                Some(Outcome::Untimely(_)) if self.attempts.any_unresolved() => {
+                    return Err(Error::unavailable("the request is too old to be retried"));
                 }
                 Some(Outcome::Untimely(_)) => {}
                 Some(Outcome::AsChunks(reason)) => {
-                    tracing::debug!(reason, "a small content is written as chunks");
+                    tracing::debug!(
+                        reason,
+                        "the leader declined inline data, so a small object is written as \
+                     chunks"
+                    );
                     break;
                 }
                 Some(Outcome::Imported(_)) | None => {
-                    return Err(Error::indeterminate("a small content got an unknown answer"));
+                    return Err(Error::indeterminate(
+                        "the write of a small object got an unexpected response",
+                    ));
                 }
             }
         }
@@ -105,13 +118,13 @@ impl<'a> SmallWrite<'a> {
 
     async fn send(
         &self,
-        metadata: &Arc<Metadata>,
+        metadata: &Arc<MetadataRpc>,
         bytes: &Bytes,
         object: impl Fn() -> v1::StoreObjectRequest + Sync,
     ) -> Result<v1::SmallResponse, Error> {
-        let (route, first_sent, object) = (self.commit.place.route(), self.first_sent, &object);
-        let under = move |id: Vec<u8>| {
-            self.tries.call(metadata, route, move |mut client| {
+        let (route, first_sent, object) = (self.commit.handle.route(), self.first_sent, &object);
+        let send_with_id = move |id: Vec<u8>| {
+            self.attempts.call(metadata, route, move |mut client| {
                 let object =
                     v1::StoreObjectRequest { request_id: id.clone(), first_sent, ..object() };
                 let (object, content) = (Some(object), Some(bytes.clone().into()));
@@ -119,95 +132,111 @@ impl<'a> SmallWrite<'a> {
                 async move { client.store_small(request).await }
             })
         };
-        self.ids.send(under).await
+        self.ids.send(send_with_id).await
     }
 
-    fn stored(&self, answer: v1::CommitResponse, policy: &str) -> Result<NewVersion, Error> {
-        // A repeated answer names no policy if the container is gone by then.
+    fn to_outcome(
+        &self,
+        response: v1::CommitResponse,
+        policy: &str,
+    ) -> Result<WriteOutcome, Error> {
+        // A cached response has no policy if the container was deleted in the meantime.
         let policy = policy.parse().ok().or_else(|| self.commit.policy.cloned());
         let default = || Some(self.client.metadata.known_map()?.default_policy.clone());
-        let lacks = || Error::indeterminate("a small content was stored with an unknown policy");
-        let policy = policy.or_else(default).ok_or_else(lacks)?;
-        Ok(NewVersion { committed: Committed::of(answer)?, policy, failures: Vec::new() })
+        let unknown_policy_error =
+            || Error::indeterminate("a small object was stored with an unknown policy");
+        let policy = policy.or_else(default).ok_or_else(unknown_policy_error)?;
+        Ok(WriteOutcome {
+            committed: CommitOutcome::from_response(response)?,
+            policy,
+            failures: Vec::new(),
+        })
     }
 
-    async fn write_chunks(&self) -> Result<NewVersion, Error> {
-        let Commit { place, object, size, incarnation, .. } = self.commit;
+    async fn write_chunks(&self) -> Result<WriteOutcome, Error> {
+        let PendingCommit { handle, object, size, incarnation, .. } = self.commit;
         let placer = MetadataPlacer {
             policy: self.commit.policy.cloned(),
             size: Some(size),
             object: Some(object.clone()),
-            ..MetadataPlacer::first(place)
+            ..MetadataPlacer::new(handle)
         };
         let prepared = &placer.begin(self.autocreate).await?;
-        let leftovers = &Arc::new(Leftovers::new(self.client.servers.clone()));
+        let orphans = &Arc::new(OrphanGuard::new(self.client.chunk_servers.clone()));
         let outcome = async {
-            let (client, content) = (self.client, prepared.blob);
-            let writing =
-                Writing { client, place, object, prepared, content, leftovers, shrinks: false };
-            let written =
-                place.in_time("writing", writing.run(self.bytes.clone().into(), false)).await?;
+            let (client, content) =
+                (self.client, self.commit.options.encryption_mark().apply(prepared.blob));
+            let blob_write =
+                BlobWrite { client, handle, object, prepared, content, orphans, shrinks: false };
+            let written = handle
+                .within_deadline("writing", blob_write.run(self.bytes.clone().into(), false))
+                .await?;
             let policy = prepared.policy.name.clone();
-            let commit = Commit {
+            let commit = PendingCommit {
                 incarnation: if incarnation == 0 { prepared.incarnation } else { incarnation },
                 blobs: &[prepared.blob],
                 policy: Some(&policy),
                 ..self.commit.clone()
             };
             let extents = Vec::from_iter((size > 0).then(|| prepared.extent(written.metachunks)));
-            let open_since = self.tries.are_open().then_some(self.first_sent);
-            let committed = commit.run_as(&self.ids, open_since, extents, leftovers).await?;
-            Ok(NewVersion { committed, policy, failures: written.failures })
+            let unresolved_since = self.attempts.any_unresolved().then_some(self.first_sent);
+            let committed =
+                commit.run_with_ids(&self.ids, unresolved_since, extents, orphans).await?;
+            Ok(WriteOutcome { committed, policy, failures: written.failures })
         }
         .await;
         if outcome.is_err() {
-            leftovers.tidy().await;
+            orphans.clean_up().await;
         }
         outcome
     }
 
-    /// Whether the bytes may be stored in spite of this error.
-    fn is_open(&self, error: &Error) -> bool {
-        self.tries.are_open() && (self.declined || error.kind() == ErrorKind::Indeterminate)
+    /// Whether the data may have been stored despite this error.
+    fn may_be_stored(&self, error: &Error) -> bool {
+        self.attempts.any_unresolved()
+            && (self.declined || error.kind() == ErrorKind::Indeterminate)
     }
 
-    /// Settles the open tries with a request under their id whose conditions contradict each other. It
-    /// gets the answer of a try that came first; later tries get its refusal. Like an abort, it has a
-    /// deadline of its own.
-    async fn cancel(&self, error: Error) -> Result<NewVersion, Error> {
-        let tagged = |digit: &str| Condition::Latest(Precondition::Etag(digit.repeat(32)));
+    /// Resolves attempts of unknown outcome, by sending a request with their ID and with conditions that cannot both
+    /// hold. If an attempt was applied first, the request returns that attempt's response. Otherwise the request is
+    /// rejected, and attempts that arrive later get the cached rejection. Like an abort, the request ignores the
+    /// write's deadline.
+    async fn cancel(&self, error: Error) -> Result<WriteOutcome, Error> {
+        let etag_is = |digit: &str| Condition::Latest(Precondition::Etag(digit.repeat(32)));
         let object = || v1::StoreObjectRequest {
             size: 0,
             hash: Some(hash_of(&[]).0.to_vec()),
-            conditions: conditions_to(vec![tagged("0"), tagged("1")]),
-            ..self.commit.full(Vec::new())
+            conditions: conditions_to(vec![etag_is("0"), etag_is("1")]),
+            ..self.commit.full_request(Vec::new())
         };
-        let metadata = self.commit.place.metadata.without_end();
+        let metadata = self.commit.handle.metadata.without_deadline();
         match (self.send(&metadata, &Bytes::new(), object).await, error) {
             (Ok(v1::SmallResponse { outcome: Some(Outcome::Stored(stored)), policy, .. }), _) => {
-                self.stored(stored, &policy)
+                self.to_outcome(stored, &policy)
             }
             (Err(Error::Precondition(_)), Error::Indeterminate(error)) => {
-                Err(self.explain(Error::unavailable(format!("the write was aborted; {error}"))))
+                Err(self
+                    .refine_error(Error::unavailable(format!("the write was aborted; {error}"))))
             }
-            (Err(Error::Precondition(_)), error) => Err(self.explain(error)),
+            (Err(Error::Precondition(_)), error) => Err(self.refine_error(error)),
             (_, error @ Error::Indeterminate(_)) => Err(error),
             (_, Error::DeadlineReached { .. }) => {
-                Err(Error::indeterminate("a try was not answered before the deadline"))
+                Err(Error::indeterminate("an attempt got no response before the deadline"))
             }
             (_, error) => {
-                Err(Error::indeterminate(format!("an earlier try was not answered; {error}")))
+                Err(Error::indeterminate(format!("an earlier attempt got no response; {error}")))
             }
         }
     }
 
-    /// Names the deadline if it ended a write that certainly stored nothing.
-    fn explain(&self, error: Error) -> Error {
+    /// Refines an error of a write that certainly stored nothing: reports the deadline if that was the cause, and adds
+    /// the size to a quota error.
+    fn refine_error(&self, error: Error) -> Error {
         match error {
-            Error::Unavailable(_) if self.commit.place.metadata.is_late() => {
+            Error::Unavailable(_) if self.commit.handle.metadata.is_past_deadline() => {
                 Error::DeadlineReached { stage: "the commit" }
             }
-            error => error,
+            error => error.with_write_size(Some(self.commit.size)),
         }
     }
 }

@@ -1,11 +1,11 @@
-//! The tries to send one small content.
+//! Tracks the attempts to send one small object inline.
 //!
-//! A leader may decline bytes without asking the log. Such an answer says nothing about other tries,
-//! so the unanswered ones are counted here.
+//! A leader may decline inline data without consulting the Raft log. Such a response implies nothing about other
+//! attempts, so the attempts with an unknown outcome are counted here.
 
 use crate::{
     Error,
-    metadata::{Channel, Effect, Metadata, Refusal, Route},
+    rpc::metadata::{AttemptError, CallEffect, CallRoute, MetadataRpc, NodeChannel},
 };
 use proto::v1::{self, metadata_client::MetadataClient};
 use std::sync::{
@@ -14,37 +14,40 @@ use std::sync::{
 };
 use tonic::{Response, Status};
 
-/// Counts the tries that were sent and got no definite answer.
+/// Counts the attempts that were sent and got no definite response.
 #[derive(Default)]
-pub(crate) struct Tries(AtomicU32);
+pub(crate) struct InlineAttempts(AtomicU32);
 
-impl Tries {
-    /// Whether a try may have been applied, or may still be.
-    pub(crate) fn are_open(&self) -> bool {
+impl InlineAttempts {
+    /// Whether an attempt may have been applied, or may still be.
+    pub(crate) fn any_unresolved(&self) -> bool {
         self.0.load(Relaxed) > 0
     }
 
-    /// Calls until there is an answer, and notes the limit and the time that it tells.
+    /// Retries until there is a response, and records the inline limit and the log time that it reports.
     pub(crate) async fn call<Fut>(
         &self,
-        metadata: &Arc<Metadata>,
-        route: Route,
-        send: impl Fn(MetadataClient<Channel>) -> Fut + Sync,
+        metadata: &Arc<MetadataRpc>,
+        route: CallRoute,
+        send: impl Fn(MetadataClient<NodeChannel>) -> Fut + Sync,
     ) -> Result<v1::SmallResponse, Error>
     where
         Fut: Future<Output = Result<Response<v1::SmallResponse>, Status>> + Send,
     {
         let send = &send;
-        let counted = move |channel| async move {
+        let counted_send = move |channel| async move {
             self.0.fetch_add(1, Relaxed);
-            let answer = send(MetadataClient::new(channel)).await;
-            if !answer.as_ref().is_err_and(|status| Refusal::of(status).unknown) {
+            let response = send(MetadataClient::new(channel)).await;
+            if !response
+                .as_ref()
+                .is_err_and(|status| AttemptError::from_status(status).may_be_applied)
+            {
                 self.0.fetch_sub(1, Relaxed);
             }
-            answer
+            response
         };
-        let answer = metadata.call(route, Effect::Write, counted).await?;
-        metadata.note_intake(route, &answer);
-        Ok(answer)
+        let response = metadata.call(route, CallEffect::Write, counted_send).await?;
+        metadata.record_inline_limit(route, &response);
+        Ok(response)
     }
 }

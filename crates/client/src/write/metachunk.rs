@@ -1,13 +1,17 @@
-//! Writing one metachunk: carries out a [`WritePlan`] with HTTP PUTs.
+//! Writes one metachunk by executing a [`WritePlan`] with HTTP PUTs.
 
 use crate::{
     Error, VolumeFailure, VolumeRef,
     counters::Counters,
-    lane::Lane,
-    leftovers::Leftovers,
-    plan::write::{Command, Event, WritePlan},
-    servers::{ChunkServers, NotStored},
-    stripe::Pieces,
+    rpc::{
+        body_queue::BodyQueue,
+        chunk_servers::{ChunkClient, ChunkPutError},
+    },
+    write::{
+        encoder::BlockSlices,
+        orphans::OrphanGuard,
+        plan::{WriteCommand, WriteEvent, WritePlan},
+    },
 };
 use bytes::Bytes;
 use futures::{
@@ -32,37 +36,37 @@ use tokio::{
 };
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 
-/// How often progress is looked at.
+/// The interval between progress checks.
 const TICK: Duration = Duration::from_millis(500);
 
-/// Where a metachunk goes.
+/// The placement of a metachunk.
 #[derive(Debug, Clone)]
-pub(crate) struct Placed {
-    /// The write id of its chunks.
-    pub(crate) write: WriteId,
-    /// The volume of each position; `None` where too few volumes take chunks.
+pub(crate) struct MetachunkPlacement {
+    /// The write ID of the chunks.
+    pub(crate) write_id: WriteId,
+    /// The volume of each position; `None` if too few volumes were writable.
     pub(crate) volumes: Vec<Option<VolumeRef>>,
-    /// Volumes to turn to.
+    /// Fallback volumes.
     pub(crate) spares: Vec<VolumeRef>,
 }
 
-impl Placed {
-    /// Whether its chunk servers will have to be shown something newer.
+impl MetachunkPlacement {
+    /// Whether the placement's capabilities need renewal.
     pub(crate) fn is_stale(&self) -> bool {
         self.volumes.iter().flatten().chain(&self.spares).any(|v| v.capabilities.is_stale())
     }
 }
 
-/// What all rows of an upload share.
+/// State shared by all metachunks of an upload.
 pub(crate) struct WriteContext {
-    pub(crate) servers: Arc<ChunkServers>,
+    pub(crate) servers: Arc<ChunkClient>,
     pub(crate) counters: Arc<Counters>,
-    pub(crate) leftovers: Arc<Leftovers>,
+    pub(crate) orphans: Arc<OrphanGuard>,
     pub(crate) blob: BlobId,
     pub(crate) quorum: usize,
-    /// Cancelled when any row failed.
+    /// Cancelled when any metachunk fails.
     pub(crate) failed: CancellationToken,
-    /// Why the first row that failed did.
+    /// The error of the first failed metachunk.
     pub(crate) error: Mutex<Option<Error>>,
 }
 
@@ -72,130 +76,144 @@ impl WriteContext {
         self.failed.cancel();
     }
 
-    /// Why a row failed; once.
+    /// Removes and returns the error of the first failed metachunk.
     pub(crate) fn take_error(&self) -> Error {
         let error = self.error.lock().take();
-        error.unwrap_or_else(|| Error::internal("writing a metachunk ended without a reason"))
+        error.unwrap_or_else(|| Error::internal("the write of a metachunk failed without an error"))
     }
 }
 
-/// How a metachunk ended.
+/// The result of writing a metachunk.
 pub(crate) struct MetachunkOutcome {
-    /// The volume of each position, where its chunk is durable.
+    /// The volume of each position whose chunk is durable.
     pub(crate) volumes: Vec<Option<VolumeId>>,
-    /// What went wrong beside.
+    /// Volume failures that the write tolerated.
     pub(crate) failures: Vec<VolumeFailure>,
 }
 
-/// A metachunk under way. Dropping it cancels its requests.
+/// A metachunk that is being written. Dropping it cancels its requests.
 pub(crate) struct MetachunkWriter {
     context: Arc<WriteContext>,
-    lanes: Vec<Lane>,
-    fed: Arc<AtomicU64>,
+    queues: Vec<BodyQueue>,
+    /// The number of bytes queued for each position so far.
+    bytes_queued: Arc<AtomicU64>,
     task: AbortOnDropHandle<Option<MetachunkOutcome>>,
 }
 
 impl MetachunkWriter {
-    /// Opens every position.
-    pub(crate) fn open(context: Arc<WriteContext>, number: u32, placed: &Placed) -> Self {
-        let lanes: Vec<Lane> = placed.volumes.iter().map(|_| Lane::default()).collect();
-        let fed = Arc::new(AtomicU64::new(0));
-        let driver = Driver::new(context.clone(), number, placed, lanes.clone(), fed.clone());
-        let task = AbortOnDropHandle::new(tokio::spawn(driver.run(placed.clone())));
-        Self { context, lanes, fed, task }
+    /// Starts the PUT of every position.
+    pub(crate) fn open(
+        context: Arc<WriteContext>,
+        number: u32,
+        placement: &MetachunkPlacement,
+    ) -> Self {
+        let queues: Vec<BodyQueue> =
+            placement.volumes.iter().map(|_| BodyQueue::default()).collect();
+        let bytes_queued = Arc::new(AtomicU64::new(0));
+        let driver = WritePlanDriver::new(
+            context.clone(),
+            number,
+            placement,
+            queues.clone(),
+            bytes_queued.clone(),
+        );
+        let task = AbortOnDropHandle::new(tokio::spawn(driver.run(placement.clone())));
+        Self { context, queues, bytes_queued, task }
     }
 
-    /// Hands a stripe to the positions.
-    pub(crate) fn push(&self, pieces: Vec<Pieces>) {
+    /// Queues a stripe's blocks for their positions.
+    pub(crate) fn push(&self, pieces: Vec<BlockSlices>) {
         let bytes = pieces.first().map_or(0, |p| p.iter().map(Bytes::len).sum());
-        for (lane, pieces) in self.lanes.iter().zip(pieces) {
-            lane.push(pieces);
+        for (queue, pieces) in self.queues.iter().zip(pieces) {
+            queue.push(pieces);
         }
-        self.fed.fetch_add(bytes as u64, Relaxed);
+        self.bytes_queued.fetch_add(bytes as u64, Relaxed);
     }
 
-    /// Hands over the footers and nothing behind them.
+    /// Queues the footers, and marks the end of the data.
     pub(crate) fn end(&self, footers: impl IntoIterator<Item = Bytes>) {
         let mut bytes = 0;
-        for (lane, footer) in self.lanes.iter().zip(footers) {
+        for (queue, footer) in self.queues.iter().zip(footers) {
             bytes = footer.len();
-            lane.push([footer]);
-            lane.end();
+            queue.push([footer]);
+            queue.end();
         }
-        self.fed.fetch_add(bytes as u64, Relaxed);
+        self.bytes_queued.fetch_add(bytes as u64, Relaxed);
     }
 
-    /// Waits until every position is settled.
-    pub(crate) async fn finished(&mut self) -> Result<MetachunkOutcome, Error> {
+    /// Waits until every position is acknowledged or dropped.
+    pub(crate) async fn wait(&mut self) -> Result<MetachunkOutcome, Error> {
         match (&mut self.task).await {
             Ok(outcome) => outcome.ok_or_else(|| self.context.take_error()),
-            Err(error) => Err(Error::internal(format!("writing a metachunk ended: {error}"))),
+            Err(error) => {
+                Err(Error::internal(format!("the task that writes a metachunk failed: {error}")))
+            }
         }
     }
 }
 
-/// What a PUT came to.
-type Answer = (usize, u32, Result<(), NotStored>);
+/// The result of a PUT: position, attempt and outcome.
+type PutResult = (usize, u32, Result<(), ChunkPutError>);
 
-struct Driver {
+struct WritePlanDriver {
     context: Arc<WriteContext>,
     number: u32,
-    write: WriteId,
+    write_id: WriteId,
     volumes: BTreeMap<VolumeId, VolumeRef>,
-    lanes: Vec<Lane>,
-    fed: Arc<AtomicU64>,
+    queues: Vec<BodyQueue>,
+    bytes_queued: Arc<AtomicU64>,
     started: Instant,
-    /// The try under way of each position: where, its number, and how to cancel it.
-    tries: Vec<Option<(VolumeId, u32, AbortHandle)>>,
-    puts: FuturesUnordered<Abortable<BoxFuture<'static, Answer>>>,
-    /// Positions, with their try, whose server wants the body. At most one message for each
-    /// try, and tries are bounded by positions and spares.
-    wanted: mpsc::UnboundedReceiver<(usize, u32)>,
-    want: mpsc::UnboundedSender<(usize, u32)>,
+    /// Each position's current attempt: volume, attempt number and abort handle.
+    attempts: Vec<Option<(VolumeId, u32, AbortHandle)>>,
+    puts: FuturesUnordered<Abortable<BoxFuture<'static, PutResult>>>,
+    /// The positions and attempts whose server is ready for the body. Bounded in practice: one message per
+    /// attempt, and attempts are limited by positions and spares.
+    ready_rx: mpsc::UnboundedReceiver<(usize, u32)>,
+    ready_tx: mpsc::UnboundedSender<(usize, u32)>,
     failures: Vec<VolumeFailure>,
-    /// Every chunk that was begun, and where.
-    opened: Vec<(VolumeRef, ChunkName)>,
+    /// Every chunk whose PUT was started, with its volume.
+    started_chunks: Vec<(VolumeRef, ChunkName)>,
 }
 
-impl Driver {
+impl WritePlanDriver {
     fn new(
         context: Arc<WriteContext>,
         number: u32,
-        placed: &Placed,
-        lanes: Vec<Lane>,
-        fed: Arc<AtomicU64>,
+        placement: &MetachunkPlacement,
+        queues: Vec<BodyQueue>,
+        bytes_queued: Arc<AtomicU64>,
     ) -> Self {
-        let (want, wanted) = mpsc::unbounded_channel();
-        let all = placed.volumes.iter().flatten().chain(&placed.spares);
+        let (ready_tx, ready_rx) = mpsc::unbounded_channel();
+        let all_volumes = placement.volumes.iter().flatten().chain(&placement.spares);
         Self {
             context,
             number,
-            write: placed.write,
-            volumes: all.map(|v| (v.id, v.clone())).collect(),
-            tries: lanes.iter().map(|_| None).collect(),
-            lanes,
-            fed,
+            write_id: placement.write_id,
+            volumes: all_volumes.map(|v| (v.id, v.clone())).collect(),
+            attempts: queues.iter().map(|_| None).collect(),
+            queues,
+            bytes_queued,
             started: Instant::now(),
             puts: FuturesUnordered::new(),
-            wanted,
-            want,
+            ready_rx,
+            ready_tx,
             failures: Vec::new(),
-            opened: Vec::new(),
+            started_chunks: Vec::new(),
         }
     }
 
-    /// Until the end; nothing if the metachunk failed.
-    async fn run(mut self, placed: Placed) -> Option<MetachunkOutcome> {
-        let volumes: Vec<_> = placed.volumes.iter().map(|v| v.as_ref().map(|v| v.id)).collect();
-        let spares = placed.spares.iter().map(|v| v.id);
+    /// Runs the write to completion. Returns `None` if it failed.
+    async fn run(mut self, placement: MetachunkPlacement) -> Option<MetachunkOutcome> {
+        let volumes: Vec<_> = placement.volumes.iter().map(|v| v.as_ref().map(|v| v.id)).collect();
+        let spares = placement.spares.iter().map(|v| v.id);
         let (mut plan, mut commands) =
             WritePlan::new(self.context.quorum, &volumes, spares, Duration::ZERO);
-        plan.remote = placed.volumes.iter().flatten().any(|it| it.remote);
+        plan.remote = placement.volumes.iter().flatten().any(|volume| volume.remote);
         let mut ticks = interval(TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             for command in commands {
-                match self.carry_out(command, &plan) {
+                match self.execute(command, &plan) {
                     ControlFlow::Continue(()) => {}
                     ControlFlow::Break(outcome) => return outcome,
                 }
@@ -208,93 +226,94 @@ impl Driver {
         }
     }
 
-    async fn next_event(&mut self, ticks: &mut tokio::time::Interval) -> Option<Event> {
+    async fn next_event(&mut self, ticks: &mut tokio::time::Interval) -> Option<WriteEvent> {
         tokio::select! {
-            // In this order: that a body was wanted must be known before how it went.
+            // Order matters: a server's request for the body must be handled before the PUT's result.
             biased;
-            Some((position, attempt)) = self.wanted.recv() => {
-                self.is_current(position, attempt).then_some(Event::Connected(position))
+            Some((position, attempt)) = self.ready_rx.recv() => {
+                self.is_current(position, attempt).then_some(WriteEvent::Connected(position))
             }
-            Some(answer) = self.puts.next() => match answer {
-                Ok((position, attempt, result)) => self.answered(position, attempt, result),
+            Some(response) = self.puts.next() => match response {
+                Ok((position, attempt, result)) => self.on_response(position, attempt, result),
                 Err(Aborted) => None,
             },
             _ = ticks.tick() => {
-                let ended = self.lanes.iter().all(Lane::is_ended);
-                let taken = self.lanes.iter().map(Lane::taken).collect();
-                Some(Event::Progress { fed: self.fed.load(Relaxed), ended, taken })
+                let ended = self.queues.iter().all(BodyQueue::is_ended);
+                let bytes_queued = self.bytes_queued.load(Relaxed);
+                let bytes_sent = self.queues.iter().map(BodyQueue::bytes_sent).collect();
+                Some(WriteEvent::Progress { bytes_queued, ended, bytes_sent })
             }
         }
     }
 
     fn is_current(&self, position: usize, attempt: u32) -> bool {
-        matches!(self.tries.get(position), Some(Some((_, current, _))) if *current == attempt)
+        matches!(self.attempts.get(position), Some(Some((_, current, _))) if *current == attempt)
     }
 
-    fn answered(
+    fn on_response(
         &mut self,
         position: usize,
         attempt: u32,
-        result: Result<(), NotStored>,
-    ) -> Option<Event> {
+        result: Result<(), ChunkPutError>,
+    ) -> Option<WriteEvent> {
         if !self.is_current(position, attempt) {
             return None;
         }
-        let drained = self.lanes.get(position).is_some_and(Lane::is_drained);
+        let drained = self.queues.get(position).is_some_and(BodyQueue::is_drained);
         match result {
-            Ok(()) if drained => Some(Event::Acknowledged(position)),
+            Ok(()) if drained => Some(WriteEvent::Acknowledged(position)),
             Ok(()) => {
-                self.note_failure(
+                self.record_failure(
                     position,
-                    NotStored::new("it answered before the chunk was complete"),
+                    ChunkPutError::new("the server responded before the chunk was complete"),
                 );
-                Some(Event::Failed(position))
+                Some(WriteEvent::Failed(position))
             }
             Err(reason) => {
-                self.note_failure(position, reason);
-                Some(Event::Failed(position))
+                self.record_failure(position, reason);
+                Some(WriteEvent::Failed(position))
             }
         }
     }
 
-    fn note_failure(&mut self, position: usize, why: NotStored) {
-        let NotStored { reason, full } = why;
-        let Some(Some((volume, ..))) = self.tries.get(position) else { return };
+    fn record_failure(&mut self, position: usize, cause: ChunkPutError) {
+        let ChunkPutError { reason, full } = cause;
+        let Some(Some((volume, ..))) = self.attempts.get(position) else { return };
         let address = self.volumes.get(volume).map_or("", |v| &v.address).to_owned();
-        tracing::debug!(%volume, address, reason, metachunk = self.number, "a position failed");
-        self.context.servers.health.failed(*volume);
+        tracing::debug!(%volume, address, reason, metachunk = self.number, "cannot write a chunk");
+        self.context.servers.health.record_failure(*volume);
         self.failures.push(VolumeFailure { volume: *volume, address, reason, full });
     }
 
-    fn carry_out(
+    fn execute(
         &mut self,
-        command: Command,
+        command: WriteCommand,
         plan: &WritePlan,
     ) -> ControlFlow<Option<MetachunkOutcome>> {
         match command {
-            Command::Open { position, volume } => {
-                self.cancel(position, "it did not take the chunk in time");
+            WriteCommand::Open { position, volume } => {
+                self.cancel(position, "the server did not accept the chunk in time");
                 self.open(position, volume);
             }
-            Command::Drop { position, stalled } => {
+            WriteCommand::Drop { position, stalled } => {
                 if stalled {
-                    self.cancel(position, "it made no progress");
+                    self.cancel(position, "the transfer stalled");
                 }
-                self.tries[position] = None;
-                self.lanes[position].close();
+                self.attempts[position] = None;
+                self.queues[position].close();
                 Counters::add(&self.context.counters.positions_dropped, 1);
             }
-            Command::Succeed(volumes) => {
-                let opened = std::mem::take(&mut self.opened).into_iter();
-                let is_unnamed = |(volume, chunk): &(VolumeRef, ChunkName)| {
+            WriteCommand::Succeed(volumes) => {
+                let opened = std::mem::take(&mut self.started_chunks).into_iter();
+                let is_unreferenced = |(volume, chunk): &(VolumeRef, ChunkName)| {
                     volumes.get(usize::from(chunk.position)).copied().flatten() != Some(volume.id)
                 };
-                self.context.leftovers.leave_unnamed(opened.filter(is_unnamed));
+                self.context.orphans.mark_unreferenced(opened.filter(is_unreferenced));
                 let failures = std::mem::take(&mut self.failures);
                 return ControlFlow::Break(Some(MetachunkOutcome { volumes, failures }));
             }
-            Command::Fail => {
-                self.lanes.iter().for_each(Lane::close);
+            WriteCommand::Fail => {
+                self.queues.iter().for_each(BodyQueue::close);
                 let error = Error::BelowQuorum {
                     metachunk: self.number,
                     durable: plan.durable(),
@@ -308,17 +327,17 @@ impl Driver {
         ControlFlow::Continue(())
     }
 
-    /// Ends the try under way of a position, if it has not ended by itself.
-    fn cancel(&mut self, position: usize, why: &str) {
-        let Some(Some((_, _, abort))) = self.tries.get(position) else { return };
+    /// Cancels a position's current attempt, and records the reason unless the volume has already failed.
+    fn cancel(&mut self, position: usize, cause: &str) {
+        let Some(Some((_, _, abort))) = self.attempts.get(position) else { return };
         abort.abort();
         if !self.failures.iter().any(|f| Some(f.volume) == self.volume_of(position)) {
-            self.note_failure(position, NotStored::new(why));
+            self.record_failure(position, ChunkPutError::new(cause));
         }
     }
 
     fn volume_of(&self, position: usize) -> Option<VolumeId> {
-        self.tries.get(position)?.as_ref().map(|(volume, ..)| *volume)
+        self.attempts.get(position)?.as_ref().map(|(volume, ..)| *volume)
     }
 
     fn open(&mut self, position: usize, volume: VolumeId) {
@@ -327,23 +346,23 @@ impl Driver {
             blob: self.context.blob,
             metachunk: self.number,
             position: position as u8,
-            write: self.write,
+            write: self.write_id,
         };
-        self.context.leftovers.add(volume.clone(), chunk);
-        self.opened.push((volume.clone(), chunk));
-        let lane = self.lanes[position].clone();
-        let (attempt, body) = lane.body();
+        self.context.orphans.add(volume.clone(), chunk);
+        self.started_chunks.push((volume.clone(), chunk));
+        let queue = self.queues[position].clone();
+        let (attempt, body) = queue.body();
         let (abort, registration) = AbortHandle::new_pair();
-        self.tries[position] = Some((volume.id, attempt, abort));
-        let events = self.want.clone();
-        let wanted = move || {
-            lane.open(attempt);
-            // The row may be over: then nobody needs to know.
+        self.attempts[position] = Some((volume.id, attempt, abort));
+        let events = self.ready_tx.clone();
+        let on_ready = move || {
+            queue.open(attempt);
+            // The receiver is gone if the metachunk has finished.
             events.send((position, attempt)).ok();
         };
         let (servers, blob) = (self.context.servers.clone(), self.context.blob);
         let put = async move {
-            (position, attempt, servers.put(&volume, &chunk, blob, body, wanted).await)
+            (position, attempt, servers.put(&volume, &chunk, blob, body, on_ready).await)
         };
         self.puts.push(Abortable::new(Box::pin(put), registration));
     }

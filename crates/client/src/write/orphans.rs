@@ -1,80 +1,87 @@
-//! The chunks that an upload may have left on disks, and when it may delete them.
+//! Tracks an upload's chunks, and deletes the orphans when that is safe.
 
-use crate::{VolumeRef, servers::ChunkServers};
+use crate::{VolumeRef, rpc::chunk_servers::ChunkClient};
 use futures::{StreamExt, stream};
 use model::ChunkName;
 use parking_lot::Mutex;
 use std::{sync::Arc, time::Duration};
 
-/// Chunks deleted at the same time.
-const DELETES_AT_ONCE: usize = 16;
+/// Maximum number of concurrent chunk deletions.
+const MAX_CONCURRENT_DELETES: usize = 16;
 
-/// When chunks that were not there are deleted once more.
-const SECOND_LOOK: Duration = Duration::from_secs(2);
+/// Delay before retrying the deletion of chunks that were not found or not deleted.
+const DELETE_RETRY_DELAY: Duration = Duration::from_secs(2);
 
-/// How long a failed upload may delete its chunks before it says that it failed.
-const TIDY: Duration = Duration::from_secs(3);
+/// How long a failed upload may spend deleting its chunks before it returns its error.
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Every chunk that an upload began to write. Dropped before a commit was sent, it deletes
-/// them; afterwards only on request, and what stays is left to garbage collection.
-pub(crate) struct Leftovers {
-    servers: Arc<ChunkServers>,
+/// Tracks every chunk that an upload started to write. If the guard is dropped before the commit is sent, it deletes
+/// them. After that it deletes only the chunks passed to `rearm`, and leaves the rest to garbage collection.
+pub(crate) struct OrphanGuard {
+    servers: Arc<ChunkClient>,
     chunks: Mutex<Vec<(VolumeRef, ChunkName)>>,
-    /// Those of them that no commit will name.
-    unnamed: Mutex<Vec<(VolumeRef, ChunkName)>>,
+    /// The chunks that no commit will reference.
+    unreferenced: Mutex<Vec<(VolumeRef, ChunkName)>>,
 }
 
-impl Leftovers {
-    pub(crate) fn new(servers: Arc<ChunkServers>) -> Self {
-        Self { servers, chunks: Mutex::default(), unnamed: Mutex::default() }
+impl OrphanGuard {
+    pub(crate) fn new(servers: Arc<ChunkClient>) -> Self {
+        Self { servers, chunks: Mutex::default(), unreferenced: Mutex::default() }
     }
 
     pub(crate) fn add(&self, volume: VolumeRef, chunk: ChunkName) {
         self.chunks.lock().push((volume, chunk));
     }
 
-    /// The content goes on without these chunks, which may come to be all the same: where the
-    /// place in the table stays empty, what fills it later has another name.
-    pub(crate) fn leave_unnamed(&self, chunks: impl IntoIterator<Item = (VolumeRef, ChunkName)>) {
-        self.unnamed.lock().extend(chunks);
+    /// Marks chunks whose writes the upload gave up on, although their servers may still create them. Deleting them is
+    /// safe, because a later repair of the position uses a different chunk name.
+    pub(crate) fn mark_unreferenced(
+        &self,
+        chunks: impl IntoIterator<Item = (VolumeRef, ChunkName)>,
+    ) {
+        self.unreferenced.lock().extend(chunks);
     }
 
-    /// The content goes on without a chunk that was written.
+    /// Marks a chunk that was written, but that the commit will not reference.
     pub(crate) fn disown(&self, chunk: &ChunkName) {
-        self.leave_unnamed(self.chunks.lock().iter().filter(|(_, name)| name == chunk).cloned());
+        self.mark_unreferenced(
+            self.chunks.lock().iter().filter(|(_, name)| name == chunk).cloned(),
+        );
     }
 
-    /// The commit was done: what it does not name goes when this is dropped.
-    pub(crate) fn restore_unnamed(&self) {
-        let unnamed = std::mem::take(&mut *self.unnamed.lock());
-        self.restore(unnamed);
+    /// After a successful commit: schedules the unreferenced chunks for deletion on drop.
+    pub(crate) fn rearm_unreferenced(&self) {
+        let unreferenced = std::mem::take(&mut *self.unreferenced.lock());
+        self.rearm(unreferenced);
     }
 
-    /// A commit is about to be sent: from here on nothing is deleted unless [`Self::restore`]
-    /// is called with what this gave.
+    /// Call this before sending a commit. Afterwards nothing is deleted, unless the returned chunks are passed to
+    /// `rearm`.
     pub(crate) fn disarm(&self) -> Vec<(VolumeRef, ChunkName)> {
         std::mem::take(&mut *self.chunks.lock())
     }
 
-    /// The chunks are certainly not part of any version: they go when this is dropped.
-    pub(crate) fn restore(&self, chunks: Vec<(VolumeRef, ChunkName)>) {
+    /// Schedules chunks that certainly belong to no version for deletion on drop.
+    pub(crate) fn rearm(&self, chunks: Vec<(VolumeRef, ChunkName)>) {
         self.chunks.lock().extend(chunks);
     }
 
-    /// Deletes the chunks now, as far as their servers answer in time: a process that ends
-    /// with the failure of its upload has no later. The rest goes when this is dropped.
-    pub(crate) async fn tidy(&self) {
+    /// Deletes the chunks now, within a timeout, since the process may exit right after a failed upload. Chunks that
+    /// remain are deleted on drop.
+    pub(crate) async fn clean_up(&self) {
         let chunks = self.disarm();
-        let left = match tokio::time::timeout(TIDY, delete_all(&self.servers, chunks.clone())).await
-        {
-            Ok(left) => left,
-            Err(_) => chunks,
-        };
-        self.restore(left);
+        let remaining =
+            match tokio::time::timeout(CLEANUP_TIMEOUT, delete_all(&self.servers, chunks.clone()))
+                .await
+            {
+                Ok(remaining) => remaining,
+                Err(_) => chunks,
+            };
+        self.rearm(remaining);
     }
 }
 
-impl Drop for Leftovers {
+impl Drop for OrphanGuard {
     fn drop(&mut self) {
         let chunks = std::mem::take(&mut *self.chunks.lock());
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
@@ -83,19 +90,18 @@ impl Drop for Leftovers {
         }
         let servers = self.servers.clone();
         runtime.spawn(async move {
-            let left = delete_all(&servers, chunks).await;
-            // A server that was making a chunk durable when its writer went away may finish
-            // behind the deletion.
-            tokio::time::sleep(SECOND_LOOK).await;
-            // What is still there is found by garbage collection.
-            delete_all(&servers, left).await;
+            let remaining = delete_all(&servers, chunks).await;
+            // A server that was syncing a chunk when its writer disconnected may finish after the deletion.
+            tokio::time::sleep(DELETE_RETRY_DELAY).await;
+            // Garbage collection removes whatever remains.
+            delete_all(&servers, remaining).await;
         });
     }
 }
 
-/// Deletes chunks; gives those that were not there, or could not be deleted.
+/// Deletes chunks, and returns those that were absent or could not be deleted.
 async fn delete_all(
-    servers: &ChunkServers,
+    servers: &ChunkClient,
     chunks: Vec<(VolumeRef, ChunkName)>,
 ) -> Vec<(VolumeRef, ChunkName)> {
     let delete = |(volume, chunk): (VolumeRef, ChunkName)| async move {
@@ -103,11 +109,11 @@ async fn delete_all(
             Ok(true) => return None,
             Ok(false) => {}
             Err(reason) => {
-                tracing::debug!(volume = %volume.id, %chunk, reason, "a chunk stays for now");
+                tracing::debug!(volume = %volume.id, %chunk, reason, "cannot delete an orphan chunk");
             }
         }
         Some((volume, chunk))
     };
-    let deleted = stream::iter(chunks).map(delete).buffer_unordered(DELETES_AT_ONCE);
+    let deleted = stream::iter(chunks).map(delete).buffer_unordered(MAX_CONCURRENT_DELETES);
     deleted.filter_map(futures::future::ready).collect().await
 }

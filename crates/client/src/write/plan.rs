@@ -1,58 +1,63 @@
-//! Writing one metachunk: which positions to open where, when to give one up, and whether
-//! enough chunks became durable.
+//! The write of one metachunk as a pure state machine. It decides which positions to open on which volumes, when to
+//! drop a position, and whether enough chunks are durable.
 //!
-//! All positions open at once. One that fails before its server wants the body is opened again
-//! on a spare; later it is dropped. A position without progress for five seconds, while others
-//! moved, counts as failed; after two where a spare can take it, or where a quorum is durable
-//! already, unless the others took long as well. Every position is waited for; the metachunk
-//! succeeds if a quorum acknowledged, and fails as soon as that is out of reach.
+//! All positions open concurrently. A position that fails before its server requests the body is reopened on a spare;
+//! after that it is dropped. A position counts as failed after five seconds without progress while others advance. The
+//! limit is two seconds if a spare can replace it or a quorum is already durable, unless the others were slow too.
+//!
+//! The plan waits for every position. It succeeds if a quorum acknowledged, and fails as soon as a quorum is
+//! impossible.
 
 use model::VolumeId;
 use std::{collections::VecDeque, time::Duration};
 
-/// How long a position may stand still while others move.
-pub(crate) const STALL: Duration = Duration::from_secs(5);
+/// How long a position may stall while others advance.
+pub(crate) const STALL_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The same where little is lost by giving it up, and the factor by which it may be slower than
-/// the slowest of the others: on busy disks a chunk that is dropped costs more than patience.
-const STALL_AT_LEAST: Duration = Duration::from_secs(2);
-const SLOWER: u32 = 4;
+/// The shorter limit for a position that is cheap to drop. It is extended to `SLOWDOWN_FACTOR` times the time that the
+/// slowest other position took: on busy disks, dropping a chunk costs more than waiting.
+const MIN_STALL_TIMEOUT: Duration = Duration::from_secs(2);
+const SLOWDOWN_FACTOR: u32 = 4;
 
-/// How long all positions may stand still together, with bytes to take.
-pub(crate) const STANDSTILL: Duration = Duration::from_secs(30);
+/// How long all positions may stall together while data is queued.
+pub(crate) const ALL_STALLED_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long a bucket may stand still: its server uploads the chunk before it answers.
-const REMOTE: Duration = Duration::from_secs(60);
+/// How long a position on a remote volume may stall.
+const REMOTE_STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What happened.
+/// The limit once a remote volume's chunk server has received a whole chunk that the quorum needs. That server queues
+/// the chunk and uploads it to the provider before it responds; its own timeout is shorter than this.
+const REMOTE_UPLOAD_TIMEOUT: Duration = Duration::from_secs(15 * 60);
+
+/// An input of the state machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Event {
-    /// The server of a position wants the body.
+pub(crate) enum WriteEvent {
+    /// A position's server requested the body.
     Connected(usize),
     /// The chunk of a position is durable.
     Acknowledged(usize),
-    /// A position cannot be written where it was opened.
+    /// A position's write failed on its current volume.
     Failed(usize),
-    /// How far everything is: bytes handed to each position, whether that was all, and the
-    /// bytes that each position took.
-    Progress { fed: u64, ended: bool, taken: Vec<u64> },
+    /// A progress report: the bytes queued for each position, whether that is all data, and the bytes that each
+    /// position has sent.
+    Progress { bytes_queued: u64, ended: bool, bytes_sent: Vec<u64> },
 }
 
-/// What to do.
+/// An output of the state machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Command {
-    /// Start writing a position on a volume; an earlier try of it is over.
+pub(crate) enum WriteCommand {
+    /// Start writing a position to a volume, replacing any earlier attempt.
     Open { position: usize, volume: VolumeId },
-    /// Give a position up.
+    /// Drop a position.
     Drop { position: usize, stalled: bool },
-    /// Every position is settled and enough are durable: on these volumes.
+    /// Every position is acknowledged or dropped, and a quorum is durable on these volumes.
     Succeed(Vec<Option<VolumeId>>),
-    /// A quorum is out of reach.
+    /// A quorum is no longer possible.
     Fail,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum State {
+enum PositionState {
     Opening,
     Streaming,
     Acknowledged,
@@ -60,73 +65,88 @@ enum State {
 }
 
 #[derive(Debug)]
-struct Position {
+struct PositionProgress {
     volume: VolumeId,
-    state: State,
-    taken: u64,
-    /// When it last moved, or was last without anything to do.
-    moved: Duration,
+    state: PositionState,
+    bytes_sent: u64,
+    /// Whether the position has sent its last byte.
+    is_sent: bool,
+    /// When the position last made progress, or last had nothing to send.
+    last_progress: Duration,
 }
 
-/// The plan of one metachunk.
+/// The state of one metachunk's write.
 #[derive(Debug)]
 pub(crate) struct WritePlan {
     quorum: usize,
-    positions: Vec<Position>,
+    positions: Vec<PositionProgress>,
     spares: VecDeque<VolumeId>,
-    /// The longest that a position took to be opened, or to be acknowledged once it had its bytes.
-    slowest: Duration,
-    over: bool,
-    /// Whether the volumes are buckets.
+    /// The longest time that a position took to open, or to be acknowledged after its last byte.
+    slowest_step: Duration,
+    finished: bool,
+    /// Whether the volumes are remote.
     pub(crate) remote: bool,
 }
 
 impl WritePlan {
-    /// The plan, and what it starts with. A position without a volume is dropped from the start:
-    /// too few volumes took chunks when it was placed.
+    /// Returns the plan and its first commands. A position without a volume is dropped immediately: too few volumes
+    /// were writable when it was placed.
     pub(crate) fn new(
         quorum: usize,
         volumes: &[Option<VolumeId>],
         spares: impl IntoIterator<Item = VolumeId>,
         now: Duration,
-    ) -> (Self, Vec<Command>) {
-        let position = |volume: &Option<VolumeId>| Position {
+    ) -> (Self, Vec<WriteCommand>) {
+        let position = |volume: &Option<VolumeId>| PositionProgress {
             volume: volume.unwrap_or_default(),
-            state: if volume.is_some() { State::Opening } else { State::Dropped },
-            taken: 0,
-            moved: now,
+            state: if volume.is_some() { PositionState::Opening } else { PositionState::Dropped },
+            bytes_sent: 0,
+            is_sent: false,
+            last_progress: now,
         };
         let positions: Vec<_> = volumes.iter().map(position).collect();
         let opens = volumes.iter().enumerate();
-        let first = |(position, &volume): (usize, &Option<VolumeId>)| match volume {
-            Some(volume) => Command::Open { position, volume },
-            None => Command::Drop { position, stalled: false },
+        let first_command = |(position, &volume): (usize, &Option<VolumeId>)| match volume {
+            Some(volume) => WriteCommand::Open { position, volume },
+            None => WriteCommand::Drop { position, stalled: false },
         };
-        let opens = opens.map(first).collect();
+        let opens = opens.map(first_command).collect();
         let (spares, slowest) = (spares.into_iter().collect(), Duration::ZERO);
-        (Self { quorum, positions, spares, slowest, over: false, remote: false }, opens)
+        (
+            Self {
+                quorum,
+                positions,
+                spares,
+                slowest_step: slowest,
+                finished: false,
+                remote: false,
+            },
+            opens,
+        )
     }
 
-    /// Chunks known to be durable.
+    /// The number of acknowledged chunks.
     pub(crate) fn durable(&self) -> usize {
-        self.positions.iter().filter(|p| p.state == State::Acknowledged).count()
+        self.positions.iter().filter(|p| p.state == PositionState::Acknowledged).count()
     }
 
-    /// Takes an event; says what to do.
-    pub(crate) fn handle(&mut self, now: Duration, event: Event) -> Vec<Command> {
+    /// Handles an event, and returns the commands to execute.
+    pub(crate) fn handle(&mut self, now: Duration, event: WriteEvent) -> Vec<WriteCommand> {
         let mut commands = Vec::new();
-        if self.over {
+        if self.finished {
             return commands;
         }
         match event {
-            Event::Connected(at) => self.advance(now, at, State::Streaming),
-            Event::Acknowledged(at) => self.advance(now, at, State::Acknowledged),
-            Event::Failed(at) => self.fail(now, at, false, &mut commands),
-            Event::Progress { fed, ended, taken } => {
-                self.note_progress(now, fed, ended, &taken);
-                for at in 0..self.positions.len() {
-                    if self.is_stalled(now, at) {
-                        self.fail(now, at, true, &mut commands);
+            WriteEvent::Connected(index) => self.advance(now, index, PositionState::Streaming),
+            WriteEvent::Acknowledged(index) => {
+                self.advance(now, index, PositionState::Acknowledged)
+            }
+            WriteEvent::Failed(index) => self.fail(now, index, false, &mut commands),
+            WriteEvent::Progress { bytes_queued, ended, bytes_sent } => {
+                self.record_progress(now, bytes_queued, ended, &bytes_sent);
+                for index in 0..self.positions.len() {
+                    if self.is_stalled(now, index) {
+                        self.fail(now, index, true, &mut commands);
                     }
                 }
             }
@@ -135,91 +155,116 @@ impl WritePlan {
         commands
     }
 
-    /// Moves a position on, never back, and never once it was dropped.
-    fn advance(&mut self, now: Duration, at: usize, to: State) {
-        let Some(position) = self.positions.get_mut(at) else { return };
+    /// Advances a position's state. A position never moves backwards, and stays dropped.
+    fn advance(&mut self, now: Duration, index: usize, to: PositionState) {
+        let Some(position) = self.positions.get_mut(index) else { return };
         match (position.state, to) {
-            (State::Opening, _) | (State::Streaming, State::Acknowledged) => {
-                self.slowest = self.slowest.max(now.saturating_sub(position.moved));
+            (PositionState::Opening, _)
+            | (PositionState::Streaming, PositionState::Acknowledged) => {
+                self.slowest_step =
+                    self.slowest_step.max(now.saturating_sub(position.last_progress));
                 position.state = to;
-                position.moved = now;
+                position.last_progress = now;
             }
             _ => {}
         }
     }
 
-    /// A failure before the body was wanted goes to a spare; a later one drops the position.
-    fn fail(&mut self, now: Duration, at: usize, stalled: bool, commands: &mut Vec<Command>) {
-        let Some(position) = self.positions.get_mut(at) else { return };
+    /// A position that fails before the body was requested moves to a spare. A later failure drops it.
+    fn fail(
+        &mut self,
+        now: Duration,
+        index: usize,
+        stalled: bool,
+        commands: &mut Vec<WriteCommand>,
+    ) {
+        let Some(position) = self.positions.get_mut(index) else { return };
         match position.state {
-            State::Opening => match self.spares.pop_front() {
+            PositionState::Opening => match self.spares.pop_front() {
                 Some(volume) => {
                     position.volume = volume;
-                    position.moved = now;
-                    commands.push(Command::Open { position: at, volume });
+                    position.last_progress = now;
+                    commands.push(WriteCommand::Open { position: index, volume });
                 }
                 None => {
-                    position.state = State::Dropped;
-                    commands.push(Command::Drop { position: at, stalled });
+                    position.state = PositionState::Dropped;
+                    commands.push(WriteCommand::Drop { position: index, stalled });
                 }
             },
-            State::Streaming => {
-                position.state = State::Dropped;
-                commands.push(Command::Drop { position: at, stalled });
+            PositionState::Streaming => {
+                position.state = PositionState::Dropped;
+                commands.push(WriteCommand::Drop { position: index, stalled });
             }
-            State::Acknowledged | State::Dropped => {}
+            PositionState::Acknowledged | PositionState::Dropped => {}
         }
     }
 
-    fn note_progress(&mut self, now: Duration, fed: u64, ended: bool, taken: &[u64]) {
-        for (position, &taken) in self.positions.iter_mut().zip(taken) {
-            let idle = position.state == State::Streaming && taken >= fed && !ended;
-            if taken > position.taken || idle {
-                position.taken = taken;
-                position.moved = now;
+    fn record_progress(
+        &mut self,
+        now: Duration,
+        bytes_queued: u64,
+        ended: bool,
+        bytes_sent: &[u64],
+    ) {
+        for (position, &bytes_sent) in self.positions.iter_mut().zip(bytes_sent) {
+            let idle =
+                position.state == PositionState::Streaming && bytes_sent >= bytes_queued && !ended;
+            position.is_sent =
+                position.state == PositionState::Streaming && bytes_sent >= bytes_queued && ended;
+            if bytes_sent > position.bytes_sent || idle {
+                position.bytes_sent = bytes_sent;
+                position.last_progress = now;
             }
         }
     }
 
-    fn is_stalled(&self, now: Duration, at: usize) -> bool {
-        let Some(position) = self.positions.get(at) else { return false };
-        if !matches!(position.state, State::Opening | State::Streaming) {
+    fn is_stalled(&self, now: Duration, index: usize) -> bool {
+        let Some(position) = self.positions.get(index) else { return false };
+        if !matches!(position.state, PositionState::Opening | PositionState::Streaming) {
             return false;
         }
-        let ahead = |other: &Position| match (position.state, other.state) {
-            (_, State::Acknowledged) => true,
-            (State::Opening, State::Streaming) => true,
-            (State::Streaming, State::Streaming) => other.taken > position.taken,
+        let is_ahead = |other: &PositionProgress| match (position.state, other.state) {
+            (_, PositionState::Acknowledged) => true,
+            (PositionState::Opening, PositionState::Streaming) => true,
+            (PositionState::Streaming, PositionState::Streaming) => {
+                other.bytes_sent > position.bytes_sent
+            }
             _ => false,
         };
-        let replaceable = position.state == State::Opening && !self.spares.is_empty();
-        let patience = match self.positions.iter().any(ahead) {
-            _ if self.remote => REMOTE,
-            false => STANDSTILL,
-            true if replaceable || self.durable() >= self.quorum => {
-                (self.slowest * SLOWER).clamp(STALL_AT_LEAST, STALL)
+        let replaceable = position.state == PositionState::Opening && !self.spares.is_empty();
+        let timeout = match self.positions.iter().any(is_ahead) {
+            _ if self.remote && position.is_sent && self.durable() < self.quorum => {
+                REMOTE_UPLOAD_TIMEOUT
             }
-            true => STALL,
+            _ if self.remote => REMOTE_STALL_TIMEOUT,
+            false => ALL_STALLED_TIMEOUT,
+            true if replaceable || self.durable() >= self.quorum => {
+                (self.slowest_step * SLOWDOWN_FACTOR).clamp(MIN_STALL_TIMEOUT, STALL_TIMEOUT)
+            }
+            true => STALL_TIMEOUT,
         };
-        now.saturating_sub(position.moved) >= patience
+        now.saturating_sub(position.last_progress) >= timeout
     }
 
-    fn settle(&mut self, commands: &mut Vec<Command>) {
-        let alive = |p: &&Position| p.state != State::Dropped;
-        if self.positions.iter().filter(alive).count() < self.quorum {
-            self.over = true;
-            commands.push(Command::Fail);
+    /// Emits `Fail` or `Succeed` once the outcome is decided.
+    fn settle(&mut self, commands: &mut Vec<WriteCommand>) {
+        let is_alive = |p: &&PositionProgress| p.state != PositionState::Dropped;
+        if self.positions.iter().filter(is_alive).count() < self.quorum {
+            self.finished = true;
+            commands.push(WriteCommand::Fail);
             return;
         }
-        let settled = |p: &Position| matches!(p.state, State::Acknowledged | State::Dropped);
-        if self.positions.iter().all(settled) {
-            self.over = true;
-            let durable = |p: &Position| (p.state == State::Acknowledged).then_some(p.volume);
-            commands.push(Command::Succeed(self.positions.iter().map(durable).collect()));
+        let is_settled = |p: &PositionProgress| {
+            matches!(p.state, PositionState::Acknowledged | PositionState::Dropped)
+        };
+        if self.positions.iter().all(is_settled) {
+            self.finished = true;
+            let durable =
+                |p: &PositionProgress| (p.state == PositionState::Acknowledged).then_some(p.volume);
+            commands.push(WriteCommand::Succeed(self.positions.iter().map(durable).collect()));
         }
     }
 }
 
 #[cfg(test)]
-#[path = "write_tests.rs"]
 mod tests;

@@ -1,13 +1,17 @@
-//! Asking where an upload's chunks go.
+//! The `Prepare` call, which obtains a blob ID and volumes for an upload.
 
 use crate::{
     Error, VolumeRef,
-    capabilities::{Capabilities, volumes_with_capabilities},
-    container::Place,
-    copy::NewNames,
-    metachunk_writer::Placed,
-    metadata::ask,
-    writer::{MOST_PLACED, Placer},
+    rpc::{
+        capabilities::{CapabilitySet, volumes_with_capabilities},
+        container_handle::ContainerHandle,
+        metadata::call,
+    },
+    write::{
+        chunk_copy::CopyTarget,
+        metachunk::MetachunkPlacement,
+        writer::{MAX_PLACEMENTS, MetachunkPlacer},
+    },
 };
 use futures::future::BoxFuture;
 use model::{
@@ -17,45 +21,46 @@ use proto::v1::{self, metadata_client::MetadataClient};
 use std::collections::BTreeMap;
 use tokio::time::Instant;
 
-/// What a prepare answered.
-pub(crate) struct Prepared {
+/// The result of a `Prepare` call.
+pub(crate) struct PreparedBlob {
+    /// Distinguishes the container from earlier and later ones with the same name.
     pub(crate) incarnation: u64,
     pub(crate) blob: BlobId,
-    /// Shows that the blob is this upload's.
-    pub(crate) upload: Vec<u8>,
+    /// A token that proves that the blob belongs to this upload.
+    pub(crate) upload_token: Vec<u8>,
     pub(crate) policy: Policy,
-    pub(crate) placed: Vec<Placed>,
+    pub(crate) placements: Vec<MetachunkPlacement>,
 }
 
-/// Asks the container's leader where metachunks go.
+/// Requests placements for metachunks from the leader of the container's partition.
 #[derive(Clone)]
 pub(crate) struct MetadataPlacer {
-    pub(crate) place: Place,
+    pub(crate) handle: ContainerHandle,
     pub(crate) policy: Option<PolicyName>,
     pub(crate) size: Option<u64>,
-    /// The blob of an upload under way; empty for its first call.
+    /// The blob of an upload in progress; empty for the first call.
     pub(crate) blob: Vec<u8>,
-    /// The object that is written anew.
+    /// The object that is created or overwritten.
     pub(crate) object: Option<ObjectName>,
-    /// The part that is written: its upload and its number.
+    /// The multipart upload and the number of the part that is written.
     pub(crate) part: Option<(UploadId, u32)>,
-    /// The object that the bytes are to be added to.
+    /// The object that the data is appended to.
     pub(crate) append_to: Option<ObjectName>,
-    /// What is written takes the place of more than it is.
+    /// Whether the write replaces more data than it adds, as in a truncation. Quotas then do not apply.
     pub(crate) shrinks: bool,
-    /// What came with the blob.
-    pub(crate) upload: Vec<u8>,
+    /// The token that was issued with the blob.
+    pub(crate) upload_token: Vec<u8>,
 }
 
 impl MetadataPlacer {
-    /// For the first metachunks of what is to be written in a container.
-    pub(crate) fn first(place: &Place) -> Self {
+    /// Creates a placer for the first metachunks of a write to a container.
+    pub(crate) fn new(handle: &ContainerHandle) -> Self {
         Self {
-            place: place.clone(),
+            handle: handle.clone(),
             policy: None,
             size: None,
             blob: Vec::new(),
-            upload: Vec::new(),
+            upload_token: Vec::new(),
             object: None,
             part: None,
             append_to: None,
@@ -63,20 +68,22 @@ impl MetadataPlacer {
         }
     }
 
-    /// The first prepare of an object, within the deadline of its write.
-    pub(crate) async fn begin(&self, autocreate: bool) -> Result<Prepared, Error> {
-        let prepare = || self.prepare(first_count(self.size), Vec::new());
-        self.place.in_time("preparing", self.place.with_container(autocreate, prepare)).await
+    /// Makes the first `Prepare` call of an object, within the write's deadline.
+    pub(crate) async fn begin(&self, autocreate: bool) -> Result<PreparedBlob, Error> {
+        let prepare = || self.prepare(initial_placement_count(self.size), Vec::new());
+        self.handle
+            .within_deadline("preparing", self.handle.with_autocreate(autocreate, prepare))
+            .await
     }
 
     pub(crate) async fn prepare(
         &self,
         count: u32,
         avoid: Vec<VolumeId>,
-    ) -> Result<Prepared, Error> {
+    ) -> Result<PreparedBlob, Error> {
         let request = v1::PrepareRequest {
-            account: self.place.account.to_string(),
-            container: self.place.container.to_string(),
+            account: self.handle.account.to_string(),
+            container: self.handle.container.to_string(),
             policy: self.policy.as_ref().map(ToString::to_string),
             size: self.size,
             blob: self.blob.clone(),
@@ -87,63 +94,67 @@ impl MetadataPlacer {
             part_of: self.part.map(|(upload, _)| upload.0.to_vec()),
             part_number: self.part.map_or(0, |(_, number)| number),
             shrinks: self.shrinks,
-            upload: self.upload.clone(),
+            upload: self.upload_token.clone(),
             ..Default::default()
         };
-        let (route, asked) = (self.place.route(), Instant::now());
-        let answer =
-            ask!(self.place.metadata, route, Read, MetadataClient::prepare, request).await?;
-        Prepared::new(answer, asked)
+        let (route, sent_at) = (self.handle.route(), Instant::now());
+        let response = call!(self.handle.metadata, route, Read, MetadataClient::prepare, request)
+            .await
+            .map_err(|error| error.with_write_size(self.size))?;
+        PreparedBlob::new(response, sent_at)
     }
 }
 
-/// Metachunks that the first prepare of a content places. The policy is not known yet; spare placements
-/// are cheap.
-pub(crate) fn first_count(size: Option<u64>) -> u32 {
-    size.map_or(1, |size| (size >> 26).clamp(1, u64::from(MOST_PLACED)) as u32)
+/// The number of metachunks that the first call places: one for each 64 MiB. It is a guess, because the policy is not
+/// known yet; unused placements are cheap.
+pub(crate) fn initial_placement_count(size: Option<u64>) -> u32 {
+    size.map_or(1, |size| (size >> 26).clamp(1, u64::from(MAX_PLACEMENTS)) as u32)
 }
 
-/// Names for the copies of so many extents. `size` is that of the whole content, which is to be
-/// that of `object`; `job` makes the snapshot that the container is to become.
-pub(crate) async fn prepare_names(
-    place: &Place,
+/// Obtains blob IDs for the copies of `extents` extents. `size` is the total size of the future `object`. `job` is the
+/// snapshot job, if the container is a snapshot's target.
+pub(crate) async fn prepare_copy(
+    handle: &ContainerHandle,
     extents: usize,
     size: u64,
     object: Option<&ObjectName>,
     job: Option<JobId>,
-) -> Result<NewNames, Error> {
+) -> Result<CopyTarget, Error> {
     let request = v1::PrepareRequest {
-        account: place.account.to_string(),
-        container: place.container.to_string(),
+        account: handle.account.to_string(),
+        container: handle.container.to_string(),
         size: Some(size),
-        // What the source holds may be more than its quota allows by now.
+        // Exempt a snapshot from the target's quota, which it inherits: the source container may already exceed it.
         shrinks: job.is_some(),
         blobs: extents as u32,
         object: object.map(ToString::to_string),
         job: job.map(|job| job.0.to_vec()),
         ..Default::default()
     };
-    let (metadata, route, asked) = (&place.metadata, place.route(), Instant::now());
-    let answer = ask!(metadata, route, Read, MetadataClient::prepare, request).await?;
-    let blobs = answer.blobs.iter().map(|blob| BlobId::try_from(&blob[..]));
+    let (metadata, route, sent_at) = (&handle.metadata, handle.route(), Instant::now());
+    let response = call!(metadata, route, Read, MetadataClient::prepare, request)
+        .await
+        .map_err(|error| error.with_write_size(Some(size)))?;
+    let blobs = response.blobs.iter().map(|blob| BlobId::try_from(&blob[..]));
     let blobs: Vec<_> = blobs.collect::<Result<_, _>>()?;
     if blobs.len() != extents {
         return Err(Error::internal(format!(
-            "{extents} blob ids were asked for, and {} came",
+            "requested {extents} blob IDs, but received {}",
             blobs.len()
         )));
     }
-    let capabilities = Capabilities::new(answer.capabilities, answer.capability_seconds, asked);
-    Ok(NewNames {
-        incarnation: answer.incarnation,
+    let capabilities =
+        CapabilitySet::new(response.capabilities, response.capability_seconds, sent_at);
+    Ok(CopyTarget {
+        incarnation: response.incarnation,
         blobs,
-        write: WriteId(answer.write),
+        write: WriteId(response.write),
         capabilities,
     })
 }
 
-impl Prepared {
-    /// The extent that was written under it.
+impl PreparedBlob {
+    /// The extent for the metachunks that were written to this blob.
     pub(crate) fn extent(&self, metachunks: Vec<Metachunk>) -> Extent {
         Extent {
             blob: self.blob,
@@ -156,49 +167,55 @@ impl Prepared {
     }
 }
 
-impl Placer for MetadataPlacer {
+impl MetachunkPlacer for MetadataPlacer {
     fn place(
         &self,
         count: u32,
         avoid: Vec<VolumeId>,
-    ) -> BoxFuture<'static, Result<Vec<Placed>, Error>> {
+    ) -> BoxFuture<'static, Result<Vec<MetachunkPlacement>, Error>> {
         let placer = self.clone();
-        Box::pin(async move { Ok(placer.prepare(count, avoid).await?.placed) })
+        Box::pin(async move { Ok(placer.prepare(count, avoid).await?.placements) })
     }
 }
 
-impl Prepared {
-    pub(crate) fn new(m: v1::PrepareResponse, asked: Instant) -> Result<Self, Error> {
-        let policy: Policy = m
+impl PreparedBlob {
+    pub(crate) fn new(response: v1::PrepareResponse, sent_at: Instant) -> Result<Self, Error> {
+        let policy: Policy = response
             .policy
-            .ok_or_else(|| Error::internal("a prepare was answered without a policy"))?
+            .ok_or_else(|| Error::internal("the prepare response lacks a policy"))?
             .try_into()?;
-        let volumes =
-            volumes_with_capabilities(m.volumes, m.capabilities, m.capability_seconds, asked);
+        let volumes = volumes_with_capabilities(
+            response.volumes,
+            response.capabilities,
+            response.capability_seconds,
+            sent_at,
+        );
         let volumes: BTreeMap<u32, VolumeRef> = volumes.into_iter().map(|v| (v.id.0, v)).collect();
-        let known = |id: &u32| {
+        let volume_by_id = |id: &u32| {
             let volume = volumes.get(id).cloned();
-            volume.ok_or_else(|| Error::internal(format!("no address of volume {id} was given")))
+            volume.ok_or_else(|| {
+                Error::internal(format!("the prepare response lacks the address of volume {id}"))
+            })
         };
         let width = policy.method.width();
-        let placed = m.placements.iter().map(|placement| {
+        let placed = response.placements.iter().map(|placement| {
             if placement.volumes.len() != width {
                 return Err(Error::internal(format!(
-                    "policy {} has {width} positions; {} volumes were given",
+                    "policy {} has {width} positions, but the placement has {}",
                     policy.name,
                     placement.volumes.len()
                 )));
             }
-            let position = |id: &u32| if *id == 0 { Ok(None) } else { known(id).map(Some) };
+            let position = |id: &u32| if *id == 0 { Ok(None) } else { volume_by_id(id).map(Some) };
             let volumes = placement.volumes.iter().map(position).collect::<Result<_, _>>()?;
-            let spares = placement.spares.iter().map(known).collect::<Result<_, _>>()?;
-            Ok(Placed { write: WriteId(m.write), volumes, spares })
+            let spares = placement.spares.iter().map(volume_by_id).collect::<Result<_, _>>()?;
+            Ok(MetachunkPlacement { write_id: WriteId(response.write), volumes, spares })
         });
         Ok(Self {
-            incarnation: m.incarnation,
-            blob: BlobId::try_from(&m.blob[..])?,
-            upload: m.upload,
-            placed: placed.collect::<Result<_, Error>>()?,
+            incarnation: response.incarnation,
+            blob: BlobId::try_from(&response.blob[..])?,
+            upload_token: response.upload,
+            placements: placed.collect::<Result<_, Error>>()?,
             policy,
         })
     }

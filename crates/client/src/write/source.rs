@@ -1,9 +1,10 @@
-//! Where the bytes of an upload come from.
+//! The data source of an upload.
 
 use crate::{
     Error,
-    small::hash_of,
-    steady::{self, SteadyFile},
+    error::with_path,
+    read::small::hash_of,
+    write::source_file::{self, FileChangeCheck},
 };
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
@@ -18,12 +19,12 @@ use std::{
 };
 use tokio::io::{AsyncRead, AsyncReadExt, ReadBuf};
 
-/// The bytes of an upload: there already, or read as they are needed.
+/// The data of an upload: a buffer, a file, a reader or a stream. Buffers and strings convert with `into()`.
 pub struct Source {
     pub(crate) reader: Pin<Box<dyn AsyncRead + Send>>,
     pub(crate) size: Option<u64>,
-    /// Where the bytes come from, if they must prove to have been there at one moment.
-    pub(crate) steady: Option<SteadyFile>,
+    /// The file behind the reader, if it must be checked for concurrent modification.
+    pub(crate) file_check: Option<FileChangeCheck>,
     name: Option<ObjectName>,
 }
 
@@ -34,20 +35,21 @@ impl fmt::Debug for Source {
 }
 
 impl Source {
-    /// Bytes read until the reader ends. They go straight into the fragments' buffers.
+    /// Reads from `reader` until its end, directly into the upload's buffers.
     pub fn reader(reader: impl AsyncRead + Send + 'static) -> Self {
-        Self { reader: Box::pin(reader), size: None, steady: None, name: None }
+        Self { reader: Box::pin(reader), size: None, file_check: None, name: None }
     }
 
-    /// The bytes of a file, whose size is known, and [its name](Self::name) too. A pipe or a device
-    /// is read until it ends. Of a file that grows meanwhile, as a log does, it is the bytes that it
-    /// had; one that is written to in other places, or cut, is not stored.
+    /// Reads a file, which also provides the size and the [name](Self::name). A pipe or a device is read until its end.
+    ///
+    /// If the file grows during the upload, like a log, the bytes that it had at the start are stored. If it is
+    /// modified in any other way, the upload fails and stores nothing.
     ///
     /// # Errors
-    /// [`Error::Source`] if it cannot be opened, or is a directory.
+    /// [`Error::Source`] if the file cannot be opened, or is a directory.
     pub async fn file(path: impl AsRef<Path>) -> Result<Self, Error> {
         let path = path.as_ref();
-        Self::open(path).await.map_err(|error| Error::Source(about(path, error)))
+        Self::open(path).await.map_err(|error| Error::Source(with_path(path, error)))
     }
 
     async fn open(path: &Path) -> io::Result<Self> {
@@ -57,43 +59,43 @@ impl Source {
             return Err(io::ErrorKind::IsADirectory.into());
         }
         let name = path.file_name().and_then(|name| name.to_str()?.parse().ok());
-        // Nor do files of the kernel know how many bytes they have: they say none.
+        // Files in `/proc` and `/sys` report a size of 0, so read them to their end too.
         if !metadata.is_file() || metadata.len() == 0 {
             return Ok(Self { name, ..Self::reader(file) });
         }
         Ok(Self { name, ..Self::opened(file.into_std().await, metadata)? })
     }
 
-    /// The bytes that a file had when it was looked at, from its first on; `seen` is what it was
-    /// then. It is not stored if it is written to meanwhile, except at its end.
+    /// Reads an open file from its start, up to the size in `metadata`, which the caller obtained before the upload.
+    /// The upload fails if the file is modified in the meantime, except by appending.
     ///
     /// # Errors
-    /// The file cannot be rewound, or has bytes but says that it has none, as those in `/proc`: give
-    /// these to [`reader`](Self::reader).
-    pub fn opened(file: File, seen: Metadata) -> io::Result<Self> {
-        let size = seen.len();
-        let (steady, reader) = SteadyFile::new(file, seen)?;
-        Ok(Self { steady: Some(steady), ..Self::reader(reader).sized(size) })
+    /// Fails if the file cannot be rewound, or if it has data but reports a size of 0, as files in `/proc` do. Pass
+    /// such files to [`reader`](Self::reader).
+    pub fn opened(file: File, metadata: Metadata) -> io::Result<Self> {
+        let size = metadata.len();
+        let (file_check, reader) = FileChangeCheck::new(file, metadata)?;
+        Ok(Self { file_check: Some(file_check), ..Self::reader(reader).sized(size) })
     }
 
-    /// Has `advance` called with the number of bytes each time that some were read.
+    /// Calls `advance` with the number of bytes after each read, for example to show progress.
     pub fn watched(self, mut advance: impl FnMut(u64) + Send + Unpin + 'static) -> Self {
         self.changed(move |bytes| advance(bytes.len() as u64))
     }
 
-    /// Has `change` called with the bytes, in their order, each time that some were read. They are
-    /// stored as it leaves them: encrypted, for example.
+    /// Calls `change` with the bytes of each read, in order. It may modify them in place before they are stored, for
+    /// example to encrypt them.
     pub fn changed(self, change: impl FnMut(&mut [u8]) + Send + Unpin + 'static) -> Self {
-        Self { reader: Box::pin(Watched { reader: self.reader, change }), ..self }
+        Self { reader: Box::pin(CallbackReader { reader: self.reader, change }), ..self }
     }
 
-    /// The last part of the path of a [file](Self::file), for an object of the same name; `None`
-    /// if it is not UTF-8, and of other sources.
+    /// The last component of a [file](Self::file)'s path, as an object name. Returns `None` if it is not UTF-8, and for
+    /// other sources.
     pub fn name(&self) -> Option<ObjectName> {
         self.name.clone()
     }
 
-    /// Bytes of a stream, until it ends.
+    /// Reads a stream until its end.
     pub fn stream<S, E>(stream: S) -> Self
     where
         S: Stream<Item = Result<Bytes, E>> + Send + 'static,
@@ -103,50 +105,52 @@ impl Source {
         Self::reader(tokio_util::io::StreamReader::new(stream))
     }
 
-    /// Says how many bytes will come, which spares a look at the policy for small objects and
-    /// places all metachunks at once. Another number of bytes is an error.
+    /// Declares the source's length. The upload then need not read ahead to choose a policy, and places its metachunks
+    /// in fewer calls. Any other length fails with [`Error::LengthMismatch`].
     pub fn sized(mut self, bytes: u64) -> Self {
         self.size = Some(bytes);
         self
     }
 
-    /// Reads up to `most` bytes ahead; if the source ends there, its size is known.
-    pub(crate) async fn read_ahead(mut self, most: u64) -> Result<Self, Error> {
-        let head = self.read_beyond(most, Vec::new()).await?;
-        if head.len() as u64 <= most {
-            return Ok(head.into());
+    /// Reads up to `max` bytes ahead. If the source ends within them, its size becomes known.
+    pub(crate) async fn read_ahead(mut self, max: u64) -> Result<Self, Error> {
+        let prefix = self.read_beyond(max, Vec::new()).await?;
+        if prefix.len() as u64 <= max {
+            return Ok(prefix.into());
         }
-        Ok(Self { reader: Box::pin(io::Cursor::new(head).chain(self.reader)), ..self })
+        Ok(Self { reader: Box::pin(io::Cursor::new(prefix).chain(self.reader)), ..self })
     }
 
-    /// All bytes of a small source, which must be as many as `expected`, and their hash.
-    pub(crate) async fn gather(mut self, expected: u64) -> Result<(Bytes, Hash), Error> {
+    /// Reads all of a small source, which must have `expected` bytes. Returns the data and its hash.
+    pub(crate) async fn read_all(mut self, expected: u64) -> Result<(Bytes, Hash), Error> {
         let bytes = self.read_beyond(expected, Vec::with_capacity(expected as usize + 1)).await?;
         let (actual, hash) = (bytes.len() as u64, hash_of(&bytes));
-        match self.steady {
-            Some(_) if actual < expected => return Err(Error::Source(steady::rewritten())),
+        match self.file_check {
+            Some(_) if actual < expected => {
+                return Err(Error::Source(source_file::modified_error()));
+            }
             _ if actual != expected => return Err(Error::LengthMismatch { expected, actual }),
-            Some(file) => Box::pin(file.prove(hash)).await.map_err(Error::Source)?,
+            Some(file) => Box::pin(file.verify(hash)).await.map_err(Error::Source)?,
             None => {}
         }
         Ok((bytes.into(), hash))
     }
 
-    /// Reads until the source ends or has given one byte more than `most`.
-    async fn read_beyond(&mut self, most: u64, mut bytes: Vec<u8>) -> Result<Vec<u8>, Error> {
-        let mut reader = (&mut self.reader).take(most.saturating_add(1));
+    /// Reads until the source ends, or has supplied `max + 1` bytes.
+    async fn read_beyond(&mut self, max: u64, mut bytes: Vec<u8>) -> Result<Vec<u8>, Error> {
+        let mut reader = (&mut self.reader).take(max.saturating_add(1));
         while reader.read_buf(&mut bytes).await.map_err(Error::Source)? > 0 {}
         Ok(bytes)
     }
 }
 
-/// A reader that hands its bytes to a function first.
-struct Watched<F> {
+/// A reader that passes its bytes through a callback.
+struct CallbackReader<F> {
     reader: Pin<Box<dyn AsyncRead + Send>>,
     change: F,
 }
 
-impl<F: FnMut(&mut [u8]) + Unpin> AsyncRead for Watched<F> {
+impl<F: FnMut(&mut [u8]) + Unpin> AsyncRead for CallbackReader<F> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         task: &mut Context<'_>,
@@ -160,11 +164,6 @@ impl<F: FnMut(&mut [u8]) + Unpin> AsyncRead for Watched<F> {
         }
         polled
     }
-}
-
-/// An error with the file that it is about.
-pub(crate) fn about(path: &Path, error: io::Error) -> io::Error {
-    io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
 impl From<Bytes> for Source {

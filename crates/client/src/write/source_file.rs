@@ -1,4 +1,4 @@
-//! Files that others may write to while they are stored.
+//! Detects concurrent modification of a file that is being uploaded.
 
 use model::Hash;
 use std::{
@@ -11,28 +11,26 @@ use tokio::{
     task::spawn_blocking,
 };
 
-/// Bytes read from a file at once.
+/// The size of each read from the file.
 const READ_BYTES: usize = 1 << 20;
 
-/// A file of which the bytes that it had when it was looked at are stored, if all of them were there
-/// at one moment.
-pub(crate) struct SteadyFile {
+/// Verifies that the bytes read from a file are a consistent snapshot of it.
+pub(crate) struct FileChangeCheck {
     file: File,
     before: Metadata,
 }
 
-impl SteadyFile {
-    /// The file, and a reader of the bytes that it had when `before` was looked at.
+impl FileChangeCheck {
+    /// Returns the check, and a reader of the file up to its size in `before`.
     ///
     /// # Errors
-    /// The file cannot be rewound; or it has bytes but says that it has none, as those in `/proc`:
-    /// read these until they end.
+    /// Fails if the file cannot be rewound, or if it has data but reports a size of 0, as files in `/proc` do.
     pub(crate) fn new(
         file: File,
         before: Metadata,
     ) -> io::Result<(Self, impl AsyncRead + Send + 'static)> {
         if before.len() == 0 && file.read_at(&mut [0], 0)? > 0 && file.metadata()?.len() == 0 {
-            return Err(io::Error::other("it has bytes, but says that it has none"));
+            return Err(io::Error::other("the file has data, but reports a size of 0"));
         }
         (&file).rewind()?;
         let mut reader = tokio::fs::File::from_std(file.try_clone()?);
@@ -41,38 +39,39 @@ impl SteadyFile {
         Ok((Self { file, before }, reader))
     }
 
-    /// Fails unless the bytes that were read, which have this hash, were all there at one moment. If
-    /// the file was written to meanwhile, they are read again. Where they are the same as before, the
-    /// file was only added to, as a log is.
-    pub(crate) async fn prove(self, read: Hash) -> io::Result<()> {
-        if !changed(&self.before, &self.file.metadata()?) {
+    /// Fails unless the uploaded bytes, whose hash is `uploaded_hash`, all existed at the same time. If the file's
+    /// metadata has changed, this hashes the same range again: an equal hash means that the file was only appended to,
+    /// like a log.
+    pub(crate) async fn verify(self, uploaded_hash: Hash) -> io::Result<()> {
+        if !has_changed(&self.before, &self.file.metadata()?) {
             return Ok(());
         }
-        let again = spawn_blocking(move || hash(&self.file, self.before.len()));
-        match again.await.map_err(io::Error::other)?? == read {
+        let rehash = spawn_blocking(move || hash(&self.file, self.before.len()));
+        match rehash.await.map_err(io::Error::other)?? == uploaded_hash {
             true => Ok(()),
-            false => Err(rewritten()),
+            false => Err(modified_error()),
         }
     }
 }
 
-/// A file was not only added to.
-pub(crate) fn rewritten() -> io::Error {
+/// The error for a file that was modified other than by appending.
+pub(crate) fn modified_error() -> io::Error {
     io::Error::other(
-        "it changed while it was read, and not only at its end: store a copy or a snapshot of it, \
-         or try again when nothing writes to it",
+        "the file changed while it was read, and not only at its end: upload a copy or a \
+         snapshot of it, or try again when nothing writes to it",
     )
 }
 
-/// The hash of the first bytes of a file.
+/// Hashes the first `bytes` bytes of a file.
 fn hash(mut file: &File, bytes: u64) -> io::Result<Hash> {
     file.rewind()?;
     let hash = blake3::Hasher::new().update_reader(file.take(bytes))?.finalize();
     Ok(Hash(*hash.as_bytes()))
 }
 
-/// Whether a file was written to between two looks at it.
-fn changed(before: &Metadata, after: &Metadata) -> bool {
-    let of = |m: &Metadata| (m.len(), m.mtime(), m.mtime_nsec(), m.ctime(), m.ctime_nsec());
-    of(before) != of(after)
+/// Whether a file was modified between two `stat` calls.
+fn has_changed(before: &Metadata, after: &Metadata) -> bool {
+    let fingerprint =
+        |m: &Metadata| (m.len(), m.mtime(), m.mtime_nsec(), m.ctime(), m.ctime_nsec());
+    fingerprint(before) != fingerprint(after)
 }

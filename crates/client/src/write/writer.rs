@@ -1,68 +1,70 @@
-//! Writing a content: the source becomes stripes, stripes become metachunks.
+//! Writes an object's data: cuts the source into stripes, and groups the stripes into metachunks.
 
 use crate::{
     Error, VolumeFailure,
-    memory::{Memory, Window},
-    metachunk_writer::{MetachunkWriter, Placed, WriteContext},
-    source::Source,
-    steady,
-    stripe::{self, Encoder, Filling, MetachunkSums, buffer_bytes},
+    memory::{TransferMemory, TransferWindow},
+    write::{
+        encoder::{self, MetachunkChecksums, StripeBuffer, StripeEncoder, buffer_bytes},
+        metachunk::{MetachunkPlacement, MetachunkWriter, WriteContext},
+        source::Source,
+        source_file,
+    },
 };
 use bytes::Bytes;
-use checksum::Md5Stream;
 use futures::future::BoxFuture;
-use layout::{Footer, Geometry};
 use model::{AccountName, BlobId, ContainerName, Hash, Metachunk, ObjectName, Policy, VolumeId};
+use multimd5::Md5Stream;
 use std::{collections::VecDeque, sync::Arc, time::Duration};
+use stripe::{StoredFooter, StripeGeometry};
 use tokio::{
     io::AsyncRead,
     time::{Instant, timeout_at},
 };
 use tokio_util::task::AbortOnDropHandle;
 
-/// Stripes of a stream that are in memory at the same time, and bytes of data where stripes are
-/// so small that it would take more of them to keep the processors from waiting for each other.
+/// The number of stripes that an upload keeps in memory. If they are small, it keeps `BYTES_IN_FLIGHT` instead, so that
+/// the encoder and the connections do not wait for each other.
 const STRIPES_IN_FLIGHT: u32 = 4;
 const BYTES_IN_FLIGHT: u64 = 1 << 20;
 
-/// A source that does not fill a stripe for this long ends its metachunk before it, so that chunk
-/// servers need not wait for it.
-pub(crate) const SOURCE_STALL: Duration = Duration::from_secs(30);
+/// If the source does not fill a stripe within this time, the metachunk is closed before that stripe, so that chunk
+/// servers need not wait.
+pub(crate) const SOURCE_STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Metachunks whose acknowledgements are waited for while a later one is written.
-const ROWS_FINISHING: usize = 2;
+/// Maximum number of metachunks that await acknowledgement while a later one is written.
+const MAX_FINISHING_METACHUNKS: usize = 2;
 
-/// Most metachunks placed by one call.
-pub(crate) const MOST_PLACED: u32 = 16;
+/// Maximum number of metachunks placed by one call.
+pub(crate) const MAX_PLACEMENTS: u32 = 16;
 
-/// Decides where metachunks go.
-pub(crate) trait Placer: Send + Sync {
-    /// Places up to `count` metachunks, not on volumes that failed.
+/// Chooses the volumes for metachunks.
+pub(crate) trait MetachunkPlacer: Send + Sync {
+    /// Places up to `count` metachunks, avoiding the volumes that failed.
     fn place(
         &self,
         count: u32,
         avoid: Vec<VolumeId>,
-    ) -> BoxFuture<'static, Result<Vec<Placed>, Error>>;
+    ) -> BoxFuture<'static, Result<Vec<MetachunkPlacement>, Error>>;
 }
 
-/// The object that is written, as footers name it, and limits of the write.
-pub(crate) struct Spec {
+/// The object's identity for the chunk footers, and the limits of the write.
+pub(crate) struct WriteSpec {
     pub(crate) account: AccountName,
     pub(crate) container: ContainerName,
     pub(crate) object: ObjectName,
     pub(crate) content: BlobId,
     pub(crate) policy: Policy,
-    /// The stream that computes the MD5, if one is wanted.
+    /// The stream that computes the MD5, if it was requested.
     pub(crate) md5: Option<Md5Stream>,
-    /// Bytes that must come, where the caller said so.
+    /// The expected length, if the caller specified one.
     pub(crate) length: Option<u64>,
-    /// How long the source may take for a stripe within a metachunk.
-    pub(crate) stall: Duration,
+    /// How long the source may take to fill a stripe while a metachunk is open.
+    pub(crate) stall_timeout: Duration,
 }
 
-/// A content whose chunks are durable, not yet committed.
+/// Data whose chunks are durable, but not committed yet.
 #[derive(Debug)]
-pub(crate) struct Written {
+pub(crate) struct WrittenData {
     pub(crate) metachunks: Vec<Metachunk>,
     pub(crate) size: u64,
     pub(crate) hash: Hash,
@@ -71,45 +73,49 @@ pub(crate) struct Written {
 }
 
 /// A metachunk that is being written.
-struct Active {
+struct OpenMetachunk {
     number: u32,
-    placed: Placed,
+    placement: MetachunkPlacement,
     writer: MetachunkWriter,
-    sums: MetachunkSums,
+    checksums: MetachunkChecksums,
     stripes: u32,
     bytes: u64,
 }
 
-/// Writes one content.
-pub(crate) struct Writer {
-    spec: Spec,
+/// Writes the data of one object or part.
+pub(crate) struct ObjectWriter {
+    spec: WriteSpec,
     context: Arc<WriteContext>,
-    placer: Arc<dyn Placer>,
-    memory: Memory,
-    window: Window,
-    encoder: Encoder,
-    /// Placements for the metachunks to come.
-    placements: VecDeque<Placed>,
-    placing: Option<AbortOnDropHandle<Result<Vec<Placed>, Error>>>,
-    next_count: u32,
-    finishing: VecDeque<Active>,
-    begun: u32,
-    done: Written,
+    placer: Arc<dyn MetachunkPlacer>,
+    memory: TransferMemory,
+    window: TransferWindow,
+    encoder: StripeEncoder,
+    /// Placements for the next metachunks.
+    placements: VecDeque<MetachunkPlacement>,
+    /// A request for more placements that is in flight.
+    placement_task: Option<AbortOnDropHandle<Result<Vec<MetachunkPlacement>, Error>>>,
+    next_placement_count: u32,
+    /// Closed metachunks that await their acknowledgements, oldest first.
+    finishing: VecDeque<OpenMetachunk>,
+    /// The number of the next metachunk.
+    next_number: u32,
+    /// The result so far.
+    written: WrittenData,
 }
 
-impl Writer {
-    /// A writer with the placements of the first metachunks.
+impl ObjectWriter {
+    /// Creates a writer with the placements of the first metachunks.
     pub(crate) fn new(
-        spec: Spec,
+        spec: WriteSpec,
         context: Arc<WriteContext>,
-        placer: Arc<dyn Placer>,
-        memory: Memory,
-        placements: Vec<Placed>,
+        placer: Arc<dyn MetachunkPlacer>,
+        memory: TransferMemory,
+        placements: Vec<MetachunkPlacement>,
     ) -> Result<Self, Error> {
-        let stripe_bytes = Geometry::new(spec.policy.method).stripe_bytes();
+        let stripe_bytes = StripeGeometry::new(spec.policy.method).stripe_bytes();
         let window = STRIPES_IN_FLIGHT.max((BYTES_IN_FLIGHT / stripe_bytes) as u32);
-        let encoder = Encoder::new(spec.policy.method)?;
-        let done = Written {
+        let encoder = StripeEncoder::new(spec.policy.method)?;
+        let done = WrittenData {
             metachunks: Vec::new(),
             size: 0,
             hash: Hash([0; 32]),
@@ -121,46 +127,46 @@ impl Writer {
             context,
             placer,
             memory,
-            window: Window::new(window),
+            window: TransferWindow::new(window),
             encoder,
             placements: placements.into(),
-            placing: None,
-            next_count: 1,
+            placement_task: None,
+            next_placement_count: 1,
             finishing: VecDeque::new(),
-            begun: 0,
-            done,
+            next_number: 0,
+            written: done,
         })
     }
 
-    /// Writes the whole source. After an error nothing of it is of use.
-    pub(crate) async fn write(mut self, mut source: Source) -> Result<Written, Error> {
+    /// Writes the whole source. After an error, none of the chunks is usable.
+    pub(crate) async fn write(mut self, mut source: Source) -> Result<WrittenData, Error> {
         let failed = self.context.failed.clone();
-        // A row that failed ends the upload even while the source is silent.
+        // A failed metachunk stops the upload, even while it waits for the source.
         let written = tokio::select! {
             biased;
             () = failed.cancelled() => return Err(self.context.take_error()),
             result = self.write_all(&mut source.reader) => result,
         };
-        self.done.hash = self.encoder.digest();
-        match (written, source.steady) {
-            // It was cut.
+        self.written.hash = self.encoder.digest();
+        match (written, source.file_check) {
+            // The file was truncated.
             (Err(Error::LengthMismatch { expected, actual }), Some(_))
                 if actual < expected && source.size == Some(expected) =>
             {
-                return Err(Error::Source(steady::rewritten()));
+                return Err(Error::Source(source_file::modified_error()));
             }
-            (Ok(()), Some(file)) => file.prove(self.done.hash).await.map_err(Error::Source)?,
+            (Ok(()), Some(file)) => file.verify(self.written.hash).await.map_err(Error::Source)?,
             (written, _) => written?,
         }
         if let Some(md5) = self.spec.md5 {
-            self.done.md5 = Some(md5.finish().await);
+            self.written.md5 = Some(md5.finish().await);
         }
-        Ok(self.done)
+        Ok(self.written)
     }
 
-    /// As [`Self::write`], for bytes in memory whose hash is not needed.
+    /// Like [`Self::write`], for bytes in memory whose hash is not needed.
     pub(crate) async fn write_unhashed(mut self, source: Source) -> Result<Vec<Metachunk>, Error> {
-        self.encoder.hashes = false;
+        self.encoder.is_hashing = false;
         Ok(self.write(source).await?.metachunks)
     }
 
@@ -172,63 +178,64 @@ impl Writer {
         loop {
             let bytes = buffer_bytes(self.spec.policy.method);
             let buffer = self.memory.buffer(&self.window, bytes).await;
-            let mut filling = Filling::new(buffer, self.spec.policy.method);
-            let more = self.fill(source, &mut filling, &mut active).await?;
-            if filling.bytes() > 0 {
-                self.send(filling, &mut active).await?;
+            let mut input = StripeBuffer::new(buffer, self.spec.policy.method);
+            let more = self.fill(source, &mut input, &mut active).await?;
+            if input.bytes() > 0 {
+                self.send(input, &mut active).await?;
             }
             if !more {
                 break;
             }
         }
         self.check_length(true)?;
-        self.end(active.take()).await?;
+        self.close_metachunk(active.take()).await?;
         while !self.finishing.is_empty() {
-            self.settle_one().await?;
+            self.finish_oldest().await?;
         }
         Ok(())
     }
 
-    /// Fills a stripe; false if the source ended. Opens a metachunk as soon as there is a byte
-    /// for it, and ends the one under way if that takes long; the next one is then opened when
-    /// the stripe is there.
+    /// Fills a stripe, and returns false if the source ended. Opens a metachunk as soon as its first byte arrives. If
+    /// the source stalls, closes the current metachunk; the next one then opens when the stripe is full.
     async fn fill(
         &mut self,
         source: &mut (impl AsyncRead + Unpin + ?Sized),
-        filling: &mut Filling,
-        active: &mut Option<Active>,
+        input: &mut StripeBuffer,
+        active: &mut Option<OpenMetachunk>,
     ) -> Result<bool, Error> {
-        let mut until = Some(Instant::now() + self.spec.stall);
-        while !filling.is_full() {
-            let before = filling.bytes();
-            let read = filling.read(source);
-            let more = match until {
-                Some(until) if active.is_some() => timeout_at(until, read).await.ok(),
+        let mut stall_deadline = Some(Instant::now() + self.spec.stall_timeout);
+        while !input.is_full() {
+            let before = input.bytes();
+            let read = input.read(source);
+            let more = match stall_deadline {
+                Some(stall_deadline) if active.is_some() => {
+                    timeout_at(stall_deadline, read).await.ok()
+                }
                 _ => Some(read.await),
             };
             let Some(more) = more else {
-                until = None;
-                self.end(active.take()).await?;
+                stall_deadline = None;
+                self.close_metachunk(active.take()).await?;
                 continue;
             };
             let more = more.map_err(Error::Source)?;
-            self.done.size += (filling.bytes() - before) as u64;
+            self.written.size += (input.bytes() - before) as u64;
             self.check_length(false)?;
             if !more {
                 return Ok(false);
             }
-            if active.is_none() && until.is_some() {
-                *active = Some(self.begin().await?);
-                until = Some(Instant::now() + self.spec.stall);
+            if active.is_none() && stall_deadline.is_some() {
+                *active = Some(self.open_metachunk().await?);
+                stall_deadline = Some(Instant::now() + self.spec.stall_timeout);
             }
         }
         Ok(true)
     }
 
-    fn check_length(&self, all: bool) -> Result<(), Error> {
-        let actual = self.done.size;
+    fn check_length(&self, is_at_end: bool) -> Result<(), Error> {
+        let actual = self.written.size;
         match self.spec.length {
-            Some(expected) if actual > expected || (all && actual != expected) => {
+            Some(expected) if actual > expected || (is_at_end && actual != expected) => {
                 Err(Error::LengthMismatch { expected, actual })
             }
             _ => Ok(()),
@@ -236,61 +243,65 @@ impl Writer {
     }
 
     /// Opens the next metachunk.
-    async fn begin(&mut self) -> Result<Active, Error> {
-        // The source may have been slow: capabilities and places that were given long ago are
-        // renewed.
+    async fn open_metachunk(&mut self) -> Result<OpenMetachunk, Error> {
+        // After a slow source, placements may have stale capabilities and must be requested again.
         loop {
             self.placements.retain(|placed| !placed.is_stale());
             if !self.placements.is_empty() {
                 break;
             }
-            let placing = match self.placing.take() {
+            let placing = match self.placement_task.take() {
                 Some(placing) => placing,
                 None => self.place_more(),
             };
             let placed = placing.await.map_err(|error| Error::internal(error.to_string()))??;
             if placed.is_empty() {
-                return Err(Error::internal("a placement without a metachunk was answered"));
+                return Err(Error::internal("the prepare response has no placements"));
             }
             self.placements.extend(placed);
         }
         let Some(placed) = self.placements.pop_front() else {
-            return Err(Error::internal("no placement is there"));
+            return Err(Error::internal("no placement is available"));
         };
-        let number = self.begun;
-        self.begun += 1;
+        let number = self.next_number;
+        self.next_number += 1;
         let writer = MetachunkWriter::open(self.context.clone(), number, &placed);
-        let sums = MetachunkSums::new(self.context.blob, number, self.spec.policy.method);
-        Ok(Active { number, placed, writer, sums, stripes: 0, bytes: 0 })
+        let checksums = MetachunkChecksums::new(self.context.blob, number, self.spec.policy.method);
+        Ok(OpenMetachunk { number, placement: placed, writer, checksums, stripes: 0, bytes: 0 })
     }
 
-    /// Asks where further metachunks go: twice as many each time, as a long content is likely
-    /// to become longer.
-    fn place_more(&mut self) -> AbortOnDropHandle<Result<Vec<Placed>, Error>> {
-        let left = self.spec.length.map(|length| length.saturating_sub(self.done.size));
+    /// Requests more placements. The number doubles each time, because a long upload is likely to continue.
+    fn place_more(&mut self) -> AbortOnDropHandle<Result<Vec<MetachunkPlacement>, Error>> {
+        let remaining_bytes =
+            self.spec.length.map(|length| length.saturating_sub(self.written.size));
         let metachunk = self.spec.policy.metachunk_bytes().max(1);
-        let useful = left.map_or(u64::MAX, |left| left.div_ceil(metachunk).max(1));
-        let count = u64::from(self.next_count).min(useful) as u32;
-        self.next_count = (self.next_count * 2).min(MOST_PLACED);
-        let avoid = self.done.failures.iter().map(|f| f.volume).collect();
+        let metachunks_needed = remaining_bytes
+            .map_or(u64::MAX, |remaining_bytes| remaining_bytes.div_ceil(metachunk).max(1));
+        let count = u64::from(self.next_placement_count).min(metachunks_needed) as u32;
+        self.next_placement_count = (self.next_placement_count * 2).min(MAX_PLACEMENTS);
+        let avoid = self.written.failures.iter().map(|f| f.volume).collect();
         AbortOnDropHandle::new(tokio::spawn(self.placer.place(count, avoid)))
     }
 
-    /// Encodes a stripe and hands it to its metachunk.
-    async fn send(&mut self, filling: Filling, active: &mut Option<Active>) -> Result<(), Error> {
+    /// Encodes a stripe, and passes it to its metachunk.
+    async fn send(
+        &mut self,
+        input: StripeBuffer,
+        active: &mut Option<OpenMetachunk>,
+    ) -> Result<(), Error> {
         let mut current = match active.take() {
             Some(current) => current,
-            // The one before ended while the source was silent in the middle of this stripe.
-            None => self.begin().await?,
+            // The previous metachunk was closed because the source stalled during this stripe.
+            None => self.open_metachunk().await?,
         };
-        let bytes = filling.bytes();
+        let bytes = input.bytes();
         current.bytes += bytes as u64;
-        let pieces = self.encoder.encode(filling, &mut current.sums, current.stripes)?;
-        let data = stripe::data(&pieces, self.spec.policy.method, bytes);
+        let pieces = self.encoder.encode(input, &mut current.checksums, current.stripes)?;
+        let data = encoder::data_slices(&pieces, self.spec.policy.method, bytes);
         let data: Vec<Bytes> = data.filter(|_| self.spec.md5.is_some()).collect();
         current.writer.push(pieces);
-        // It is hashed while it is sent. Until both are done it is in the stream's window, and so
-        // what waits here is bounded too.
+        // The MD5 is computed while the stripe is sent. The stripe holds its window slot until it is both hashed and
+        // sent, which also bounds the MD5 queue.
         for piece in data {
             if let Some(md5) = &mut self.spec.md5 {
                 md5.update(piece).await;
@@ -299,25 +310,25 @@ impl Writer {
         current.stripes += 1;
         let blocks = self.spec.policy.chunk_blocks;
         if current.stripes == blocks {
-            return self.end(Some(current)).await;
+            return self.close_metachunk(Some(current)).await;
         }
-        let more_expected = self.spec.length.is_none_or(|length| length > self.done.size);
-        let none_placed = self.placements.is_empty() && self.placing.is_none();
+        let more_expected = self.spec.length.is_none_or(|length| length > self.written.size);
+        let none_placed = self.placements.is_empty() && self.placement_task.is_none();
         if current.stripes == blocks.div_ceil(2) && more_expected && none_placed {
-            self.placing = Some(self.place_more());
+            self.placement_task = Some(self.place_more());
         }
         *active = Some(current);
         Ok(())
     }
 
-    /// Ends a metachunk: its positions get their footers and are waited for while the next one
-    /// is written. One without data is given up.
-    async fn end(&mut self, active: Option<Active>) -> Result<(), Error> {
+    /// Closes a metachunk: queues its footers, and awaits its acknowledgements while the next one is written. A
+    /// metachunk without data is discarded.
+    async fn close_metachunk(&mut self, active: Option<OpenMetachunk>) -> Result<(), Error> {
         let Some(active) = active else { return Ok(()) };
         if active.stripes == 0 {
-            // Its number is used again, on other volumes: a server may not have noticed yet
-            // that the chunk it waits for is given up.
-            self.begun = active.number;
+            // The next metachunk reuses this number, but with a new placement: a server may not have noticed yet that
+            // its chunk was abandoned.
+            self.next_number = active.number;
             return Ok(());
         }
         let footers: Vec<Bytes> = (0..self.spec.policy.method.width() as u8)
@@ -325,20 +336,20 @@ impl Writer {
             .collect();
         active.writer.end(footers);
         self.finishing.push_back(active);
-        while self.finishing.len() > ROWS_FINISHING {
-            self.settle_one().await?;
+        while self.finishing.len() > MAX_FINISHING_METACHUNKS {
+            self.finish_oldest().await?;
         }
         Ok(())
     }
 
-    fn footer(&self, active: &Active, position: u8) -> Footer {
-        Footer {
+    fn footer(&self, active: &OpenMetachunk, position: u8) -> StoredFooter {
+        StoredFooter {
             origin: self.context.blob,
             content: self.spec.content,
             metachunk: active.number,
             position,
             length: active.bytes,
-            stripes: active.sums.stripes.finish(),
+            stripes_hash: active.checksums.stripes.finish(),
             policy: self.spec.policy.name.clone(),
             method: self.spec.policy.method,
             account: self.spec.account.clone(),
@@ -347,16 +358,16 @@ impl Writer {
         }
     }
 
-    /// Waits for the oldest metachunk that is finishing.
-    async fn settle_one(&mut self) -> Result<(), Error> {
-        // It stays in the queue while it is waited for: a cancellation must find it there.
+    /// Waits for the oldest closed metachunk.
+    async fn finish_oldest(&mut self) -> Result<(), Error> {
+        // The metachunk stays in the queue during the wait, so that it is not lost if this future is cancelled.
         let Some(oldest) = self.finishing.front_mut() else { return Ok(()) };
-        let outcome = oldest.writer.finished().await?;
+        let outcome = oldest.writer.wait().await?;
         let Some(oldest) = self.finishing.pop_front() else { return Ok(()) };
-        self.done.failures.extend(outcome.failures);
-        self.done.metachunks.push(Metachunk {
+        self.written.failures.extend(outcome.failures);
+        self.written.metachunks.push(Metachunk {
             length: oldest.bytes,
-            write: oldest.placed.write,
+            write: oldest.placement.write_id,
             volumes: outcome.volumes,
             rewritten: Vec::new(),
         });

@@ -1,99 +1,122 @@
 use super::*;
 use proptest::prelude::*;
 
-const S: fn(u64) -> Duration = Duration::from_secs;
+const SECONDS: fn(u64) -> Duration = Duration::from_secs;
 
 #[test]
 fn a_position_without_a_volume_is_dropped_from_the_start() {
     let volumes = [Some(VolumeId(1)), Some(VolumeId(2)), None];
-    let (mut plan, commands) = WritePlan::new(2, &volumes, [VolumeId(9)], S(0));
+    let (mut plan, commands) = WritePlan::new(2, &volumes, [VolumeId(9)], SECONDS(0));
     assert_eq!(
         commands,
         [
-            Command::Open { position: 0, volume: VolumeId(1) },
-            Command::Open { position: 1, volume: VolumeId(2) },
-            Command::Drop { position: 2, stalled: false },
+            WriteCommand::Open { position: 0, volume: VolumeId(1) },
+            WriteCommand::Open { position: 1, volume: VolumeId(2) },
+            WriteCommand::Drop { position: 2, stalled: false },
         ]
     );
     let mut last = Vec::new();
     for position in 0..2 {
-        plan.handle(S(0), Event::Connected(position));
-        last = plan.handle(S(1), Event::Acknowledged(position));
+        plan.handle(SECONDS(0), WriteEvent::Connected(position));
+        last = plan.handle(SECONDS(1), WriteEvent::Acknowledged(position));
     }
-    assert_eq!(last, [Command::Succeed(volumes.to_vec())]);
+    assert_eq!(last, [WriteCommand::Succeed(volumes.to_vec())]);
 }
 
 fn plan(quorum: usize, width: u32, spares: &[u32]) -> WritePlan {
     let volumes: Vec<_> = (1..=width).map(|v| Some(VolumeId(v))).collect();
-    let (plan, opens) = WritePlan::new(quorum, &volumes, spares.iter().map(|v| VolumeId(*v)), S(0));
+    let (plan, opens) =
+        WritePlan::new(quorum, &volumes, spares.iter().map(|v| VolumeId(*v)), SECONDS(0));
     let expected: Vec<_> = (0..width as usize)
-        .map(|position| Command::Open { position, volume: VolumeId(position as u32 + 1) })
+        .map(|position| WriteCommand::Open { position, volume: VolumeId(position as u32 + 1) })
         .collect();
-    assert_eq!(opens, expected, "all positions open at once");
+    assert_eq!(opens, expected, "all positions open concurrently");
     plan
 }
 
-fn progress(fed: u64, ended: bool, taken: &[u64]) -> Event {
-    Event::Progress { fed, ended, taken: taken.to_vec() }
+fn progress(bytes_queued: u64, ended: bool, bytes_sent: &[u64]) -> WriteEvent {
+    WriteEvent::Progress { bytes_queued, ended, bytes_sent: bytes_sent.to_vec() }
 }
 
 /// Runs events through a plan and collects the commands.
-fn run(plan: &mut WritePlan, events: impl IntoIterator<Item = (u64, Event)>) -> Vec<Command> {
-    events.into_iter().flat_map(|(at, event)| plan.handle(S(at), event)).collect()
+fn run(
+    plan: &mut WritePlan,
+    events: impl IntoIterator<Item = (u64, WriteEvent)>,
+) -> Vec<WriteCommand> {
+    events.into_iter().flat_map(|(at, event)| plan.handle(SECONDS(at), event)).collect()
 }
 
-fn on(volumes: &[u32]) -> Command {
-    Command::Succeed(volumes.iter().map(|v| (*v != 0).then_some(VolumeId(*v))).collect())
+/// A `Succeed` command with these volumes; 0 stands for a dropped position.
+fn succeed_on(volumes: &[u32]) -> WriteCommand {
+    WriteCommand::Succeed(volumes.iter().map(|v| (*v != 0).then_some(VolumeId(*v))).collect())
 }
-
-/// What, quorum, spares, events after the three positions opened, commands.
-type Row = (&'static str, usize, &'static [u32], Vec<(u64, Event)>, Vec<Command>);
 
 #[test]
-fn tables() {
-    use Event::{Acknowledged as A, Connected as C, Failed as F};
-    let dropped = |position| Command::Drop { position, stalled: false };
-    let stalled = |position| Command::Drop { position, stalled: true };
-    let open = |position, volume| Command::Open { position, volume: VolumeId(volume) };
+fn remote_volume_gets_more_time_for_a_chunk_that_the_quorum_needs() {
+    for (bytes_sent, seconds) in [(9, 60), (10, 900)] {
+        let mut plan = plan(1, 1, &[]);
+        plan.remote = true;
+        let no_progress_at = |at| (at, progress(10, true, &[bytes_sent]));
+        assert_eq!(
+            run(
+                &mut plan,
+                [(0, WriteEvent::Connected(0)), no_progress_at(0), no_progress_at(seconds - 1)]
+            ),
+            []
+        );
+        assert_eq!(run(&mut plan, [no_progress_at(seconds)]).last(), Some(&WriteCommand::Fail));
+    }
+}
+
+/// A description, the quorum, the spares, the events (each with its time in seconds) for three positions, and the
+/// expected commands.
+type PlanCase = (&'static str, usize, &'static [u32], Vec<(u64, WriteEvent)>, Vec<WriteCommand>);
+
+#[test]
+fn event_sequences_produce_the_expected_commands() {
+    use WriteEvent::{Acknowledged as A, Connected as C, Failed as F};
+    let dropped = |position| WriteCommand::Drop { position, stalled: false };
+    let stalled = |position| WriteCommand::Drop { position, stalled: true };
+    let open = |position, volume| WriteCommand::Open { position, volume: VolumeId(volume) };
     let connected = || (0..3).map(|p| (0, C(p)));
-    let table: Vec<Row> = vec![
+    let cases: Vec<PlanCase> = vec![
         (
             "everything works",
             2,
             &[],
             connected().chain([(1, A(0)), (1, A(2)), (2, A(1))]).collect(),
-            vec![on(&[1, 2, 3])],
+            vec![succeed_on(&[1, 2, 3])],
         ),
         (
-            "a refusal before data goes to a spare",
+            "a failure before the body moves to a spare",
             2,
             &[9],
             vec![(0, C(0)), (0, F(1)), (0, C(2)), (0, C(1)), (1, A(0)), (1, A(1)), (1, A(2))],
-            vec![open(1, 9), on(&[1, 9, 3])],
+            vec![open(1, 9), succeed_on(&[1, 9, 3])],
         ),
         (
             "without a spare the position is dropped",
             2,
             &[],
             vec![(0, F(1)), (0, C(0)), (0, C(2)), (1, A(0)), (1, A(2))],
-            vec![dropped(1), on(&[1, 0, 3])],
+            vec![dropped(1), succeed_on(&[1, 0, 3])],
         ),
         (
-            "a failure behind the first byte drops, spare or not",
+            "a failure after the first byte drops the position, even with a spare",
             2,
             &[9],
             connected().chain([(1, F(0)), (1, A(1)), (1, A(2))]).collect(),
-            vec![dropped(0), on(&[0, 2, 3])],
+            vec![dropped(0), succeed_on(&[0, 2, 3])],
         ),
         (
-            "below the quorum it fails at once, and only once",
+            "below the quorum the plan fails immediately, and only once",
             2,
             &[],
             connected().chain([(1, F(0)), (1, F(1)), (1, F(2)), (1, A(2))]).collect(),
-            vec![dropped(0), dropped(1), Command::Fail],
+            vec![dropped(0), dropped(1), WriteCommand::Fail],
         ),
         (
-            "one that hangs while others move is dropped after five seconds",
+            "a position that stalls while others advance is dropped after five seconds",
             2,
             &[],
             connected()
@@ -106,7 +129,7 @@ fn tables() {
             vec![stalled(1)],
         ),
         (
-            "a slow source is nobody's fault",
+            "a slow source drops no position",
             2,
             &[],
             connected()
@@ -120,7 +143,7 @@ fn tables() {
             vec![],
         ),
         (
-            "one that does not acknowledge when others did is dropped",
+            "a position that does not acknowledge after the others is dropped",
             2,
             &[],
             connected()
@@ -132,10 +155,10 @@ fn tables() {
                     (3, progress(9, true, &[9, 9, 9])),
                 ])
                 .collect(),
-            vec![stalled(2), on(&[1, 2, 0])],
+            vec![stalled(2), succeed_on(&[1, 2, 0])],
         ),
         (
-            "where the others took long it may take longer",
+            "a position gets more time if the others were slow",
             2,
             &[],
             connected()
@@ -147,10 +170,10 @@ fn tables() {
                     (5, progress(9, true, &[9, 9, 9])),
                 ])
                 .collect(),
-            vec![stalled(2), on(&[1, 2, 0])],
+            vec![stalled(2), succeed_on(&[1, 2, 0])],
         ),
         (
-            "one that never opens is given up once the others are durable",
+            "a position that never opens is dropped once the others are durable",
             2,
             &[],
             vec![
@@ -161,10 +184,10 @@ fn tables() {
                 (1, progress(9, true, &[9, 0, 9])),
                 (2, progress(9, true, &[9, 0, 9])),
             ],
-            vec![stalled(1), on(&[1, 0, 3])],
+            vec![stalled(1), succeed_on(&[1, 0, 3])],
         ),
         (
-            "all of them may take their time, but not for ever",
+            "all positions may stall together, up to a timeout",
             2,
             &[],
             connected()
@@ -174,10 +197,10 @@ fn tables() {
                     (31, progress(9, true, &[9, 9, 9])),
                 ])
                 .collect(),
-            vec![stalled(0), stalled(1), stalled(2), Command::Fail],
+            vec![stalled(0), stalled(1), stalled(2), WriteCommand::Fail],
         ),
         (
-            "one that does not open while others did goes to a spare",
+            "a position that does not open after the others moves to a spare",
             2,
             &[7],
             vec![
@@ -189,14 +212,14 @@ fn tables() {
             vec![open(1, 7)],
         ),
     ];
-    for (what, quorum, spares, events, expected) in table {
-        assert_eq!(run(&mut plan(quorum, 3, spares), events), expected, "{what}");
+    for (case, quorum, spares, events, expected) in cases {
+        assert_eq!(run(&mut plan(quorum, 3, spares), events), expected, "{case}");
     }
 }
 
 proptest! {
-    /// Whatever happens, success names only volumes whose position acknowledged, on distinct
-    /// volumes and at least a quorum of them; and the end is said once.
+    /// For any events, a success lists only acknowledged positions, on distinct volumes, and at least a quorum of them.
+    /// The plan finishes at most once.
     #[test]
     fn success_is_never_claimed_without_a_quorum(
         quorum in 1usize..5,
@@ -206,23 +229,23 @@ proptest! {
         let spares: Vec<u32> = (0..spares).map(|s| 100 + s).collect();
         let mut plan = plan(quorum, 5, &spares);
         let mut acknowledged = std::collections::BTreeSet::new();
-        let mut ends = 0;
+        let mut finishes = 0;
         let mut now = 0;
-        for (position, what, wait) in events {
+        for (position, case, wait) in events {
             now += wait;
-            let event = match what {
-                0 => Event::Connected(position),
-                1 => Event::Acknowledged(position),
-                2 => Event::Failed(position),
+            let event = match case {
+                0 => WriteEvent::Connected(position),
+                1 => WriteEvent::Acknowledged(position),
+                2 => WriteEvent::Failed(position),
                 _ => progress(9, wait > 4, &[9, 0, 9, 3, 9]),
             };
-            if let Event::Acknowledged(p) = event {
+            if let WriteEvent::Acknowledged(p) = event {
                 acknowledged.insert(p);
             }
-            for command in plan.handle(S(now), event) {
+            for command in plan.handle(SECONDS(now), event) {
                 match command {
-                    Command::Succeed(volumes) => {
-                        ends += 1;
+                    WriteCommand::Succeed(volumes) => {
+                        finishes += 1;
                         let durable: Vec<_> = volumes.iter().flatten().collect();
                         prop_assert!(durable.len() >= quorum);
                         let distinct: std::collections::BTreeSet<_> = durable.iter().collect();
@@ -231,11 +254,11 @@ proptest! {
                             prop_assert!(volume.is_none() || acknowledged.contains(&at));
                         }
                     }
-                    Command::Fail => ends += 1,
-                    Command::Open { .. } | Command::Drop { .. } => prop_assert_eq!(ends, 0),
+                    WriteCommand::Fail => finishes += 1,
+                    WriteCommand::Open { .. } | WriteCommand::Drop { .. } => prop_assert_eq!(finishes, 0),
                 }
             }
-            prop_assert!(ends <= 1);
+            prop_assert!(finishes <= 1);
         }
     }
 }
