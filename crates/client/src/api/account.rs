@@ -2,8 +2,10 @@
 
 use crate::{
     Client, Error,
-    changes::{Changes, DEFAULT_LIMIT, awaitable, changes_properties, lists, takes_properties},
-    metadata::{Metadata, Route, ask},
+    builder::{
+        DEFAULT_LIMIT, PropertyEdits, awaitable, changes_properties, lists, takes_properties,
+    },
+    rpc::metadata::{CallRoute, MetadataRpc, call},
 };
 use boxed::boxed;
 use futures::{StreamExt, TryStreamExt, stream, stream::BoxStream};
@@ -17,7 +19,7 @@ use proto::{
 use std::{collections::VecDeque, sync::Arc};
 
 impl Client {
-    /// Creates an account; answers whether it is new.
+    /// Creates an account. Returns whether it is new.
     pub fn create_account(&self, account: &AccountName) -> CreateAccount {
         CreateAccount {
             metadata: self.inner.metadata.clone(),
@@ -26,14 +28,14 @@ impl Client {
         }
     }
 
-    /// An account with its sums and properties.
+    /// Returns an account with its usage totals and properties.
     #[boxed]
     pub async fn show_account(&self, account: &AccountName) -> Result<Account, Error> {
         let request = v1::AccountRequest { account: account.to_string() };
-        let route = Route::Slot(account.slot());
-        let answer =
-            ask!(self.inner.metadata, route, Read, MetadataClient::show_account, request).await?;
-        Ok(answer.try_into()?)
+        let route = CallRoute::Slot(account.slot());
+        let response =
+            call!(self.inner.metadata, route, Read, MetadataClient::show_account, request).await?;
+        Ok(response.try_into()?)
     }
 
     /// Changes the properties of an account.
@@ -41,7 +43,7 @@ impl Client {
         UpdateAccount {
             metadata: self.inner.metadata.clone(),
             account: account.clone(),
-            changes: Changes::default(),
+            changes: PropertyEdits::default(),
         }
     }
 
@@ -53,21 +55,22 @@ impl Client {
             request_id: metadata.request_id(),
             account: account.to_string(),
         };
-        let route = Route::Slot(account.slot());
-        ask!(metadata, route, Write, MetadataClient::delete_account, request).await?;
+        let route = CallRoute::Slot(account.slot());
+        call!(metadata, route, Write, MetadataClient::delete_account, request).await?;
         Ok(())
     }
 
-    /// Every account, in byte order of names.
+    /// Lists all accounts, in byte order of their names.
     #[boxed]
     pub async fn list_accounts(&self) -> Result<Vec<AccountName>, Error> {
         self.all_accounts().try_collect().await
     }
 
-    /// Every account, in byte order of names, as a stream: it holds a page of each partition of the
-    /// metadata, however many accounts there are. An error is its last item.
+    /// Streams all accounts in byte order of their names, buffering one page per metadata partition. The stream
+    /// ends after an error.
     pub fn all_accounts(&self) -> BoxStream<'static, Result<AccountName, Error>> {
-        let names = AccountNames { metadata: self.inner.metadata.clone(), parts: None, last: None };
+        let names =
+            AccountNames { metadata: self.inner.metadata.clone(), cursors: None, last_name: None };
         let next = |mut names: AccountNames| async move {
             let name = names.next().await?;
             Ok(name.map(|name| (name, names)))
@@ -75,7 +78,7 @@ impl Client {
         stream::try_unfold(names, next).boxed()
     }
 
-    /// A page of the containers of an account, 1000 unless a limit is set.
+    /// Lists an account's containers. Awaiting the builder returns one page, of 1,000 entries by default.
     pub fn list_containers(&self, account: &AccountName) -> ListContainers {
         ListContainers {
             metadata: self.inner.metadata.clone(),
@@ -85,10 +88,10 @@ impl Client {
     }
 }
 
-/// Creates an account when awaited: true if it is new.
+/// Creates an account when awaited, and returns whether it is new.
 #[must_use = "nothing happens until it is awaited"]
 pub struct CreateAccount {
-    metadata: Arc<Metadata>,
+    metadata: Arc<MetadataRpc>,
     account: AccountName,
     properties: Properties,
 }
@@ -104,19 +107,19 @@ impl CreateAccount {
             account: self.account.to_string(),
             properties: properties_to(self.properties),
         };
-        let route = Route::Slot(self.account.slot());
-        let answer =
-            ask!(self.metadata, route, Write, MetadataClient::create_account, request).await?;
-        Ok(answer.created)
+        let route = CallRoute::Slot(self.account.slot());
+        let response =
+            call!(self.metadata, route, Write, MetadataClient::create_account, request).await?;
+        Ok(response.created)
     }
 }
 
 /// Changes the properties of an account when awaited.
 #[must_use = "nothing happens until it is awaited"]
 pub struct UpdateAccount {
-    metadata: Arc<Metadata>,
+    metadata: Arc<MetadataRpc>,
     account: AccountName,
-    changes: Changes,
+    changes: PropertyEdits,
 }
 
 changes_properties!(UpdateAccount);
@@ -129,16 +132,16 @@ impl UpdateAccount {
             account: self.account.to_string(),
             properties: Some(self.changes.into_message()),
         };
-        let route = Route::Slot(self.account.slot());
-        ask!(self.metadata, route, Write, MetadataClient::update_account, request).await?;
+        let route = CallRoute::Slot(self.account.slot());
+        call!(self.metadata, route, Write, MetadataClient::update_account, request).await?;
         Ok(())
     }
 }
 
-/// Gives a page of the containers of an account when awaited.
+/// Returns a page of an account's containers when awaited.
 #[must_use = "nothing happens until it is awaited"]
 pub struct ListContainers {
-    metadata: Arc<Metadata>,
+    metadata: Arc<MetadataRpc>,
     account: AccountName,
     query: ListQuery,
 }
@@ -151,71 +154,73 @@ impl ListContainers {
             account: self.account.to_string(),
             query: Some(self.query.clone().into()),
         };
-        let route = Route::Slot(self.account.slot());
-        let answer =
-            ask!(self.metadata, route, Read, MetadataClient::list_containers, request).await?;
-        Ok(answer.try_into()?)
+        let route = CallRoute::Slot(self.account.slot());
+        let response =
+            call!(self.metadata, route, Read, MetadataClient::list_containers, request).await?;
+        Ok(response.try_into()?)
     }
 }
 
-/// The names of all accounts, merged from what the partitions list.
+/// Merges the account listings of all partitions.
 struct AccountNames {
-    metadata: Arc<Metadata>,
-    /// Known once the cluster map is.
-    parts: Option<Vec<Part>>,
-    /// The last one given: what two partitions list is given once.
-    last: Option<AccountName>,
+    metadata: Arc<MetadataRpc>,
+    /// `None` until the cluster map is fetched.
+    cursors: Option<Vec<AccountCursor>>,
+    /// The last name returned, to skip a name that two partitions list.
+    last_name: Option<AccountName>,
 }
 
-/// The accounts that one partition lists.
-struct Part {
+/// The position in one partition's account listing.
+struct AccountCursor {
     partition: PartitionId,
     page: VecDeque<AccountName>,
     /// Where the next page starts, if there is one.
-    next: Option<String>,
+    next_marker: Option<String>,
 }
 
 impl AccountNames {
     async fn next(&mut self) -> Result<Option<AccountName>, Error> {
-        if self.parts.is_none() {
+        if self.cursors.is_none() {
             let map = self.metadata.map().await?;
-            let part = |partition: &Partition| Part {
+            let cursor = |partition: &Partition| AccountCursor {
                 partition: partition.id,
                 page: VecDeque::new(),
-                next: Some(String::new()),
+                next_marker: Some(String::new()),
             };
-            self.parts = Some(map.partitions.iter().map(part).collect());
+            self.cursors = Some(map.partitions.iter().map(cursor).collect());
         }
-        let Some(parts) = &mut self.parts else { return Ok(None) };
+        let Some(cursors) = &mut self.cursors else { return Ok(None) };
         loop {
-            for part in parts.iter_mut() {
-                part.fill(&self.metadata).await?;
+            for cursor in cursors.iter_mut() {
+                cursor.fill(&self.metadata).await?;
             }
-            let first = parts.iter_mut().filter(|part| !part.page.is_empty());
-            let first = first.min_by(|a, b| a.page.front().cmp(&b.page.front()));
-            let Some(name) = first.and_then(|part| part.page.pop_front()) else { return Ok(None) };
-            if self.last.as_ref() != Some(&name) {
-                self.last = Some(name.clone());
+            let smallest = cursors.iter_mut().filter(|cursor| !cursor.page.is_empty());
+            let smallest = smallest.min_by(|a, b| a.page.front().cmp(&b.page.front()));
+            let Some(name) = smallest.and_then(|cursor| cursor.page.pop_front()) else {
+                return Ok(None);
+            };
+            if self.last_name.as_ref() != Some(&name) {
+                self.last_name = Some(name.clone());
                 return Ok(Some(name));
             }
         }
     }
 }
 
-impl Part {
-    /// Asks for the next page if the one before is read.
-    async fn fill(&mut self, metadata: &Arc<Metadata>) -> Result<(), Error> {
+impl AccountCursor {
+    /// Fetches the next page if the current page is consumed.
+    async fn fill(&mut self, metadata: &Arc<MetadataRpc>) -> Result<(), Error> {
         while self.page.is_empty()
-            && let Some(marker) = &self.next
+            && let Some(marker) = &self.next_marker
         {
             let request = v1::ListAccountsRequest {
                 partition: self.partition.0,
                 marker: marker.clone(),
                 limit: DEFAULT_LIMIT,
             };
-            let route = Route::Partition(self.partition);
-            let page = ask!(metadata, route, Read, MetadataClient::list_accounts, request).await?;
-            self.next = page.accounts.last().filter(|_| page.truncated).cloned();
+            let route = CallRoute::Partition(self.partition);
+            let page = call!(metadata, route, Read, MetadataClient::list_accounts, request).await?;
+            self.next_marker = page.accounts.last().filter(|_| page.truncated).cloned();
             self.page = page.accounts.iter().map(|name| name.parse()).collect::<Result<_, _>>()?;
         }
         Ok(())

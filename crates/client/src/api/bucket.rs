@@ -1,31 +1,31 @@
-//! Global names of buckets, and documents of containers. For gateways and operators.
+//! Global bucket names, and bucket configurations such as lifecycle or CORS rules. For gateways and operators.
 
 use crate::{
     Client, Error,
-    level::{DOCUMENTS, KEYS},
-    metadata::{Metadata, Route, ask},
+    rpc::metadata::{CallRoute, MetadataRpc, call},
 };
 use boxed::boxed;
-use model::{AccountName, Claim, Container, ContainerId, ContainerName, DocumentKind};
+use model::{AccountName, Claim, Container, ContainerId, ContainerName, DocumentKind, level};
 use proto::{
     convert::document_kind_to,
     v1::{self, buckets_client::BucketsClient},
 };
 use std::sync::Arc;
 
-/// The calls about bucket names. From [`Client::buckets`].
+/// The API for reserving bucket names, from [`Client::buckets`].
 #[derive(Clone)]
 pub struct Buckets {
-    metadata: Arc<Metadata>,
+    metadata: Arc<MetadataRpc>,
 }
 
 impl Client {
-    /// The claims that give each bucket name to one account.
+    /// The API for claims: reservations that assign each bucket name to one account.
     pub fn buckets(&self) -> Buckets {
         Buckets { metadata: self.inner.metadata.clone() }
     }
 
-    /// Writes a document of at most 128 KiB, or removes it with its job and events.
+    /// Stores a bucket configuration (a *document*) of at most 128 KiB. `None` removes the configuration, with its
+    /// background job and its undelivered events.
     ///
     /// # Errors
     /// [`Error::Conflict`] if the container is frozen, or was deleted and created again.
@@ -36,8 +36,9 @@ impl Client {
         kind: DocumentKind,
         document: Option<Vec<u8>>,
     ) -> Result<(), Error> {
-        let (metadata, route) = (&self.inner.metadata, Route::Slot(container.id.slot()));
-        // Each step that does not end it removes a thousand of a bounded number of events.
+        let (metadata, route) = (&self.inner.metadata, CallRoute::Slot(container.id.slot()));
+        // A request that leaves the change incomplete has removed 1,000 queued events. The queue is bounded, so the
+        // loop terminates.
         loop {
             let request = v1::PutDocumentRequest {
                 request_id: metadata.request_id(),
@@ -47,15 +48,21 @@ impl Client {
                 kind: document_kind_to(kind),
                 document: document.clone(),
             };
-            let step =
-                ask!(metadata, route, Write, BucketsClient::put_document, request, DOCUMENTS);
+            let step = call!(
+                metadata,
+                route,
+                Write,
+                BucketsClient::put_document,
+                request,
+                level::BUCKET_CONFIGS
+            );
             if step.await?.complete {
                 return Ok(());
             }
         }
     }
 
-    /// Revision and bytes of a document, if the container has one of this kind.
+    /// Returns the change counter and the bytes of a bucket configuration, if the container has one of this kind.
     #[boxed]
     pub async fn document(
         &self,
@@ -63,25 +70,31 @@ impl Client {
         container: &ContainerName,
         kind: DocumentKind,
     ) -> Result<Option<(u64, Vec<u8>)>, Error> {
-        let route = Route::Slot(ContainerId::of(account, container).slot());
+        let route = CallRoute::Slot(ContainerId::of(account, container).slot());
         let request = v1::GetDocumentRequest {
             account: account.to_string(),
             container: container.to_string(),
             kind: document_kind_to(kind),
         };
         let metadata = &self.inner.metadata;
-        let found =
-            ask!(metadata, route, Read, BucketsClient::get_document, request, DOCUMENTS).await?;
-        Ok(found.revision.zip(Some(found.document)))
+        let response = call!(
+            metadata,
+            route,
+            Read,
+            BucketsClient::get_document,
+            request,
+            level::BUCKET_CONFIGS
+        )
+        .await?;
+        Ok(response.revision.zip(Some(response.document)))
     }
 }
 
 impl Buckets {
-    /// Claims a free name or renews the account's claim. Returns the claim that holds afterwards,
-    /// which may be another account's.
+    /// Claims a free name, or renews the account's claim. Returns the resulting claim, which may be another account's.
     ///
-    /// `replacing` is a claim whose container does not exist. It is replaced if it is a minute old and
-    /// was not renewed.
+    /// Pass an existing claim as `replacing` if its container does not exist. That claim is replaced if it is at least
+    /// a minute old and was not renewed.
     #[boxed]
     pub async fn claim(
         &self,
@@ -95,21 +108,35 @@ impl Buckets {
             account: account.to_string(),
             replacing: replacing.cloned().map(Into::into),
         };
-        let route = Route::Slot(Claim::slot(bucket));
-        let claim = ask!(self.metadata, route, Write, BucketsClient::claim_bucket, request, KEYS);
+        let route = CallRoute::Slot(Claim::slot(bucket));
+        let claim = call!(
+            self.metadata,
+            route,
+            Write,
+            BucketsClient::claim_bucket,
+            request,
+            level::ACCESS_KEYS
+        );
         Ok(claim.await?.try_into()?)
     }
 
-    /// The claim of a name.
+    /// Returns the claim on a name, if there is one.
     #[boxed]
     pub async fn show(&self, bucket: &ContainerName) -> Result<Option<Claim>, Error> {
         let request = v1::ShowClaimRequest { bucket: bucket.to_string() };
-        let route = Route::Slot(Claim::slot(bucket));
-        let found = ask!(self.metadata, route, Read, BucketsClient::show_claim, request, KEYS);
-        Ok(found.await?.claim.map(Claim::try_from).transpose()?)
+        let route = CallRoute::Slot(Claim::slot(bucket));
+        let response = call!(
+            self.metadata,
+            route,
+            Read,
+            BucketsClient::show_claim,
+            request,
+            level::ACCESS_KEYS
+        );
+        Ok(response.await?.claim.map(Claim::try_from).transpose()?)
     }
 
-    /// Frees a name. A claim that was renewed or replaced meanwhile stays, which is no error.
+    /// Releases a name. Does nothing if the claim was renewed or replaced in the meantime.
     #[boxed]
     pub async fn release(&self, bucket: &ContainerName, claim: &Claim) -> Result<(), Error> {
         let request = v1::ReleaseBucketRequest {
@@ -117,8 +144,16 @@ impl Buckets {
             bucket: bucket.to_string(),
             claim: Some(claim.clone().into()),
         };
-        let route = Route::Slot(Claim::slot(bucket));
-        ask!(self.metadata, route, Write, BucketsClient::release_bucket, request, KEYS).await?;
+        let route = CallRoute::Slot(Claim::slot(bucket));
+        call!(
+            self.metadata,
+            route,
+            Write,
+            BucketsClient::release_bucket,
+            request,
+            level::ACCESS_KEYS
+        )
+        .await?;
         Ok(())
     }
 }

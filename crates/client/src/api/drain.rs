@@ -1,14 +1,18 @@
-//! Draining objects, and addressing them by their contents.
+//! Discarding an object's data, and looking objects up by content ID. OpenIO calls the former a *drain*; it is
+//! unrelated to the drain of a volume.
 
-use crate::{Client, Error, changes::awaitable, container::Place, metadata::ask};
+use crate::{
+    Client, Error,
+    builder::awaitable,
+    rpc::{container_handle::ContainerHandle, metadata::call},
+};
 use boxed::boxed;
 use model::{AccountName, ContainerName, ContentId, ObjectName, Precondition, Version};
 use proto::v1::{self, metadata_client::MetadataClient};
 
 impl Client {
-    /// Drops the content of an object and keeps everything else: it is still listed and shown,
-    /// with its size, and its properties can be changed. Whatever needs its bytes then fails
-    /// with [`Error::Drained`]. To drain it again changes nothing.
+    /// Permanently deletes an object's data and keeps its metadata. The object is still listed with its size, and
+    /// its properties can be changed. Calls that need the data fail with [`Error::Drained`]. Idempotent.
     pub fn drain_object(
         &self,
         account: &AccountName,
@@ -16,15 +20,14 @@ impl Client {
         object: &ObjectName,
     ) -> DrainObject {
         DrainObject {
-            place: self.place(account, container),
+            handle: self.handle(account, container),
             object: object.clone(),
             version: None,
             precondition: Precondition::None,
         }
     }
 
-    /// The object and the version of a container that have a content id. Every other call takes
-    /// names.
+    /// Returns the name and version of the object with this content ID. All other calls address objects by name.
     #[boxed]
     pub async fn resolve_content(
         &self,
@@ -32,22 +35,23 @@ impl Client {
         container: &ContainerName,
         content: &ContentId,
     ) -> Result<(ObjectName, Version), Error> {
-        let place = self.place(account, container);
+        let handle = self.handle(account, container);
         let request = v1::ResolveContentRequest {
             account: account.to_string(),
             container: container.to_string(),
             content: content.0.to_vec(),
         };
-        let (metadata, route) = (&place.metadata, place.route());
-        let answer = ask!(metadata, route, Read, MetadataClient::resolve_content, request).await?;
-        Ok((answer.object.parse()?, Version(answer.version)))
+        let (metadata, route) = (&handle.metadata, handle.route());
+        let response =
+            call!(metadata, route, Read, MetadataClient::resolve_content, request).await?;
+        Ok((response.object.parse()?, Version(response.version)))
     }
 }
 
-/// Drains an object when awaited.
+/// Permanently deletes an object's data when awaited.
 #[must_use = "nothing happens until it is awaited"]
 pub struct DrainObject {
-    place: Place,
+    handle: ContainerHandle,
     object: ObjectName,
     version: Option<Version>,
     precondition: Precondition,
@@ -56,29 +60,29 @@ pub struct DrainObject {
 awaitable!(DrainObject => ());
 
 impl DrainObject {
-    /// The version to drain; the latest otherwise.
+    /// Selects the version. Defaults to the latest.
     pub fn version(mut self, version: Version) -> Self {
         self.version = Some(version);
         self
     }
 
-    /// What must hold of the object.
+    /// Sets a precondition on the object.
     pub fn precondition(mut self, precondition: Precondition) -> Self {
         self.precondition = precondition;
         self
     }
 
     async fn run(self) -> Result<(), Error> {
-        let (metadata, route) = (&self.place.metadata, self.place.route());
+        let (metadata, route) = (&self.handle.metadata, self.handle.route());
         let request = v1::DrainObjectRequest {
             request_id: metadata.request_id(),
-            account: self.place.account.to_string(),
-            container: self.place.container.to_string(),
+            account: self.handle.account.to_string(),
+            container: self.handle.container.to_string(),
             object: self.object.to_string(),
             version: self.version.map(|v| v.0),
             precondition: Some(self.precondition.clone().into()),
         };
-        ask!(metadata, route, Write, MetadataClient::drain_object, request).await?;
+        call!(metadata, route, Write, MetadataClient::drain_object, request).await?;
         Ok(())
     }
 }

@@ -1,36 +1,31 @@
 //! Reading an object: locate, then stream.
 
-mod sections;
-
 use crate::{
-    ByteRange, Damage, Damages, Download, Error, VolumeRef,
-    changes::{awaitable, names_revision},
-    client::Inner,
-    container::Place,
+    ByteRange, Damages, Download, Error,
+    builder::{awaitable, names_revision},
     counters::Counters,
-    locate::{Found, Want, find},
-    metadata::ask,
-    parts::{Page, Parts, Wanted},
-    reader::{self, Contents, ReadContext, Section, Whereabouts},
-    small::SmallRead,
-    timings::{Stopwatch, Timings},
+    read::{
+        locate::{LocateMode, LocatedRevision, locate_revision},
+        open::start_download,
+        parts::{LocatedParts, PartPager, PartQuery},
+        small_reader::SmallRead,
+    },
+    rpc::{container_handle::ContainerHandle, context::ClientContext},
+    timings::{StageTimer, Timings},
 };
 use boxed::boxed;
 use futures::{
     StreamExt, TryStreamExt,
-    future::BoxFuture,
     stream::{self, BoxStream},
 };
-use model::{Object, ObjectName, Part, Subject, Version, Which};
-use proto::v1::{self, metadata_client::MetadataClient};
-use sections::Paged;
+use model::{Object, ObjectName, Part, Subject, Which};
 use std::{ops::Range, sync::Arc};
 
-/// Reads an object when awaited: what is known of it, and its bytes as a stream.
+/// Returns an object's metadata and a stream of its data when awaited.
 #[must_use = "nothing happens until it is awaited"]
 pub struct GetObject {
-    pub(crate) client: Arc<Inner>,
-    pub(crate) place: Place,
+    pub(crate) client: Arc<ClientContext>,
+    pub(crate) handle: ContainerHandle,
     pub(crate) object: ObjectName,
     pub(crate) which: Which,
     pub(crate) ranges: Vec<ByteRange>,
@@ -42,8 +37,8 @@ awaitable!(GetObject => Download);
 names_revision!(GetObject);
 
 impl GetObject {
-    /// Adds a range. Several give their bytes one after the other, in the order they were
-    /// added; they may overlap. Without any, the whole content is read.
+    /// Adds a byte range. Several ranges are concatenated in the order in which they were added, and may overlap.
+    /// Without ranges, the whole object is read.
     pub fn range(mut self, range: impl Into<ByteRange>) -> Self {
         self.ranges.push(range.into());
         self
@@ -55,38 +50,40 @@ impl GetObject {
         self
     }
 
-    /// Reads an encrypted content as it is stored, for a caller who heeds [`Object::encryption`].
-    /// Otherwise reading it is [`Error::Invalid`].
+    /// Returns an encrypted object's ciphertext, for callers that handle [`Object::encryption`]. Without this
+    /// option, reading an encrypted object fails with [`Error::Invalid`].
     pub fn cipher_text(mut self) -> Self {
         self.cipher_text = true;
         self
     }
 
-    /// Measures the stages. The last of them ends with the stream.
+    /// Records the duration of each stage. The last stage finishes with the stream.
     pub fn timings(mut self, timings: &Timings) -> Self {
         self.timings = Some(timings.clone());
         self
     }
 
-    /// Locates the object and reads nothing of it yet: for who must know what it is, its size
-    /// above all, before it can say which bytes it wants. Ranges that were added are ignored.
+    /// Locates the object without reading it, for callers that need its metadata, such as the size, to choose
+    /// ranges. Ranges that were already added are ignored.
     ///
     /// # Errors
-    /// As awaiting it.
+    /// The same as when awaiting the builder.
     #[boxed]
     pub async fn open(mut self) -> Result<OpenObject, Error> {
-        let watch = Stopwatch::start(self.timings.take());
-        let found = Arc::new(find(&self.place, &self.object, self.which, Want::Bytes).await?);
-        let object = &found.object;
+        let timer = StageTimer::start(self.timings.take());
+        let located = Arc::new(
+            locate_revision(&self.handle, &self.object, self.which, LocateMode::Data).await?,
+        );
+        let object = &located.object;
         if object.entry.marker {
             return Err(Error::from(model::Error::not_found(
                 Subject::Object,
                 format!("version {} of {} is a delete marker", object.entry.version, self.object),
             )));
         }
-        watch.split(|s| &mut s.resolve);
-        let Self { client, place, cipher_text, .. } = self;
-        Ok(OpenObject { client, place, found, watch, cipher_text })
+        timer.record_since_start(|s| &mut s.resolve);
+        let Self { client, handle, cipher_text, .. } = self;
+        Ok(OpenObject { client, handle, located, timer, cipher_text })
     }
 
     async fn run(mut self) -> Result<Download, Error> {
@@ -95,52 +92,57 @@ impl GetObject {
     }
 }
 
-/// A version of an object that was located: what is known of it, and its bytes on demand.
+/// A located version: its metadata, and its data on demand.
 #[derive(Clone)]
 pub struct OpenObject {
-    client: Arc<Inner>,
-    place: Place,
-    found: Arc<Found>,
-    watch: Stopwatch,
+    client: Arc<ClientContext>,
+    handle: ContainerHandle,
+    located: Arc<LocatedRevision>,
+    timer: StageTimer,
     cipher_text: bool,
 }
 
 impl OpenObject {
-    /// The object, with its properties. One that is small or made of parts has no extents here:
-    /// [`Client::place_of_object`](crate::Client::place_of_object) gives its chunks.
+    /// The object, with its properties. Small and multipart objects have no extents here; use
+    /// [`Client::place_of_object`](crate::Client::place_of_object) for their chunks.
     pub fn object(&self) -> &Object {
-        &self.found.object
+        &self.located.object
     }
 
-    /// The parts that overlap a range, each with the offset of its first byte in the content. A version
-    /// that was not completed from an upload has none.
+    /// Streams the parts that overlap a byte range, each with its offset in the object. Only multipart objects have
+    /// parts.
     pub fn parts(&self, range: Range<u64>) -> BoxStream<'static, Result<(u64, Part), Error>> {
         let entry = &self.object().entry;
-        let Some(parts) = Parts::of(&self.place, entry) else { return stream::empty().boxed() };
-        let each = |page: Page| stream::iter(page.parts).map(|it| Ok((it.offset, it.part)));
-        let pages = parts.without_tables().pages(range.start..range.end.min(entry.size));
-        pages.map_ok(each).try_flatten().boxed()
+        let Some(parts) = PartPager::of(&self.handle, entry) else {
+            return stream::empty().boxed();
+        };
+        let parts_with_offsets = |page: LocatedParts| {
+            stream::iter(page.parts).map(|located| Ok((located.offset, located.part)))
+        };
+        let pages = parts.without_chunk_maps().pages(range.start..range.end.min(entry.size));
+        pages.map_ok(parts_with_offsets).try_flatten().boxed()
     }
 
-    /// The nth part, counted from 1 whatever the parts' numbers, with its offset in the content.
+    /// Returns the nth part and its offset in the object. `n` counts from 1, regardless of the part numbers that the
+    /// uploader chose.
     ///
     /// # Errors
-    /// [`Error::NoSuchObject`] if the version was removed and the deletion grace is over.
+    /// [`Error::NoSuchObject`] if the version was removed and the grace period for its deletion has passed.
     #[boxed]
     pub async fn part(&self, n: u32) -> Result<Option<(u64, Part)>, Error> {
         let n = u64::from(n);
-        let parts = Parts::of(&self.place, &self.object().entry);
+        let parts = PartPager::of(&self.handle, &self.object().entry);
         let Some(parts) = parts.filter(|parts| (1..=parts.count).contains(&n)) else {
             return Ok(None);
         };
-        let page = parts.without_tables().page(&Wanted::Positions(n - 1..n)).await?;
-        Ok(page.parts.into_iter().next().map(|it| (it.offset, it.part)))
+        let page = parts.without_chunk_maps().page(&PartQuery::Ordinals(n - 1..n)).await?;
+        Ok(page.parts.into_iter().next().map(|located| (located.offset, located.part)))
     }
 
-    /// Starts reading ranges, one after the other, or without any the whole content.
+    /// Starts reading the ranges in order. Without ranges, reads the whole object.
     ///
     /// # Errors
-    /// As [`ByteRange::resolve`]; [`Error::Corrupt`] if the metadata contradicts itself.
+    /// The errors of [`ByteRange::resolve`]; [`Error::Corrupt`] if the metadata is inconsistent.
     pub fn read(
         &self,
         ranges: impl IntoIterator<Item = impl Into<ByteRange>>,
@@ -150,116 +152,38 @@ impl OpenObject {
             return Err(Error::invalid(format!("{name} is encrypted: read it through a gateway")));
         }
         let size = self.object().entry.size;
-        let mut wanted = Vec::new();
+        let mut resolved = Vec::new();
         for range in ranges {
-            wanted.push(range.into().resolve(size)?);
+            resolved.push(range.into().resolve(size)?);
         }
-        if wanted.is_empty() {
-            wanted.push(0..size);
+        if resolved.is_empty() {
+            resolved.push(0..size);
         }
-        let Found { object, volumes, small } = &*self.found;
+        let LocatedRevision { object, volumes, small } = &*self.located;
         let download = match small {
-            Some(_) => self.read_small(wanted),
-            None => {
-                open(&self.client, self.place.clone(), object.clone(), volumes.clone(), wanted)?
-            }
+            Some(_) => self.read_small(resolved),
+            None => start_download(
+                &self.client,
+                self.handle.clone(),
+                object.clone(),
+                volumes.clone(),
+                resolved,
+            )?,
         };
-        Ok(download.timed(self.watch.clone()))
+        Ok(download.with_timer(self.timer.clone()))
     }
 
     fn read_small(&self, ranges: Vec<Range<u64>>) -> Download {
-        let Self { client, place, found, .. } = self.clone();
+        let Self { client, handle, located, .. } = self.clone();
         let damages = Damages::default();
-        let (noted, length) = (damages.clone(), ranges.iter().map(|r| r.end - r.start).sum());
-        let content = Box::pin(async move {
-            let bytes = SmallRead::new(&client, &place, &found).noting(noted).run().await?;
+        let (read_damages, length) =
+            (damages.clone(), ranges.iter().map(|r| r.end - r.start).sum());
+        let data = Box::pin(async move {
+            let bytes =
+                SmallRead::new(&client, &handle, &located).with_damages(read_damages).run().await?;
             Counters::add(&client.counters.bytes_read, length);
             Ok(bytes)
         });
-        Download::of_small(self.found.clone(), ranges, damages, content)
-    }
-}
-
-/// Starts reading ranges of a version that was located.
-pub(crate) fn open(
-    client: &Arc<Inner>,
-    place: Place,
-    object: Object,
-    volumes: Vec<VolumeRef>,
-    ranges: Vec<Range<u64>>,
-) -> Result<Download, Error> {
-    let (name, size) = (&object.entry.name, object.entry.size);
-    let stored: u64 = object.extents().iter().map(model::Extent::length).sum();
-    let parts = Parts::of(&place, &object.entry);
-    if parts.is_none() && stored != size {
-        return Err(Error::corrupt(format!(
-            "{name} has {size} bytes, but its chunk tables have {stored}"
-        )));
-    }
-    let damages = Damages::default();
-    let version = Arc::new(OfMetadata::new(place, &object));
-    let context = ReadContext {
-        servers: client.servers.clone(),
-        memory: client.memory.clone(),
-        counters: client.counters.clone(),
-        contents: version.clone(),
-        damages: damages.clone(),
-    };
-    let whole = matches!(ranges.as_slice(), [one] if *one == (0..size));
-    let sections = match parts {
-        Some(parts) => {
-            Paged { version, object: object.clone(), parts, whole }.sections(ranges.clone())
-        }
-        None => Section::only(version, Whereabouts::new(object.clone(), volumes), &ranges, whole),
-    };
-    let (parts, task) = reader::start(context, sections);
-    Ok(Download::new(object, ranges, damages, parts, task))
-}
-
-/// A version, as the metadata servers know it.
-#[derive(Clone)]
-pub(crate) struct OfMetadata {
-    place: Place,
-    object: ObjectName,
-    version: Version,
-}
-
-impl OfMetadata {
-    pub(crate) fn new(place: Place, object: &Object) -> Self {
-        Self { place, object: object.entry.name.clone(), version: object.entry.version }
-    }
-
-    pub(crate) fn find(&self, want: Want) -> BoxFuture<'static, Result<Found, Error>> {
-        let Self { place, object, version } = self.clone();
-        Box::pin(async move { find(&place, &object, Which::Number(version), want).await })
-    }
-}
-
-impl Contents for OfMetadata {
-    fn locate(&self) -> BoxFuture<'static, Result<(Object, Vec<VolumeRef>), Error>> {
-        let found = self.find(Want::Chunks);
-        Box::pin(async move { found.await.map(|found| (found.object, found.volumes)) })
-    }
-
-    fn report(&self, damages: Vec<Damage>) -> BoxFuture<'static, Result<(), Error>> {
-        let damage = |d: Damage| v1::report_damage_request::Damage {
-            chunk: d.chunk.to_string(),
-            volume: d.volume.0,
-            reason: d.kind.to_string(),
-        };
-        let request = v1::ReportDamageRequest {
-            account: self.place.account.to_string(),
-            container: self.place.container.to_string(),
-            object: self.object.to_string(),
-            version: self.version.0,
-            damages: damages.into_iter().map(damage).collect(),
-        };
-        let place = self.place.clone();
-        Box::pin(async move {
-            let route = place.route();
-            // Told twice, it is checked twice.
-            ask!(place.metadata, route, Read, MetadataClient::report_damage, request).await?;
-            Ok(())
-        })
+        Download::from_small(self.located.clone(), ranges, damages, data)
     }
 }

@@ -1,38 +1,40 @@
-//! Whether an object is there, as far as one wants to be sure.
+//! Existence checks for objects, optionally including their chunks.
 
 use crate::{
     ChunkState, Client, Error, VolumeRef,
-    changes::{awaitable, names_revision},
-    client::Inner,
-    container::Place,
-    locate::{Found, Tables, Want, find, show, tables},
-    small::{Small, rows},
+    api::locate::{LocatedExtents, chunk_maps},
+    builder::{awaitable, names_revision},
+    read::{
+        locate::{LocateMode, LocatedRevision, fetch_metadata, locate_revision},
+        small::{SmallLocation, metachunk_ranges},
+        version::report_states,
+    },
+    rpc::{container_handle::ContainerHandle, context::ClientContext},
 };
 use futures::{StreamExt, TryStreamExt, stream};
-use model::{AccountName, ChunkName, ContainerName, Extent, ObjectName, VolumeId, Which};
+use model::{AccountName, ChunkName, ContainerName, Extent, Object, ObjectName, VolumeId, Which};
 use std::{collections::BTreeMap, sync::Arc};
 
-/// Metachunks asked for at the same time, each at all its chunk servers.
-const METACHUNKS_AT_ONCE: usize = 8;
+/// Maximum number of metachunks checked concurrently, each on all its chunk servers.
+const MAX_CONCURRENT_METACHUNKS: usize = 8;
 
-/// What must be there for an object to count as present. For a packed content the chunks are those of
-/// its pack, and their servers verify them whole. A content that waits in the metadata needs none.
+/// How much must exist for an object to count as present. For a packed object, the servers fully verify the pack's
+/// chunks. An object with inline data needs no chunks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum TrustLevel {
-    /// Its metadata; its chunks are not looked at.
+    /// Only the metadata. Chunks are not checked.
     #[default]
     Metadata,
-    /// Of each metachunk as many chunks as are needed to read it, by their ends: only who reads all
-    /// of them knows that no bit is flipped.
+    /// Enough chunks to read each metachunk. Only the end of each chunk is checked, so bit rot is not detected.
     Readable,
-    /// Every chunk of every metachunk, looked at in the same way.
+    /// Every chunk of every metachunk must be present. As with `Readable`, only the end of each chunk is checked.
     Complete,
 }
 
 impl Client {
-    /// Whether an object is there: true or false for what is certain, an error where it cannot
-    /// be found out. An account or a container that does not exist has no objects, and neither
-    /// has a delete marker or a drained object content to read.
+    /// Returns whether an object exists, or an error if that cannot be determined. Returns false for a missing account
+    /// or container, and for a delete marker. If chunks are checked, also returns false for an object whose data was
+    /// discarded ([`Client::drain_object`]).
     pub fn head_object(
         &self,
         account: &AccountName,
@@ -41,7 +43,7 @@ impl Client {
     ) -> HeadObject {
         HeadObject {
             client: self.inner.clone(),
-            place: self.place(account, container),
+            handle: self.handle(account, container),
             object: object.clone(),
             which: Which::Current,
             trust: TrustLevel::Metadata,
@@ -49,11 +51,11 @@ impl Client {
     }
 }
 
-/// Says whether an object is there when awaited.
+/// Returns whether an object exists when awaited.
 #[must_use = "nothing happens until it is awaited"]
 pub struct HeadObject {
-    client: Arc<Inner>,
-    place: Place,
+    client: Arc<ClientContext>,
+    handle: ContainerHandle,
     object: ObjectName,
     which: Which,
     trust: TrustLevel,
@@ -63,15 +65,15 @@ awaitable!(HeadObject => bool);
 names_revision!(HeadObject);
 
 impl HeadObject {
-    /// What must be there; the metadata alone otherwise.
+    /// Sets how much is checked. Defaults to the metadata only.
     pub fn trust(mut self, trust: TrustLevel) -> Self {
         self.trust = trust;
         self
     }
 
     async fn run(self) -> Result<bool, Error> {
-        match self.is_complete().await {
-            // There is nothing of it to read.
+        match self.exists().await {
+            // The object's data was discarded, so there is nothing to read.
             Err(Error::Drained(_)) => Ok(false),
             Err(Error::NoSuchAccount(_) | Error::NoSuchContainer(_) | Error::NoSuchObject(_)) => {
                 Ok(false)
@@ -80,41 +82,45 @@ impl HeadObject {
         }
     }
 
-    async fn is_complete(&self) -> Result<bool, Error> {
+    async fn exists(&self) -> Result<bool, Error> {
         if self.trust == TrustLevel::Metadata {
-            return Ok(!show(&self.place, &self.object, self.which, false).await?.entry.marker);
+            return Ok(!fetch_metadata(&self.handle, &self.object, self.which, false)
+                .await?
+                .entry
+                .marker);
         }
-        let Found { object, volumes, small } =
-            find(&self.place, &self.object, self.which, Want::States).await?;
+        let LocatedRevision { object, volumes, small } =
+            locate_revision(&self.handle, &self.object, self.which, LocateMode::ChunkStates)
+                .await?;
         if object.entry.marker {
             return Ok(false);
         }
         if let Some(small) = small {
-            return self.is_small_there(&small, object.entry.size);
+            return self.check_small(&small, object.entry.size);
         }
-        let mut tables = tables(&self.place, &object, volumes);
-        while let Some(some) = tables.try_next().await? {
-            if !self.are_there(some).await? {
+        let mut chunk_map_pages = chunk_maps(&self.handle, &object, volumes);
+        while let Some(batch) = chunk_map_pages.try_next().await? {
+            if !self.check_extents(&object, batch).await? {
                 return Ok(false);
             }
         }
         Ok(true)
     }
 
-    fn is_small_there(&self, small: &Small, size: u64) -> Result<bool, Error> {
-        let Some((pack, range)) = small.in_pack(size) else { return Ok(true) };
-        for (number, _) in rows(pack, range) {
+    fn check_small(&self, small: &SmallLocation, size: u64) -> Result<bool, Error> {
+        let Some((pack, range)) = small.pack_range(size) else { return Ok(true) };
+        for (number, _) in metachunk_ranges(pack, range) {
             let positions = 0..pack.method.width() as u8;
             let states: Vec<_> = positions.filter_map(|at| small.state(number, at)).collect();
-            if !self.are_enough(&states, self.needed(pack), number)? {
+            if !self.has_enough_chunks(&states, self.chunks_needed(pack), number)? {
                 return Ok(false);
             }
         }
         Ok(true)
     }
 
-    /// Chunks of each metachunk that must be there.
-    fn needed(&self, extent: &Extent) -> usize {
+    /// The number of chunks that each metachunk must have.
+    fn chunks_needed(&self, extent: &Extent) -> usize {
         match self.trust {
             TrustLevel::Metadata => 0,
             TrustLevel::Readable => extent.method.data(),
@@ -122,35 +128,40 @@ impl HeadObject {
         }
     }
 
-    async fn are_there(&self, (extents, volumes): Tables) -> Result<bool, Error> {
+    async fn check_extents(
+        &self,
+        object: &Object,
+        (extents, volumes): LocatedExtents,
+    ) -> Result<bool, Error> {
         let volumes = volumes.into_iter().map(|v| (v.id, v)).collect();
-        let mut asked = Vec::new();
+        let mut checks = Vec::new();
         for extent in &extents {
             for number in 0..extent.metachunks.len() {
-                asked.push(self.is_there(extent, number as u32, &volumes));
+                checks.push(self.check_metachunk(object, extent, number as u32, &volumes));
             }
         }
-        let mut answers = stream::iter(asked).buffer_unordered(METACHUNKS_AT_ONCE);
-        while let Some(there) = answers.next().await {
-            // One metachunk that is not there is enough to know.
-            if !there? {
+        let mut results = stream::iter(checks).buffer_unordered(MAX_CONCURRENT_METACHUNKS);
+        while let Some(present) = results.next().await {
+            // One incomplete metachunk decides the result.
+            if !present? {
                 return Ok(false);
             }
         }
         Ok(true)
     }
 
-    /// Whether enough chunks of a metachunk are where they should be.
-    async fn is_there(
+    /// Whether enough chunks of a metachunk are present on their volumes.
+    async fn check_metachunk(
         &self,
+        object: &Object,
         extent: &Extent,
         number: u32,
         volumes: &BTreeMap<VolumeId, VolumeRef>,
     ) -> Result<bool, Error> {
-        let Some(row) = extent.metachunks.get(number as usize) else { return Ok(false) };
-        let needed = self.needed(extent);
+        let Some(metachunk) = extent.metachunks.get(number as usize) else { return Ok(false) };
+        let needed = self.chunks_needed(extent);
         let chunks: Vec<(&VolumeRef, ChunkName)> = (0u8..)
-            .zip(&row.volumes)
+            .zip(&metachunk.volumes)
             .filter_map(|(position, volume)| {
                 Some((volumes.get(&(*volume)?)?, extent.chunk_name(number, position)?))
             })
@@ -158,28 +169,41 @@ impl HeadObject {
         if chunks.len() < needed {
             return Ok(false);
         }
-        let asked = chunks.iter().map(|(volume, name)| self.client.servers.inspect(volume, name));
-        self.are_enough(&futures::future::join_all(asked).await, needed, number)
+        let checks =
+            chunks.iter().map(|(volume, name)| self.client.chunk_servers.inspect(volume, name));
+        let states = futures::future::join_all(checks).await;
+        let are_enough = self.has_enough_chunks(&states, needed, number);
+        let chunk_states =
+            chunks.iter().zip(states).map(|(chunk, state)| (chunk.1, chunk.0.id, state)).collect();
+        report_states(&self.handle, object, chunk_states).await;
+        are_enough
     }
 
-    fn are_enough(&self, states: &[ChunkState], needed: usize, number: u32) -> Result<bool, Error> {
-        let count = |is: fn(&ChunkState) -> bool| states.iter().filter(|s| is(s)).count();
+    /// Whether `needed` chunks of metachunk `number` are present. Fails if that depends on unresponsive servers.
+    fn has_enough_chunks(
+        &self,
+        states: &[ChunkState],
+        needed: usize,
+        number: u32,
+    ) -> Result<bool, Error> {
+        let count =
+            |predicate: fn(&ChunkState) -> bool| states.iter().filter(|s| predicate(s)).count();
         if count(|s| matches!(s, ChunkState::Present { .. })) >= needed {
             return Ok(true);
         }
-        // Those that did not say might make the difference.
-        let silent = states.iter().find_map(|state| match state {
+        // Servers that did not respond might hold enough chunks.
+        let unknown_reason = states.iter().find_map(|state| match state {
             ChunkState::Unknown { reason } => Some(reason),
             _ => None,
         });
-        match silent {
+        match unknown_reason {
             Some(reason)
                 if count(|s| !matches!(s, ChunkState::Missing | ChunkState::Damaged { .. }))
                     >= needed =>
             {
                 Err(Error::unavailable(format!(
-                    "metachunk {number} of {}: it cannot be said whether enough of its chunks \
-                     are there: {reason}",
+                    "cannot determine whether enough chunks of metachunk {number} of {} are \
+                     present: {reason}",
                     self.object
                 )))
             }

@@ -1,22 +1,25 @@
-//! Linking: an object whose chunks are copies, made where they are, of another's.
+//! Links: server-side copies of objects that share the source's data on disk.
 
-mod parts;
+mod multipart;
 mod small;
 mod source;
 
-pub(crate) use source::Source;
+pub(crate) use source::LinkSource;
 
 use crate::{
     Changed, Client, Error, VolumeFailure,
-    changes::{awaitable, names_revision, of_a_request, takes_conditions},
-    client::Inner,
-    commit::{Commit, Committed, Options},
-    container::Place,
-    copy::NewNames,
-    leftovers::Leftovers,
-    locate::{Found, Want, find},
-    parts::Parts,
-    prepare::prepare_names,
+    builder::{awaitable, names_revision, of_a_request, takes_conditions},
+    read::{
+        locate::{LocateMode, LocatedRevision, locate_revision},
+        parts::PartPager,
+    },
+    rpc::{container_handle::ContainerHandle, context::ClientContext},
+    write::{
+        chunk_copy::CopyTarget,
+        commit::{CommitOptions, CommitOutcome, PendingCommit},
+        orphans::OrphanGuard,
+        prepare::prepare_copy,
+    },
 };
 use model::{
     AccountName, ContainerName, ContentId, Description, ErrorKind, Lock, Notes, Object, ObjectName,
@@ -28,8 +31,8 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 impl Client {
-    /// Begins a link of an object: an object of its own, with the same bytes, that takes no
-    /// space for them, unless they are a small content: that is copied. [`Link::to`] says where.
+    /// Starts a link: an independent object with the same data, which uses no extra space. The data of a small
+    /// object is copied. [`Link::to`] sets the destination.
     pub fn link_object(
         &self,
         account: &AccountName,
@@ -38,7 +41,7 @@ impl Client {
     ) -> Link {
         Link {
             client: self.clone(),
-            place: self.place(account, container),
+            handle: self.handle(account, container),
             object: object.clone(),
             which: Which::Current,
         }
@@ -46,10 +49,10 @@ impl Client {
 }
 
 /// The source of a link.
-#[must_use = "it links nothing before it is said where"]
+#[must_use = "call `to` to set the destination, and await the result"]
 pub struct Link {
     client: Client,
-    place: Place,
+    handle: ContainerHandle,
     object: ObjectName,
     which: Which,
 }
@@ -57,8 +60,7 @@ pub struct Link {
 names_revision!(Link);
 
 impl Link {
-    /// Where the link is to be: in any account and container, also under the source's own name,
-    /// where it is a version like any other.
+    /// Sets the destination, in any account and container. A link to the source's own name is an ordinary new version.
     pub fn to(
         self,
         account: &AccountName,
@@ -67,60 +69,60 @@ impl Link {
     ) -> LinkObject {
         LinkObject {
             client: self.client.inner.clone(),
-            place: self.client.place(account, container),
+            handle: self.client.handle(account, container),
             object: object.clone(),
-            options: Options::default(),
+            options: CommitOptions::default(),
             properties: None,
             autocreate: self.client.inner.defaults.autocreate,
-            source: self.place,
+            source: self.handle,
             source_object: self.object,
             source_which: self.which,
         }
     }
 }
 
-/// What a link became.
+/// The result of a link.
 #[derive(Debug, Clone, Serialize)]
 pub struct Linked {
-    /// The id of the content.
+    /// The content ID of the new object.
     pub content: ContentId,
-    /// The version it became.
+    /// The number of the new version.
     pub version: Version,
-    /// Its id, as [`Changed::id`](crate::Changed::id). A call without rules, description,
-    /// conditions and lock may not be told one.
+    /// The version ID; see [`Changed::id`](crate::Changed::id). It may be absent if the call had no protocol rules,
+    /// description, conditions or lock.
     #[serde(skip)]
     pub id: Option<VersionId>,
-    /// Log time of the commit, in microseconds since 1970. If the server does not tell it, the time
-    /// that the version's number stands for.
+    /// The time of the commit in the metadata log, in microseconds since 1970. If the server does not report it, this
+    /// is the version number, which is a timestamp too.
     #[serde(skip)]
     pub time: u64,
-    /// Bytes of content.
+    /// The object's size in bytes.
     pub size: u64,
-    /// The version that was linked.
+    /// The version of the source.
     pub source: Version,
-    /// Losses that the metachunk with the fewest durable chunks survives.
+    /// The number of chunk losses that the least redundant metachunk survives.
     pub tolerance: u32,
-    /// Chunks that are not durable and were queued for repair.
+    /// The number of chunks that could not be copied, and were queued for repair.
     pub dropped: u32,
-    /// As [`Stored::waiting`](crate::Stored::waiting).
+    /// Whether the link's data is inline in the metadata; see [`Stored::waiting`](crate::Stored::waiting).
     #[serde(skip)]
     pub waiting: bool,
-    /// Volumes that failed on the way.
+    /// Volume failures that the link tolerated.
     pub failures: Vec<VolumeFailure>,
 }
 
-/// Links an object when awaited. The link of an object made of parts is an open upload meanwhile, which
-/// stays if the call is dropped.
+/// Links an object when awaited. Linking a multipart object uses a multipart upload, which stays open if the
+/// future is dropped.
 #[must_use = "nothing happens until it is awaited"]
 pub struct LinkObject {
-    client: Arc<Inner>,
-    place: Place,
+    client: Arc<ClientContext>,
+    handle: ContainerHandle,
     object: ObjectName,
-    options: Options,
-    /// In place of the source's.
+    options: CommitOptions,
+    /// If set, these replace the source's properties.
     properties: Option<Properties>,
     autocreate: bool,
-    source: Place,
+    source: ContainerHandle,
     source_object: ObjectName,
     source_which: Which,
 }
@@ -130,72 +132,73 @@ takes_conditions!(LinkObject: options.conditions);
 of_a_request!(LinkObject: options);
 
 impl LinkObject {
-    /// The id of the new content, which must be new in its container.
+    /// Sets the content ID of the new object, which must be unused in its container.
     pub fn content(mut self, content: ContentId) -> Self {
         self.options.content = Some(content);
         self
     }
 
-    /// Gives the link this description, as [`PutObject::description`](crate::PutObject::description).
-    /// It has the whole description of its source otherwise, with tags and checksum.
+    /// Sets all metadata, like [`PutObject::description`](crate::PutObject::description). By default the link inherits
+    /// all of the source's metadata, including tags and checksum.
     pub fn description(mut self, description: Description) -> Self {
         self.options.description = Some(description);
         self
     }
 
-    /// As [`PutObject::lock`](crate::PutObject::lock). A link never has the lock of its source.
+    /// Sets retention and legal hold, like [`PutObject::lock`](crate::PutObject::lock). A link never inherits the lock
+    /// of its source.
     pub fn lock(mut self, lock: Lock) -> Self {
         self.options.lock = lock;
         self
     }
 
-    /// As [`PutObject::protection`](crate::PutObject::protection). It must have an encryption just if the
-    /// source has one. By default a link has the source's encryption, but neither its owner nor its grants.
+    /// Sets owner, ACL and encryption, like [`PutObject::protection`](crate::PutObject::protection). `protection` must
+    /// specify encryption if and only if the source is encrypted. By default a link inherits the source's encryption,
+    /// but not its owner or ACL.
     pub fn protection(mut self, protection: Protection) -> Self {
         self.options.protection = Some(protection);
         self
     }
 
-    /// Gives the link these properties; it has those of its source otherwise.
+    /// Sets the properties. Defaults to the source's.
     pub fn replace_properties(mut self, properties: Properties) -> Self {
         self.properties = Some(properties);
         self
     }
 
-    /// Gives the link this media type; it has that of its source otherwise.
+    /// Sets the media type. Defaults to the source's.
     pub fn mime_type(mut self, mime_type: impl Into<String>) -> Self {
         self.options.mime_type = Some(mime_type.into());
         self
     }
 
-    /// When the link goes by itself, in seconds since 1970. It does not unless this says so,
-    /// whatever its source does.
+    /// When the link expires, in seconds since 1970. The source's expiry is not inherited.
     pub fn delete_at(mut self, seconds: Option<u64>) -> Self {
         self.options.delete_at = seconds;
         self
     }
 
-    /// What must hold of the object that the link becomes.
+    /// Sets a precondition on the destination object.
     pub fn precondition(mut self, precondition: Precondition) -> Self {
         self.options.precondition = precondition;
         self
     }
 
-    /// As [`PutObject::keep_latest`](crate::PutObject::keep_latest).
+    /// Keeps the replaced version, like [`PutObject::keep_latest`](crate::PutObject::keep_latest).
     pub fn keep_latest(mut self) -> Self {
         self.options.mode = CommitMode::Keep;
         self
     }
 
-    /// Whether a container that does not exist is created; it is unless this says otherwise.
+    /// Whether to create a missing container. Defaults to the client's setting.
     pub fn autocreate(mut self, autocreate: bool) -> Self {
         self.autocreate = autocreate;
         self
     }
 
-    /// When the link is given up, if it is not committed by then: no object is left.
+    /// Fails the link if it is not committed by `deadline`, leaving no object.
     pub fn deadline(mut self, deadline: impl Into<Instant>) -> Self {
-        self.place.metadata = Arc::new(self.place.metadata.until(deadline.into()));
+        self.handle.metadata = Arc::new(self.handle.metadata.until(deadline.into()));
         self
     }
 
@@ -204,23 +207,23 @@ impl LinkObject {
         if let Some(properties) = &self.properties {
             model::check_properties(properties)?;
         }
-        let found = self.find_source(Want::Bytes).await?;
-        let Found { object, volumes, small } = &found;
+        let located = self.locate_source(LocateMode::Data).await?;
+        let LocatedRevision { object, volumes, small } = &located;
         if object.entry.marker {
-            return Err(no_content(object));
+            return Err(delete_marker_error(object));
         }
-        let description = self.describe(&object.description);
+        let description = self.build_description(&object.description);
         description.check()?;
-        self.protect(object)?;
-        let (committed, failures) = match Parts::of(&self.source, &object.entry) {
+        self.resolve_protection(object)?;
+        let (committed, failures) = match PartPager::of(&self.source, &object.entry) {
             Some(parts) => Box::pin(self.link_parts(&parts, &object.entry, description)).await?,
-            None if small.is_some() => Box::pin(self.copy_small(&found, description)).await?,
+            None if small.is_some() => Box::pin(self.copy_small(&located, description)).await?,
             None => {
-                let source = Source { place: &self.source, object, volumes };
+                let source = LinkSource { handle: &self.source, object, volumes };
                 self.link_extents(source, description).await?
             }
         };
-        let Committed { changed, content, tolerance, dropped, waiting } = committed;
+        let CommitOutcome { changed, content, tolerance, dropped, is_inline: waiting } = committed;
         let Changed { version, id, time, size, .. } = changed;
         let source = object.entry.version;
         Ok(Linked {
@@ -237,73 +240,83 @@ impl LinkObject {
         })
     }
 
-    /// Settles the protection of the link. Its bytes are those of the source, encrypted or not.
-    fn protect(&mut self, source: &Object) -> Result<(), Error> {
-        let kept = || Protection { encryption: source.encryption.clone(), ..Protection::default() };
-        let protection = self.options.protection.get_or_insert_with(kept);
+    /// Determines the link's owner, ACL and encryption. The link shares the source's bytes, so it is encrypted exactly
+    /// if the source is.
+    fn resolve_protection(&mut self, source: &Object) -> Result<(), Error> {
+        let inherited =
+            || Protection { encryption: source.encryption.clone(), ..Protection::default() };
+        let protection = self.options.protection.get_or_insert_with(inherited);
         if protection.encryption.is_some() != source.encryption.is_some() {
-            return Err(Error::invalid(
-                "a link neither encrypts nor decrypts: store the bytes anew",
-            ));
+            return Err(Error::invalid("a link cannot encrypt or decrypt: upload the data again"));
         }
         Ok(())
     }
 
-    async fn find_source(&self, want: Want) -> Result<Found, Error> {
-        find(&self.source, &self.source_object, self.source_which, want).await
+    async fn locate_source(&self, mode: LocateMode) -> Result<LocatedRevision, Error> {
+        locate_revision(&self.source, &self.source_object, self.source_which, mode).await
     }
 
     async fn link_extents(
         &self,
-        source: Source<'_>,
+        source: LinkSource<'_>,
         description: Description,
-    ) -> Result<(Committed, Vec<VolumeFailure>), Error> {
+    ) -> Result<(CommitOutcome, Vec<VolumeFailure>), Error> {
         let (count, size) = (source.object.extents().len().max(1), source.object.entry.size);
-        let prepare = || prepare_names(&self.place, count, size, Some(&self.object), None);
-        let names = self.place.with_container(self.autocreate, prepare).await?;
-        let leftovers = Leftovers::new(self.client.servers.clone());
-        let outcome = self.link(source, description, &names, &leftovers).await;
+        let prepare = || prepare_copy(&self.handle, count, size, Some(&self.object), None);
+        let target = self.handle.with_autocreate(self.autocreate, prepare).await?;
+        let orphans = OrphanGuard::new(self.client.chunk_servers.clone());
+        let outcome = self.copy_and_commit(source, description, &target, &orphans).await;
         if outcome.is_err() {
-            leftovers.tidy().await;
+            orphans.clean_up().await;
         }
         outcome
     }
 
-    /// Waits for the copy of the source's chunks, until the deadline.
-    async fn copy<T>(&self, copying: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-        let copied = match self.place.metadata.end() {
+    /// Awaits `copying`, the copy of the source's data, until the deadline.
+    async fn await_copy<T>(
+        &self,
+        copying: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
+        let copied = match self.handle.metadata.absolute_deadline() {
             None => copying.await,
             Some(end) => tokio::time::timeout_at(end, copying)
                 .await
                 .map_err(|_| Error::DeadlineReached { stage: "copying the chunks" })?,
         };
         match copied {
-            // The source is gone, and another version may have taken its place.
+            // The version that was being copied has been deleted. If the name now has another version, report a
+            // conflict, so that the caller retries.
             Err(Error::NoSuchObject(_)) if self.source_which.number().is_none() => {
-                self.find_source(Want::Place).await?;
-                Err(changed(&self.source_object))
+                self.locate_source(LocateMode::LocationOnly).await?;
+                Err(source_changed_error(&self.source_object))
             }
             outcome => outcome,
         }
     }
 
-    async fn link(
+    async fn copy_and_commit(
         &self,
-        source: Source<'_>,
+        source: LinkSource<'_>,
         description: Description,
-        names: &NewNames,
-        leftovers: &Leftovers,
-    ) -> Result<(Committed, Vec<VolumeFailure>), Error> {
-        let (extents, failures) = self.copy(source.copy(&self.client, names, leftovers)).await?;
-        let commit = self.commit(source.object, description);
-        let commit = Commit { incarnation: names.incarnation, blobs: &names.blobs, ..commit };
-        Ok((commit.run(extents, leftovers).await?, failures))
+        target: &CopyTarget,
+        orphans: &OrphanGuard,
+    ) -> Result<(CommitOutcome, Vec<VolumeFailure>), Error> {
+        let (extents, failures) =
+            self.await_copy(source.copy(&self.client, target, orphans)).await?;
+        let commit = self.build_commit(source.object, description);
+        let commit =
+            PendingCommit { incarnation: target.incarnation, blobs: &target.blobs, ..commit };
+        Ok((commit.run(extents, orphans).await?, failures))
     }
 
-    /// The commit, without incarnation and blobs.
-    fn commit<'a>(&'a self, source: &'a Object, description: Description) -> Commit<'a> {
-        Commit {
-            place: &self.place,
+    /// Builds the commit. The caller fills in the container's incarnation and the blobs.
+    fn build_commit<'a>(
+        &'a self,
+        source: &'a Object,
+        description: Description,
+    ) -> PendingCommit<'a> {
+        PendingCommit {
+            handle: &self.handle,
             incarnation: 0,
             object: &self.object,
             options: &self.options,
@@ -316,10 +329,10 @@ impl LinkObject {
         }
     }
 
-    /// The description of the link, given that of its source.
-    fn describe(&self, source: &Description) -> Description {
+    /// Returns the link's metadata, given the source's.
+    fn build_description(&self, source: &Description) -> Description {
         if self.options.description.is_some() {
-            return self.options.describe(self.properties.clone().unwrap_or_default());
+            return self.options.build_description(self.properties.clone().unwrap_or_default());
         }
         let mut description = source.clone();
         if let Some((media_type, notes)) = self.options.mime_type.as_deref().map(Notes::split) {
@@ -332,13 +345,13 @@ impl LinkObject {
     }
 }
 
-fn no_content(object: &Object) -> Error {
+fn delete_marker_error(object: &Object) -> Error {
     let (name, version) = (&object.entry.name, object.entry.version);
     let message = format!("version {version} of {name} is a delete marker");
     model::Error::not_found(Subject::Object, message).into()
 }
 
-fn changed(object: &ObjectName) -> Error {
+fn source_changed_error(object: &ObjectName) -> Error {
     let message = format!("{object} was changed while it was linked: try again");
     Error::Conflict(model::Error::new(ErrorKind::Conflict, Subject::Object, message))
 }

@@ -1,16 +1,15 @@
-//! Where the chunks of objects are, and whether they are there.
-
-mod found;
-
-pub(crate) use found::{Found, Want, find, locate, show};
+//! The locations and states of an object's chunks.
 
 use crate::{
     ChunkState, Client, Error, VolumeRef,
-    changes::{awaitable, names_revision},
-    client::Inner,
-    container::Place,
-    parts::{Page, Parts},
-    small::rows,
+    builder::{awaitable, names_revision},
+    read::{
+        locate::{LocateMode, LocatedRevision, locate_own_chunks, locate_revision},
+        parts::{LocatedParts, PartPager},
+        small::metachunk_ranges,
+        version::report_states,
+    },
+    rpc::{container_handle::ContainerHandle, context::ClientContext},
 };
 use futures::{
     StreamExt, TryStreamExt,
@@ -24,8 +23,7 @@ use serde::Serialize;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 impl Client {
-    /// Where the content of an object is: in chunks of its own, in a pack, or in the metadata. The call
-    /// changes nothing.
+    /// Returns where an object's data is: in chunks of its own, in a pack, or inline in the metadata. Changes nothing.
     pub fn place_of_object(
         &self,
         account: &AccountName,
@@ -38,8 +36,8 @@ impl Client {
         }
     }
 
-    /// Where the chunks of an object are. A small content is given chunks of its own first, and keeps
-    /// them; [`Self::place_of_object`] leaves it where it is.
+    /// Returns the locations of an object's chunks. A small object is first moved permanently into chunks of its
+    /// own; [`Self::place_of_object`] does not move it.
     pub fn locate_object(
         &self,
         account: &AccountName,
@@ -48,7 +46,7 @@ impl Client {
     ) -> LocateObject {
         LocateObject {
             client: self.inner.clone(),
-            place: self.place(account, container),
+            handle: self.handle(account, container),
             object: object.clone(),
             which: Which::Current,
             ask_servers: false,
@@ -56,28 +54,28 @@ impl Client {
     }
 }
 
-/// Extents that follow each other, and their volumes with the capabilities to read them.
-pub(crate) type Tables = (Vec<Extent>, Vec<VolumeRef>);
+/// Consecutive extents, and their volumes with read capabilities.
+pub(crate) type LocatedExtents = (Vec<Extent>, Vec<VolumeRef>);
 
-/// All chunk tables of a version that was located.
-pub(crate) fn tables(
-    place: &Place,
+/// Streams all chunk maps of a located version. Those of a multipart version are fetched page by page.
+pub(crate) fn chunk_maps(
+    handle: &ContainerHandle,
     object: &Object,
     volumes: Vec<VolumeRef>,
-) -> BoxStream<'static, Result<Tables, Error>> {
-    let of_page = |mut page: Page| (page.take_extents(), page.volumes);
-    match Parts::of(place, &object.entry) {
-        Some(parts) => parts.pages(0..object.entry.size).map_ok(of_page).boxed(),
+) -> BoxStream<'static, Result<LocatedExtents, Error>> {
+    let extents_of_page = |mut page: LocatedParts| (page.take_extents(), page.volumes);
+    match PartPager::of(handle, &object.entry) {
+        Some(parts) => parts.pages(0..object.entry.size).map_ok(extents_of_page).boxed(),
         None => stream::iter([Ok((object.extents().to_vec(), volumes))]).boxed(),
     }
 }
 
-/// An object, and its chunks one by one.
+/// An object and a list of its chunks.
 #[derive(Debug, Clone, Serialize)]
 pub struct Located {
-    /// The object with its chunk tables.
+    /// The object with its chunk maps.
     pub object: Object,
-    /// Every position of every metachunk, in the order of the content.
+    /// Every position of every metachunk, in the order of the data.
     pub chunks: Vec<LocatedChunk>,
 }
 
@@ -86,21 +84,21 @@ pub struct Located {
 pub struct LocatedChunk {
     /// The chunk's name.
     pub name: ChunkName,
-    /// Index of its extent.
+    /// The index of the chunk's extent.
     pub extent: usize,
-    /// Bytes of content in its metachunk.
+    /// Bytes of object data in the chunk's metachunk.
     pub metachunk_length: u64,
-    /// Where it is; `None` if the position has no durable chunk.
+    /// The chunk's volume; `None` if the position has no durable chunk.
     pub volume: Option<VolumeRef>,
-    /// What its chunk server says, if it was asked.
+    /// The state reported by its chunk server, if requested.
     pub state: Option<ChunkState>,
 }
 
 /// Locates an object when awaited.
 #[must_use = "nothing happens until it is awaited"]
 pub struct LocateObject {
-    client: Arc<Inner>,
-    place: Place,
+    client: Arc<ClientContext>,
+    handle: ContainerHandle,
     object: ObjectName,
     which: Which,
     ask_servers: bool,
@@ -109,21 +107,21 @@ pub struct LocateObject {
 awaitable!(LocateObject => Located);
 names_revision!(LocateObject);
 
-/// The place of a content.
+/// The location of an object's data.
 #[derive(Debug, Clone, Serialize)]
 pub struct Placed {
-    /// The place of a small content; `None` for one that is empty or has chunks of its own.
+    /// The location of a small object's data; `None` if the object is empty or has chunks of its own.
     pub small: Option<SmallPlace>,
-    /// How long a waiting content has waited for a pack.
+    /// How long inline data has waited to be packed.
     pub waited: Option<Duration>,
-    /// The method of a packed content's pack.
+    /// The erasure code or replication of a packed object's pack.
     pub pack_method: Option<Method>,
-    /// The object and its chunks. A waiting content has none. A packed one has those of the pack's
-    /// metachunks that hold it, and the object has no extents.
+    /// The object and its chunks. An object with inline data has no chunks. A packed object has no extents, and lists
+    /// the chunks of the pack's metachunks that hold its data.
     pub located: Located,
 }
 
-/// Tells the place of a content when awaited.
+/// Returns the location of an object's data when awaited.
 #[must_use = "nothing happens until it is awaited"]
 pub struct PlaceOfObject {
     locate: LocateObject,
@@ -134,24 +132,25 @@ awaitable!(PlaceOfObject => Placed);
 names_revision!(PlaceOfObject);
 
 impl PlaceOfObject {
-    /// As [`LocateObject::ask_servers`]. The chunks of a pack are verified whole, and come without
-    /// footers.
+    /// Whether to fetch each chunk's state, like [`LocateObject::ask_servers`]. A pack's chunks are verified in full,
+    /// and returned without footers.
     pub fn ask_servers(self, ask: bool) -> Self {
         Self { locate: self.locate.ask_servers(ask), ..self }
     }
 
     async fn run(self) -> Result<Placed, Error> {
         let locate = self.locate;
-        let want = if locate.ask_servers { Want::States } else { Want::Place };
-        let Found { object, volumes, small } =
-            find(&locate.place, &locate.object, self.which, want).await?;
+        let mode =
+            if locate.ask_servers { LocateMode::ChunkStates } else { LocateMode::LocationOnly };
+        let LocatedRevision { object, volumes, small } =
+            locate_revision(&locate.handle, &locate.object, self.which, mode).await?;
         let Some(small) = small else {
-            let located = locate.own_chunks(object, volumes).await?;
+            let located = locate.list_own_chunks(object, volumes).await?;
             return Ok(Placed { small: None, waited: None, pack_method: None, located });
         };
         let mut chunks = Vec::new();
-        if let Some((pack, range)) = small.in_pack(object.entry.size) {
-            let numbers: Vec<_> = rows(pack, range).map(|(number, _)| number).collect();
+        if let Some((pack, range)) = small.pack_range(object.entry.size) {
+            let numbers: Vec<_> = metachunk_ranges(pack, range).map(|(number, _)| number).collect();
             chunks = chunks_of(0, std::slice::from_ref(pack), volumes);
             chunks.retain(|chunk| numbers.contains(&chunk.name.metachunk));
         }
@@ -160,61 +159,71 @@ impl PlaceOfObject {
         }
         Ok(Placed {
             small: Some(small.place),
-            waited: small.waited,
-            pack_method: small.in_pack(object.entry.size).map(|(pack, _)| pack.method),
+            waited: small.unpacked_for,
+            pack_method: small.pack_range(object.entry.size).map(|(pack, _)| pack.method),
             located: Located { object, chunks },
         })
     }
 }
 
-/// Chunk servers asked at the same time.
-const ASKED_AT_ONCE: usize = 32;
+/// Maximum number of concurrent requests to chunk servers.
+const MAX_CONCURRENT_INSPECTIONS: usize = 32;
 
 impl LocateObject {
-    /// Whether chunk servers are asked what they say of each chunk, and what the chunk says of
-    /// itself.
+    /// Whether to fetch each chunk's state and footer from its server. Missing or damaged chunks are queued for
+    /// repair.
     pub fn ask_servers(mut self, ask: bool) -> Self {
         self.ask_servers = ask;
         self
     }
 
     async fn run(self) -> Result<Located, Error> {
-        let (object, volumes) = locate(&self.place, &self.object, self.which).await?;
-        self.own_chunks(object, volumes).await
+        let (object, volumes) = locate_own_chunks(&self.handle, &self.object, self.which).await?;
+        self.list_own_chunks(object, volumes).await
     }
 
-    async fn own_chunks(
+    async fn list_own_chunks(
         &self,
         mut object: Object,
         volumes: Vec<VolumeRef>,
     ) -> Result<Located, Error> {
-        let mut tables = tables(&self.place, &object, volumes);
-        let (mut all, mut chunks) = (Vec::new(), Vec::new());
-        while let Some((extents, volumes)) = tables.try_next().await? {
-            chunks.extend(self.with_states(chunks_of(all.len(), &extents, volumes)).await);
-            all.extend(extents);
+        let mut pages = chunk_maps(&self.handle, &object, volumes);
+        let (mut all_extents, mut chunks) = (Vec::new(), Vec::new());
+        while let Some((extents, volumes)) = pages.try_next().await? {
+            chunks.extend(self.with_states(chunks_of(all_extents.len(), &extents, volumes)).await);
+            all_extents.extend(extents);
         }
+        let states = chunks
+            .iter()
+            .filter_map(|chunk| Some((chunk.name, chunk.volume.as_ref()?.id, chunk.state.clone()?)))
+            .collect();
+        report_states(&self.handle, &object, states).await;
         if let Body::Extents(extents) = &mut object.body {
-            *extents = all;
+            *extents = all_extents;
         }
         Ok(Located { object, chunks })
     }
 
     async fn with_states(&self, mut chunks: Vec<LocatedChunk>) -> Vec<LocatedChunk> {
         if self.ask_servers {
-            let asked = |mut chunk: LocatedChunk| async move {
+            let inspect = |mut chunk: LocatedChunk| async move {
                 if let Some(volume) = &chunk.volume {
-                    chunk.state = Some(self.client.servers.inspect(volume, &chunk.name).await);
+                    chunk.state =
+                        Some(self.client.chunk_servers.inspect(volume, &chunk.name).await);
                 }
                 chunk
             };
-            chunks = stream::iter(chunks).map(asked).buffered(ASKED_AT_ONCE).collect().await;
+            chunks = stream::iter(chunks)
+                .map(inspect)
+                .buffered(MAX_CONCURRENT_INSPECTIONS)
+                .collect()
+                .await;
         }
         chunks
     }
 }
 
-/// Every position of every metachunk of some extents, of which the first has the index `first`.
+/// Lists every position of every metachunk of consecutive extents, starting at the extent index `first`.
 fn chunks_of(first: usize, extents: &[Extent], volumes: Vec<VolumeRef>) -> Vec<LocatedChunk> {
     let volumes: BTreeMap<_, _> = volumes.into_iter().map(|v| (v.id, v)).collect();
     let extents = (first..).zip(extents);

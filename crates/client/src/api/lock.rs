@@ -2,22 +2,21 @@
 
 use crate::{
     Changed, Client, Error,
-    changes::{awaitable, names_revision, takes_conditions},
-    container::Place,
-    level::LOCKS,
-    metadata::ask,
+    builder::{awaitable, names_revision, takes_conditions},
+    rpc::{container_handle::ContainerHandle, metadata::call},
 };
 use boxed::boxed;
-use model::{AccountName, Condition, ContainerLock, ContainerName, ObjectName, Retention, Which};
+use model::{
+    AccountName, Condition, ContainerLock, ContainerName, ObjectName, Retention, Which, level,
+};
 use proto::{
     convert::{conditions_to, retention_change_to, rules_to, which_to},
     v1::{self, lock_container_request::Create, metadata_client::MetadataClient},
 };
 
 impl Client {
-    /// Turns object lock on for a container that keeps versions, or replaces its default retention.
-    /// The lock stays on for good, and the container goes on keeping versions. The default applies to
-    /// new versions only. It needs the role `admin`.
+    /// Enables object lock on a versioned container, or replaces its default retention. Object lock and versioning
+    /// then stay on permanently. The default applies only to new versions. Requires the role `admin`.
     #[boxed]
     pub async fn lock_container(
         &self,
@@ -25,7 +24,7 @@ impl Client {
         container: &ContainerName,
         lock: ContainerLock,
     ) -> Result<(), Error> {
-        self.place(account, container).lock(lock, None).await.map(drop)
+        self.handle(account, container).lock(lock, None).await.map(drop)
     }
 
     /// Changes the retention or the legal hold of a version, in a container with object lock.
@@ -36,7 +35,7 @@ impl Client {
         object: &ObjectName,
     ) -> LockObject {
         LockObject {
-            place: self.place(account, container),
+            handle: self.handle(account, container),
             object: object.clone(),
             conditions: Vec::new(),
             which: Which::Current,
@@ -47,8 +46,8 @@ impl Client {
     }
 }
 
-impl Place {
-    /// Sets the lock of the container; answers whether the container was created with it.
+impl ContainerHandle {
+    /// Sets the container's object lock. Returns whether the call created the container.
     pub(crate) async fn lock(
         &self,
         lock: ContainerLock,
@@ -62,16 +61,17 @@ impl Place {
             lock: Some(lock.into()),
             create,
         };
-        let answer =
-            ask!(metadata, route, Write, MetadataClient::lock_container, request, LOCKS).await?;
-        Ok(answer.created)
+        let response =
+            call!(metadata, route, Write, MetadataClient::lock_container, request, level::LOCKS)
+                .await?;
+        Ok(response.created)
     }
 }
 
 /// Changes the lock of a version when awaited.
 #[must_use = "nothing happens until it is awaited"]
 pub struct LockObject {
-    place: Place,
+    handle: ContainerHandle,
     object: ObjectName,
     conditions: Vec<Condition>,
     which: Which,
@@ -85,42 +85,43 @@ names_revision!(LockObject);
 takes_conditions!(LockObject: conditions);
 
 impl LockObject {
-    /// Sets the retention; `None` removes it. A retention that has not ended can only be prolonged,
-    /// but see [`Self::bypass_governance`].
+    /// Sets the retention; `None` removes it. An active retention can only be extended, except with
+    /// [`Self::bypass_governance`].
     pub fn retention(mut self, retention: Option<Retention>) -> Self {
         self.retention = Some(retention);
         self
     }
 
-    /// Sets or releases the legal hold. Releasing it needs the role `admin`.
+    /// Sets or releases the legal hold. Releasing it requires the role `admin`.
     pub fn hold(mut self, hold: bool) -> Self {
         self.hold = Some(hold);
         self
     }
 
-    /// Allows every change of a retention in governance mode. It needs the role `admin`.
+    /// Allows any change to a retention in governance mode. Requires the role `admin`.
     pub fn bypass_governance(mut self) -> Self {
         self.bypass = true;
         self
     }
 
     async fn run(self) -> Result<Changed, Error> {
-        let place = &self.place;
-        let (metadata, route) = (&place.metadata, place.route());
+        let handle = &self.handle;
+        let (metadata, route) = (&handle.metadata, handle.route());
         let request = v1::LockObjectRequest {
             request_id: metadata.request_id(),
-            account: place.account.to_string(),
-            container: place.container.to_string(),
+            account: handle.account.to_string(),
+            container: handle.container.to_string(),
             object: self.object.to_string(),
             conditions: conditions_to(self.conditions),
-            rules: rules_to(place.rules),
+            rules: rules_to(handle.rules),
             which: which_to(self.which),
             retention: retention_change_to(self.retention),
             hold: self.hold,
             bypass: self.bypass,
         };
-        let answer =
-            ask!(metadata, route, Write, MetadataClient::lock_object, request, LOCKS).await?;
-        Changed::of(answer)
+        let response =
+            call!(metadata, route, Write, MetadataClient::lock_object, request, level::LOCKS)
+                .await?;
+        Changed::from_response(response)
     }
 }

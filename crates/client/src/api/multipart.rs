@@ -1,4 +1,4 @@
-//! Uploads made of parts: the parts are stored one by one, in any order, and become one version.
+//! Multipart uploads: parts are stored separately and in any order, and then become one version.
 
 mod complete;
 mod create;
@@ -9,18 +9,24 @@ pub use complete::CompleteUpload;
 pub use create::CreateUpload;
 pub use part::PutPart;
 
-pub(crate) use {complete::Completion, link::PartsCopy};
+pub(crate) use {complete::UploadCompletion, link::PartsCopy};
 
-use crate::{Client, Error, container::Place, level::UPLOADS, metadata::ask};
+use crate::{
+    Client, Error,
+    rpc::{
+        metadata::call,
+        upload_handle::{UploadHandle, upload_error},
+    },
+};
 use boxed::boxed;
 use model::{
-    AccountName, ContainerName, ObjectName, PartsPage, Subject, UploadId, UploadsPage, UploadsQuery,
+    AccountName, ContainerName, ObjectName, PartsPage, UploadId, UploadsPage, UploadsQuery, level,
 };
 use proto::v1::{self, uploads_client::UploadsClient};
 
 impl Client {
-    /// An upload, and at most `limit` of its parts with numbers above `after`. A completed upload is
-    /// found while its version exists.
+    /// Returns a multipart upload, and at most `limit` of its parts with numbers above `after`. A completed upload can
+    /// be listed while its version exists.
     ///
     /// # Errors
     /// [`Error::NoSuchUpload`] if the object has no such upload.
@@ -34,14 +40,15 @@ impl Client {
         after: u32,
         limit: u32,
     ) -> Result<PartsPage, Error> {
-        let upload = UploadRef::new(self.place(account, container), object, upload);
+        let upload = UploadHandle::new(self.handle(account, container), object, upload);
         let request = v1::ListPartsRequest { upload: Some(upload.message()), after, limit };
-        let (metadata, route) = (&upload.place.metadata, upload.place.route());
-        let answer = ask!(metadata, route, Read, UploadsClient::list_parts, request, UPLOADS).await;
-        Ok(answer.map_err(of_upload)?.try_into()?)
+        let (metadata, route) = (&upload.handle.metadata, upload.handle.route());
+        let response =
+            call!(metadata, route, Read, UploadsClient::list_parts, request, level::UPLOADS).await;
+        Ok(response.map_err(upload_error)?.try_into()?)
     }
 
-    /// A page of the open uploads of a container.
+    /// Returns a page of a container's open multipart uploads.
     ///
     /// # Errors
     /// [`Error::NoSuchContainer`] if the container does not exist.
@@ -52,7 +59,7 @@ impl Client {
         container: &ContainerName,
         query: UploadsQuery,
     ) -> Result<UploadsPage, Error> {
-        let place = self.place(account, container);
+        let handle = self.handle(account, container);
         let request = v1::ListUploadsRequest {
             account: account.to_string(),
             container: container.to_string(),
@@ -62,12 +69,13 @@ impl Client {
             marker_upload: query.marker_upload.map(|id| id.0.to_vec()),
             limit: query.limit,
         };
-        let (metadata, route) = (&place.metadata, place.route());
-        let answer = ask!(metadata, route, Read, UploadsClient::list_uploads, request, UPLOADS);
-        Ok(answer.await?.try_into()?)
+        let (metadata, route) = (&handle.metadata, handle.route());
+        let response =
+            call!(metadata, route, Read, UploadsClient::list_uploads, request, level::UPLOADS);
+        Ok(response.await?.try_into()?)
     }
 
-    /// Ends an upload without a version. The store deletes its parts.
+    /// Aborts a multipart upload. The cluster deletes its parts.
     ///
     /// # Errors
     /// [`Error::NoSuchUpload`] if the upload is not open.
@@ -79,48 +87,6 @@ impl Client {
         object: &ObjectName,
         upload: UploadId,
     ) -> Result<(), Error> {
-        UploadRef::new(self.place(account, container), object, upload).abort().await
-    }
-}
-
-/// An upload, with the object that it is to become.
-#[derive(Clone)]
-pub(crate) struct UploadRef {
-    pub(crate) place: Place,
-    object: ObjectName,
-    pub(crate) id: UploadId,
-}
-
-impl UploadRef {
-    pub(crate) fn new(place: Place, object: &ObjectName, id: UploadId) -> Self {
-        Self { place, object: object.clone(), id }
-    }
-
-    pub(crate) fn message(&self) -> v1::UploadRef {
-        v1::UploadRef {
-            account: self.place.account.to_string(),
-            container: self.place.container.to_string(),
-            object: self.object.to_string(),
-            id: self.id.0.to_vec(),
-        }
-    }
-
-    /// It has a deadline of its own: that of a link may be the reason for the abort.
-    pub(crate) async fn abort(&self) -> Result<(), Error> {
-        let (metadata, route) = (self.place.metadata.without_end(), self.place.route());
-        let request = v1::AbortUploadRequest {
-            request_id: metadata.request_id(),
-            upload: Some(self.message()),
-        };
-        let answer = ask!(metadata, route, Write, UploadsClient::abort_upload, request, UPLOADS);
-        answer.await.map(drop).map_err(of_upload)
-    }
-}
-
-/// The failure of a call that names an upload. Errors have no subject for uploads.
-fn of_upload(error: Error) -> Error {
-    match error {
-        Error::NotFound(error) if error.subject == Subject::Request => Error::NoSuchUpload(error),
-        other => other,
+        UploadHandle::new(self.handle(account, container), object, upload).abort().await
     }
 }

@@ -1,16 +1,20 @@
-//! Storing an object: the options and the result.
+//! The options and the result of storing an object.
 
 mod upload;
 
 use crate::{
     Error, VolumeFailure,
-    changes::{awaitable, of_a_request, takes_conditions, takes_properties},
-    client::{Defaults, Inner},
-    commit::Options,
-    container::Place,
-    ending::{AtEnd, Ending, Uploaded},
-    source::Source,
+    builder::{awaitable, of_a_request, takes_conditions, takes_properties},
+    rpc::{
+        container_handle::ContainerHandle,
+        context::{ClientContext, UploadDefaults},
+    },
     timings::Timings,
+    write::{
+        commit::CommitOptions,
+        finalize::{AtEndCallback, Ending, Uploaded},
+        source::Source,
+    },
 };
 use model::{
     ContentId, Description, Hash, Lock, ObjectName, PolicyName, Precondition, Properties,
@@ -21,65 +25,67 @@ use serde::Serialize;
 use std::{future::Future, sync::Arc};
 use tokio::time::Instant;
 
-/// What was stored.
+/// The result of an upload.
 #[derive(Debug, Clone, Serialize)]
 pub struct Stored {
-    /// The id of the content.
+    /// The content ID.
     pub content: ContentId,
-    /// The version it became.
+    /// The number of the new version.
     pub version: Version,
-    /// Its id, as [`Changed::id`](crate::Changed::id). A call without rules, description,
-    /// conditions and lock may not be told one.
+    /// The version ID; see [`Changed::id`](crate::Changed::id). It may be absent if the call had no protocol rules,
+    /// description, conditions or lock.
     #[serde(skip)]
     pub id: Option<VersionId>,
-    /// Log time of the commit, in microseconds since 1970. If the server does not tell it, the time
-    /// that the version's number stands for.
+    /// The time of the commit in the metadata log, in microseconds since 1970. If the server does not report it, this
+    /// is the version number, which is a timestamp too.
     #[serde(skip)]
     pub time: u64,
-    /// Bytes that were uploaded.
+    /// The number of uploaded bytes.
     pub size: u64,
-    /// Bytes of the version's content: more than were uploaded, after an append.
+    /// The version's size in bytes, which exceeds `size` after an append.
     pub total: u64,
-    /// BLAKE3 of what was uploaded.
+    /// The BLAKE3 of the uploaded data.
     pub hash: Hash,
-    /// MD5 of what was uploaded in hexadecimal, if it was asked for.
+    /// The MD5 of the uploaded data in hexadecimal, if it was requested.
     pub md5: Option<String>,
-    /// The policy it was written with.
+    /// The storage policy that was used.
     pub policy: PolicyName,
-    /// Losses that the metachunk with the fewest durable chunks survives.
+    /// The number of chunk losses that the least redundant metachunk survives.
     pub tolerance: u32,
-    /// Chunks that are not durable and were queued for repair.
+    /// The number of chunks that could not be written, and were queued for repair.
     pub dropped: u32,
-    /// Whether the content is small and waits in the metadata for a pack. Until then it is as durable
-    /// as the metadata, and `tolerance` is at most that of the metadata's replicas.
+    /// Whether the data is inline in the metadata, waiting to be packed. Until it is packed, it is as durable as the
+    /// metadata, and `tolerance` is at most that of the metadata's replicas.
     #[serde(skip)]
     pub waiting: bool,
-    /// Volumes that failed on the way.
+    /// Volume failures that the upload tolerated.
     pub failures: Vec<VolumeFailure>,
 }
 
 impl Stored {
-    /// The entity tag in hexadecimal: MD5 where there is one, else BLAKE3.
+    /// The ETag in hexadecimal: the MD5 if it was computed, or else the BLAKE3.
     pub fn etag(&self) -> String {
         self.md5.clone().unwrap_or_else(|| self.hash.to_string())
     }
 }
 
-/// Stores an object when awaited. Dropped before that, it leaves nothing behind; dropped while
-/// the commit is under way, the object may or may not be there.
+/// Stores an object when awaited.
+///
+/// Dropping the future before the commit leaves nothing behind. If it is dropped during the commit, the object may or
+/// may not be stored.
 #[must_use = "nothing happens until it is awaited"]
 pub struct PutObject {
     source: Source,
-    at_end: Option<AtEnd>,
-    upload: Upload,
+    at_end: Option<AtEndCallback>,
+    upload: PutSettings,
 }
 
-/// Everything about an upload but its bytes.
-struct Upload {
-    client: Arc<Inner>,
-    place: Place,
+/// The destination and the options of an upload.
+struct PutSettings {
+    client: Arc<ClientContext>,
+    handle: ContainerHandle,
     object: ObjectName,
-    options: Options,
+    options: CommitOptions,
     properties: Properties,
     policy: Option<PolicyName>,
     etag: Option<String>,
@@ -97,17 +103,17 @@ awaitable!(PutObject => Stored);
 
 impl PutObject {
     pub(crate) fn new(
-        client: Arc<Inner>,
-        place: Place,
+        client: Arc<ClientContext>,
+        handle: ContainerHandle,
         object: &ObjectName,
         source: Source,
     ) -> Self {
-        let Defaults { md5, autocreate } = client.defaults;
-        let upload = Upload {
+        let UploadDefaults { md5, autocreate } = client.defaults;
+        let upload = PutSettings {
             client,
-            place,
+            handle,
             object: object.clone(),
-            options: Options::default(),
+            options: CommitOptions::default(),
             properties: Properties::new(),
             policy: None,
             etag: None,
@@ -120,30 +126,30 @@ impl PutObject {
         Self { source, at_end: None, upload }
     }
 
-    /// All that the object says beside its content. [`Self::mime_type`] replaces its media type, and
-    /// [`Self::property`] adds to its properties. An empty media type stands for the default.
+    /// Sets all of the object's metadata. [`Self::mime_type`] overrides its media type, and [`Self::property`] adds to
+    /// its properties. An empty media type selects the default.
     pub fn description(mut self, description: Description) -> Self {
         self.upload.options.description = Some(description);
         self
     }
 
-    /// The retention and legal hold of the version, in a container with object lock. Without a
-    /// retention it gets the container's default.
+    /// Sets the version's retention and legal hold, in a container with object lock. Without a retention, the version
+    /// gets the container's default.
     pub fn lock(mut self, lock: Lock) -> Self {
         self.upload.options.lock = lock;
         self
     }
 
-    /// The owner and the access list of the version, which only gateways and operators may set, and
-    /// the sealed key of a content that the caller has encrypted.
+    /// Sets the version's owner and ACL, which only gateways and operators may do, and the wrapped key of data that the
+    /// caller has encrypted.
     pub fn protection(mut self, protection: Protection) -> Self {
         self.upload.options.protection = Some(protection);
         self
     }
 
-    /// Calls `at_end` after the last byte and before the commit, and stores its values with the
-    /// object. If it fails, nothing is stored and the upload ends with its error. So a checksum that
-    /// follows the content can be verified and kept without buffering the content.
+    /// Calls `at_end` after the last byte and before the commit, and stores the returned values with the object. If the
+    /// callback fails, the upload fails with its error and stores nothing. This allows verifying and storing a trailing
+    /// checksum without buffering the data.
     pub fn at_end(
         mut self,
         at_end: impl FnOnce(&Uploaded) -> Result<Ending, Error> + Send + 'static,
@@ -152,106 +158,108 @@ impl PutObject {
         self
     }
 
-    /// The media type; `application/octet-stream` otherwise.
+    /// Sets the media type. Defaults to `application/octet-stream`.
     pub fn mime_type(mut self, mime_type: impl Into<String>) -> Self {
         self.upload.options.mime_type = Some(mime_type.into());
         self
     }
 
-    /// When the version goes by itself, in seconds since 1970: for good, within moments of that
-    /// time. An append leaves it as it is unless this says when.
+    /// Sets the expiry, in seconds since 1970. The version is deleted shortly after that time. An append keeps the
+    /// existing expiry unless this is set.
     pub fn delete_at(mut self, seconds: u64) -> Self {
         self.upload.options.delete_at = Some(seconds);
         self
     }
 
-    /// Stores it only as a version beside those there are; [`Error::Conflict`] where versions are
-    /// not kept.
+    /// Requires that the object be added as a new version, keeping the existing ones. Fails with [`Error::Conflict`] if
+    /// the container's versioning does not keep old versions.
     pub fn as_version(mut self) -> Self {
         self.upload.options.mode = CommitMode::Version;
         self
     }
 
-    /// Lets the version that it takes the place of stay as an older one also where versions are not
-    /// kept, for who has a use for it and deletes it then.
+    /// Keeps the replaced version as an old version, even in an unversioned container. The caller is responsible for
+    /// deleting it.
     pub fn keep_latest(mut self) -> Self {
         self.upload.options.mode = CommitMode::Keep;
         self
     }
 
-    /// The policy to keep it with; the container's otherwise.
+    /// Sets the storage policy. Defaults to the container's.
     pub fn policy(mut self, policy: PolicyName) -> Self {
         self.upload.policy = Some(policy);
         self
     }
 
-    /// What the content must hash to, in hexadecimal: BLAKE3 (64 digits) or MD5 (32 digits).
-    /// A content that does not is not stored.
+    /// Sets the expected hash in hexadecimal: a BLAKE3 (64 digits) or an MD5 (32 digits). Data with another hash fails
+    /// with [`Error::EtagMismatch`], and is not stored.
     pub fn expect_etag(mut self, etag: impl Into<String>) -> Self {
         self.upload.etag = Some(etag.into());
         self
     }
 
-    /// How many bytes must come. Another number is not stored.
+    /// Sets the expected length. Any other length fails with [`Error::LengthMismatch`], and stores nothing.
     pub fn expect_length(mut self, bytes: u64) -> Self {
-        // A source that knows better shows the mismatch when it is read.
+        // If the source has another length, reading it reveals the mismatch.
         self.source.size = Some(bytes);
         self
     }
 
-    /// What must hold of the object when it is committed.
+    /// Sets a precondition on the existing object, which is checked atomically with the commit.
     pub fn precondition(mut self, precondition: Precondition) -> Self {
         self.upload.options.precondition = precondition;
         self
     }
 
-    /// Gives even a small content chunks of its own at once, so that it can be found on the disks alone.
+    /// Writes even a small object to chunks of its own, so that it can be salvaged from the volumes without the
+    /// metadata.
     pub fn as_chunks(mut self) -> Self {
         self.upload.as_chunks = true;
         self
     }
 
-    /// Computes the MD5 too and makes it the entity tag. Other threads do it, of all uploads
-    /// together, but no upload is faster than its own MD5: 0.6 to 0.8 GB/s.
+    /// Whether to also compute the MD5 and use it as the ETag. Defaults to the client's setting. A shared thread pool
+    /// computes the MD5s of all uploads. MD5 is sequential, so it limits each upload to between 0.6 and 0.8 GB/s.
     pub fn md5(mut self, md5: bool) -> Self {
         self.upload.md5 = md5;
         self
     }
 
-    /// Whether a container that does not exist is created; it is unless this says otherwise.
+    /// Whether to create a missing container. Defaults to the client's setting,
+    /// [`ClientBuilder::autocreate`](crate::ClientBuilder::autocreate).
     pub fn autocreate(mut self, autocreate: bool) -> Self {
         self.upload.autocreate = autocreate;
         self
     }
 
-    /// Asks whether the container takes the content before any byte of the source is read. Uploads do
-    /// so anyway, except those that are known to be small: for these it costs one more call.
+    /// Whether to check that the container accepts the write before reading the source. All uploads do so except those
+    /// known to be small, for which the check costs an extra request.
     pub fn check_first(mut self, check_first: bool) -> Self {
         self.upload.check_first = check_first;
         self
     }
 
-    /// The id of the content, which must be new in the container; of an append to an object that
-    /// is there, it must be that object's. One is drawn otherwise.
+    /// Sets the content ID, which must be unused in the container. An append to an existing object must use that
+    /// object's ID. By default an ID is generated.
     pub fn content(mut self, content: ContentId) -> Self {
         self.upload.options.content = Some(content);
         self
     }
 
-    /// Adds to the object, if it is there.
+    /// Appends to the object, if it exists.
     pub(crate) fn append(mut self) -> Self {
         self.upload.options.mode = CommitMode::Append;
         self
     }
 
-    /// When the upload is given up, if it is not committed by then: no object is left.
+    /// Fails the upload if it is not committed by `deadline`, leaving no object.
     pub fn deadline(mut self, deadline: impl Into<Instant>) -> Self {
-        let place = &mut self.upload.place;
-        place.metadata = Arc::new(place.metadata.until(deadline.into()));
+        let handle = &mut self.upload.handle;
+        handle.metadata = Arc::new(handle.metadata.until(deadline.into()));
         self
     }
 
-    /// Measures the stages.
+    /// Records the duration of each stage.
     pub fn timings(mut self, timings: &Timings) -> Self {
         self.upload.timings = Some(timings.clone());
         self

@@ -1,32 +1,31 @@
-//! Counters that are told or summed up anew, and containers that take no writes.
+//! Recomputes the usage counters of containers and accounts; freezes and thaws containers.
 
 use crate::{
-    Client, Error, UpdateObject,
-    container::Place,
-    metadata::{Route, ask},
+    Client, Error,
+    rpc::{
+        container_handle::ContainerHandle,
+        metadata::{CallRoute, call},
+    },
 };
 use boxed::boxed;
 use futures::{
-    FutureExt, StreamExt, TryFutureExt, TryStreamExt,
-    future::{BoxFuture, pending, ready},
+    StreamExt, TryFutureExt, TryStreamExt,
+    future::ready,
     stream::{self, BoxStream},
 };
-use model::{AccountName, ContainerName, ListedName, ObjectName, Version};
+use model::{AccountName, ContainerName, ListedName};
 use proto::v1::{self, metadata_client::MetadataClient, set_frozen_request::Frozen};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    pin::Pin,
-    task::{Context, Poll},
-};
+use std::collections::{BTreeMap, BTreeSet};
 
-/// Accounts refreshed at the same time, and containers of each.
-const REFRESHED_AT_ONCE: usize = 8;
+/// Maximum number of accounts, and of containers in each, that are refreshed concurrently.
+const MAX_CONCURRENT_REFRESHES: usize = 8;
 
-/// Containers by their accounts.
-type Found = BTreeMap<AccountName, BTreeSet<ContainerName>>;
+/// Container names by account.
+type ContainersByAccount = BTreeMap<AccountName, BTreeSet<ContainerName>>;
 
 impl Client {
-    /// Tells the account of a container what it holds, as if it had just been changed.
+    /// Reports a container's usage to its account, as if it had just been changed. From feature
+    /// level 12 on, the bucket's webhooks also get the event `storage.container.state`.
     #[boxed]
     pub async fn touch_container(
         &self,
@@ -36,94 +35,94 @@ impl Client {
         self.update_container(account, container).await
     }
 
-    /// Notes an object as just changed; nothing else of it changes.
-    pub fn touch_object(
-        &self,
-        account: &AccountName,
-        container: &ContainerName,
-        object: &ObjectName,
-    ) -> TouchObject {
-        let update = Some(self.update_object(account, container, object));
-        TouchObject { update, doing: pending().boxed() }
-    }
-
-    /// Counts the contents of a container, corrects its counters if they are wrong, and reports
-    /// them to its account, or reports that the container does not exist, so that it is no longer
-    /// listed. Answers whether it exists.
+    /// Recounts a container's objects, corrects its counters, and reports them to its account. A container that does
+    /// not exist is removed from the account's listing. Returns whether the container exists.
     #[boxed]
     pub async fn refresh_container(
         &self,
         account: &AccountName,
         container: &ContainerName,
     ) -> Result<bool, Error> {
-        self.tell(account, container, true).await
+        self.report_usage(account, container, true).await
     }
 
-    async fn tell(
+    async fn report_usage(
         &self,
         account: &AccountName,
         container: &ContainerName,
         recount: bool,
     ) -> Result<bool, Error> {
-        let place = self.place(account, container);
+        let handle = self.handle(account, container);
         let request = v1::RefreshContainerRequest {
-            request_id: place.metadata.request_id(),
+            request_id: handle.metadata.request_id(),
             account: account.to_string(),
             container: container.to_string(),
             recount,
         };
-        let (metadata, route) = (&place.metadata, place.route());
-        let answer =
-            ask!(metadata, route, Write, MetadataClient::refresh_container, request).await?;
-        Ok(answer.exists)
+        let (metadata, route) = (&handle.metadata, handle.route());
+        let response =
+            call!(metadata, route, Write, MetadataClient::refresh_container, request).await?;
+        Ok(response.exists)
     }
 
-    /// Brings the list and the counters of an account up to date: has every container that it has
-    /// or lists tell its own, and sums them up anew.
+    /// Updates an account's container listing and usage totals. Every container that the account has or lists reports
+    /// its counters, and the totals are recomputed.
     #[boxed]
     pub async fn refresh_account(&self, account: &AccountName) -> Result<(), Error> {
-        // One that does not exist gets no containers.
+        // Fail now if the account is missing: the containers' usage reports would create it.
         self.show_account(account).await?;
-        let mut found = self.find_containers(Some(account)).await?;
-        self.refresh_found(account, found.remove(account).unwrap_or_default()).await
+        let mut discovered = self.find_containers(Some(account)).await?;
+        self.refresh_with_containers(account, discovered.remove(account).unwrap_or_default()).await
     }
 
-    /// Refreshes every account, and ends with the first error.
+    /// Refreshes every account, and stops at the first error.
     #[boxed]
     pub async fn refresh_accounts(&self) -> Result<(), Error> {
         self.refresh_each_account().try_for_each(|_| ready(Ok(()))).await
     }
 
-    /// Refreshes every account, and gives the name of each once it is up to date. An account that
-    /// cannot be refreshed gives an error, and the others go on; one that is deleted meanwhile gives
-    /// nothing.
+    /// Refreshes every account, and yields each name once that account is up to date. An account that cannot be
+    /// refreshed yields an error, and the others continue. An account that is deleted in the meantime is skipped.
     ///
-    /// All containers are looked for at the beginning. Their names stay in memory until their account
-    /// has its turn: about a hundred bytes each.
+    /// All containers are enumerated first. Their names stay in memory until their account is refreshed, at about a
+    /// hundred bytes each.
     pub fn refresh_each_account(&self) -> BoxStream<'static, Result<AccountName, Error>> {
         let client = self.clone();
         let refreshing = async move {
-            let mut found = client.find_containers(None).await?;
+            let mut discovered = client.find_containers(None).await?;
+            // As in OpenIO, an account whose listing was cleared (`flush_account`) can be deleted although it has
+            // containers. Reporting the usage of one container creates the account again.
+            for (account, containers) in &discovered {
+                if let Err(Error::NoSuchAccount(_)) = client.show_account(account).await
+                    && let Some(container) = containers.first()
+                {
+                    client.report_usage(account, container, false).await?;
+                }
+            }
             let accounts = client.all_accounts();
             let refresh = move |account: AccountName| {
-                let (client, found) = (client.clone(), found.remove(&account).unwrap_or_default());
+                let (client, discovered) =
+                    (client.clone(), discovered.remove(&account).unwrap_or_default());
                 async move {
-                    match client.refresh_found(&account, found).await {
+                    match client.refresh_with_containers(&account, discovered).await {
                         Err(Error::NoSuchAccount(_)) => Ok(None),
-                        done => done.map(|()| Some(account)),
+                        outcome => outcome.map(|()| Some(account)),
                     }
                 }
             };
-            let refreshed = accounts.map_ok(refresh).try_buffered(REFRESHED_AT_ONCE);
+            let refreshed = accounts.map_ok(refresh).try_buffered(MAX_CONCURRENT_REFRESHES);
             Ok(refreshed.try_filter_map(|refreshed| ready(Ok(refreshed))))
         };
         refreshing.try_flatten_stream().boxed()
     }
 
-    /// The containers of an account, or of all, whether their account lists them or not.
-    async fn find_containers(&self, account: Option<&AccountName>) -> Result<Found, Error> {
+    /// Finds the containers of one account or of all accounts, including those missing from their account's listing.
+    async fn find_containers(
+        &self,
+        account: Option<&AccountName>,
+    ) -> Result<ContainersByAccount, Error> {
         let metadata = &self.inner.metadata;
-        let mut found = Found::new();
+        let mut discovered = ContainersByAccount::new();
         for partition in metadata.map().await?.partitions.iter().map(|p| p.id) {
             let mut after = Vec::new();
             loop {
@@ -132,18 +131,18 @@ impl Client {
                     account: account.map(ToString::to_string).unwrap_or_default(),
                     after,
                 };
-                let route = Route::Partition(partition);
+                let route = CallRoute::Partition(partition);
                 let page =
-                    ask!(metadata, route, Read, MetadataClient::find_containers, request).await;
+                    call!(metadata, route, Read, MetadataClient::find_containers, request).await;
                 let page = match page {
                     Ok(page) => page,
-                    // Servers of older versions refuse this call to everybody: then only listed
-                    // containers are refreshed.
-                    Err(Error::Denied(_)) => return Ok(found),
+                    // Older releases deny this call to everybody. Only the containers in the accounts' listings are
+                    // refreshed then.
+                    Err(Error::Denied(_)) => return Ok(discovered),
                     Err(error) => return Err(error),
                 };
                 for (account, container) in page.accounts.iter().zip(&page.containers) {
-                    found.entry(account.parse()?).or_default().insert(container.parse()?);
+                    discovered.entry(account.parse()?).or_default().insert(container.parse()?);
                 }
                 if page.next.is_empty() {
                     break;
@@ -151,11 +150,11 @@ impl Client {
                 after = page.next;
             }
         }
-        Ok(found)
+        Ok(discovered)
     }
 
-    /// Refreshes an account, whose containers are those that were found and those that it lists.
-    async fn refresh_found(
+    /// Refreshes an account, from the given containers and those in its listing.
+    async fn refresh_with_containers(
         &self,
         account: &AccountName,
         mut containers: BTreeSet<ContainerName>,
@@ -166,107 +165,80 @@ impl Client {
             containers.extend(page.items.into_iter().filter_map(ListedName::entry).map(|c| c.name));
             next = page.next;
         }
-        let tell = |name: ContainerName| {
+        let report = |name: ContainerName| {
             let (client, account) = (self.clone(), account.clone());
-            async move { client.tell(&account, &name, false).await.map(drop) }
+            async move { client.report_usage(&account, &name, false).await.map(drop) }
         };
-        let telling = stream::iter(containers).map(tell).buffer_unordered(REFRESHED_AT_ONCE);
-        telling.try_collect::<()>().await?;
-        let (metadata, route) = (&self.inner.metadata, Route::Slot(account.slot()));
+        let reports =
+            stream::iter(containers).map(report).buffer_unordered(MAX_CONCURRENT_REFRESHES);
+        reports.try_collect::<()>().await?;
+        let (metadata, route) = (&self.inner.metadata, CallRoute::Slot(account.slot()));
         loop {
             let request = v1::AccountStepRequest {
                 request_id: metadata.request_id(),
                 account: account.to_string(),
             };
             let step =
-                ask!(metadata, route, Write, MetadataClient::refresh_account, request).await?;
+                call!(metadata, route, Write, MetadataClient::refresh_account, request).await?;
             if step.complete {
                 return Ok(());
             }
         }
     }
 
-    /// Empties the list of an account's containers, and its counters with it. The containers and
-    /// their objects stay as they are: a change of a container, or its refresh, lists it again, and
-    /// a refresh of the account lists all.
+    /// Clears an account's container listing and usage totals. The containers and their objects are not affected. A
+    /// container is listed again when it changes or is refreshed, and refreshing the account lists them all.
     #[boxed]
     pub async fn flush_account(&self, account: &AccountName) -> Result<(), Error> {
-        let (metadata, route) = (&self.inner.metadata, Route::Slot(account.slot()));
+        let (metadata, route) = (&self.inner.metadata, CallRoute::Slot(account.slot()));
         loop {
             let request = v1::AccountStepRequest {
                 request_id: metadata.request_id(),
                 account: account.to_string(),
             };
-            let step = ask!(metadata, route, Write, MetadataClient::flush_account, request).await?;
+            let step =
+                call!(metadata, route, Write, MetadataClient::flush_account, request).await?;
             if step.complete {
                 return Ok(());
             }
         }
     }
 
-    /// Keeps a container as it is: every write to it is refused, until it is thawed.
+    /// Makes a container read-only: every write is rejected until it is thawed.
     #[boxed]
     pub async fn freeze_container(
         &self,
         account: &AccountName,
         container: &ContainerName,
     ) -> Result<(), Error> {
-        let place = self.place(account, container);
-        set_frozen(&place, Some(Frozen::Forever(true)), None).await
+        let handle = self.handle(account, container);
+        set_frozen(&handle, Some(Frozen::Forever(true)), None).await
     }
 
-    /// Lets a container take writes again, even if a snapshot has frozen it.
+    /// Makes a container writable again, even if a snapshot froze it.
     #[boxed]
     pub async fn thaw_container(
         &self,
         account: &AccountName,
         container: &ContainerName,
     ) -> Result<(), Error> {
-        set_frozen(&self.place(account, container), None, None).await
-    }
-}
-
-/// Notes an object as just changed when awaited. Unlike the builders of other calls it is a future
-/// itself.
-#[must_use = "nothing happens until it is awaited"]
-pub struct TouchObject {
-    /// The change, until it is begun.
-    update: Option<UpdateObject>,
-    doing: BoxFuture<'static, Result<(), Error>>,
-}
-
-impl TouchObject {
-    /// The version to touch; the latest otherwise.
-    pub fn version(mut self, version: Version) -> Self {
-        self.update = self.update.map(|update| update.version(version));
-        self
-    }
-}
-
-impl Future for TouchObject {
-    type Output = Result<(), Error>;
-
-    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        if let Some(update) = self.update.take() {
-            self.doing = update.into_future();
-        }
-        self.doing.as_mut().poll(cx)
+        set_frozen(&self.handle(account, container), None, None).await
     }
 }
 
 pub(crate) async fn set_frozen(
-    place: &Place,
+    handle: &ContainerHandle,
     frozen: Option<Frozen>,
     job: Option<Vec<u8>>,
 ) -> Result<(), Error> {
     let request = v1::SetFrozenRequest {
-        request_id: place.metadata.request_id(),
-        account: place.account.to_string(),
-        container: place.container.to_string(),
+        request_id: handle.metadata.request_id(),
+        account: handle.account.to_string(),
+        container: handle.container.to_string(),
         job,
         frozen,
     };
-    let (metadata, route) = (&place.metadata, place.route());
-    ask!(metadata, route, Write, MetadataClient::set_frozen, request).await?;
+    let (metadata, route) = (&handle.metadata, handle.route());
+    call!(metadata, route, Write, MetadataClient::set_frozen, request).await?;
     Ok(())
 }

@@ -1,14 +1,17 @@
-//! Removing revisions by their ids, with conditions, and with an answer that tells the whole outcome.
+//! Deletes objects, single versions and delete markers, with conditions and a detailed result.
 
 use crate::{
     Client, Error,
-    changes::{awaitable, names_revision, of_a_request, takes_conditions},
-    container::Place,
-    level::{LOCKS, REVISIONS},
-    metadata::ask,
-    repeat::{RequestIds, Try},
+    builder::{
+        OBJECTS_PER_CALL, awaitable, check_count, names_revision, of_a_request, takes_conditions,
+    },
+    rpc::{
+        container_handle::ContainerHandle,
+        metadata::call,
+        request_ids::{CallerAttempt, RequestIds},
+    },
 };
-use model::{AccountName, Cause, Condition, ContainerName, ObjectName, Removal, Which};
+use model::{AccountName, Cause, Condition, ContainerName, ObjectName, Removal, Which, level};
 use proto::{
     convert::{conditions_to, rules_to, which_to},
     v1::{
@@ -17,24 +20,21 @@ use proto::{
     },
 };
 
-/// Objects removed by one call.
-pub(crate) const OBJECTS_PER_CALL: usize = 1000;
-
 impl Client {
-    /// Removes a revision for good, or without one deletes the object as the container's versioning
-    /// says. A missing object or revision is no error: [`Removal::found`] tells it.
+    /// Deletes an object according to the container's versioning, or permanently removes a selected revision (a version
+    /// or a delete marker). A missing object or revision is not an error: see [`Removal::found`].
     pub fn remove_object(
         &self,
         account: &AccountName,
         container: &ContainerName,
         object: &ObjectName,
     ) -> RemoveObject {
-        RemoveObject::new(self.place(account, container), object.clone())
+        RemoveObject::new(self.handle(account, container), object.clone())
     }
 
-    /// Does [`Client::remove_object`] for many objects of a container, and gives their outcomes in
-    /// the same order. The refusal of one object, by a lock for example, does not concern the others.
-    /// A thousand are one call; when a call fails, those of earlier calls are removed.
+    /// Like [`Client::remove_object`] for many objects in a container. Returns the results in input order. The failure
+    /// of one object, for example because of a lock, does not affect the others. Requests carry 1,000 objects each; if
+    /// a request fails, earlier ones remain applied.
     pub fn remove_objects(
         &self,
         account: &AccountName,
@@ -42,7 +42,7 @@ impl Client {
         objects: impl IntoIterator<Item = (ObjectName, Which)>,
     ) -> RemoveObjects {
         RemoveObjects {
-            place: self.place(account, container),
+            handle: self.handle(account, container),
             objects: objects.into_iter().collect(),
             conditions: None,
             cause: None,
@@ -55,12 +55,12 @@ impl Client {
 /// Removes an object or a revision when awaited.
 #[must_use = "nothing happens until it is awaited"]
 pub struct RemoveObject {
-    place: Place,
+    handle: ContainerHandle,
     object: ObjectName,
     conditions: Vec<Condition>,
     which: Which,
     cause: Option<Cause>,
-    this_try: Option<Try>,
+    caller_attempt: Option<CallerAttempt>,
     mark_missing: bool,
     bypass: bool,
 }
@@ -71,53 +71,54 @@ takes_conditions!(RemoveObject: conditions);
 of_a_request!(RemoveObject);
 
 impl RemoveObject {
-    pub(crate) fn new(place: Place, object: ObjectName) -> Self {
+    pub(crate) fn new(handle: ContainerHandle, object: ObjectName) -> Self {
         Self {
-            place,
+            handle,
             object,
             conditions: Vec::new(),
             which: Which::Current,
             cause: None,
-            this_try: None,
+            caller_attempt: None,
             mark_missing: false,
             bypass: false,
         }
     }
 
-    /// Where versions are kept, a delete marker is added even if the object has no revision.
+    /// In a versioned container, adds a delete marker even if the object does not exist.
     pub fn mark_missing(mut self) -> Self {
         self.mark_missing = true;
         self
     }
 
-    /// Removes a version in spite of a retention in governance mode. It needs the role `admin`.
+    /// Removes a version despite a retention in governance mode. Requires the role `admin`.
     pub fn bypass_governance(mut self) -> Self {
         self.bypass = true;
         self
     }
 
     async fn run(self) -> Result<Removal, Error> {
-        let place = &self.place;
-        let (metadata, route) = (&place.metadata, place.route());
+        let handle = &self.handle;
+        let (metadata, route) = (&handle.metadata, handle.route());
         let request = v1::RemoveObjectRequest {
             request_id: Vec::new(),
-            account: place.account.to_string(),
-            container: place.container.to_string(),
+            account: handle.account.to_string(),
+            container: handle.container.to_string(),
             object: self.object.to_string(),
             conditions: conditions_to(self.conditions),
-            rules: rules_to(place.rules),
+            rules: rules_to(handle.rules),
             which: which_to(self.which),
             cause: self.cause.map(Into::into),
             mark_missing: self.mark_missing,
             bypass: self.bypass,
         };
-        let level = if self.bypass { LOCKS } else { REVISIONS };
+        let level = if self.bypass { level::LOCKS } else { level::VERSIONS };
         let which = request.which.unwrap_or_default();
-        let facts: [&[u8]; 3] = [b"remove", &[which.null.into()], &which.version().to_le_bytes()];
-        let ids = RequestIds::new(place, &self.object, self.this_try, &facts);
+        let id_inputs: [&[u8]; 3] =
+            [b"remove", &[which.null.into()], &which.version().to_le_bytes()];
+        let ids = RequestIds::new(handle, &self.object, self.caller_attempt, &id_inputs);
         let send = |request_id| {
             let request = v1::RemoveObjectRequest { request_id, ..request.clone() };
-            ask!(metadata, route, Write, MetadataClient::remove_object, request, level)
+            call!(metadata, route, Write, MetadataClient::remove_object, request, level)
         };
         Ok(ids.send(send).await?.try_into()?)
     }
@@ -126,7 +127,7 @@ impl RemoveObject {
 /// Removes many objects or revisions when awaited.
 #[must_use = "nothing happens until it is awaited"]
 pub struct RemoveObjects {
-    place: Place,
+    handle: ContainerHandle,
     objects: Vec<(ObjectName, Which)>,
     conditions: Option<Vec<Vec<Condition>>>,
     cause: Option<Cause>,
@@ -137,25 +138,25 @@ pub struct RemoveObjects {
 awaitable!(RemoveObjects => Vec<Result<Removal, Error>>);
 
 impl RemoveObjects {
-    /// As [`RemoveObject::mark_missing`].
+    /// Adds delete markers even for missing objects, like [`RemoveObject::mark_missing`].
     pub fn mark_missing(mut self) -> Self {
         self.mark_missing = true;
         self
     }
 
-    /// As [`RemoveObject::bypass_governance`].
+    /// Overrides retention in governance mode, like [`RemoveObject::bypass_governance`].
     pub fn bypass_governance(mut self) -> Self {
         self.bypass = true;
         self
     }
 
-    /// The conditions of each object, in the order of the objects: one list for each.
+    /// Sets the conditions: one list for each object, in the same order.
     pub fn conditions(mut self, conditions: Vec<Vec<Condition>>) -> Self {
         self.conditions = Some(conditions);
         self
     }
 
-    /// As [`RemoveObject::cause`].
+    /// Sets the request that event notifications name as the cause, like [`RemoveObject::cause`].
     pub fn cause(mut self, cause: Cause) -> Self {
         self.cause = Some(cause);
         self
@@ -166,7 +167,7 @@ impl RemoveObjects {
         let conditions = self.conditions.take().unwrap_or_else(|| vec![Vec::new(); count]);
         if conditions.len() != count {
             return Err(Error::invalid(format!(
-                "{count} objects need {count} lists of conditions"
+                "the number of condition lists must equal the number of objects, {count}"
             )));
         }
         let item = |((object, which), conditions): (&(ObjectName, Which), _)| Item {
@@ -175,44 +176,35 @@ impl RemoveObjects {
             conditions: conditions_to(conditions),
         };
         let items: Vec<_> = self.objects.iter().zip(conditions).map(item).collect();
-        let mut all = Vec::with_capacity(count);
+        let mut outcomes = Vec::with_capacity(count);
         for items in items.chunks(OBJECTS_PER_CALL) {
-            all.extend(self.remove_some(items).await?);
+            outcomes.extend(self.remove_batch(items).await?);
         }
-        Ok(all)
+        Ok(outcomes)
     }
 
-    async fn remove_some(&self, items: &[Item]) -> Result<Vec<Result<Removal, Error>>, Error> {
-        let place = &self.place;
-        let (metadata, route) = (&place.metadata, place.route());
+    async fn remove_batch(&self, items: &[Item]) -> Result<Vec<Result<Removal, Error>>, Error> {
+        let handle = &self.handle;
+        let (metadata, route) = (&handle.metadata, handle.route());
         let request = v1::RemoveObjectsRequest {
             request_id: metadata.request_id(),
-            account: place.account.to_string(),
-            container: place.container.to_string(),
+            account: handle.account.to_string(),
+            container: handle.container.to_string(),
             items: items.to_vec(),
             cause: self.cause.clone().map(Into::into),
-            rules: rules_to(place.rules),
+            rules: rules_to(handle.rules),
             mark_missing: self.mark_missing,
             bypass: self.bypass,
         };
-        let level = if self.bypass { LOCKS } else { REVISIONS };
-        let answer =
-            ask!(metadata, route, Write, MetadataClient::remove_objects, request, level).await?;
-        check_count(items.len(), answer.outcomes.len())?;
+        let level = if self.bypass { level::LOCKS } else { level::VERSIONS };
+        let response =
+            call!(metadata, route, Write, MetadataClient::remove_objects, request, level).await?;
+        check_count(items.len(), response.outcomes.len())?;
         let outcome = |o: v1::remove_objects_response::Outcome| match o.outcome {
             Some(Outcome::Removed(removal)) => Ok(removal.try_into()?),
             Some(Outcome::Failed(failure)) => Err(model::Error::from(failure).into()),
-            None => Err(Error::internal("the answer lacks the outcome for an object")),
+            None => Err(Error::internal("the response lacks the result for an object")),
         };
-        Ok(answer.outcomes.into_iter().map(outcome).collect())
+        Ok(response.outcomes.into_iter().map(outcome).collect())
     }
-}
-
-/// Refuses an answer that has not one outcome for each object.
-pub(crate) fn check_count(objects: usize, outcomes: usize) -> Result<(), Error> {
-    if objects == outcomes {
-        return Ok(());
-    }
-    let message = format!("{objects} objects were to be deleted, and {outcomes} answers came");
-    Err(Error::indeterminate(message))
 }

@@ -1,43 +1,47 @@
-//! Objects whose chunks are verified on their disks, and put back.
+//! Verifies an object's chunks on their volumes, and rebuilds the damaged ones.
 
-use crate::{Client, Error, changes::awaitable, container::Place, metadata::ask};
+use crate::{
+    Client, Error,
+    builder::awaitable,
+    rpc::{container_handle::ContainerHandle, metadata::call},
+};
 use model::{AccountName, ContainerName, ObjectName, Version};
 use proto::v1::{self, metadata_client::MetadataClient};
 use serde::Serialize;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// How often it is asked whether repairs are done.
-const ASK_EVERY: Duration = Duration::from_millis(250);
+/// The interval between polls for the progress of repairs.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// What was found of an object's chunks.
+/// The result of verifying an object's chunks.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub struct ChunkCheck {
-    /// Chunks whose server read and verified all of them.
+    /// Intact chunks: their server read and verified them in full.
     pub whole: u64,
     /// Chunks that are missing or damaged, and positions without a chunk.
     pub lost: u64,
-    /// Chunks whose server did not say.
+    /// Chunks whose server did not report a state.
     pub unknown: u64,
 }
 
-/// What came of repairing an object.
+/// The result of repairing an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Repaired {
     /// The version.
     pub version: Version,
-    /// What was found at first.
+    /// The result of the first verification.
     pub before: ChunkCheck,
-    /// What was found at the end; none if it was not waited for.
+    /// The result of the verification after the repair; `None` if nothing was lost, or the call did not wait.
     pub after: Option<ChunkCheck>,
-    /// Metachunks that still wait for repair.
+    /// The number of metachunks that are still queued for repair.
     pub waiting: u64,
-    /// Those of them that nothing can be done about until a volume comes.
+    /// The number of queued metachunks that cannot be repaired until a volume becomes available.
     pub stuck: u64,
 }
 
 impl Repaired {
-    /// Whether every chunk was found whole at the end.
+    /// Whether every chunk was intact at the end.
     pub fn is_whole(&self) -> bool {
         let last = self.after.unwrap_or(self.before);
         last.lost == 0 && last.unknown == 0 && self.waiting == 0
@@ -45,23 +49,23 @@ impl Repaired {
 }
 
 impl Client {
-    /// Has every chunk of an object verified on its disk, and those that are missing or damaged
-    /// rebuilt. For a packed content these are the chunks of its pack; a waiting one has none.
+    /// Verifies every chunk of an object on its volume, and queues missing or damaged chunks for repair. For a packed
+    /// object it verifies the pack's chunks; an object with inline data has no chunks.
     pub fn repair_object(
         &self,
         account: &AccountName,
         container: &ContainerName,
         object: &ObjectName,
     ) -> RepairObject {
-        let place = self.place(account, container);
-        RepairObject { place, object: object.clone(), version: None, wait: Duration::ZERO }
+        let handle = self.handle(account, container);
+        RepairObject { handle, object: object.clone(), version: None, wait: Duration::ZERO }
     }
 }
 
 /// Repairs an object when awaited.
 #[must_use = "nothing happens until it is awaited"]
 pub struct RepairObject {
-    place: Place,
+    handle: ContainerHandle,
     object: ObjectName,
     version: Option<Version>,
     wait: Duration,
@@ -70,13 +74,13 @@ pub struct RepairObject {
 awaitable!(RepairObject => Repaired);
 
 impl RepairObject {
-    /// The version to repair; the latest otherwise.
+    /// Selects the version. Defaults to the latest.
     pub fn version(mut self, version: Version) -> Self {
         self.version = Some(version);
         self
     }
 
-    /// How long to wait until what was found is repaired; not at all otherwise.
+    /// Sets how long to wait for the repairs. By default the call returns after the verification.
     pub fn wait(mut self, wait: Duration) -> Self {
         self.wait = wait;
         self
@@ -87,13 +91,13 @@ impl RepairObject {
         let (version, before) = self.check(self.version).await?;
         let mut repaired = Repaired { version, before, after: None, waiting: 0, stuck: 0 };
         loop {
-            let answer = self.ask(Some(version), None).await?;
-            (repaired.waiting, repaired.stuck) = (answer.waiting, answer.stuck);
-            let over = started.elapsed() >= self.wait;
-            if repaired.waiting <= repaired.stuck || over {
+            let response = self.check_chunks(Some(version), None).await?;
+            (repaired.waiting, repaired.stuck) = (response.waiting, response.stuck);
+            let timed_out = started.elapsed() >= self.wait;
+            if repaired.waiting <= repaired.stuck || timed_out {
                 break;
             }
-            sleep(ASK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
         if before.lost > 0 && !self.wait.is_zero() {
             repaired.after = Some(self.check(Some(version)).await?.1);
@@ -101,37 +105,37 @@ impl RepairObject {
         Ok(repaired)
     }
 
-    /// Has all chunks verified.
+    /// Verifies all chunks.
     async fn check(&self, version: Option<Version>) -> Result<(Version, ChunkCheck), Error> {
         let (mut version, mut from) = (version, Some(0));
-        let mut all = ChunkCheck::default();
-        let mut answered = Version(0);
+        let mut totals = ChunkCheck::default();
+        let mut checked_version = Version(0);
         while let Some(first) = from {
-            let answer = self.ask(version, Some(first)).await?;
-            answered = Version(answer.version);
-            // The later pages are about the version that the first one was.
-            version = Some(answered);
-            all.whole += answer.whole;
-            all.lost += answer.lost;
-            all.unknown += answer.unknown;
-            from = answer.next;
+            let response = self.check_chunks(version, Some(first)).await?;
+            checked_version = Version(response.version);
+            // Later pages must refer to the same version as the first.
+            version = Some(checked_version);
+            totals.whole += response.whole;
+            totals.lost += response.lost;
+            totals.unknown += response.unknown;
+            from = response.next;
         }
-        Ok((answered, all))
+        Ok((checked_version, totals))
     }
 
-    pub(crate) async fn ask(
+    pub(crate) async fn check_chunks(
         &self,
         version: Option<Version>,
         from: Option<u64>,
     ) -> Result<v1::CheckChunksResponse, Error> {
         let request = v1::CheckChunksRequest {
-            account: self.place.account.to_string(),
-            container: self.place.container.to_string(),
+            account: self.handle.account.to_string(),
+            container: self.handle.container.to_string(),
             object: self.object.to_string(),
             version: version.map(|v| v.0),
             from,
         };
-        let (metadata, route) = (&self.place.metadata, self.place.route());
-        ask!(metadata, route, Read, MetadataClient::check_chunks, request).await
+        let (metadata, route) = (&self.handle.metadata, self.handle.route());
+        call!(metadata, route, Read, MetadataClient::check_chunks, request).await
     }
 }

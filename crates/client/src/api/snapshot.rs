@@ -1,20 +1,22 @@
-//! Snapshots of containers: a job that this client runs, and that can be taken up again.
+//! Container snapshots: a resumable job that runs in this client.
 //!
-//! The source is frozen by a lease that the job renews. The target is hidden while versions are
-//! brought into it, and shown when it is whole, frozen for good. A job that begins compares what
-//! an earlier one left in the target with the source, and brings what is missing.
+//! The job freezes the source with a lease, which it renews. The target is hidden while versions are imported, and is
+//! published when complete, permanently frozen. A job first compares the target with the source, so it imports only
+//! what an interrupted job left missing.
 
 mod entries;
 mod import;
 mod lease;
 
 use crate::{
-    Client, Error, Removed, changes::awaitable, client::Inner, container::Place, metadata::ask,
+    Client, Error, Removed,
+    builder::awaitable,
+    rpc::{container_handle::ContainerHandle, context::ClientContext, metadata::call},
 };
 use boxed::boxed;
-use entries::Entries;
+use entries::VersionCursor;
 use futures::{StreamExt, TryStreamExt, stream};
-use lease::Lease;
+use lease::FreezeLease;
 use model::{
     AccountName, Container, ContainerId, ContainerName, ErrorKind, Frozen, JobId, ObjectEntry,
     ObjectName, Subject, Version,
@@ -24,25 +26,25 @@ use serde::Serialize;
 use std::{cmp::Ordering, sync::Arc, time::Duration};
 use tokio::time::Instant;
 
-/// How long the source stays frozen when the job dies, unless the builder says otherwise.
-const LEASE: Duration = Duration::from_secs(60);
+/// By default, how long the source stays frozen if the job dies.
+const DEFAULT_LEASE: Duration = Duration::from_secs(60);
 
-/// Versions that are brought in between two looks at the listings.
-const BATCH: usize = 100;
+/// The number of versions that are imported before the listings are read further.
+const BATCH_SIZE: usize = 100;
 
-/// Versions brought in at the same time.
-const IMPORTS_AT_ONCE: usize = 8;
+/// Maximum number of concurrent imports.
+const MAX_CONCURRENT_IMPORTS: usize = 8;
 
-/// How often the versions are gone through when the source was written to in spite of the lease.
-const WALKS: usize = 3;
+/// Maximum number of passes over the versions. A pass is repeated if the source changed despite the lease.
+const MAX_PASSES: usize = 3;
 
 impl Client {
-    /// Makes a container that holds what another holds now, with its versions, properties and
-    /// settings, and is frozen for good. Its chunks are copies that take no space; small contents are
-    /// stored again. Locks, owners, access lists and open uploads are not copied.
+    /// Creates a permanently read-only copy of a container, with its versions, properties and settings. The copy shares
+    /// the source's chunks and uses no extra space, except that small objects are stored again. Locks, owners, ACLs and
+    /// open multipart uploads are not copied.
     ///
-    /// The source takes no writes meanwhile. A snapshot that was broken off is neither seen nor
-    /// in the way: asking for it again goes on with it, once the lease of the one before is over.
+    /// The source rejects writes during the call. An interrupted snapshot stays invisible. Repeating the call resumes
+    /// it, once the previous call's lease has expired.
     pub fn snapshot_container(
         &self,
         account: &AccountName,
@@ -52,79 +54,80 @@ impl Client {
     ) -> SnapshotContainer {
         SnapshotContainer {
             client: self.inner.clone(),
-            // Revisions that a protocol hides belong to the snapshot too.
-            source: Place { rules: None, ..self.place(account, container) },
-            target: self.place(target_account, target_container),
-            lease: LEASE,
+            // Read the source without protocol rules: versions and delete markers that S3 or Swift hides belong to the
+            // snapshot too.
+            source: ContainerHandle { rules: None, ..self.handle(account, container) },
+            target: self.handle(target_account, target_container),
+            lease: DEFAULT_LEASE,
         }
     }
 
-    /// Removes what a snapshot that was broken off has left, if it is not to be finished.
+    /// Deletes the partial target of an interrupted snapshot, instead of resuming it.
     ///
     /// # Errors
-    /// [`Error::NoSuchContainer`] if no snapshot into this container is under way.
+    /// [`Error::NoSuchContainer`] if there is no unfinished snapshot with this target.
     #[boxed]
     pub async fn discard_snapshot(
         &self,
         account: &AccountName,
         container: &ContainerName,
     ) -> Result<Removed, Error> {
-        let place = self.place(account, container);
+        let handle = self.handle(account, container);
         let mut removed = Removed::default();
         loop {
             let request = v1::DiscardSnapshotRequest {
-                request_id: place.metadata.request_id(),
+                request_id: handle.metadata.request_id(),
                 account: account.to_string(),
                 container: container.to_string(),
                 job: None,
             };
-            let (metadata, route) = (&place.metadata, place.route());
-            let answer =
-                ask!(metadata, route, Write, MetadataClient::discard_snapshot, request).await?;
-            removed.versions += u64::from(answer.versions);
-            removed.markers += u64::from(answer.markers);
-            if answer.complete {
+            let (metadata, route) = (&handle.metadata, handle.route());
+            let response =
+                call!(metadata, route, Write, MetadataClient::discard_snapshot, request).await?;
+            removed.versions += u64::from(response.versions);
+            removed.markers += u64::from(response.markers);
+            if response.complete {
                 return Ok(removed);
             }
         }
     }
 }
 
-/// What a snapshot holds.
+/// The result of taking a snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Snapshot {
-    /// Versions in it, delete markers not counted.
+    /// The number of versions in the snapshot, excluding delete markers.
     pub objects: u64,
-    /// Bytes of all of them.
+    /// The total size of these versions.
     pub bytes: u64,
-    /// Versions and markers that this call brought in; the others were there from one that was
-    /// broken off.
+    /// The number of versions and delete markers that this call imported. The rest came from an interrupted call.
     pub imported: u64,
 }
 
 /// Takes a snapshot when awaited.
 #[must_use = "nothing happens until it is awaited"]
 pub struct SnapshotContainer {
-    client: Arc<Inner>,
-    source: Place,
-    target: Place,
+    client: Arc<ClientContext>,
+    source: ContainerHandle,
+    target: ContainerHandle,
     lease: Duration,
 }
 
 awaitable!(SnapshotContainer => Snapshot);
 
 impl SnapshotContainer {
-    /// How long the source stays frozen if this process dies; a minute otherwise, and an hour at
-    /// most.
+    /// Sets how long the source stays frozen if this process dies: a minute by default, and at most an hour.
     pub fn lease(mut self, lease: Duration) -> Self {
         self.lease = lease;
         self
     }
 
     async fn run(self) -> Result<Snapshot, Error> {
-        let id = |place: &Place| ContainerId::of(&place.account, &place.container);
+        let id = |handle: &ContainerHandle| ContainerId::of(&handle.account, &handle.container);
         if id(&self.source) == id(&self.target) {
-            return Err(invalid("a container cannot be the snapshot of itself"));
+            return Err(invalid_container_error(
+                "the source and the target of a snapshot must be different buckets",
+            ));
         }
         let source = self.source.show().await?;
         match self.target.show().await {
@@ -135,61 +138,68 @@ impl SnapshotContainer {
                 return Err(Error::AlreadyExists(model::Error::new(
                     ErrorKind::AlreadyExists,
                     Subject::Container,
-                    format!("container {name} exists: a snapshot makes a new one"),
+                    format!(
+                        "bucket {name} already exists: the target of a snapshot must be a new \
+                     bucket"
+                    ),
                 )));
             }
         }
         let job = JobId(self.source.metadata.random_bytes());
-        // What is frozen for good needs no lease.
+        // A permanently frozen container needs no lease.
         let lease = match source.frozen {
             Frozen::Forever => None,
-            _ => Some(Lease::take(&self.source, job, self.lease).await?),
+            _ => Some(FreezeLease::acquire(&self.source, job, self.lease).await?),
         };
-        let work = Job { client: self.client, source: self.source, target: self.target, job };
-        let outcome = work.run(lease.as_ref()).await;
+        let snapshot_job =
+            SnapshotJob { client: self.client, source: self.source, target: self.target, job };
+        let outcome = snapshot_job.run(lease.as_ref()).await;
         if let Some(lease) = lease {
-            // It ends by itself if nobody can be told now.
-            if let Err(error) = lease.give_back().await {
-                tracing::debug!(%error, "the source of a snapshot stays frozen for a while");
+            // If the release fails, the lease expires by itself.
+            if let Err(error) = lease.release().await {
+                tracing::debug!(%error, "cannot release a snapshot's lease, so its source stays frozen until the \
+                 lease expires");
             }
         }
         outcome
     }
 }
 
-fn invalid(message: &str) -> Error {
+fn invalid_container_error(message: &str) -> Error {
     let error = model::Error::new(ErrorKind::Invalid, Subject::Container, message);
     Error::Invalid(error)
 }
 
-/// A snapshot under way.
-struct Job {
-    client: Arc<Inner>,
-    source: Place,
-    target: Place,
+/// A snapshot in progress.
+struct SnapshotJob {
+    client: Arc<ClientContext>,
+    source: ContainerHandle,
+    target: ContainerHandle,
     job: JobId,
 }
 
-impl Job {
-    async fn run(&self, lease: Option<&Lease>) -> Result<Snapshot, Error> {
+impl SnapshotJob {
+    async fn run(&self, lease: Option<&FreezeLease>) -> Result<Snapshot, Error> {
         let mut imported = 0;
-        for _ in 0..WALKS {
-            let begun = Instant::now();
+        for _ in 0..MAX_PASSES {
+            let started = Instant::now();
             let before = self.source.show().await?;
-            self.create(&before).await?;
-            imported += self.walk().await?;
+            self.create_target(&before).await?;
+            imported += self.sync_versions().await?;
             let after = self.source.show().await?;
-            // Whatever was written in between, the next walk finds it.
-            if lease.is_none_or(|lease| lease.held_since(begun)) && unchanged(&before, &after) {
+            // Publish only if the source certainly did not change during this pass. Otherwise the next pass imports
+            // the changes.
+            if lease.is_none_or(|lease| lease.held_since(started)) && is_unchanged(&before, &after)
+            {
                 self.publish(&after).await?;
                 return Ok(Snapshot { objects: after.objects, bytes: after.bytes, imported });
             }
         }
-        Err(Error::unavailable("the source was written to while the snapshot was taken"))
+        Err(Error::unavailable("the source was modified while the snapshot was taken: try again"))
     }
 
-    /// The source as it is told to the target, and the job with it.
-    async fn create(&self, source: &Container) -> Result<(), Error> {
+    /// Creates the hidden target with the source's settings, or takes it over for this job.
+    async fn create_target(&self, source: &Container) -> Result<(), Error> {
         let (metadata, route) = (&self.target.metadata, self.target.route());
         let request = v1::CreateSnapshotRequest {
             request_id: metadata.request_id(),
@@ -198,7 +208,7 @@ impl Job {
             source: Some(source.clone().into()),
             job: self.job.0.to_vec(),
         };
-        ask!(metadata, route, Write, MetadataClient::create_snapshot, request).await?;
+        call!(metadata, route, Write, MetadataClient::create_snapshot, request).await?;
         Ok(())
     }
 
@@ -212,14 +222,14 @@ impl Job {
             objects: source.objects,
             bytes: source.bytes,
         };
-        ask!(metadata, route, Write, MetadataClient::publish_snapshot, request).await?;
+        call!(metadata, route, Write, MetadataClient::publish_snapshot, request).await?;
         Ok(())
     }
 
-    /// Makes the versions of the target those of the source; says how many it brought in.
-    async fn walk(&self) -> Result<u64, Error> {
-        let mut source = Entries::of_source(&self.source);
-        let mut target = Entries::of_target(&self.target, self.job);
+    /// Makes the target's versions match the source's. Returns the number of imported versions.
+    async fn sync_versions(&self) -> Result<u64, Error> {
+        let mut source = VersionCursor::of_source(&self.source);
+        let mut target = VersionCursor::of_target(&self.target, self.job);
         let (mut imports, mut drops): (Vec<ObjectEntry>, Vec<(ObjectName, Version)>) =
             Default::default();
         let mut imported = 0;
@@ -230,27 +240,31 @@ impl Job {
                 (None, Some(_)) => Ordering::Greater,
                 (Some(source), Some(target)) => entries::compare(source, target),
             };
-            let (new, old) = match order {
+            let (source_entry, target_entry) = match order {
                 Ordering::Less => (source.take(), None),
                 Ordering::Greater => (None, target.take()),
                 Ordering::Equal => match (source.take(), target.take()) {
-                    (Some(new), Some(old)) if entries::is_copy(&new, &old) => continue,
-                    both => both,
+                    (Some(source_entry), Some(target_entry))
+                        if entries::is_copy(&source_entry, &target_entry) =>
+                    {
+                        continue;
+                    }
+                    pair => pair,
                 },
             };
-            drops.extend(old.map(|old| (old.name, old.version)));
-            imports.extend(new);
-            if imports.len() >= BATCH || drops.len() >= BATCH {
+            drops.extend(target_entry.map(|entry| (entry.name, entry.version)));
+            imports.extend(source_entry);
+            if imports.len() >= BATCH_SIZE || drops.len() >= BATCH_SIZE {
                 imported += imports.len() as u64;
-                self.step(std::mem::take(&mut imports), std::mem::take(&mut drops)).await?;
+                self.apply_batch(std::mem::take(&mut imports), std::mem::take(&mut drops)).await?;
             }
         }
         imported += imports.len() as u64;
-        self.step(imports, drops).await?;
+        self.apply_batch(imports, drops).await?;
         Ok(imported)
     }
 
-    async fn step(
+    async fn apply_batch(
         &self,
         imports: Vec<ObjectEntry>,
         drops: Vec<(ObjectName, Version)>,
@@ -268,15 +282,15 @@ impl Job {
                 job: self.job.0.to_vec(),
                 versions: drops.into_iter().map(item).collect(),
             };
-            ask!(metadata, route, Write, MetadataClient::drop_imported, request).await?;
+            call!(metadata, route, Write, MetadataClient::drop_imported, request).await?;
         }
         let importing: Vec<_> = imports.into_iter().map(|entry| self.import(entry)).collect();
-        stream::iter(importing).buffer_unordered(IMPORTS_AT_ONCE).try_collect().await
+        stream::iter(importing).buffer_unordered(MAX_CONCURRENT_IMPORTS).try_collect().await
     }
 }
 
-/// Whether nothing was written to a container between two looks at it.
-fn unchanged(before: &Container, after: &Container) -> bool {
+/// Whether a container was not modified between two reads of its metadata.
+fn is_unchanged(before: &Container, after: &Container) -> bool {
     let state = |c: &Container| (c.incarnation, c.modified, c.objects, c.bytes);
     state(before) == state(after)
 }

@@ -1,19 +1,25 @@
-//! Cutting objects short.
+//! Truncates objects.
 
 use crate::{
     Client, Error, Source, VolumeRef,
-    changes::awaitable,
-    client::Inner,
-    commit_outcome::conclude,
-    container::Place,
-    get,
-    leftovers::Leftovers,
-    locate::{Found, Want, find},
-    metadata::{Metadata, ask},
-    prepare::{MetadataPlacer, Prepared},
-    table::new_extents,
-    writer::Written,
-    writing::Writing,
+    builder::awaitable,
+    read::{
+        locate::{LocateMode, LocatedRevision, locate_revision},
+        open::start_download,
+    },
+    rpc::{
+        container_handle::ContainerHandle,
+        context::ClientContext,
+        metadata::{MetadataRpc, call},
+    },
+    write::{
+        blob::BlobWrite,
+        chunk_map::stage_extents,
+        commit_outcome::commit_or_abort,
+        orphans::OrphanGuard,
+        prepare::{MetadataPlacer, PreparedBlob},
+        writer::WrittenData,
+    },
 };
 use model::{
     AccountName, BlobId, ContainerName, ErrorKind, Extent, Object, ObjectName, Subject, Version,
@@ -22,15 +28,14 @@ use proto::v1::{self, metadata_client::MetadataClient};
 use serde::Serialize;
 use std::sync::Arc;
 
-/// How often a truncation begins anew because the object was changed meanwhile.
-const ATTEMPTS: usize = 8;
+/// Maximum number of attempts. A truncation restarts if the object changes concurrently.
+const MAX_ATTEMPTS: usize = 8;
 
 impl Client {
-    /// Cuts an object to its first `size` bytes, 0 and its present size included. The version
-    /// and the content id stay; the hash of the content is not known afterwards.
+    /// Truncates an object to `size` bytes, from 0 up to its current size. The version and the content ID stay the
+    /// same, and the object's hash is unknown afterwards.
     ///
-    /// The cut is one commit: whoever reads sees the object before or after it. Only what is in
-    /// the metachunk that is cut is read and written anew.
+    /// The truncation is atomic. Only the retained part of the metachunk at the cut is read and rewritten.
     pub fn truncate_object(
         &self,
         account: &AccountName,
@@ -40,7 +45,7 @@ impl Client {
     ) -> TruncateObject {
         TruncateObject {
             client: self.inner.clone(),
-            place: self.place(account, container),
+            handle: self.handle(account, container),
             object: object.clone(),
             version: None,
             size,
@@ -48,24 +53,24 @@ impl Client {
     }
 }
 
-/// What a truncation came to.
+/// The result of a truncation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Truncated {
-    /// The version that was cut.
+    /// The truncated version.
     pub version: Version,
-    /// Bytes of content that it had.
+    /// The previous size in bytes.
     pub before: u64,
-    /// Bytes of content that it has.
+    /// The new size in bytes.
     pub size: u64,
-    /// Bytes that were read and written anew.
+    /// The number of bytes that were read and rewritten.
     pub rewritten: u64,
 }
 
-/// Cuts an object when awaited.
+/// Truncates an object when awaited.
 #[must_use = "nothing happens until it is awaited"]
 pub struct TruncateObject {
-    client: Arc<Inner>,
-    place: Place,
+    client: Arc<ClientContext>,
+    handle: ContainerHandle,
     object: ObjectName,
     version: Option<Version>,
     size: u64,
@@ -73,48 +78,48 @@ pub struct TruncateObject {
 
 awaitable!(TruncateObject => Truncated);
 
-/// Where a content is cut.
+/// The position of a truncation within an object's extents.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-struct Cut {
-    /// Extents kept, the last of them perhaps in part.
+struct CutPoint {
+    /// The number of extents that are kept. The last may be kept only in part.
     extents: u32,
-    /// Rows kept of that.
-    rows: u32,
-    /// First byte of the metachunk that is cut; the size, if none is.
+    /// The number of metachunks that are kept entirely in the last kept extent.
+    metachunks: u32,
+    /// The offset of the metachunk that is cut, or the new size if the cut is at a metachunk boundary.
     start: u64,
-    /// The extent of the metachunk that is cut.
-    within: Option<usize>,
+    /// The index of the extent that contains the cut metachunk; `None` if the cut is at a metachunk boundary.
+    split_extent: Option<usize>,
 }
 
-/// Where a content of these extents is cut to `size`.
-fn cut(extents: &[Extent], size: u64) -> Cut {
-    let mut cut = Cut::default();
+/// Finds the position at which these extents are cut to `size` bytes.
+fn cut(extents: &[Extent], size: u64) -> CutPoint {
+    let mut cut = CutPoint::default();
     for (index, extent) in extents.iter().enumerate() {
-        for (number, row) in extent.metachunks.iter().enumerate() {
-            let end = cut.start + row.length;
+        for (number, metachunk) in extent.metachunks.iter().enumerate() {
+            let end = cut.start + metachunk.length;
             if end > size {
-                cut.within = (cut.start < size).then_some(index);
+                cut.split_extent = (cut.start < size).then_some(index);
                 return cut;
             }
-            (cut.extents, cut.rows, cut.start) = (index as u32 + 1, number as u32 + 1, end);
+            (cut.extents, cut.metachunks, cut.start) = (index as u32 + 1, number as u32 + 1, end);
         }
     }
     cut
 }
 
 impl TruncateObject {
-    /// The version to cut; the latest otherwise.
+    /// Selects the version. Defaults to the latest.
     pub fn version(mut self, version: Version) -> Self {
         self.version = Some(version);
         self
     }
 
     async fn run(self) -> Result<Truncated, Error> {
-        for _ in 1..ATTEMPTS {
+        for _ in 1..MAX_ATTEMPTS {
             match self.attempt().await {
-                // It was written to, or cut, in the middle: once more, as it is now.
+                // The object was modified concurrently, so retry on its new state.
                 Err(Error::Conflict(error)) if error.subject == Subject::Object => {
-                    tracing::debug!(%error, "a truncation begins anew");
+                    tracing::debug!(%error, "the object changed concurrently, so the truncation restarts");
                 }
                 outcome => return outcome,
             }
@@ -123,14 +128,15 @@ impl TruncateObject {
     }
 
     async fn attempt(&self) -> Result<Truncated, Error> {
-        let locate = |want| find(&self.place, &self.object, self.version.into(), want);
-        let mut found = locate(Want::Place).await?;
-        // Only a cut that will be made is worth giving a small content chunks of its own.
-        let cuts = self.size < found.object.entry.size && found.object.encryption.is_none();
-        if found.small.is_some() && cuts {
-            found = locate(Want::Chunks).await?;
+        let locate = |mode| locate_revision(&self.handle, &self.object, self.version.into(), mode);
+        let mut located = locate(LocateMode::LocationOnly).await?;
+        // Move a small object into chunks of its own only if it will really be truncated.
+        let will_truncate =
+            self.size < located.object.entry.size && located.object.encryption.is_none();
+        if located.small.is_some() && will_truncate {
+            located = locate(LocateMode::OwnChunks).await?;
         }
-        let Found { object, volumes, .. } = found;
+        let LocatedRevision { object, volumes, .. } = located;
         let (entry, size) = (&object.entry, self.size);
         if entry.marker {
             let message = format!("version {} of {} is a delete marker", entry.version, entry.name);
@@ -138,7 +144,8 @@ impl TruncateObject {
         }
         let (version, before) = (entry.version, entry.size);
         if size > before {
-            let message = format!("{} has {before} bytes and cannot be cut to {size}", entry.name);
+            let message =
+                format!("{} has {before} bytes and cannot be truncated to {size}", entry.name);
             let error = model::Error::new(ErrorKind::Invalid, Subject::Object, message);
             return Err(Error::Invalid(error));
         }
@@ -147,22 +154,24 @@ impl TruncateObject {
         }
         if entry.parts.is_some() || object.encryption.is_some() {
             return Err(Error::invalid(format!(
-                "{} is made of parts or encrypted, and cannot be cut: store it anew",
+                "{} is a multipart or encrypted object, and cannot be truncated: upload it \
+                 again",
                 entry.name
             )));
         }
         let cut = cut(object.extents(), size);
-        let leftovers = Arc::new(Leftovers::new(self.client.servers.clone()));
-        let outcome = self.cut(object, volumes, cut, &leftovers).await;
+        let orphans = Arc::new(OrphanGuard::new(self.client.chunk_servers.clone()));
+        let outcome = self.commit_cut(object, volumes, cut, &orphans).await;
         if outcome.is_err() {
-            leftovers.tidy().await;
+            orphans.clean_up().await;
         }
         match outcome {
             Ok(()) => Ok(Truncated { version, before, size, rewritten: size - cut.start }),
-            // The latest version was replaced or deleted in the middle: whether there is another,
-            // the next attempt sees.
+            // The latest version was replaced or deleted concurrently. Report a conflict, so that the next attempt
+            // looks for a new latest version.
             Err(Error::NoSuchObject(error)) if self.version.is_none() => {
-                let message = format!("{} was changed while it was cut: {error}", self.object);
+                let message =
+                    format!("{} was changed while it was truncated: {error}", self.object);
                 let error = model::Error::new(ErrorKind::Conflict, Subject::Object, message);
                 Err(Error::Conflict(error))
             }
@@ -170,88 +179,90 @@ impl TruncateObject {
         }
     }
 
-    async fn cut(
+    async fn commit_cut(
         &self,
         object: Object,
         volumes: Vec<VolumeRef>,
-        cut: Cut,
-        leftovers: &Arc<Leftovers>,
+        cut: CutPoint,
+        orphans: &Arc<OrphanGuard>,
     ) -> Result<(), Error> {
-        let place = &self.place;
-        let within = cut.within.and_then(|index| object.extents().get(index));
-        let expected: Vec<BlobId> = object.extents().iter().map(|e| e.blob).collect();
+        let handle = &self.handle;
+        let split_extent = cut.split_extent.and_then(|index| object.extents().get(index));
+        let expected_blobs: Vec<BlobId> = object.extents().iter().map(|e| e.blob).collect();
         let (version, before) = (object.entry.version, object.entry.size);
-        let (incarnation, tail, blobs) = match within {
-            None => (place.show().await?.incarnation, None, Vec::new()),
+        let (incarnation, tail, blobs) = match split_extent {
+            None => (handle.show().await?.incarnation, None, Vec::new()),
             Some(extent) => {
                 let (prepared, written) =
-                    self.rewrite(extent.policy.clone(), &object, volumes, cut, leftovers).await?;
+                    self.rewrite(extent.policy.clone(), &object, volumes, cut, orphans).await?;
                 let extent = prepared.extent(written.metachunks);
                 let blobs = vec![extent.blob];
-                let tail = new_extents(place, prepared.incarnation, vec![extent]).await?.pop();
+                let tail = stage_extents(handle, prepared.incarnation, vec![extent]).await?.pop();
                 (prepared.incarnation, tail, blobs)
             }
         };
         let request = v1::TruncateObjectRequest {
-            request_id: place.metadata.request_id(),
-            account: place.account.to_string(),
-            container: place.container.to_string(),
+            request_id: handle.metadata.request_id(),
+            account: handle.account.to_string(),
+            container: handle.container.to_string(),
             incarnation,
             object: self.object.to_string(),
             version: Some(version.0),
             expected_size: before,
-            expected_blobs: expected.iter().map(|blob| blob.0.to_vec()).collect(),
+            expected_blobs: expected_blobs.iter().map(|blob| blob.0.to_vec()).collect(),
             keep_extents: cut.extents,
-            keep_rows: cut.rows,
+            keep_rows: cut.metachunks,
             tail,
             size: self.size,
         };
-        let send = |metadata: Arc<Metadata>| {
+        let send = |metadata: Arc<MetadataRpc>| {
             let request = request.clone();
             async move {
-                ask!(metadata, place.route(), Write, MetadataClient::truncate_object, request).await
+                call!(metadata, handle.route(), Write, MetadataClient::truncate_object, request)
+                    .await
             }
         };
-        conclude(place, &blobs, leftovers, send).await?;
+        commit_or_abort(handle, &blobs, orphans, send).await?;
         Ok(())
     }
 
-    /// Writes what is left of the metachunk that is cut.
+    /// Rewrites the retained part of the metachunk that is cut.
     async fn rewrite(
         &self,
         policy: model::PolicyName,
         object: &Object,
         volumes: Vec<VolumeRef>,
-        cut: Cut,
-        leftovers: &Arc<Leftovers>,
-    ) -> Result<(Prepared, Written), Error> {
+        cut: CutPoint,
+        orphans: &Arc<OrphanGuard>,
+    ) -> Result<(PreparedBlob, WrittenData), Error> {
         let placer = MetadataPlacer {
             policy: Some(policy),
             shrinks: true,
-            ..MetadataPlacer::first(&self.place)
+            ..MetadataPlacer::new(&self.handle)
         };
         let prepared = placer.prepare(1, Vec::new()).await?;
         let range = cut.start..self.size;
         let bytes = range.end - range.start;
-        let place = self.place.clone();
-        let kept = get::open(&self.client, place, object.clone(), volumes, vec![range])?;
-        let writing = Writing {
+        let handle = self.handle.clone();
+        let retained_data =
+            start_download(&self.client, handle, object.clone(), volumes, vec![range])?;
+        let blob_write = BlobWrite {
             client: &self.client,
-            place: &self.place,
+            handle: &self.handle,
             object: &self.object,
             prepared: &prepared,
-            content: prepared.blob,
-            leftovers,
+            content: model::EncryptionMark::Plain.apply(prepared.blob),
+            orphans,
             shrinks: true,
         };
-        let source = Source::reader(kept.into_reader()).sized(bytes);
-        let written = writing.run(source, false).await.map_err(read_error)?;
+        let source = Source::reader(retained_data.into_reader()).sized(bytes);
+        let written = blob_write.run(source, false).await.map_err(unwrap_read_error)?;
         Ok((prepared, written))
     }
 }
 
-/// What failed to be read is inside what the source of the write says.
-fn read_error(error: Error) -> Error {
+/// The rewrite uses a download as its source, so a read error arrives wrapped in `Error::Source`. This unwraps it.
+fn unwrap_read_error(error: Error) -> Error {
     let Error::Source(error) = error else { return error };
     match error.downcast::<Error>() {
         Ok(inner) => inner,
@@ -265,7 +276,7 @@ mod tests {
     use model::{Metachunk, WriteId};
 
     fn extent(lengths: &[u64]) -> Extent {
-        let row = |length: &u64| Metachunk {
+        let metachunk = |length: &u64| Metachunk {
             length: *length,
             write: WriteId(1),
             volumes: Vec::new(),
@@ -277,14 +288,14 @@ mod tests {
             policy: "EC".parse().unwrap(),
             method: "plain/nb_copy=1".parse().unwrap(),
             chunk_blocks: 1,
-            metachunks: lengths.iter().map(row).collect(),
+            metachunks: lengths.iter().map(metachunk).collect(),
         }
     }
 
     #[test]
-    fn a_cut_keeps_whole_metachunks_and_rewrites_one() {
+    fn truncation_keeps_whole_metachunks_and_rewrites_one() {
         let extents = [extent(&[10, 10, 4]), extent(&[3]), extent(&[10, 1])];
-        let table = [
+        let cases = [
             (0, (0, 0, 0, None)),
             (1, (0, 0, 0, Some(0))),
             (10, (1, 1, 10, None)),
@@ -297,10 +308,10 @@ mod tests {
             (37, (3, 1, 37, None)),
             (38, (3, 2, 38, None)),
         ];
-        for (size, (extents_kept, rows, start, within)) in table {
-            let expected = Cut { extents: extents_kept, rows, start, within };
+        for (size, (extents_kept, metachunks, start, split_extent)) in cases {
+            let expected = CutPoint { extents: extents_kept, metachunks, start, split_extent };
             assert_eq!(cut(&extents, size), expected, "cut to {size}");
         }
-        assert_eq!(cut(&[], 0), Cut::default());
+        assert_eq!(cut(&[], 0), CutPoint::default());
     }
 }

@@ -1,12 +1,12 @@
-//! The link of a version made of parts is an upload of its own, so it has the same parts.
+//! Links a multipart object through a new multipart upload with the same parts.
 
 use super::LinkObject;
 use crate::{
     CreateUpload, Error, VolumeFailure,
-    commit::Committed,
-    parts::Parts,
-    repeat::RequestIds,
-    upload::{Completion, PartsCopy, UploadRef},
+    api::multipart::{PartsCopy, UploadCompletion},
+    read::parts::PartPager,
+    rpc::{request_ids::RequestIds, upload_handle::UploadHandle},
+    write::commit::CommitOutcome,
 };
 use model::{Checksum, Description, Notes, ObjectEntry};
 use proto::v1;
@@ -14,53 +14,55 @@ use proto::v1;
 impl LinkObject {
     pub(super) async fn link_parts(
         &self,
-        source: &Parts,
+        source: &PartPager,
         entry: &ObjectEntry,
         mut description: Description,
-    ) -> Result<(Committed, Vec<VolumeFailure>), Error> {
+    ) -> Result<(CommitOutcome, Vec<VolumeFailure>), Error> {
         let checksum = description.checksum.take();
         description.notes = Notes::default();
         let create = || {
-            CreateUpload::new(self.place.clone(), &self.object, None)
+            CreateUpload::new(self.handle.clone(), &self.object, None)
                 .description(description.clone())
                 .protection(self.options.protection.clone().unwrap_or_default())
                 .lock(self.options.lock)
                 .policy(entry.policy.clone())
                 .into_future()
         };
-        let id = self.place.with_container(self.autocreate, create).await?;
-        let target = UploadRef::new(self.place.clone(), &self.object, id);
-        let outcome = self.fill(source, entry, checksum, &target).await;
-        // The answer may be that of an earlier try. No abort touches an upload that was completed.
-        if !outcome.as_ref().is_ok_and(|(answer, _)| answer.blob == id.0)
+        let id = self.handle.with_autocreate(self.autocreate, create).await?;
+        let target = UploadHandle::new(self.handle.clone(), &self.object, id);
+        let outcome = self.copy_parts_and_complete(source, entry, checksum, &target).await;
+        // Abort this attempt's upload unless it became the version: the link failed, or the response is that of an
+        // earlier attempt with another upload. The abort is safe, because it never affects a completed upload.
+        if !outcome.as_ref().is_ok_and(|(response, _)| response.blob == id.0)
             && let Err(error) = target.abort().await
         {
-            tracing::debug!(%error, upload = %id, "the upload of a link was not aborted");
+            tracing::debug!(%error, upload = %id, "cannot abort the multipart upload of a link");
         }
-        let (answer, failures) = outcome?;
-        Ok((Committed::of(answer)?, failures))
+        let (response, failures) = outcome?;
+        Ok((CommitOutcome::from_response(response)?, failures))
     }
 
     /// Copies the parts into the upload and completes it.
-    async fn fill(
+    async fn copy_parts_and_complete(
         &self,
-        source: &Parts,
+        source: &PartPager,
         entry: &ObjectEntry,
         checksum: Option<Checksum>,
-        target: &UploadRef,
+        target: &UploadHandle,
     ) -> Result<(v1::CommitResponse, Vec<VolumeFailure>), Error> {
         let copy = PartsCopy { client: &self.client, source, target, job: None };
-        let copied = self.copy(copy.run()).await?;
-        let mut completion = Completion::of(&copied.parts);
-        let facts = [b"link", completion.etag.as_bytes()];
-        let ids = RequestIds::new(&self.place, &self.object, self.options.this_try, &facts);
+        let copied = self.await_copy(copy.run()).await?;
+        let mut completion = UploadCompletion::of(&copied.parts);
+        let id_inputs = [b"link", completion.etag.as_bytes()];
+        let ids =
+            RequestIds::new(&self.handle, &self.object, self.options.caller_attempt, &id_inputs);
         completion.checksum = checksum;
         if let Some(etag) = &entry.notes.etag {
             completion.etag.clone_from(etag);
         }
-        let mut answer = completion.send(target, &self.options, &ids).await?;
-        // A completion reads no chunk tables, so it cannot tell these.
-        (answer.tolerance, answer.dropped) = (copied.tolerance, copied.dropped);
-        Ok((answer, copied.failures))
+        let mut response = completion.send(target, &self.options, &ids).await?;
+        // The server reads no chunk maps when it completes an upload, so its response lacks these values.
+        (response.tolerance, response.dropped) = (copied.tolerance, copied.dropped);
+        Ok((response, copied.failures))
     }
 }

@@ -1,23 +1,23 @@
-//! The link of a small content is a copy of its bytes.
+//! Links a small object by copying its data.
 
 use super::LinkObject;
 use crate::{
     Error, VolumeFailure,
-    commit::Committed,
-    locate::Found,
-    small::{SmallRead, SmallWrite},
+    read::{locate::LocatedRevision, small_reader::SmallRead},
+    write::{commit::CommitOutcome, inline::SmallWrite},
 };
 use model::Description;
 
 impl LinkObject {
     pub(super) async fn copy_small(
         &self,
-        source: &Found,
+        source: &LocatedRevision,
         description: Description,
-    ) -> Result<(Committed, Vec<VolumeFailure>), Error> {
-        let bytes = self.copy(SmallRead::new(&self.client, &self.source, source).run()).await?;
-        let commit = self.commit(&source.object, description);
-        let version = SmallWrite::new(&self.client, commit, bytes, self.autocreate).run().await?;
-        Ok((version.committed, version.failures))
+    ) -> Result<(CommitOutcome, Vec<VolumeFailure>), Error> {
+        let bytes =
+            self.await_copy(SmallRead::new(&self.client, &self.source, source).run()).await?;
+        let commit = self.build_commit(&source.object, description);
+        let outcome = SmallWrite::new(&self.client, commit, bytes, self.autocreate).run().await?;
+        Ok((outcome.committed, outcome.failures))
     }
 }

@@ -1,46 +1,47 @@
-//! The source of a link or of a snapshot, where it is made of extents.
+//! Copies the extents of the source of a link or a snapshot.
 
-use super::changed;
+use super::source_changed_error;
 use crate::{
     Error, VolumeFailure,
-    client::Inner,
-    container::Place,
-    copy::{Copy, NewNames},
-    leftovers::Leftovers,
-    locate::locate,
+    read::locate::locate_own_chunks,
+    rpc::{container_handle::ContainerHandle, context::ClientContext},
+    write::{
+        chunk_copy::{CopyTarget, ExtentCopy},
+        orphans::OrphanGuard,
+    },
 };
 use model::{Extent, Object, Which};
 use std::sync::Arc;
 
 /// A version whose chunks are copied.
-pub(crate) struct Source<'a> {
-    pub(crate) place: &'a Place,
+pub(crate) struct LinkSource<'a> {
+    pub(crate) handle: &'a ContainerHandle,
     pub(crate) object: &'a Object,
     pub(crate) volumes: &'a [crate::VolumeRef],
 }
 
-impl Source<'_> {
-    /// Copies every chunk, durably. Where one was moved meanwhile, the version is located once
-    /// more; where the version is gone, so is the copy.
+impl LinkSource<'_> {
+    /// Durably copies every chunk. If a chunk is missing, it may have moved, so this locates the version once more.
+    /// Fails if the version was deleted.
     pub(crate) async fn copy(
         &self,
-        client: &Arc<Inner>,
-        names: &NewNames,
-        leftovers: &Leftovers,
+        client: &Arc<ClientContext>,
+        target: &CopyTarget,
+        orphans: &OrphanGuard,
     ) -> Result<(Vec<Extent>, Vec<VolumeFailure>), Error> {
-        let mut copy = Copy::new(client, names, leftovers, self.object.extents());
+        let mut copy = ExtentCopy::new(client, target, orphans, self.object.extents());
         copy.run(self.object.extents(), self.volumes).await;
-        if copy.misses_chunks() {
+        if copy.has_missing_chunks() {
             let entry = &self.object.entry;
-            let (now, volumes) =
-                locate(self.place, &entry.name, Which::Number(entry.version)).await?;
+            let (current, volumes) =
+                locate_own_chunks(self.handle, &entry.name, Which::Number(entry.version)).await?;
             let blobs = |object: &Object| -> Vec<_> {
                 object.extents().iter().map(|e| (e.blob, e.metachunks.len())).collect()
             };
-            if blobs(&now) != blobs(self.object) {
-                return Err(changed(&entry.name));
+            if blobs(&current) != blobs(self.object) {
+                return Err(source_changed_error(&entry.name));
             }
-            copy.run(now.extents(), &volumes).await;
+            copy.run(current.extents(), &volumes).await;
         }
         copy.finish()
     }

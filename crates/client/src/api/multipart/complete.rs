@@ -1,24 +1,25 @@
-//! Making a version of the parts of an upload.
+//! Completes a multipart upload.
 
-use super::{UploadRef, of_upload};
 use crate::{
     Changed, Client, Error,
-    changes::{awaitable, of_a_request, takes_conditions},
-    commit::Options,
-    level::UPLOADS,
-    metadata::ask,
-    repeat::RequestIds,
+    builder::{awaitable, of_a_request, takes_conditions},
+    rpc::{
+        metadata::call,
+        request_ids::RequestIds,
+        upload_handle::{UploadHandle, upload_error},
+    },
+    write::commit::CommitOptions,
 };
-use checksum::Md5;
-use model::{AccountName, Checksum, ContainerName, ObjectName, Part, UploadId};
+use model::{AccountName, Checksum, ContainerName, ObjectName, Part, UploadId, level};
+use multimd5::Md5;
 use proto::{
     convert::rules_to,
     v1::{self, CommitMode, uploads_client::UploadsClient},
 };
 
 impl Client {
-    /// Makes a version of these parts of an upload, given by rising number. Its other parts are
-    /// deleted. Completing it again with the same parts gives the same version.
+    /// Creates a version from these parts of a multipart upload, which must be in ascending order of their numbers. The
+    /// upload's other parts are deleted. Repeating the call with the same parts returns the same version.
     pub fn complete_upload(
         &self,
         account: &AccountName,
@@ -28,20 +29,20 @@ impl Client {
         parts: &[Part],
     ) -> CompleteUpload {
         CompleteUpload {
-            upload: UploadRef::new(self.place(account, container), object, upload),
-            completion: Completion::of(parts),
-            options: Options::default(),
+            upload: UploadHandle::new(self.handle(account, container), object, upload),
+            completion: UploadCompletion::of(parts),
+            options: CommitOptions::default(),
         }
     }
 }
 
-/// Completes an upload when awaited. [`Error::Conflict`] says that a part is missing or was replaced:
-/// the upload stays open.
+/// Completes a multipart upload when awaited. [`Error::Conflict`] means that a part is missing or was replaced; the
+/// upload then stays open.
 #[must_use = "nothing happens until it is awaited"]
 pub struct CompleteUpload {
-    upload: UploadRef,
-    completion: Completion,
-    options: Options,
+    upload: UploadHandle,
+    completion: UploadCompletion,
+    options: CommitOptions,
 }
 
 awaitable!(CompleteUpload => Changed);
@@ -49,20 +50,19 @@ takes_conditions!(CompleteUpload: options.conditions);
 of_a_request!(CompleteUpload: options);
 
 impl CompleteUpload {
-    /// The entity tag of the version. By default it is S3's: the MD5 of the parts' MD5s, a dash, and
-    /// the number of parts.
+    /// Sets the version's ETag. The default is that of S3: the MD5 of the parts' MD5s, a dash, and the number of parts.
     pub fn etag(mut self, etag: String) -> Self {
         self.completion.etag = etag;
         self
     }
 
-    /// The checksum of the version.
+    /// Sets the version's checksum.
     pub fn checksum(mut self, checksum: Checksum) -> Self {
         self.completion.checksum = Some(checksum);
         self
     }
 
-    /// As [`PutObject::keep_latest`](crate::PutObject::keep_latest).
+    /// Keeps the replaced version, like [`PutObject::keep_latest`](crate::PutObject::keep_latest).
     pub fn keep_latest(mut self) -> Self {
         self.options.mode = CommitMode::Keep;
         self
@@ -70,26 +70,27 @@ impl CompleteUpload {
 
     async fn run(self) -> Result<Changed, Error> {
         let Self { upload, completion, options } = self;
-        // With a part that was sent again, it is another request.
+        // Derive the request IDs from the parts' blobs: once a part was uploaded again, a retry must count as a
+        // different request.
         let blobs: Vec<u8> = completion.parts.iter().flat_map(|part| &part.blob).copied().collect();
         let ids = RequestIds::new(
-            &upload.place,
+            &upload.handle,
             &upload.object,
-            options.this_try,
+            options.caller_attempt,
             &[b"complete", &blobs],
         );
-        Changed::of(completion.send(&upload, &options, &ids).await?)
+        Changed::from_response(completion.send(&upload, &options, &ids).await?)
     }
 }
 
-/// The content of the version that an upload becomes.
-pub(crate) struct Completion {
+/// The parts, ETag and checksum of the version that an upload becomes.
+pub(crate) struct UploadCompletion {
     parts: Vec<v1::PartRef>,
     pub(crate) etag: String,
     pub(crate) checksum: Option<Checksum>,
 }
 
-impl Completion {
+impl UploadCompletion {
     pub(crate) fn of(parts: &[Part]) -> Self {
         let mut md5 = Md5::new();
         parts.iter().for_each(|part| md5.update(&part.md5));
@@ -99,11 +100,11 @@ impl Completion {
 
     pub(crate) async fn send(
         &self,
-        upload: &UploadRef,
-        options: &Options,
+        upload: &UploadHandle,
+        options: &CommitOptions,
         ids: &RequestIds,
     ) -> Result<v1::CommitResponse, Error> {
-        let (metadata, route) = (&upload.place.metadata, upload.place.route());
+        let (metadata, route) = (&upload.handle.metadata, upload.handle.route());
         let send = |request_id| {
             let request = v1::CompleteUploadRequest {
                 request_id,
@@ -112,14 +113,14 @@ impl Completion {
                 etag: self.etag.clone(),
                 checksum: self.checksum.clone().map(Into::into),
                 conditions: options.all_conditions(),
-                rules: rules_to(upload.place.rules),
+                rules: rules_to(upload.handle.rules),
                 content: options.content.map(|content| content.0.to_vec()),
                 mode: options.mode.into(),
                 delete_at: options.delete_at,
                 cause: options.cause.clone().map(Into::into),
             };
-            ask!(metadata, route, Write, UploadsClient::complete_upload, request, UPLOADS)
+            call!(metadata, route, Write, UploadsClient::complete_upload, request, level::UPLOADS)
         };
-        ids.send(send).await.map_err(of_upload)
+        ids.send(send).await.map_err(upload_error)
     }
 }

@@ -1,12 +1,14 @@
-//! Beginning an upload.
+//! Starts a multipart upload.
 
 use crate::{
-    Client, Error, changes::awaitable, commit::DEFAULT_MEDIA_TYPE, container::Place,
-    level::UPLOADS, metadata::ask,
+    Client, Error,
+    builder::awaitable,
+    rpc::{container_handle::ContainerHandle, metadata::call},
+    write::commit::DEFAULT_MEDIA_TYPE,
 };
 use model::{
     AccountName, ContainerName, Description, JobId, Lock, ObjectName, PolicyName, Protection,
-    UploadId, UserName,
+    UploadId, UserName, level,
 };
 use proto::{
     convert::{lock_to, protection_to},
@@ -14,43 +16,43 @@ use proto::{
 };
 
 impl Client {
-    /// Begins an upload made of parts, in a container that exists. It stays open, and its parts count
-    /// against the quota, until it is completed or aborted.
+    /// Starts a multipart upload in an existing container. The upload stays open, and its parts count against the
+    /// quota, until it is completed or aborted.
     pub fn create_upload(
         &self,
         account: &AccountName,
         container: &ContainerName,
         object: &ObjectName,
     ) -> CreateUpload {
-        CreateUpload::new(self.place(account, container), object, None)
+        CreateUpload::new(self.handle(account, container), object, None)
     }
 }
 
-/// Begins an upload when awaited.
+/// Starts a multipart upload when awaited, and returns its ID.
 #[must_use = "nothing happens until it is awaited"]
 pub struct CreateUpload {
-    place: Place,
+    handle: ContainerHandle,
     request: v1::CreateUploadRequest,
 }
 
 awaitable!(CreateUpload => UploadId);
 
 impl CreateUpload {
-    /// `job` makes the snapshot that the container is to become.
-    pub(crate) fn new(place: Place, object: &ObjectName, job: Option<JobId>) -> Self {
+    /// `job` is the snapshot job, if the container is a snapshot's target.
+    pub(crate) fn new(handle: ContainerHandle, object: &ObjectName, job: Option<JobId>) -> Self {
         let request = v1::CreateUploadRequest {
-            request_id: place.metadata.request_id(),
-            account: place.account.to_string(),
-            container: place.container.to_string(),
+            request_id: handle.metadata.request_id(),
+            account: handle.account.to_string(),
+            container: handle.container.to_string(),
             object: object.to_string(),
             job: job.map(|job| job.0.to_vec()),
             ..Default::default()
         };
-        Self { place, request }.description(Description::default())
+        Self { handle, request }.description(Description::default())
     }
 
-    /// The description of the object. An empty media type stands for the default. A checksum with an
-    /// empty value tells the writers of parts which kind to keep.
+    /// Sets the object's metadata. An empty media type selects the default. A checksum with an empty value specifies
+    /// the algorithm that the uploaders of parts should use.
     pub fn description(mut self, mut description: Description) -> Self {
         if description.media_type.is_empty() {
             description.media_type = DEFAULT_MEDIA_TYPE.to_owned();
@@ -59,33 +61,35 @@ impl CreateUpload {
         self
     }
 
-    /// As [`PutObject::protection`](crate::PutObject::protection).
+    /// Sets owner, ACL and encryption, like [`PutObject::protection`](crate::PutObject::protection).
     pub fn protection(mut self, protection: Protection) -> Self {
         self.request.protection = protection_to(protection);
         self
     }
 
-    /// As [`PutObject::lock`](crate::PutObject::lock). The default applies at the completion.
+    /// Sets retention and legal hold, like [`PutObject::lock`](crate::PutObject::lock). The container's default
+    /// retention is applied on completion.
     pub fn lock(mut self, lock: Lock) -> Self {
         self.request.lock = lock_to(lock);
         self
     }
 
-    /// The policy of all parts, whatever their size; the container's otherwise.
+    /// Sets the storage policy of all parts, regardless of their size. Defaults to the container's.
     pub fn policy(mut self, policy: PolicyName) -> Self {
         self.request.policy = Some(policy.to_string());
         self
     }
 
-    /// The user whom listings name as the initiator. For gateways and operators.
+    /// Sets the user that listings show as the initiator. For gateways and operators.
     pub fn initiator(mut self, user: UserName) -> Self {
         self.request.initiator = Some(user.to_string());
         self
     }
 
     async fn run(self) -> Result<UploadId, Error> {
-        let (metadata, route, request) = (&self.place.metadata, self.place.route(), self.request);
-        let answer = ask!(metadata, route, Write, UploadsClient::create_upload, request, UPLOADS);
-        Ok(UploadId::try_from(&answer.await?.upload[..])?)
+        let (metadata, route, request) = (&self.handle.metadata, self.handle.route(), self.request);
+        let response =
+            call!(metadata, route, Write, UploadsClient::create_upload, request, level::UPLOADS);
+        Ok(UploadId::try_from(&response.await?.upload[..])?)
     }
 }

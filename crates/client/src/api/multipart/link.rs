@@ -1,109 +1,111 @@
-//! Linking the parts of a version into an upload. Numbers, sums and salts stay as they are.
+//! Links the parts of a version into a new multipart upload, keeping their numbers, checksums and salts.
 
-use super::{UploadRef, part::NewPart};
+use super::part::NewPart;
 use crate::{
     Error, VolumeFailure, VolumeRef,
-    client::Inner,
-    copy::Copy,
-    leftovers::Leftovers,
-    parts::{LocatedPart, Parts, Wanted},
-    prepare::prepare_names,
+    read::parts::{PartLocation, PartPager, PartQuery},
+    rpc::{context::ClientContext, upload_handle::UploadHandle},
+    write::{chunk_copy::ExtentCopy, orphans::OrphanGuard, prepare::prepare_copy},
 };
 use futures::future::join_all;
 use model::{Extent, JobId, MAX_WIDTH, Part};
 use std::sync::Arc;
 
-/// Parts that are located together and copied at the same time.
-const PARTS_AT_ONCE: u64 = 16;
+/// The number of parts that are located together and copied concurrently.
+const MAX_CONCURRENT_PARTS: u64 = 16;
 
 /// A copy of all parts of a version.
 pub(crate) struct PartsCopy<'a> {
-    pub(crate) client: &'a Arc<Inner>,
-    pub(crate) source: &'a Parts,
-    pub(crate) target: &'a UploadRef,
-    /// Makes the snapshot that the target's container is to become.
+    pub(crate) client: &'a Arc<ClientContext>,
+    pub(crate) source: &'a PartPager,
+    pub(crate) target: &'a UploadHandle,
+    /// The snapshot job, if the target's container is a snapshot's target.
     pub(crate) job: Option<JobId>,
 }
 
-/// Parts that were copied.
-pub(crate) struct Copied {
+/// The result of copying parts.
+pub(crate) struct CopiedParts {
     pub(crate) parts: Vec<Part>,
-    /// The first failure of each volume that had one.
+    /// The first failure of each volume that failed.
     pub(crate) failures: Vec<VolumeFailure>,
-    /// Further losses that every metachunk survives.
+    /// The number of chunk losses that every metachunk survives.
     pub(crate) tolerance: u32,
-    /// Chunks that were not copied.
+    /// The number of chunks that were not copied.
     pub(crate) dropped: u32,
 }
 
-impl Copied {
+impl CopiedParts {
     fn new(failures: Vec<VolumeFailure>) -> Self {
         Self { parts: Vec::new(), failures, tolerance: MAX_WIDTH as u32, dropped: 0 }
     }
 
-    fn count(&mut self, Extent { method, metachunks, .. }: &Extent) {
-        for row in metachunks {
-            self.tolerance = self.tolerance.min(row.durable().saturating_sub(method.data()) as u32);
-            self.dropped += method.width().saturating_sub(row.durable()) as u32;
+    fn record_redundancy(&mut self, Extent { method, metachunks, .. }: &Extent) {
+        for metachunk in metachunks {
+            self.tolerance =
+                self.tolerance.min(metachunk.durable().saturating_sub(method.data()) as u32);
+            self.dropped += method.width().saturating_sub(metachunk.durable()) as u32;
         }
     }
 
-    fn add(&mut self, more: Self) {
-        self.parts.extend(more.parts);
-        self.failures.extend(more.failures);
+    fn merge(&mut self, other: Self) {
+        self.parts.extend(other.parts);
+        self.failures.extend(other.failures);
         self.failures.sort_by_key(|failure| failure.volume);
         self.failures.dedup_by_key(|failure| failure.volume);
-        self.tolerance = self.tolerance.min(more.tolerance);
-        self.dropped += more.dropped;
+        self.tolerance = self.tolerance.min(other.tolerance);
+        self.dropped += other.dropped;
     }
 }
 
 impl PartsCopy<'_> {
-    pub(crate) async fn run(&self) -> Result<Copied, Error> {
-        let mut all = Copied::new(Vec::new());
-        while (all.parts.len() as u64) < self.source.count {
-            let first = all.parts.len() as u64;
-            let page = self.source.page(&Wanted::Positions(first..first + PARTS_AT_ONCE)).await?;
-            let copies =
-                (first..).zip(page.parts).map(|(at, part)| self.link(at, part, &page.volumes));
-            // Each copy ends, even if another fails: one that is cut off may leave chunks behind.
+    pub(crate) async fn run(&self) -> Result<CopiedParts, Error> {
+        let mut total = CopiedParts::new(Vec::new());
+        while (total.parts.len() as u64) < self.source.count {
+            let first = total.parts.len() as u64;
+            let page =
+                self.source.page(&PartQuery::Ordinals(first..first + MAX_CONCURRENT_PARTS)).await?;
+            let copies = (first..)
+                .zip(page.parts)
+                .map(|(ordinal, part)| self.link_part(ordinal, part, &page.volumes));
+            // Let every copy finish even if another fails: a cancelled copy may leave orphan chunks.
             for copied in join_all(copies).await {
-                all.add(copied?);
+                total.merge(copied?);
             }
         }
-        Ok(all)
+        Ok(total)
     }
 
-    async fn link(
+    async fn link_part(
         &self,
-        position: u64,
-        LocatedPart { part, extent, .. }: LocatedPart,
+        ordinal: u64,
+        PartLocation { part, extent, .. }: PartLocation,
         volumes: &[VolumeRef],
-    ) -> Result<Copied, Error> {
-        let names = prepare_names(&self.target.place, 1, part.size, None, self.job).await?;
-        let leftovers = Leftovers::new(self.client.servers.clone());
+    ) -> Result<CopiedParts, Error> {
+        let copy_target = prepare_copy(&self.target.handle, 1, part.size, None, self.job).await?;
+        let orphans = OrphanGuard::new(self.client.chunk_servers.clone());
         let outcome = async {
-            let mut copy = Copy::new(self.client, &names, &leftovers, extent.as_slice());
+            let mut copy = ExtentCopy::new(self.client, &copy_target, &orphans, extent.as_slice());
             copy.run(extent.as_slice(), volumes).await;
-            if copy.misses_chunks() {
-                let mut now = self.source.page(&Wanted::Positions(position..position + 1)).await?;
-                copy.run(&now.take_extents(), &now.volumes).await;
+            if copy.has_missing_chunks() {
+                let mut current =
+                    self.source.page(&PartQuery::Ordinals(ordinal..ordinal + 1)).await?;
+                copy.run(&current.take_extents(), &current.volumes).await;
             }
             let (mut extents, failures) = copy.finish()?;
-            let mut copied = Copied::new(failures);
-            extents.iter().for_each(|extent| copied.count(extent));
-            let new = NewPart {
-                incarnation: names.incarnation,
-                part: Part { blob: names.blobs[0], ..part },
+            let mut copied = CopiedParts::new(failures);
+            extents.iter().for_each(|extent| copied.record_redundancy(extent));
+            let new_part = NewPart {
+                incarnation: copy_target.incarnation,
+                part: Part { blob: copy_target.blobs[0], ..part },
                 extent: extents.pop(),
                 job: self.job,
             };
-            copied.parts.push(new.store(self.target, &leftovers).await?);
+            copied.parts.push(new_part.store(self.target, &orphans).await?);
             Ok(copied)
         }
         .await;
         if outcome.is_err() {
-            leftovers.tidy().await;
+            orphans.clean_up().await;
         }
         outcome
     }

@@ -1,23 +1,26 @@
-//! Storing a part. It has a blob of its own, and is prepared, written and concluded like an object.
+//! Uploads a part. It has its own blob, and is prepared, written and committed like an object.
 
-use super::{UploadRef, of_upload};
 use crate::{
     Client, Ending, Error, Source, Uploaded,
-    changes::awaitable,
-    client::Inner,
-    commit_outcome::conclude,
+    builder::awaitable,
     counters::Counters,
-    ending::{AtEnd, complete},
-    leftovers::Leftovers,
-    level::UPLOADS,
-    metadata::{Metadata, ask},
-    prepare::{MetadataPlacer, first_count},
-    table::new_extents,
-    writing::Writing,
+    rpc::{
+        context::ClientContext,
+        metadata::{MetadataRpc, call},
+        upload_handle::{UploadHandle, upload_error},
+    },
+    write::{
+        blob::BlobWrite,
+        chunk_map::stage_extents,
+        commit_outcome::commit_or_abort,
+        finalize::{AtEndCallback, apply_at_end},
+        orphans::OrphanGuard,
+        prepare::{MetadataPlacer, initial_placement_count},
+    },
 };
 use model::{
-    AccountName, BlobId, ContainerName, Description, Extent, JobId, Part, PolicyName, Upload,
-    UploadId,
+    AccountName, BlobId, ContainerName, Description, EncryptionMark, Extent, JobId, Part,
+    PolicyName, Upload, UploadId, level,
 };
 use proto::{
     convert::part_number,
@@ -26,8 +29,8 @@ use proto::{
 use std::sync::Arc;
 
 impl Client {
-    /// Stores a part of an upload, which [`Client::list_parts`] gives. It replaces the part with the
-    /// same number, 1 to [`MAX_PARTS`](model::MAX_PARTS). Parts may have any size.
+    /// Uploads a part of `upload`, which [`Client::list_parts`] returns. It replaces any part with the same number.
+    /// Numbers range from 1 to [`MAX_PARTS`](model::MAX_PARTS), and parts may have any size.
     pub fn put_part(
         &self,
         account: &AccountName,
@@ -38,8 +41,9 @@ impl Client {
     ) -> PutPart {
         PutPart {
             client: self.inner.clone(),
-            upload: UploadRef::new(self.place(account, container), &upload.object, upload.id),
+            upload: UploadHandle::new(self.handle(account, container), &upload.object, upload.id),
             policy: upload.policy.clone(),
+            encryption_mark: EncryptionMark::new(upload.protection.encryption.is_some()),
             number,
             source: source.into(),
             at_end: None,
@@ -48,29 +52,31 @@ impl Client {
     }
 }
 
-/// Stores a part when awaited; [`Error::NoSuchUpload`] if the upload is not open by then. It can be
-/// dropped like a [`PutObject`](crate::PutObject).
+/// Uploads a part when awaited. Fails with [`Error::NoSuchUpload`] if the upload is no longer open. Dropping the future
+/// has the same effect as for [`PutObject`](crate::PutObject).
 #[must_use = "nothing happens until it is awaited"]
 pub struct PutPart {
-    client: Arc<Inner>,
-    upload: UploadRef,
+    client: Arc<ClientContext>,
+    upload: UploadHandle,
     policy: PolicyName,
+    encryption_mark: EncryptionMark,
     number: u32,
     source: Source,
-    at_end: Option<AtEnd>,
+    at_end: Option<AtEndCallback>,
     salt: Option<[u8; 12]>,
 }
 
 awaitable!(PutPart => Part);
 
 impl PutPart {
-    /// How many bytes must come. Another number is not stored.
+    /// Sets the expected length. Any other length fails with [`Error::LengthMismatch`], and stores nothing.
     pub fn expect_length(mut self, bytes: u64) -> Self {
         self.source.size = Some(bytes);
         self
     }
 
-    /// As [`PutObject::at_end`](crate::PutObject::at_end). A part takes no properties.
+    /// Runs a callback after the last byte, like [`PutObject::at_end`](crate::PutObject::at_end), except that a part
+    /// cannot have properties.
     pub fn at_end(
         mut self,
         at_end: impl FnOnce(&Uploaded) -> Result<Ending, Error> + Send + 'static,
@@ -79,47 +85,49 @@ impl PutPart {
         self
     }
 
-    /// Keeps the salt that the caller encrypted the part with.
+    /// Stores the salt that the caller encrypted the part with.
     pub fn salt(mut self, salt: [u8; 12]) -> Self {
         self.salt = Some(salt);
         self
     }
 
     async fn run(self) -> Result<Part, Error> {
-        let leftovers = Arc::new(Leftovers::new(self.client.servers.clone()));
-        let outcome = self.write(&leftovers).await;
+        let orphans = Arc::new(OrphanGuard::new(self.client.chunk_servers.clone()));
+        let outcome = self.write(&orphans).await;
         if outcome.is_err() {
-            leftovers.tidy().await;
+            orphans.clean_up().await;
         }
         outcome
     }
 
-    async fn write(self, leftovers: &Arc<Leftovers>) -> Result<Part, Error> {
+    async fn write(self, orphans: &Arc<OrphanGuard>) -> Result<Part, Error> {
         let Self { client, upload, policy, source, salt, .. } = self;
         let number = part_number(self.number)?;
         let placer = MetadataPlacer {
             policy: Some(policy),
             size: source.size,
             part: Some((upload.id, number)),
-            ..MetadataPlacer::first(&upload.place)
+            ..MetadataPlacer::new(&upload.handle)
         };
-        let prepared = placer.prepare(first_count(source.size), Vec::new()).await?;
-        let writing = Writing {
+        let prepared = placer.prepare(initial_placement_count(source.size), Vec::new()).await?;
+        let blob_write = BlobWrite {
             client: &client,
-            place: &upload.place,
+            handle: &upload.handle,
             object: &upload.object,
             prepared: &prepared,
-            content: footer_content(upload.id, number),
-            leftovers,
+            content: self.encryption_mark.apply(footer_content(upload.id, number)),
+            orphans,
             shrinks: false,
         };
-        let mut written = writing.run(source, true).await?;
-        let mut ending = Description::default();
+        let mut written = blob_write.run(source, true).await?;
+        let mut final_metadata = Description::default();
         if let Some(at_end) = self.at_end {
-            complete(at_end, &mut written, &mut ending)?;
+            apply_at_end(at_end, &mut written, &mut final_metadata)?;
         }
-        if !ending.properties.is_empty() {
-            return Err(Error::invalid("a part has no properties: give them to its upload"));
+        if !final_metadata.properties.is_empty() {
+            return Err(Error::invalid(
+                "a part cannot have properties: set them when creating the multipart upload",
+            ));
         }
         let part = Part {
             number,
@@ -130,19 +138,19 @@ impl PutPart {
             md5: written
                 .md5
                 .ok_or_else(|| Error::internal("a part was written without its MD5"))?,
-            checksum: ending.checksum,
+            checksum: final_metadata.checksum,
             salt,
         };
         let extent = (part.size > 0).then(|| prepared.extent(written.metachunks));
         let new = NewPart { incarnation: prepared.incarnation, part, extent, job: None };
-        let part = new.store(&upload, leftovers).await?;
+        let part = new.store(&upload, orphans).await?;
         Counters::add(&client.counters.bytes_written, part.size);
         Ok(part)
     }
 }
 
-/// The field `content` of the footers of a part's chunks. A rescue from the disks alone puts the
-/// parts in order by it.
+/// The `content` field in the footers of a part's chunks: the upload ID, with the part number in its last four bytes. A
+/// salvage without metadata uses it to order the parts.
 fn footer_content(upload: UploadId, number: u32) -> BlobId {
     let mut bytes = upload.0;
     bytes[12..].copy_from_slice(&number.to_be_bytes());
@@ -151,34 +159,40 @@ fn footer_content(upload: UploadId, number: u32) -> BlobId {
 
 /// A part whose chunks are durable.
 pub(super) struct NewPart {
+    /// Distinguishes the container from earlier and later ones with the same name.
     pub(super) incarnation: u64,
     pub(super) part: Part,
     pub(super) extent: Option<Extent>,
-    /// Makes the snapshot that the container is to become.
+    /// The snapshot job, if the container is a snapshot's target.
     pub(super) job: Option<JobId>,
 }
 
 impl NewPart {
     pub(super) async fn store(
         self,
-        upload: &UploadRef,
-        leftovers: &Leftovers,
+        upload: &UploadHandle,
+        orphans: &OrphanGuard,
     ) -> Result<Part, Error> {
-        let (place, blobs) = (&upload.place, [self.part.blob]);
-        let extent = new_extents(place, self.incarnation, Vec::from_iter(self.extent)).await?.pop();
+        let (handle, blobs) = (&upload.handle, [self.part.blob]);
+        let extent =
+            stage_extents(handle, self.incarnation, Vec::from_iter(self.extent)).await?.pop();
         let request = v1::StorePartRequest {
-            request_id: place.metadata.request_id(),
+            request_id: handle.metadata.request_id(),
             upload: Some(upload.message()),
             part: Some(self.part.into()),
             extent,
             job: self.job.map(|job| job.0.to_vec()),
         };
-        let send = |metadata: Arc<Metadata>| {
-            let (route, request) = (place.route(), request.clone());
+        let send = |metadata: Arc<MetadataRpc>| {
+            let (route, request) = (handle.route(), request.clone());
             async move {
-                ask!(metadata, route, Write, UploadsClient::store_part, request, UPLOADS).await
+                call!(metadata, route, Write, UploadsClient::store_part, request, level::UPLOADS)
+                    .await
             }
         };
-        Ok(conclude(place, &blobs, leftovers, send).await.map_err(of_upload)?.try_into()?)
+        Ok(commit_or_abort(handle, &blobs, orphans, send)
+            .await
+            .map_err(upload_error)?
+            .try_into()?)
     }
 }

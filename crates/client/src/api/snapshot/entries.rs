@@ -1,6 +1,9 @@
-//! The versions of a container, page after page.
+//! Pages through the versions of a container.
 
-use crate::{Error, container::Place, metadata::ask};
+use crate::{
+    Error,
+    rpc::{container_handle::ContainerHandle, metadata::call},
+};
 use model::{JobId, ListQuery, ListedName, Listing, ObjectEntry, Version, VersionId};
 use proto::v1::{self, metadata_client::MetadataClient};
 use std::{
@@ -8,33 +11,33 @@ use std::{
     collections::VecDeque,
 };
 
-/// Versions of a page.
-const PAGE: u32 = 1000;
+/// The number of versions per page.
+const PAGE_SIZE: u32 = 1000;
 
-/// Every version and marker of a container, by name, the newest first.
-pub(super) struct Entries {
-    place: Place,
-    /// The job whose hidden target it is.
+/// A cursor over all versions and delete markers of a container, by name and newest first.
+pub(super) struct VersionCursor {
+    handle: ContainerHandle,
+    /// The snapshot job, if the container is its hidden target.
     job: Option<JobId>,
     page: VecDeque<ObjectEntry>,
     next: Option<(String, Option<Version>)>,
 }
 
-impl Entries {
-    pub(super) fn of_source(place: &Place) -> Self {
+impl VersionCursor {
+    pub(super) fn of_source(handle: &ContainerHandle) -> Self {
         Self {
-            place: place.clone(),
+            handle: handle.clone(),
             job: None,
             page: VecDeque::new(),
             next: Some(Default::default()),
         }
     }
 
-    pub(super) fn of_target(place: &Place, job: JobId) -> Self {
-        Self { job: Some(job), ..Self::of_source(place) }
+    pub(super) fn of_target(handle: &ContainerHandle, job: JobId) -> Self {
+        Self { job: Some(job), ..Self::of_source(handle) }
     }
 
-    /// The next version, if there is one.
+    /// Returns the next version without consuming it.
     pub(super) async fn peek(&mut self) -> Result<Option<&ObjectEntry>, Error> {
         while self.page.is_empty() {
             let Some((marker, marker_version)) = self.next.take() else { break };
@@ -43,7 +46,7 @@ impl Entries {
                 marker_version,
                 versions: true,
                 tags: true,
-                limit: PAGE,
+                limit: PAGE_SIZE,
                 ..ListQuery::default()
             };
             let page = self.list(query).await?;
@@ -56,39 +59,39 @@ impl Entries {
         Ok(self.page.front())
     }
 
-    /// Takes the version that was looked at.
+    /// Consumes the version that `peek` returned.
     pub(super) fn take(&mut self) -> Option<ObjectEntry> {
         self.page.pop_front()
     }
 
     async fn list(&self, query: ListQuery) -> Result<Listing<ObjectEntry>, Error> {
-        let (metadata, route) = (&self.place.metadata, self.place.route());
+        let (metadata, route) = (&self.handle.metadata, self.handle.route());
         let (account, container) =
-            (self.place.account.to_string(), self.place.container.to_string());
+            (self.handle.account.to_string(), self.handle.container.to_string());
         let query = Some(query.into());
-        let answer = match self.job {
+        let response = match self.job {
             None => {
                 let request = v1::ListObjectsRequest { account, container, query };
-                ask!(metadata, route, Read, MetadataClient::list_objects, request).await?
+                call!(metadata, route, Read, MetadataClient::list_objects, request).await?
             }
             Some(job) => {
                 let job = job.0.to_vec();
                 let request = v1::ListSnapshotRequest { account, container, job, query };
-                ask!(metadata, route, Read, MetadataClient::list_snapshot, request).await?
+                call!(metadata, route, Read, MetadataClient::list_snapshot, request).await?
             }
         };
-        Ok(answer.try_into()?)
+        Ok(response.try_into()?)
     }
 }
 
-/// The order of listings.
+/// Compares entries in listing order: by name, then newest first.
 pub(super) fn compare(a: &ObjectEntry, b: &ObjectEntry) -> Ordering {
     let key = |e: &ObjectEntry| (e.name.clone(), Reverse(e.version));
     key(a).cmp(&key(b))
 }
 
-/// Whether a revision of the target is still a copy of the source's with the same number. Changes of
-/// content and description show in `modified`; the other fields here change without it.
+/// Whether a version or delete marker in the target is still a copy of the source's entry with the same number. Changes
+/// of data and metadata update `modified`; the other fields compared here can change while `modified` stays the same.
 pub(super) fn is_copy(source: &ObjectEntry, target: &ObjectEntry) -> bool {
     let state = |e: &ObjectEntry| {
         let numbered = matches!(e.id, Some(VersionId::Number(_)));

@@ -1,6 +1,6 @@
-//! Keeping a container frozen while a job works on it.
+//! The lease that keeps a container frozen during a snapshot.
 
-use crate::{Error, container::Place, refresh::set_frozen};
+use crate::{Error, api::refresh::set_frozen, rpc::container_handle::ContainerHandle};
 use model::{JobId, Subject};
 use parking_lot::Mutex;
 use proto::v1::set_frozen_request::{Frozen, Lease as Message};
@@ -8,86 +8,100 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
 
-/// Pause between tries while another job holds the container.
-const PAUSE: Duration = Duration::from_millis(200);
+/// The delay between attempts while another job holds the lease.
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// A lease, renewed until it is given back or dropped.
-pub(super) struct Lease {
-    place: Place,
+/// A lease that is renewed until it is released or dropped.
+pub(super) struct FreezeLease {
+    handle: ContainerHandle,
     job: JobId,
-    held: Arc<Mutex<Held>>,
-    renewing: AbortOnDropHandle<()>,
+    held: Arc<Mutex<HeldInterval>>,
+    renewal_task: AbortOnDropHandle<()>,
 }
 
-/// What is certain of a lease.
+/// The interval during which the lease is certainly held.
 #[derive(Debug, Clone, Copy)]
-struct Held {
+struct HeldInterval {
     since: Instant,
     until: Instant,
 }
 
-impl Lease {
-    /// Freezes a container. Another job's lease is waited for about as long as one's own would
-    /// last: a job that died has gone by then.
-    pub(super) async fn take(place: &Place, job: JobId, lasts: Duration) -> Result<Self, Error> {
-        let patience = Instant::now() + lasts.saturating_mul(2);
+impl FreezeLease {
+    /// Freezes a container. If another job holds the lease, waits up to twice `duration`: by then the lease of a dead
+    /// job has expired.
+    pub(super) async fn acquire(
+        handle: &ContainerHandle,
+        job: JobId,
+        duration: Duration,
+    ) -> Result<Self, Error> {
+        let deadline = Instant::now() + duration.saturating_mul(2);
         let held = loop {
-            let sent = Instant::now();
-            match renew(place, job, lasts).await {
-                Ok(()) => break Held { since: Instant::now(), until: certain_until(sent, lasts) },
+            let sent_at = Instant::now();
+            match renew(handle, job, duration).await {
+                Ok(()) => {
+                    break HeldInterval {
+                        since: Instant::now(),
+                        until: certain_until(sent_at, duration),
+                    };
+                }
                 Err(Error::Unavailable(error))
-                    if error.subject == Subject::Container && Instant::now() < patience =>
+                    if error.subject == Subject::Container && Instant::now() < deadline =>
                 {
-                    sleep(PAUSE).await;
+                    sleep(RETRY_DELAY).await;
                 }
                 Err(error) => return Err(error),
             }
         };
         let held = Arc::new(Mutex::new(held));
-        let renewing = tokio::spawn(keep(place.clone(), job, lasts, held.clone()));
-        let renewing = AbortOnDropHandle::new(renewing);
-        Ok(Self { place: place.clone(), job, held, renewing })
+        let renewal_task = tokio::spawn(keep_renewing(handle.clone(), job, duration, held.clone()));
+        let renewal_task = AbortOnDropHandle::new(renewal_task);
+        Ok(Self { handle: handle.clone(), job, held, renewal_task })
     }
 
-    /// Whether it was certainly held all the time from then until now.
-    pub(super) fn held_since(&self, then: Instant) -> bool {
+    /// Whether the lease was certainly held without interruption from `start` until now.
+    pub(super) fn held_since(&self, start: Instant) -> bool {
         let held = *self.held.lock();
-        held.since <= then && Instant::now() < held.until
+        held.since <= start && Instant::now() < held.until
     }
 
-    /// Lets the container take writes again.
-    pub(super) async fn give_back(self) -> Result<(), Error> {
-        drop(self.renewing);
-        set_frozen(&self.place, None, Some(self.job.0.to_vec())).await
+    /// Releases the lease, which makes the container writable again.
+    pub(super) async fn release(self) -> Result<(), Error> {
+        drop(self.renewal_task);
+        set_frozen(&self.handle, None, Some(self.job.0.to_vec())).await
     }
 }
 
-/// Renews a lease for as long as it is needed.
-async fn keep(place: Place, job: JobId, lasts: Duration, held: Arc<Mutex<Held>>) {
+/// Renews a lease until the task is aborted.
+async fn keep_renewing(
+    handle: ContainerHandle,
+    job: JobId,
+    duration: Duration,
+    held: Arc<Mutex<HeldInterval>>,
+) {
     loop {
-        sleep(lasts / 8).await;
-        let sent = Instant::now();
-        match renew(&place, job, lasts).await {
+        sleep(duration / 8).await;
+        let sent_at = Instant::now();
+        match renew(&handle, job, duration).await {
             Ok(()) => {
                 let mut held = held.lock();
-                // Late, it may have been over in between.
+                // After a late renewal, the lease may have lapsed in between.
                 if Instant::now() >= held.until {
                     held.since = Instant::now();
                 }
-                held.until = certain_until(sent, lasts);
+                held.until = certain_until(sent_at, duration);
             }
-            Err(error) => tracing::debug!(%error, "a lease is not renewed"),
+            Err(error) => tracing::debug!(%error, "cannot renew a snapshot's lease"),
         }
     }
 }
 
-/// Until when a lease that was asked for at `sent` certainly holds. It ends by log time, which jumps
-/// where the clock of the next leader is ahead.
-fn certain_until(sent: Instant, lasts: Duration) -> Instant {
-    sent + lasts / 2
+/// The time until which a lease requested at `sent_at` certainly holds. That is only half of its duration, because
+/// leases expire by the Raft log's clock, which jumps forward if the next leader's clock is ahead.
+fn certain_until(sent_at: Instant, duration: Duration) -> Instant {
+    sent_at + duration / 2
 }
 
-async fn renew(place: &Place, job: JobId, lasts: Duration) -> Result<(), Error> {
-    let lease = Message { job: job.0.to_vec(), lasts: lasts.as_micros() as u64 };
-    set_frozen(place, Some(Frozen::Lease(lease)), None).await
+async fn renew(handle: &ContainerHandle, job: JobId, duration: Duration) -> Result<(), Error> {
+    let lease = Message { job: job.0.to_vec(), lasts: duration.as_micros() as u64 };
+    set_frozen(handle, Some(Frozen::Lease(lease)), None).await
 }

@@ -1,0 +1,26 @@
+//! The public calls on accounts, containers and objects.
+//!
+//! Each module adds its methods to [`Client`](crate::Client), and defines their builders and results.
+
+pub(crate) mod account;
+pub(crate) mod bucket;
+pub(crate) mod container;
+pub(crate) mod drain;
+pub(crate) mod explain;
+pub(crate) mod get;
+pub(crate) mod head;
+pub(crate) mod link;
+pub(crate) mod list;
+pub(crate) mod locate;
+pub(crate) mod lock;
+pub(crate) mod multipart;
+pub(crate) mod object;
+pub(crate) mod purge;
+pub(crate) mod put;
+pub(crate) mod refresh;
+pub(crate) mod remove;
+pub(crate) mod repair;
+pub(crate) mod resolve;
+pub(crate) mod revision;
+pub(crate) mod snapshot;
+pub(crate) mod truncate;
