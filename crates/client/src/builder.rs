@@ -1,23 +1,24 @@
-//! What the builders of requests share.
+//! Macros and types shared by the request builders.
 
+use crate::Error;
 use model::Properties;
 use proto::{convert::properties_to, v1};
 
-/// Changes of properties: first cleared, then removed, then set.
+/// Changes to properties, applied in the order clear, remove, set.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Changes {
+pub(crate) struct PropertyEdits {
     pub(crate) clear: bool,
     pub(crate) remove: Vec<String>,
     pub(crate) set: Properties,
 }
 
-impl Changes {
+impl PropertyEdits {
     pub(crate) fn into_message(self) -> v1::PropertyChanges {
         v1::PropertyChanges { clear: self.clear, remove: self.remove, set: properties_to(self.set) }
     }
 }
 
-/// A change of `delete_at` for a message, where 0 says that the version does not expire.
+/// Encodes a change of `delete_at`. On the wire, 0 means no expiry.
 pub(crate) fn expiry_to(change: Option<Option<u64>>) -> Option<u64> {
     change.map(|at| at.map_or(0, |seconds| seconds.max(1)))
 }
@@ -36,7 +37,7 @@ macro_rules! awaitable {
     };
 }
 
-/// The methods of a builder that changes properties, over its field `changes`.
+/// Adds the methods that change properties to a builder with a field `changes`.
 macro_rules! changes_properties {
     ($name:ident) => {
         impl $name {
@@ -52,13 +53,13 @@ macro_rules! changes_properties {
                 self
             }
 
-            /// Removes a property; one that is absent is no error.
+            /// Removes a property, if it exists.
             pub fn remove(mut self, key: impl Into<String>) -> Self {
                 self.changes.remove.push(key.into());
                 self
             }
 
-            /// Removes every property before the others are set.
+            /// Removes all existing properties before the new ones are set.
             pub fn clear(mut self) -> Self {
                 self.changes.clear = true;
                 self
@@ -67,7 +68,7 @@ macro_rules! changes_properties {
     };
 }
 
-/// The methods of a builder of new properties, over the field that holds them.
+/// Adds the methods that set initial properties to a builder, given the field that holds them.
 macro_rules! takes_properties {
     ($name:ident: $($field:ident).+) => {
         impl $name {
@@ -86,16 +87,16 @@ macro_rules! takes_properties {
     };
 }
 
-/// The methods of a builder that names a revision, over its field `which`.
+/// Adds the methods that select a revision (a version or a delete marker) to a builder with a field `which`.
 macro_rules! names_revision {
     ($name:ident) => {
         impl $name {
-            /// The revision with this number, in place of the current version.
+            /// Selects the version or delete marker with this number instead of the current version.
             pub fn version(self, version: model::Version) -> Self {
                 self.which(model::Which::Number(version))
             }
 
-            /// The revision that is meant; the current version otherwise.
+            /// Selects a version or delete marker. Defaults to the current version.
             pub fn which(mut self, which: model::Which) -> Self {
                 self.which = which;
                 self
@@ -104,12 +105,12 @@ macro_rules! names_revision {
     };
 }
 
-/// The method of a builder of a change with conditions, over the field that holds them.
+/// Adds the method `condition` to a builder, given the field that holds the conditions.
 macro_rules! takes_conditions {
     ($name:ident: $($field:ident).+) => {
         impl $name {
-            /// Adds a condition, up to [`MAX_CONDITIONS`](model::MAX_CONDITIONS). Unless all hold when
-            /// the change is applied, nothing changes.
+            /// Adds a condition, up to [`MAX_CONDITIONS`](model::MAX_CONDITIONS). The change is applied only if all
+            /// conditions hold; the check and the change are atomic.
             pub fn condition(mut self, condition: model::Condition) -> Self {
                 self.$($field).+.push(condition);
                 self
@@ -118,39 +119,36 @@ macro_rules! takes_conditions {
     };
 }
 
-/// The methods of a builder of a change that serves somebody's request, over the struct that has the
-/// fields `cause` and `this_try`.
+/// Adds the methods with which a gateway acts on behalf of a client's request, to a builder with the fields `cause` and
+/// `caller_attempt`.
 macro_rules! of_a_request {
     ($name:ident $(: $($field:ident).+)?) => {
         impl $name {
-            /// The request behind the change, which its notification names. For gateways and
-            /// operators.
+            /// Sets the request that caused the change, for its event notification. For gateways and operators.
             pub fn cause(mut self, cause: model::Cause) -> Self {
                 self$($(.$field)+)?.cause = Some(cause);
                 self
             }
 
-            /// Says that this is try `attempt` (from 1) of the change that `key` stands for. If an
-            /// earlier try with the same content was applied in the last minute, by any process, the
-            /// call changes nothing and gives that try's answer. From the 17th try on, it is a
-            /// change of its own.
+            /// Makes retries idempotent: this is attempt number `attempt` (from 1) of the change identified by `key`.
+            /// If any process applied an earlier attempt with the same data in the last minute, the call changes
+            /// nothing and returns that attempt's response. The 17th and later attempts each count as a new change.
             pub fn repeatable(mut self, key: [u8; 32], attempt: u32) -> Self {
-                self$($(.$field)+)?.this_try = Some($crate::repeat::Try { key, attempt });
+                self$($(.$field)+)?.caller_attempt = Some($crate::rpc::request_ids::CallerAttempt { key, attempt });
                 self
             }
         }
     };
 }
 
-/// The methods of a builder of a listing, over its field `query` and its method `page(&self)`.
+/// Adds the listing methods to a builder with a field `query` and a method `page(&self)`.
 macro_rules! lists {
     ($name:ident => $entry:ty) => {
-        $crate::changes::awaitable!($name => model::Listing<$entry>);
+        $crate::builder::awaitable!($name => model::Listing<$entry>);
 
         impl $name {
-            /// All entries from here on, however many there are: the stream asks for the next page
-            /// when the one before is read, and holds no more than one. An error is its last item;
-            /// what came before it is sound. [`Self::limit`] is the size of the pages.
+            /// Streams all remaining entries, fetching and buffering one page at a time. The stream ends after an
+            /// error; earlier items are valid. [`Self::limit`] is the page size.
             pub fn all(
                 self,
             ) -> futures::stream::BoxStream<
@@ -172,7 +170,7 @@ macro_rules! lists {
                 Box::pin(futures::stream::try_unfold(start, next))
             }
 
-            /// As [`Self::all`], without the names that a delimiter folds.
+            /// Like [`Self::all`], without common prefixes.
             pub fn entries(
                 self,
             ) -> futures::stream::BoxStream<'static, Result<$entry, $crate::Error>> {
@@ -180,8 +178,8 @@ macro_rules! lists {
                 Box::pin(futures::TryStreamExt::try_filter_map(self.all(), entry))
             }
 
-            /// A page, which has something unless it is the last: a server ends one early where it
-            /// reads through much that was deleted.
+            /// Returns the next non-empty page, or the last page. A server cuts a page short when it has scanned
+            /// many deleted entries.
             async fn run(mut self) -> Result<model::Listing<$entry>, $crate::Error> {
                 loop {
                     let page = self.page().await?;
@@ -192,43 +190,43 @@ macro_rules! lists {
                 }
             }
 
-            /// Only names that start with this.
+            /// Lists only names with this prefix.
             pub fn prefix(mut self, prefix: impl Into<String>) -> Self {
                 self.query.prefix = prefix.into();
                 self
             }
 
-            /// Folds names that have this behind the prefix into one entry.
+            /// Groups names that contain this delimiter after the prefix into common prefixes.
             pub fn delimiter(mut self, delimiter: impl Into<String>) -> Self {
                 self.query.delimiter = delimiter.into();
                 self
             }
 
-            /// Only names after this one (before it in reverse), exclusive.
+            /// Starts after this name, or before it in a reverse listing.
             pub fn marker(mut self, marker: impl Into<String>) -> Self {
                 self.query.marker = marker.into();
                 self
             }
 
-            /// Only names before this one (after it in reverse), exclusive.
+            /// Stops before this name, or after it in a reverse listing.
             pub fn end_marker(mut self, end_marker: impl Into<String>) -> Self {
                 self.query.end_marker = end_marker.into();
                 self
             }
 
-            /// The last name first, and of each name the oldest version.
+            /// Lists in reverse: the last name first, and each name's oldest version first.
             pub fn reverse(mut self, reverse: bool) -> Self {
                 self.query.reverse = reverse;
                 self
             }
 
-            /// Most entries of the page; the server may give fewer.
+            /// Maximum number of entries per page. The server may return fewer.
             pub fn limit(mut self, limit: u32) -> Self {
                 self.query.limit = limit;
                 self
             }
 
-            /// Goes on where the page before ended: its [`Listing::next`](model::Listing).
+            /// Continues from the previous page's [`Listing::next`](model::Listing).
             pub fn resume(mut self, next: (String, Option<model::Version>)) -> Self {
                 (self.query.marker, self.query.marker_version) = next;
                 self
@@ -242,5 +240,20 @@ pub(crate) use {
     takes_properties,
 };
 
-/// Entries of a page unless the caller asks for another number.
+/// Default page size.
 pub(crate) const DEFAULT_LIMIT: u32 = 1000;
+
+/// Maximum number of objects that one request deletes.
+pub(crate) const OBJECTS_PER_CALL: usize = 1000;
+
+/// Rejects a response that does not have exactly one result for each object.
+pub(crate) fn check_count(objects: usize, outcomes: usize) -> Result<(), Error> {
+    if objects == outcomes {
+        return Ok(());
+    }
+    let message = format!(
+        "the response to a delete has the wrong number of results: {outcomes} instead of \
+     {objects}"
+    );
+    Err(Error::indeterminate(message))
+}

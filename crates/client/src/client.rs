@@ -1,55 +1,33 @@
-//! The client and how it is built.
+//! The client and its builder.
 
 use crate::{
     Error,
-    cluster::Cluster,
     counters::Counters,
-    memory::Memory,
-    metadata::Metadata,
-    random::{FillRandom, Random},
-    resolve::Names,
-    servers::ChunkServers,
-    session::{Identity, Session},
+    memory::TransferMemory,
+    random::{FillRandom, RandomSource},
+    rpc::{
+        chunk_servers::ChunkClient,
+        container_handle::ContainerHandle,
+        context::{ClientContext, UploadDefaults},
+        metadata::MetadataRpc,
+        session::{AuthSession, ClientIdentity},
+    },
 };
 use boxed::boxed;
-use checksum::Hashers;
-use model::{Rules, TraceId, UserKey, UserName};
+use model::{AccountName, ContainerName, Rules, TraceId, UserKey, UserName};
+use multimd5::Hashers;
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
 use transport::{AccessKey, Connect, HttpPool, PublicKey, TcpConnector, TlsConnector};
 
-/// How long an operation on metadata is tried, unless the builder says otherwise.
+/// Default timeout of a metadata operation, including retries.
 const DEFAULT_DEADLINE: Duration = Duration::from_secs(30);
 
 /// Access to a cluster. Cheap to clone; connections are shared between clones.
 #[derive(Clone)]
 pub struct Client {
-    pub(crate) inner: Arc<Inner>,
+    pub(crate) inner: Arc<ClientContext>,
     pub(crate) rules: Option<Rules>,
-}
-
-pub(crate) struct Inner {
-    pub(crate) metadata: Arc<Metadata>,
-    pub(crate) servers: Arc<ChunkServers>,
-    pub(crate) memory: Memory,
-    hashers: Option<Hashers>,
-    pub(crate) counters: Arc<Counters>,
-    pub(crate) names: Arc<Names>,
-    pub(crate) defaults: Defaults,
-}
-
-/// Settings of uploads, unless their own builder says otherwise.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Defaults {
-    pub(crate) md5: bool,
-    pub(crate) autocreate: bool,
-}
-
-impl Inner {
-    /// The threads that compute MD5. They start with the first MD5 that is wanted.
-    pub(crate) fn hashers(&self) -> Hashers {
-        self.hashers.clone().unwrap_or_else(Hashers::of_the_process)
-    }
 }
 
 impl Client {
@@ -60,31 +38,27 @@ impl Client {
             identity: None,
             connector: Arc::new(TcpConnector),
             public_keys: Vec::new(),
-            random: Random::of_the_system(),
+            random: RandomSource::system(),
             deadline: DEFAULT_DEADLINE,
             memory: None,
             hashers: None,
-            defaults: Defaults { md5: false, autocreate: true },
+            defaults: UploadDefaults { md5: false, autocreate: true },
         }
     }
 
-    /// Calls for operators about the cluster as a whole: its map, its volumes, its nodes.
-    pub fn cluster(&self) -> Cluster {
-        Cluster { metadata: self.inner.metadata.clone() }
-    }
-
-    /// The same client, whose operations end by `deadline`: an unfinished one fails with
-    /// [`Error::Unavailable`] or [`Error::DeadlineReached`] if it certainly did not happen, and
-    /// with [`Error::Indeterminate`] if it may have. The time in which the bytes of a download flow
-    /// is not bounded.
+    /// Returns a client whose operations must finish by `deadline`. An unfinished operation fails with
+    /// [`Error::Unavailable`] or [`Error::DeadlineReached`] if it certainly had no effect, and with
+    /// [`Error::Indeterminate`] otherwise. The deadline does not limit the data transfer of a download.
     pub fn until(&self, deadline: impl Into<Instant>) -> Client {
-        self.with(self.inner.metadata.until(deadline.into()), self.inner.servers.clone())
+        self.with_connections(
+            self.inner.metadata.until(deadline.into()),
+            self.inner.chunk_servers.clone(),
+        )
     }
 
-    /// The same client, whose calls show `trace` to every server that they reach, so that the
-    /// application's request can be found in the servers' logs. Each line that a server logs during
-    /// such a call has the id, and with `--log info,transport=debug` servers log every such call.
-    /// Errors that come from servers end with the id.
+    /// Returns a client that sends the ID `trace` with every request, so that the application's operation can be found
+    /// in the servers' logs. Servers add the ID to each line that they log for such a request, and with `--log
+    /// info,transport=debug` they log every such request. Error messages from servers end with the ID.
     ///
     /// ```no_run
     /// # async fn example(client: cairn_client::Client) -> Result<(), cairn_client::Error> {
@@ -94,41 +68,62 @@ impl Client {
     /// # }
     /// ```
     pub fn traced(&self, trace: TraceId) -> Client {
-        self.with(self.inner.metadata.traced(&trace), Arc::new(self.inner.servers.traced(&trace)))
+        self.with_connections(
+            self.inner.metadata.traced(&trace),
+            Arc::new(self.inner.chunk_servers.traced(&trace)),
+        )
     }
 
-    /// The same client, which follows the rules of a gateway's protocol where S3 and Swift differ.
-    /// Its reads and listings show only the revisions that the protocol shows, and any of those keeps
-    /// a container from being deleted. Its changes need feature level 2. Its `show_object` tells no
-    /// chunk method of small contents.
+    /// Returns a client that follows the semantics of S3 or Swift where they differ. Its reads and listings return only
+    /// the versions and delete markers that are visible in that protocol, and each of these blocks the deletion of its
+    /// container. Its changes need feature level 2. Its `show_object` returns no chunk method for small objects.
     ///
-    /// Without rules, changes follow those of S3 and reads show every revision, as do all reads from
-    /// servers of the first release. Calls that cannot follow Swift's rules are [`Error::Invalid`]
-    /// under them: appends, `delete_object` and `delete_objects` (see [`Client::remove_object`]), and
-    /// an expiry by `update_object` (see [`Client::describe_object`]).
+    /// Without rules, changes follow S3, and reads return every version and delete marker. Servers of release 0.1
+    /// ignore the rules in reads. Calls that cannot follow Swift's rules fail under them with [`Error::Invalid`]:
+    /// appends, `delete_object` and `delete_objects` (see [`Client::remove_object`]), and setting an expiry with
+    /// `update_object` (see [`Client::describe_object`]).
     pub fn with_rules(&self, rules: Rules) -> Client {
         Client { inner: self.inner.clone(), rules: Some(rules) }
     }
 
-    /// The same connections, with the rights of the user whose token this is. For daemons, which can
-    /// make tokens. Calls are denied once it has expired.
+    /// Returns a client that shares these connections and acts as the token's user. For daemons, which can issue
+    /// tokens. Calls are denied once the token has expired.
     pub fn with_token(&self, token: &str) -> Client {
-        self.with(
-            self.inner.metadata.of_session(Session::of_token(token)),
-            self.inner.servers.clone(),
+        self.with_connections(
+            self.inner.metadata.with_session(AuthSession::from_token(token)),
+            self.inner.chunk_servers.clone(),
         )
     }
 
-    fn with(&self, metadata: Metadata, servers: Arc<ChunkServers>) -> Client {
+    /// Returns a client whose writes are subject to account quotas, as writes by an account's own users always
+    /// are. For resellers, operators and daemons that write on behalf of such users.
+    pub fn within_quotas(&self) -> Client {
+        self.with_connections(self.inner.metadata.within_quotas(), self.inner.chunk_servers.clone())
+    }
+
+    pub(crate) fn handle(
+        &self,
+        account: &AccountName,
+        container: &ContainerName,
+    ) -> ContainerHandle {
+        ContainerHandle {
+            metadata: self.inner.metadata.clone(),
+            account: account.clone(),
+            container: container.clone(),
+            rules: self.rules,
+        }
+    }
+
+    fn with_connections(&self, metadata: MetadataRpc, servers: Arc<ChunkClient>) -> Client {
         let inner = &self.inner;
         Client {
-            inner: Arc::new(Inner {
+            inner: Arc::new(ClientContext {
                 metadata: Arc::new(metadata),
-                servers,
+                chunk_servers: servers,
                 memory: inner.memory.clone(),
                 hashers: inner.hashers.clone(),
                 counters: inner.counters.clone(),
-                names: inner.names.clone(),
+                container_names: inner.container_names.clone(),
                 defaults: inner.defaults,
             }),
             rules: self.rules,
@@ -149,19 +144,18 @@ impl Client {
 /// Builds a [`Client`].
 pub struct ClientBuilder {
     seeds: Vec<String>,
-    identity: Option<Identity>,
+    identity: Option<ClientIdentity>,
     connector: Arc<dyn Connect>,
     public_keys: Vec<PublicKey>,
-    random: Random,
+    random: RandomSource,
     deadline: Duration,
     memory: Option<u64>,
     hashers: Option<Hashers>,
-    defaults: Defaults,
+    defaults: UploadDefaults,
 }
 
 impl ClientBuilder {
-    /// Adds the address (`host:port`) of a metadata node. One that answers is enough; the
-    /// others are learned from it.
+    /// Adds the address (`host:port`) of a metadata node. One reachable node is enough to discover the others.
     pub fn seed(mut self, address: impl Into<String>) -> Self {
         self.seeds.push(address.into());
         self
@@ -173,112 +167,115 @@ impl ClientBuilder {
         self
     }
 
-    /// The user who asks, and its key. The client logs in when it is first used, and again when
-    /// its token is about to expire.
+    /// Sets the user and its key. The client logs in on first use, and again before its token expires.
     pub fn user(mut self, user: UserName, key: UserKey) -> Self {
-        self.identity = Some(Identity::User(user, key));
+        self.identity = Some(ClientIdentity::User(user, key));
         self
     }
 
-    /// Asks as a daemon of the cluster, which may do everything. For who holds the cluster's
-    /// secret: applications have users.
+    /// Authenticates as a cluster daemon, with full access. This is not an S3 access key: it derives from the
+    /// cluster secret. Applications should log in as a user.
     pub fn access_key(mut self, key: AccessKey) -> Self {
-        self.identity = Some(Identity::Daemon(key));
+        self.identity = Some(ClientIdentity::Daemon(key));
         self
     }
 
-    /// The connector that makes connections; TCP if none is set.
+    /// Sets how connections are opened. Defaults to TCP.
     pub fn connector(mut self, connector: Arc<dyn Connect>) -> Self {
         self.connector = connector;
         self
     }
 
-    /// Speaks TLS, with daemons that show this key or another one that was added.
+    /// Enables TLS and trusts daemons that present this key. Call it repeatedly to trust several keys.
     pub fn public_key(mut self, key: PublicKey) -> Self {
         self.public_keys.push(key);
         self
     }
 
-    /// Where random bytes come from; the system otherwise.
+    /// Sets the source of random bytes. Defaults to the system's.
     pub fn random(mut self, fill: Arc<FillRandom>) -> Self {
-        self.random = Random(fill);
+        self.random = RandomSource(fill);
         self
     }
 
-    /// How long an operation on metadata is tried before it fails; 30 seconds otherwise. It
-    /// does not bound how long the bytes of a content may flow.
+    /// Timeout of a metadata operation, including retries; 30 seconds by default. It does not limit data transfers.
     pub fn deadline(mut self, deadline: Duration) -> Self {
         self.deadline = deadline;
         self
     }
 
-    /// Bytes that the uploads and downloads of this client may have in flight together beside
-    /// the first stripe or two of each, in place of the 256 MiB that all clients of a process
-    /// share.
+    /// Gives this client its own memory budget for uploads and downloads, instead of the 256 MiB shared by all
+    /// clients in the process. The first stripe or two of each transfer are exempt.
     pub fn memory_bytes(mut self, bytes: u64) -> Self {
         self.memory = Some(bytes);
         self
     }
 
-    /// The threads that compute the MD5 of uploads. If none are set, all clients of a process share
-    /// some.
+    /// Sets the threads that compute the MD5 of uploads. By default all clients in a process share one pool.
     pub fn hashers(mut self, hashers: Hashers) -> Self {
         self.hashers = Some(hashers);
         self
     }
 
-    /// Whether uploads compute the MD5 of their content and make it the entity tag, unless
-    /// [`PutObject::md5`](crate::PutObject::md5) says otherwise. Applications need it that compare
-    /// entity tags with those of OpenIO or Swift.
+    /// Whether uploads compute an MD5 and use it as the ETag; [`PutObject::md5`](crate::PutObject::md5) overrides
+    /// this. Enable it if the application compares ETags with those of OpenIO or Swift.
     pub fn md5(mut self, md5: bool) -> Self {
         self.defaults.md5 = md5;
         self
     }
 
-    /// Whether uploads and links create a container that does not exist, unless their own
-    /// `autocreate` says otherwise; they do unless this says they do not.
+    /// Whether uploads and links create a missing container; true by default. Their own `autocreate` overrides this.
     pub fn autocreate(mut self, autocreate: bool) -> Self {
         self.defaults.autocreate = autocreate;
         self
     }
 
-    /// The client; it connects when it is first used.
+    /// Builds the client, which connects on first use.
     ///
     /// # Errors
-    /// [`Error::Invalid`] without a seed or without a user.
+    /// [`Error::Invalid`] if no seed address or no user is set.
     pub fn build(mut self) -> Result<Client, Error> {
         if !self.public_keys.is_empty() {
             self.connector = Arc::new(TlsConnector::new(self.connector, self.public_keys));
         }
-        let lacks = |what| Error::Invalid(model::Error::invalid(format!("a client needs {what}")));
+        let missing_setting_error =
+            |setting| Error::Invalid(model::Error::invalid(format!("a client needs {setting}")));
         if self.seeds.is_empty() {
-            return Err(lacks("the address of a metadata node"));
+            return Err(missing_setting_error("the address of a metadata node"));
         }
-        let identity = self.identity.ok_or_else(|| lacks("a user and its key"))?;
+        let identity = self.identity.ok_or_else(|| missing_setting_error("a user and its key"))?;
         let counters = Arc::new(Counters::default());
-        let session = Session::new(identity);
-        let pool = HttpPool::new(self.connector.clone(), session.shown_to_chunk_servers());
-        let servers = Arc::new(ChunkServers::new(pool));
-        let metadata = Metadata::new(
+        let session = AuthSession::new(identity);
+        let pool = HttpPool::new(self.connector.clone(), session.chunk_server_bearer());
+        let servers = Arc::new(ChunkClient::new(pool));
+        let metadata = MetadataRpc::new(
             self.connector,
             Arc::new(session),
             self.seeds,
             self.deadline,
             self.random,
         );
-        let memory = self.memory.map_or_else(Memory::of_the_process, Memory::new);
+        let memory = self.memory.map_or_else(TransferMemory::process_wide, TransferMemory::new);
         let metadata = Arc::new(metadata);
         let names = Arc::default();
         let (hashers, defaults) = (self.hashers, self.defaults);
-        let inner = Inner { metadata, servers, memory, hashers, counters, names, defaults };
+        let inner = ClientContext {
+            metadata,
+            chunk_servers: servers,
+            memory,
+            hashers,
+            counters,
+            container_names: names,
+            defaults,
+        };
         Ok(Client { inner: Arc::new(inner), rules: None })
     }
 
-    /// The client, after a metadata node has answered.
+    /// Builds the client, and waits until a metadata node responds.
     ///
     /// # Errors
-    /// As [`ClientBuilder::build`]; [`Error::Unavailable`] if no node answers before the
-    /// deadline, [`Error::Denied`] if the user or the key is wrong.
+    /// The errors of [`ClientBuilder::build`]; [`Error::Unavailable`] if no node responds before the deadline;
+    /// [`Error::Denied`] if the user or the key is wrong.
     #[boxed]
     pub async fn connect(self) -> Result<Client, Error> {
         let client = self.build()?;

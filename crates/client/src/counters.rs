@@ -1,8 +1,8 @@
-//! What a client did.
+//! Client statistics.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// Numbers that only grow.
+/// Monotonic counters.
 #[derive(Debug, Default)]
 pub struct Counters {
     pub(crate) bytes_written: AtomicU64,
@@ -13,27 +13,27 @@ pub struct Counters {
 }
 
 impl Counters {
-    /// Bytes of content that were stored and acknowledged.
+    /// Bytes of object data that were stored and acknowledged.
     pub fn bytes_written(&self) -> u64 {
         self.bytes_written.load(Relaxed)
     }
 
-    /// Bytes of content that were handed to readers.
+    /// Bytes of object data that were delivered to readers.
     pub fn bytes_read(&self) -> u64 {
         self.bytes_read.load(Relaxed)
     }
 
-    /// Positions of metachunks that were given up while writing.
+    /// Chunks that uploads dropped because their volume failed or stalled.
     pub fn positions_dropped(&self) -> u64 {
         self.positions_dropped.load(Relaxed)
     }
 
-    /// Stripes that were rebuilt while reading.
+    /// Stripes that reads had to decode from parity.
     pub fn stripes_decoded(&self) -> u64 {
         self.stripes_decoded.load(Relaxed)
     }
 
-    /// Further fragments asked for because a wanted one was slow.
+    /// Hedged requests: extra fragments fetched because another was slow.
     pub fn fetches_hedged(&self) -> u64 {
         self.fetches_hedged.load(Relaxed)
     }

@@ -1,6 +1,6 @@
-//! How applications find the store, and as whom: a small private file, `credentials.toml`.
+//! The credentials file, `credentials.toml`: cluster addresses, a user and its key.
 
-use crate::{Client, ClientBuilder, Error, PublicKey};
+use crate::{Client, ClientBuilder, Error};
 use model::{AccessKeyId, AccountName, SecretKey, UserKey, UserName};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -8,12 +8,13 @@ use std::{
     fmt,
     path::{Path, PathBuf},
 };
+use transport::PublicKey;
 
-/// The variable that names the file.
-const VARIABLE: &str = "CAIRN_CREDENTIALS";
+/// The environment variable with the file's path.
+const PATH_VARIABLE: &str = "CAIRN_CREDENTIALS";
 
-/// Addresses of the store, a user and its key, as `cairn server` and `cairn user create --out`
-/// write them into a file that only its owner can read. The key is never printed by `Debug`.
+/// The cluster's addresses, a user and its key. `cairn server` and `cairn user create --out` write them to a file that
+/// only its owner can read. `Debug` never prints the key.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Credentials {
     addresses: Vec<String>,
@@ -24,11 +25,12 @@ pub struct Credentials {
     public_key: Option<PublicKey>,
 }
 
-/// The file. An access key and the cluster's public key stand in comments, because the first release refuses unknown fields.
+/// The file format. The S3 access key and the cluster's public key are stored in comments, because release 0.1
+/// rejects unknown fields.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct File {
-    address: Addresses,
+struct CredentialsFile {
+    address: AddressList,
     user: UserName,
     key: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -38,34 +40,32 @@ struct File {
 /// One address or several.
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
-enum Addresses {
+enum AddressList {
     One(String),
     Many(Vec<String>),
 }
 
 impl Client {
-    /// A client with the addresses, the user and the key of a file. It connects when it is first
-    /// used.
+    /// Creates a client from a credentials file. The client connects on first use.
     ///
     /// # Errors
-    /// As [`Credentials::read`].
+    /// The errors of [`Credentials::read`].
     pub fn from_credentials(path: impl AsRef<Path>) -> Result<Client, Error> {
         Client::builder().credentials(&Credentials::read(path)?).build()
     }
 
-    /// A client as the command line has it on this machine: with the file that
-    /// `CAIRN_CREDENTIALS` names, else `./cairn-data/credentials.toml`, else
-    /// `~/.config/cairn/credentials.toml`. It connects when it is first used.
+    /// Creates a client from the same credentials as the command line: the file in `CAIRN_CREDENTIALS`, else
+    /// `./cairn-data/credentials.toml`, else `~/.config/cairn/credentials.toml`. The client connects on first use.
     ///
     /// # Errors
-    /// As [`Credentials::from_env`].
+    /// The errors of [`Credentials::from_env`].
     pub fn from_env() -> Result<Client, Error> {
         Client::builder().credentials(&Credentials::from_env()?).build()
     }
 }
 
 impl ClientBuilder {
-    /// Adds the addresses, and sets the user and its key. With a public key the client speaks TLS.
+    /// Adds the addresses, and sets the user and its key. If the credentials include a public key, the client uses TLS.
     pub fn credentials(self, credentials: &Credentials) -> Self {
         let Credentials { addresses, user, key, public_key, .. } = credentials;
         public_key
@@ -81,91 +81,96 @@ impl Credentials {
     /// The name of the file in the data directory of `cairn server`.
     pub const FILE: &str = "credentials.toml";
 
-    /// The data directory of `cairn server` unless it is told another.
+    /// The default data directory of `cairn server`.
     pub const DATA: &str = "cairn-data";
 
-    /// Those of a user of the store whose metadata nodes listen at these addresses.
+    /// Creates credentials for a user of the cluster with metadata nodes at these addresses.
     pub fn new(addresses: &[String], user: &UserName, key: &UserKey) -> Self {
         let (addresses, user, key) = (addresses.to_vec(), user.clone(), key.clone());
         Self { addresses, user, key, account: None, s3_key: None, public_key: None }
     }
 
-    /// The same, at other addresses.
+    /// Returns a copy with other addresses.
     pub fn at(&self, addresses: &[String]) -> Self {
         Self { addresses: addresses.to_vec(), ..self.clone() }
     }
 
-    /// The same, with an access key of the user for S3.
+    /// Returns a copy with an S3 access key.
     pub fn with_s3_key(&self, id: &AccessKeyId, secret: &SecretKey) -> Self {
         Self { s3_key: Some((id.clone(), secret.clone())), ..self.clone() }
     }
 
-    /// The same, for TLS with daemons that show this key, or without TLS.
+    /// Returns a copy with this public key for TLS; `None` disables TLS.
     pub fn with_public_key(&self, public_key: Option<PublicKey>) -> Self {
         Self { public_key, ..self.clone() }
     }
 
-    /// The key that the cluster's daemons show, if clients speak TLS.
+    /// The public key of the cluster's daemons, if clients use TLS.
     pub fn public_key(&self) -> Option<PublicKey> {
         self.public_key
     }
 
-    /// Reads a file.
+    /// Reads a credentials file.
     ///
     /// # Errors
-    /// [`Error::Credentials`] if it cannot be read, or if others than its owner can read it;
-    /// [`Error::Invalid`] if it is malformed.
+    /// [`Error::Credentials`] if the file cannot be read, or is readable by anyone but its owner; [`Error::Invalid`] if
+    /// it is malformed.
     pub fn read(path: impl AsRef<Path>) -> Result<Self, Error> {
         let path = path.as_ref();
         let text = transport::read_private(path).map_err(Error::Credentials)?;
-        Self::parse(&text).map_err(|why| {
+        Self::parse(&text).map_err(|reason| {
             let path = path.display();
-            Error::Invalid(model::Error::invalid(format!("{path} holds no credentials: {why}")))
+            Error::Invalid(model::Error::invalid(format!(
+                "{path} is not a valid credentials file: {reason}"
+            )))
         })
     }
 
-    /// Reads the file that `CAIRN_CREDENTIALS` names, or the first of the usual ones that exists.
+    /// Reads the file in `CAIRN_CREDENTIALS`, or else the first default file that exists: see [`Client::from_env`].
     ///
     /// # Errors
-    /// As [`Credentials::read`]; [`Error::Invalid`] if there is none.
+    /// The errors of [`Credentials::read`]; [`Error::Invalid`] if no file is found.
     pub fn from_env() -> Result<Self, Error> {
-        Self::find(std::env::var_os(VARIABLE), &usual_places())
+        Self::find(std::env::var_os(PATH_VARIABLE), &default_paths())
     }
 
-    fn find(named: Option<OsString>, usual: &[PathBuf]) -> Result<Self, Error> {
-        if let Some(path) = named.filter(|path| !path.is_empty()) {
+    fn find(explicit: Option<OsString>, defaults: &[PathBuf]) -> Result<Self, Error> {
+        if let Some(path) = explicit.filter(|path| !path.is_empty()) {
             return Self::read(PathBuf::from(path));
         }
-        match usual.iter().find(|path| path.exists()) {
+        match defaults.iter().find(|path| path.exists()) {
             Some(path) => Self::read(path),
             None => {
-                let places: Vec<_> = usual.iter().map(|p| p.display().to_string()).collect();
+                let paths: Vec<_> = defaults.iter().map(|p| p.display().to_string()).collect();
                 Err(Error::Invalid(model::Error::invalid(format!(
-                    "no credentials: there is no {}; start `cairn server` here, or name a file \
-                     with {VARIABLE} (for a command also with --credentials FILE)",
-                    places.join(" and no ")
+                    "no credentials: there is no {}; start `cairn server` here, or specify a \
+                     file with {PATH_VARIABLE} (on the command line also with --credentials FILE)",
+                    paths.join(" and no ")
                 ))))
             }
         }
     }
 
-    /// Errors do not quote the text, because it has the key.
+    /// Parses a credentials file. Errors never quote the text, because it contains the key.
     fn parse(text: &str) -> Result<Self, String> {
-        let file: File = toml::from_str(text).map_err(|error| error.message().to_owned())?;
+        let file: CredentialsFile = toml::from_str(text).map_err(|error| {
+            let cause = error.span().and_then(|span| model::text::lookalike(text, span.start));
+            cause.unwrap_or_else(|| error.message().to_owned())
+        })?;
         let addresses = match file.address {
-            Addresses::One(address) => vec![address],
-            Addresses::Many(addresses) => addresses,
+            AddressList::One(address) => vec![address],
+            AddressList::Many(addresses) => addresses,
         };
         if addresses.is_empty() {
             return Err("it has no address".to_owned());
         }
         let key = file.key.parse().map_err(|error: model::Error| error.to_string())?;
-        let s3_key = commented(text, "access_key").zip(commented(text, "secret_key"));
-        let public_key = commented(text, "public_key");
-        // A line that is misspelt must not turn TLS off.
-        let names_key =
+        let s3_key = comment_value(text, "access_key").zip(comment_value(text, "secret_key"));
+        let public_key = comment_value(text, "public_key");
+        // A typo in the `public_key` line must not silently disable TLS.
+        let mentions_key =
             |line: &str| line.trim_start_matches(['#', ' ', '\t']).starts_with("public_key");
-        if public_key.is_none() && text.lines().any(names_key) {
+        if public_key.is_none() && text.lines().any(mentions_key) {
             return Err(
                 "its line `# public_key = \"...\"` does not hold 64 hexadecimal digits".to_owned()
             );
@@ -173,15 +178,15 @@ impl Credentials {
         Ok(Self { addresses, user: file.user, key, account: file.account, s3_key, public_key })
     }
 
-    /// The text of the file, with the key in it: for a file that only its owner can read.
+    /// Returns the text of the file, including the key. Write it only to a file that no other user can read.
     pub fn reveal(&self) -> String {
         let address = match &self.addresses[..] {
-            [one] => Addresses::One(one.clone()),
-            many => Addresses::Many(many.to_vec()),
+            [one] => AddressList::One(one.clone()),
+            many => AddressList::Many(many.to_vec()),
         };
         let (user, key) = (self.user.clone(), self.key.reveal().to_owned());
-        let file = File { address, user, key, account: self.account.clone() };
-        // Text, and lists of it, are always written.
+        let file = CredentialsFile { address, user, key, account: self.account.clone() };
+        // Serializing strings and lists of strings cannot fail.
         let mut text = toml::to_string(&file).unwrap_or_default();
         if let Some(key) = self.public_key {
             text +=
@@ -195,7 +200,7 @@ impl Credentials {
         )
     }
 
-    /// Where metadata nodes listen, `host:port`.
+    /// The addresses (`host:port`) of metadata nodes.
     pub fn addresses(&self) -> &[String] {
         &self.addresses
     }
@@ -205,18 +210,17 @@ impl Credentials {
         &self.user
     }
 
-    /// Its key.
+    /// The user's key.
     pub fn key(&self) -> &UserKey {
         &self.key
     }
 
-    /// Its access key for S3, if the file has one. The library does not use it.
+    /// The user's S3 access key, if the file has one. The library does not use it.
     pub fn s3_key(&self) -> Option<(&AccessKeyId, &SecretKey)> {
         self.s3_key.as_ref().map(|(id, secret)| (id, secret))
     }
 
-    /// The account to work in: the one that the file names, else that of the user, who may be of
-    /// none.
+    /// The default account: the file's `account`, else the user's account, if the user has one.
     pub fn account(&self) -> Option<&AccountName> {
         self.account.as_ref().or_else(|| self.user.account())
     }
@@ -228,20 +232,20 @@ impl fmt::Debug for Credentials {
     }
 }
 
-/// The value in a line `# NAME = "VALUE"`.
-fn commented<T: std::str::FromStr>(text: &str, name: &str) -> Option<T> {
+/// Parses the value of a comment line `# NAME = "VALUE"`.
+fn comment_value<T: std::str::FromStr>(text: &str, name: &str) -> Option<T> {
     let mut comments = text.lines().filter_map(|line| line.strip_prefix("# "));
     comments.find_map(|line| line.parse::<toml::Table>().ok()?.get(name)?.as_str()?.parse().ok())
 }
 
-fn usual_places() -> Vec<PathBuf> {
-    let mut places = vec![Path::new(Credentials::DATA).join(Credentials::FILE)];
+fn default_paths() -> Vec<PathBuf> {
+    let mut paths = vec![Path::new(Credentials::DATA).join(Credentials::FILE)];
     let config = std::env::var_os("XDG_CONFIG_HOME").map(PathBuf::from).or_else(|| {
         let home = std::env::var_os("HOME").map(PathBuf::from);
         home.map(|home| home.join(".config"))
     });
-    places.extend(config.map(|config| config.join("cairn").join(Credentials::FILE)));
-    places
+    paths.extend(config.map(|config| config.join("cairn").join(Credentials::FILE)));
+    paths
 }
 
 #[cfg(test)]
@@ -251,7 +255,7 @@ mod tests {
     use std::{fs::Permissions, os::unix::fs::PermissionsExt};
 
     #[test]
-    fn credentials_read_back_and_make_a_client() {
+    fn credentials_round_trip_and_build_a_client() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join(Credentials::FILE);
         let (user, key) = ("acme:alice".parse().unwrap(), UserKey::generate([3; 32]));
@@ -270,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn the_file_that_is_named_comes_before_the_usual_ones() {
+    fn explicit_path_overrides_default_paths() {
         let dir = tempfile::tempdir().unwrap();
         let paths = ["none", "usual", "named"].map(|name| dir.path().join(name));
         for path in &paths[1..] {
@@ -279,33 +283,39 @@ mod tests {
                 Credentials::new(&["a:1".to_owned()], &user, &UserKey::generate([3; 32]));
             transport::write_private(path, &credentials.reveal()).unwrap();
         }
-        let found = |named: Option<OsString>, usual: &[PathBuf]| {
-            Credentials::find(named, usual).map(|found| found.user().to_string())
+        let found = |explicit: Option<OsString>, defaults: &[PathBuf]| {
+            Credentials::find(explicit, defaults).map(|found| found.user().to_string())
         };
         assert_eq!(found(Some(paths[2].clone().into()), &paths).unwrap(), "named");
         assert_eq!(found(Some(OsString::new()), &paths).unwrap(), "usual");
         assert_eq!(found(None, &paths).unwrap(), "usual");
-        let none = found(None, &paths[..1]).unwrap_err().to_string();
-        assert!(none.contains("/none") && none.contains("CAIRN_CREDENTIALS"), "{none}");
+        let not_found = found(None, &paths[..1]).unwrap_err().to_string();
+        assert!(
+            not_found.contains("/none") && not_found.contains("CAIRN_CREDENTIALS"),
+            "{not_found}"
+        );
     }
 
     #[test]
-    fn a_file_that_others_can_read_is_refused() {
+    fn file_readable_by_others_is_rejected() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join(Credentials::FILE);
         let key = UserKey::generate([3; 32]);
         let credentials = Credentials::new(&["a:1".to_owned()], &"root".parse().unwrap(), &key);
-        let missing = Client::from_credentials(&path).err().unwrap();
-        assert!(missing.to_string().contains(&path.display().to_string()), "{missing}");
+        let missing_file_error = Client::from_credentials(&path).err().unwrap();
+        assert!(
+            missing_file_error.to_string().contains(&path.display().to_string()),
+            "{missing_file_error}"
+        );
         transport::write_private(&path, &credentials.reveal()).unwrap();
         std::fs::set_permissions(&path, Permissions::from_mode(0o640)).unwrap();
-        let exposed = Client::from_credentials(&path).err().unwrap();
-        assert_eq!(exposed.kind(), ErrorKind::Denied);
-        assert!(exposed.to_string().contains("chmod 600"), "{exposed}");
+        let exposed_file_error = Client::from_credentials(&path).err().unwrap();
+        assert_eq!(exposed_file_error.kind(), ErrorKind::Denied);
+        assert!(exposed_file_error.to_string().contains("chmod 600"), "{exposed_file_error}");
     }
 
     #[test]
-    fn what_is_wrong_with_a_file_is_said_without_its_key() {
+    fn parse_errors_do_not_reveal_the_key() {
         for text in [
             "user = \"u\"\nkey = \"5ecre7\"",
             "address = \"a:1\"\nkey = \"5ecre7\"",
@@ -319,7 +329,7 @@ mod tests {
             transport::write_private(&path, text).unwrap();
             let error = Credentials::read(&path).unwrap_err();
             assert_eq!(error.kind(), ErrorKind::Invalid);
-            assert!(error.to_string().contains("holds no credentials"), "{error}");
+            assert!(error.to_string().contains("is not a valid credentials file"), "{error}");
             assert!(!error.to_string().contains("5ecre7"), "{error}");
         }
     }

@@ -1,21 +1,21 @@
-//! Errors, by the remedies that a caller has.
+//! Errors, grouped by what the caller can do about them.
 
 use model::{ErrorKind, Frozen, Subject, TraceId, VolumeId};
 use serde::Serialize;
-use std::{fmt, io};
+use std::{fmt, io, path::Path};
 use transport::SecretError;
 
-/// The words before the id of a request at the end of an error.
-const TRACE: &str = " (trace ";
+/// Precedes the trace ID at the end of an error message.
+const TRACE_PREFIX: &str = " (trace ";
 
-/// Why a call failed. [`Error::kind`] is the same answer in a word.
+/// Why a call failed. [`Error::kind`] returns the category.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// The request is wrong in itself; do not repeat it.
+    /// The request is invalid; do not retry it.
     #[error(transparent)]
     Invalid(model::Error),
-    /// The user or the key is wrong, the user may not do this, or a lock forbids it
+    /// The user or the key is wrong, the user lacks permission, or an object lock forbids the change
     /// ([`Error::is_locked`]).
     #[error(transparent)]
     Denied(model::Error),
@@ -25,95 +25,96 @@ pub enum Error {
     /// The container does not exist.
     #[error(transparent)]
     NoSuchContainer(model::Error),
-    /// The object, or the version asked for, does not exist.
+    /// The object, or the requested version, does not exist.
     #[error(transparent)]
     NoSuchObject(model::Error),
-    /// The upload does not exist, or was aborted or completed.
+    /// The multipart upload does not exist, or was aborted or completed.
     #[error(transparent)]
     NoSuchUpload(model::Error),
-    /// Something else that was named (a volume, a policy, a node) does not exist.
+    /// Another resource, such as a volume, a policy or a node, does not exist.
     #[error(transparent)]
     NotFound(model::Error),
-    /// Something that should be new exists.
+    /// The resource to be created already exists.
     #[error(transparent)]
     AlreadyExists(model::Error),
     /// The precondition does not hold.
     #[error(transparent)]
     Precondition(model::Error),
-    /// The state of the thing does not allow it: not empty, frozen for good
-    /// ([`Error::is_frozen`]), re-created meanwhile.
+    /// The resource's state forbids the call: it is not empty, is frozen until it is thawed ([`Error::is_frozen`]), or
+    /// was re-created in the meantime.
     #[error(transparent)]
     Conflict(model::Error),
-    /// Space, a quota or a limit is used up.
+    /// Free space, a quota or another limit is exhausted.
     #[error(transparent)]
     Exhausted(model::Error),
-    /// It certainly did not happen; trying again later may work.
+    /// The operation had no effect; a later retry may succeed.
     #[error(transparent)]
     Unavailable(model::Error),
-    /// It may or may not have happened: look before repeating it.
+    /// The operation may or may not have taken effect: check before retrying.
     #[error(transparent)]
     Indeterminate(model::Error),
-    /// More of the content is lost or damaged than can be rebuilt.
+    /// The data is unrecoverable: too many chunks are lost or corrupt.
     #[error(transparent)]
     Corrupt(model::Error),
-    /// The content was drained on purpose; properties are all that is left of the object.
+    /// The object's data was deliberately discarded; only its metadata remains.
     #[error(transparent)]
     Drained(model::Error),
-    /// The file with the credentials cannot be read, or others than its owner can read it.
+    /// The credentials file cannot be read, or is readable by anyone but its owner.
     #[error(transparent)]
     Credentials(SecretError),
-    /// A defect of ours.
+    /// A bug in Cairn.
     #[error(transparent)]
     Internal(model::Error),
     /// The deadline of an upload passed before it was committed. Nothing was stored.
-    #[error("the deadline passed before {stage} was done; nothing was stored")]
+    #[error("the deadline passed before {stage} finished; nothing was stored")]
     DeadlineReached {
-        /// The step that was not done in time.
+        /// The stage that did not finish in time.
         stage: &'static str,
     },
-    /// A range starts behind the end of the content.
+    /// A range starts beyond the end of the object.
     #[error("the range starts at byte {start}, but the object has {size} bytes")]
     RangeNotSatisfiable {
-        /// First byte asked for.
+        /// The first requested byte.
         start: u64,
-        /// Bytes of the content.
+        /// The object's size in bytes.
         size: u64,
     },
-    /// The content is not the one announced. Nothing was stored.
-    #[error("the content's {algorithm} is {actual}, not {expected} as announced")]
+    /// The data does not match the expected hash. Nothing was stored.
+    #[error("the data's {algorithm} is {actual}, but {expected} was expected")]
     EtagMismatch {
         /// `BLAKE3` or `MD5`.
         algorithm: &'static str,
-        /// The entity tag or hash that the caller announced.
+        /// The ETag or hash that the caller expected.
         expected: String,
-        /// The one of the bytes that came.
+        /// The hash of the received data.
         actual: String,
     },
-    /// The source gave another number of bytes than announced. Nothing was stored.
-    #[error("the source gave {actual} bytes, not {expected} as announced")]
+    /// The source's length differs from the expected length. Nothing was stored.
+    #[error("the source supplied {actual} bytes, but the expected length is {expected}")]
     LengthMismatch {
-        /// The number of bytes that the caller announced.
+        /// The length that the caller specified.
         expected: u64,
-        /// The number that came; if there were too many, a lower bound.
+        /// The number of bytes read. If the source was too long, this is a lower bound.
         actual: u64,
     },
-    /// The source of an upload failed. Nothing was stored.
-    #[error("the source of the content failed")]
+    /// Reading the source of an upload failed. Nothing was stored.
+    #[error("cannot read the source of the upload")]
     Source(#[source] io::Error),
-    /// The destination of a download failed.
-    #[error("the destination of the content failed")]
+    /// Writing to the destination of a download failed.
+    #[error("cannot write to the destination of the download")]
     Destination(#[source] io::Error),
-    /// Too few volumes took their chunk. Nothing was stored.
+    /// Too few chunks were written for the write quorum. Nothing was stored.
     #[error(
-        "metachunk {metachunk} is durable on {durable} volumes and needs {needed}: {}",
-        Failures(failures)
+        "metachunk {metachunk} is durable on {durable} of the {needed} volumes that a write \
+         needs: {}",
+        FailureList(failures)
     )]
     BelowQuorum {
-        /// Number of the metachunk.
+        /// The index of the metachunk.
         metachunk: u32,
-        /// Chunks that were acknowledged.
+        /// The number of acknowledged chunks.
         durable: usize,
-        /// Chunks that must be.
+        /// The write quorum.
         needed: usize,
         /// Which volumes failed, and why.
         failures: Vec<VolumeFailure>,
@@ -125,11 +126,11 @@ pub enum Error {
 pub struct VolumeFailure {
     /// The volume.
     pub volume: VolumeId,
-    /// Its chunk server.
+    /// The address of the volume's chunk server.
     pub address: String,
     /// The reason.
     pub reason: String,
-    /// Whether it had no room.
+    /// Whether the volume was full.
     pub full: bool,
 }
 
@@ -139,9 +140,9 @@ impl fmt::Display for VolumeFailure {
     }
 }
 
-struct Failures<'a>(&'a [VolumeFailure]);
+struct FailureList<'a>(&'a [VolumeFailure]);
 
-impl fmt::Display for Failures<'_> {
+impl fmt::Display for FailureList<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (n, failure) in self.0.iter().enumerate() {
             write!(f, "{}{failure}", if n == 0 { "" } else { "; " })?;
@@ -151,7 +152,7 @@ impl fmt::Display for Failures<'_> {
 }
 
 impl Error {
-    /// The kind of the failure, as it maps to exit codes and statuses.
+    /// The error's category, which determines exit codes and HTTP statuses.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Invalid(_) | Self::RangeNotSatisfiable { .. } => ErrorKind::Invalid,
@@ -184,26 +185,25 @@ impl Error {
         }
     }
 
-    /// Whether a container takes no writes because it is frozen. As [`Error::Conflict`] it stays
-    /// so until somebody thaws it, which tells it from a container that is not empty; as
-    /// [`Error::Unavailable`] only while a snapshot of it is made.
+    /// Whether a write was rejected because the container is frozen. With [`Error::Conflict`], the container is frozen
+    /// until it is thawed. With [`Error::Unavailable`], it is frozen only while a snapshot is taken.
     pub fn is_frozen(&self) -> bool {
         let (Self::Conflict(error) | Self::Unavailable(error)) = self else { return false };
         let mut error = error.clone();
-        if let Some(end) = error.message.rfind(TRACE) {
+        if let Some(end) = error.message.rfind(TRACE_PREFIX) {
             error.message.truncate(end);
         }
         Frozen::refused(&error)
     }
 
-    /// Whether a retention or a legal hold of the version refused the change.
+    /// Whether the version's retention or legal hold prevented the change.
     pub fn is_locked(&self) -> bool {
         matches!(self, Self::Denied(error) if error.subject == Subject::Object)
     }
 
-    /// Ends what servers had a part in with the request that it was for.
+    /// Appends the trace ID to errors that involve a server.
     pub(crate) fn traced(mut self, trace: Option<&TraceId>) -> Self {
-        let said = match &mut self {
+        let message = match &mut self {
             Self::Invalid(error)
             | Self::Denied(error)
             | Self::NoSuchAccount(error)
@@ -229,10 +229,25 @@ impl Error {
             | Self::Destination(_)
             | Self::Credentials(_) => None,
         };
-        if let (Some(said), Some(trace)) = (said, trace) {
-            let end = format!("{TRACE}{trace})");
-            if !said.ends_with(&end) {
-                said.push_str(&end);
+        if let (Some(message), Some(trace)) = (message, trace) {
+            let end = format!("{TRACE_PREFIX}{trace})");
+            if !message.ends_with(&end) {
+                message.push_str(&end);
+            }
+        }
+        self
+    }
+
+    /// Adds the size of the write, if it is known, to an error about a container's or an account's limit.
+    pub(crate) fn with_write_size(mut self, size: Option<u64>) -> Self {
+        if let (Self::Exhausted(error), Some(size)) = (&mut self, size)
+            && matches!(error.subject, Subject::Container | Subject::Account)
+        {
+            let unit = if size == 1 { "byte" } else { "bytes" };
+            let detail = format!("; the rejected write has {size} {unit}");
+            if !error.message.contains(&detail) {
+                let end = error.message.rfind(TRACE_PREFIX).unwrap_or(error.message.len());
+                error.message.insert_str(end, &detail);
             }
         }
         self
@@ -281,12 +296,17 @@ impl From<model::Error> for Error {
     }
 }
 
+/// Prefixes an I/O error with the file's path.
+pub(crate) fn with_path(path: &Path, error: io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn an_error_names_the_request_once_and_means_the_same() {
+    fn trace_id_is_appended_once_and_keeps_is_frozen() {
         let frozen = Frozen::Forever.refusal(&"c".parse().unwrap(), 0).unwrap();
         let trace = "order-7".parse().unwrap();
         let error = Error::from(frozen).traced(None).traced(Some(&trace)).traced(Some(&trace));
@@ -296,7 +316,23 @@ mod tests {
     }
 
     #[test]
-    fn a_quorum_missed_for_want_of_room_alone_is_exhausted() {
+    fn quota_error_states_the_write_size_once_before_the_trace_id() {
+        let trace = "t".parse().unwrap();
+        let exhausted = |subject| {
+            Error::from(model::Error::new(ErrorKind::Exhausted, subject, "full"))
+                .traced(Some(&trace))
+        };
+        let quota = exhausted(Subject::Container).with_write_size(Some(7)).with_write_size(Some(7));
+        assert_eq!(quota.to_string(), "full; the rejected write has 7 bytes (trace t)");
+        assert_eq!(exhausted(Subject::Account).with_write_size(None).to_string(), "full (trace t)");
+        assert_eq!(
+            exhausted(Subject::Volume).with_write_size(Some(7)).to_string(),
+            "full (trace t)"
+        );
+    }
+
+    #[test]
+    fn below_quorum_is_exhausted_only_if_all_failed_volumes_are_full() {
         let failure = |full| VolumeFailure {
             volume: VolumeId(1),
             address: "127.0.0.1:1".into(),

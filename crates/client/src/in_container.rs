@@ -1,4 +1,4 @@
-//! The calls about one container, without its names in each.
+//! A handle that binds the client's calls to one container.
 
 use crate::{
     Client, CreateContainer, DeleteObject, Deleted, DescribeObject, DrainObject, Error, GetObject,
@@ -11,8 +11,8 @@ use model::{
     Which,
 };
 
-/// A container by its names, which need not exist, and the calls of [`Client`] about it and its
-/// objects. From [`Client::container`].
+/// A handle for one container, from [`Client::container`]. It offers the calls of [`Client`] without their account and
+/// container arguments. The container need not exist.
 #[derive(Clone)]
 pub struct InContainer {
     client: Client,
@@ -21,7 +21,7 @@ pub struct InContainer {
 }
 
 impl Client {
-    /// The calls about one container, which need not name it again. Nothing is asked.
+    /// Returns a handle for calls on one container. Sends no request.
     pub fn container(&self, account: &AccountName, container: &ContainerName) -> InContainer {
         let (account, container) = (account.clone(), container.clone());
         InContainer { client: self.clone(), account, container }
@@ -32,7 +32,7 @@ macro_rules! calls {
     ($($name:ident($($argument:ident: $type:ty),*) -> $output:ty;)*) => {
         impl InContainer {
             $(
-                #[doc = concat!("[`Client::", stringify!($name), "`] of this container.")]
+                #[doc = concat!("[`Client::", stringify!($name), "`] for this container.")]
                 pub fn $name(&self, $($argument: $type),*) -> $output {
                     self.client.$name(&self.account, &self.container, $($argument),*)
                 }
@@ -70,7 +70,7 @@ calls! {
 }
 
 impl InContainer {
-    /// [`Client::delete_objects`] of this container.
+    /// [`Client::delete_objects`] for this container.
     pub async fn delete_objects(
         &self,
         objects: impl IntoIterator<Item = ObjectName>,

@@ -1,11 +1,11 @@
 //! The client library: accounts, containers and objects over erasure-coded chunks.
 //!
-//! A [`Client`] knows the addresses of metadata nodes, a user and its key: from the file that
-//! `cairn server` and `cairn user create --out` write ([`Client::from_env`],
-//! [`Client::from_credentials`]), or from [`Client::builder`]. Calls with options return a
-//! builder that is awaited; contents come in as a [`Source`] and go out as a [`Download`], which is
-//! a stream of bytes. Applications need only this crate: the types of the store are re-exported, and
-//! no protocol type is in the interface.
+//! A [`Client`] needs the addresses of metadata nodes, a user name and that user's key. They come from the
+//! credentials file that `cairn server` and `cairn user create --out` write ([`Client::from_env`],
+//! [`Client::from_credentials`]), or from [`Client::builder`]. Calls with options return a builder that you
+//! await. Uploads read from a [`Source`]; reads return a [`Download`], which is a stream of bytes. A *container* is
+//! what S3 calls a bucket, *properties* are user metadata, and a *description* is all of an object's metadata.
+//! Applications need only this crate: it re-exports Cairn's data types and exposes no protocol types.
 //!
 //! ```no_run
 //! use cairn_client::{Client, Error, Source};
@@ -21,8 +21,8 @@
 //! photos.put_object(&"note".parse()?, "a heap of stones").await?;
 //!
 //! photos.get_object(&name).await?.to_file("copy.jpg").await?;
-//! let part = photos.get_object(&"note".parse()?).range((2, 5)).await?;
-//! assert_eq!(part.bytes().await?, "heap");
+//! let range = photos.get_object(&"note".parse()?).range((2, 5)).await?;
+//! assert_eq!(range.bytes().await?, "heap");
 //!
 //! let mut listed = photos.list_objects().prefix("2026/").entries();
 //! while let Some(entry) = listed.try_next().await? {
@@ -34,9 +34,9 @@
 //!
 //! # Versions and locks
 //!
-//! A *revision* is a version or a delete marker. Reads that name none get the *current* version:
-//! usually the newest, but an older one can be current, or none ([`ObjectEntry::latest`]). Each change
-//! is one command, and its [`Condition`]s hold when it is applied.
+//! A *revision* is a version or a delete marker. By default a read returns the *current* version. That is
+//! usually the newest, but an older version can be current, or none ([`ObjectEntry::latest`]). Each change
+//! is atomic, together with the check of its [`Condition`]s.
 //!
 //! ```no_run
 //! use cairn_client::{Condition, ContainerLock};
@@ -54,25 +54,33 @@
 //! # }
 //! ```
 //!
-//! Some calls need a feature level ([`Cluster::levels`]). Below it they fail at once with
-//! [`Error::Unavailable`] and change nothing. All others work with servers of the first release too.
+//! # Feature levels
+//!
+//! Some calls need a feature level ([`Cluster::levels`]). Below that level they fail immediately with
+//! [`Error::Unavailable`] and change nothing. All other calls also work with servers of release 0.1, which is
+//! level 1. Release 0.2 has the levels up to 11, and release 0.3 has level 12.
 //!
 //! | Level | Calls and options |
 //! |---|---|
 //! | 2 | conditions, descriptions, checksums, [`Versioning::Paused`], `remove_object`, `remove_objects`, `make_current`, `describe_object`, changes by [`Client::with_rules`] |
 //! | 3 | [`Versioning::Newest`] |
-//! | 4 | locks, `bypass_governance` |
-//! | 6 | uploads made of parts, [`Protection`], `grants` |
-//! | 8 | [`Cause`] |
+//! | 4 | object lock, `bypass_governance` |
+//! | 5 | [`AccessKeys`], bucket name reservations ([`Buckets`]) |
+//! | 6 | multipart uploads, [`Protection`], `grants` |
+//! | 7 | bucket configurations ([`Client::put_document`]) |
+//! | 8 | [`Jobs`], [`Cause`] |
+//! | 9 | inline storage of small objects; below this level they are written as chunks |
 //! | 10 | [`Cluster::set_worker`], `drain_volumes`, `pause_volume`, `allow_garbage` |
+//! | 11 | membership changes, single-use tokens, backups, volume classes |
+//! | 12 | events for `touch_object` and `touch_container`; below this level the calls send none |
 //!
-//! Reads of [`Which::Null`] and with [`ShowObject::markers`] need only servers that know level 2.
+//! Reads of [`Which::Null`] and with [`ShowObject::markers`] need only servers that support feature level 2.
 //!
-//! # Uploads made of parts
+//! # Multipart uploads
 //!
-//! Up to 10,000 parts are stored in any order, by any number of processes, and become one version. It
-//! is read, linked and repaired like any other, but neither appended to nor truncated. Its entity tag
-//! is in [`ObjectEntry::notes`].
+//! Any number of processes can upload up to 10,000 parts in any order. The parts become one version, which
+//! is read, linked and repaired like any other, but cannot be appended to or truncated. Its ETag is in
+//! [`ObjectEntry::notes`].
 //!
 //! ```no_run
 //! # async fn example(client: cairn_client::Client) -> Result<(), cairn_client::Error> {
@@ -86,18 +94,17 @@
 //! # }
 //! ```
 //!
-//! # Small contents
+//! # Small objects
 //!
-//! From feature level 9 on, a content up to the servers' `small_bytes` is stored with one call. It waits
-//! in the metadata ([`Stored::waiting`]) until the servers move it into a pack, and
-//! [`Client::place_of_object`] tells where it is. Every read verifies its whole hash, also for a range.
-//! Links and snapshots copy its bytes. An append, a truncation and [`Client::locate_object`] give it
-//! chunks of its own. While servers decline bytes, the library writes chunks.
+//! From feature level 9 on, an object up to the servers' `small_bytes` is stored with one call. Its data stays
+//! inline in the metadata ([`Stored::waiting`]) until the servers move it into a pack;
+//! [`Client::place_of_object`] returns its location. Every read verifies the whole object's hash, even a range
+//! read. Links and snapshots copy the data. An append, a truncation or [`Client::locate_object`] moves it into
+//! chunks of its own. While the servers decline inline data, the library writes chunks.
 //!
 //! # Programs without async
 //!
-//! There is no second, blocking interface. A program keeps a runtime of tokio beside the client and
-//! has it wait for a call:
+//! There is no blocking API. Keep a tokio runtime next to the client and block on each call:
 //!
 //! ```no_run
 //! # fn example() -> Result<(), Box<dyn std::error::Error>> {
@@ -111,166 +118,120 @@
 //! # }
 //! ```
 //!
-//! # What can be relied on
+//! # Guarantees
 //!
-//! A download gives the exact bytes or an error. A failed upload left no object, except for
-//! [`Error::Indeterminate`], after which the caller has to look. [`Error`] says what a caller
-//! can do; [`Error::kind`] says it in a word.
+//! A download returns the exact bytes or an error. A failed upload leaves no object, except after
+//! [`Error::Indeterminate`], when the caller must check. The variants of [`Error`] describe what a caller
+//! can do; [`Error::kind`] returns the category.
 //!
-//! # What it does not do
+//! # Scope
 //!
-//! It keeps no state between operations but connections, the cluster map and what it has seen
-//! of latencies. It decides nothing about placement, versions or repair: the servers do.
+//! Between operations the client keeps only connections, the cluster map and observed latencies. The servers
+//! make all decisions about placement, versions and repair.
 //!
 //! # Modules
 //!
-//! - `client`, `credentials`, `within`, `account`, `container`, `list`, `object`, `put`, `get`,
-//!   `file`, `head`, `locate`, `delete`, `remove`, `revision`, `lock`, `link`, `truncate`, `drain`,
-//!   `sweep`, `refresh`, `snapshot`, `resolve`, `timings`, `explain`, `cluster`, `survey`, `upkeep`,
-//!   `level`, `user`: the interface.
-//! - `metadata`: which server to ask, and again until the deadline; `session`: as whom.
-//! - `plan`: writing and reading a metachunk as pure state machines.
-//! - `prepare`, `writing`, `writer`, `metachunk_writer`, `lane`, `stripe`, `memory`, `source`,
-//!   `steady`, `ending`, `table`, `commit`, `commit_outcome`, `leftovers`: how a content is written.
-//! - `reader`, `metachunk`, `blocks`, `decode`, `download`, `damage`, `health`: how it is read.
-//! - `upload`: uploads made of parts; `parts`: the chunk tables of their versions, by pages.
-//! - `small`: contents that travel in their command and are read from packs.
-//! - `repeat`: the request ids of changes that their caller repeats.
-//! - `copy`: the chunks of a link, copied where they are.
-//! - `servers`: one chunk, one request; `capabilities`: the proofs that it may be sent.
+//! The modules are private. They form layers, and each imports only those listed before it:
 //!
-//! Users of OpenIO find every operation of its API, and the differences, in [`openio`].
+//! | Modules | Contents |
+//! |---|---|
+//! | `error`, `range`, `counters`, `memory`, `random`, `timings` | basic types |
+//! | `rpc` | requests to metadata nodes and chunk servers: authentication, routing, retries |
+//! | `read` | the read path; its state machine and decoder are in the `stripe` crate |
+//! | `write` | the write path: prepare, encode, write, commit |
+//! | `client`, `credentials` | [`Client`] and its configuration |
+//! | `builder` | macros and types that the request builders share |
+//! | `compat` | public calls that use the requests of release 0.1, and have successors |
+//! | `admin` | public calls for operators and gateways |
+//! | `api` | public calls on accounts, containers and objects |
+//! | `in_container`, `pack` | [`InContainer`]; reads and writes of blobs, for the packer |
+//!
+//! [`openio`] maps each operation of OpenIO's API to this library and lists the differences.
 #![forbid(unsafe_code)]
 
 #[doc = include_str!("../OPENIO.md")]
 pub mod openio {}
 
-mod access_key;
-mod account;
-mod blocks;
-mod bucket;
-mod capabilities;
-mod changes;
+mod admin;
+mod api;
+mod builder;
 mod client;
-mod cluster;
-mod commit;
-mod commit_outcome;
-mod container;
-mod copy;
+mod compat;
 mod counters;
 mod credentials;
-mod damage;
-mod delete;
-mod download;
-mod drain;
-mod ending;
 mod error;
-mod explain;
-mod file;
-mod get;
-mod head;
-mod health;
-mod job;
-mod lane;
-mod leftovers;
-mod level;
-mod link;
-mod list;
-mod locate;
-mod lock;
-mod members;
+mod in_container;
 mod memory;
-mod metachunk;
-mod metachunk_writer;
-mod metadata;
-mod object;
 #[doc(hidden)]
 pub mod pack;
-mod parts;
-mod plan;
-mod prepare;
-mod put;
 mod random;
 mod range;
-mod reader;
-mod recovery;
-mod refresh;
-mod remove;
-mod repair;
-mod repeat;
-mod resolve;
-mod revision;
-mod servers;
-mod session;
-mod small;
-mod snapshot;
-mod source;
-mod sparse;
-mod steady;
-mod stripe;
-mod survey;
-mod sweep;
-mod table;
+mod read;
+mod rpc;
 mod timings;
-mod truncate;
-mod upkeep;
-mod upload;
-mod user;
-mod within;
-mod writer;
-mod writing;
+mod write;
 
-pub use access_key::AccessKeys;
-pub use account::{CreateAccount, ListContainers, UpdateAccount};
-pub use bucket::Buckets;
+pub use admin::{
+    access_key::AccessKeys,
+    cluster::{Cluster, LostObject, NodeReport, problems},
+    job::Jobs,
+    level::Levels,
+    members::{OneTimeToken, Welcome},
+    recovery::RecoveryReport,
+    user::Users,
+};
+pub use api::{
+    account::{CreateAccount, ListContainers, UpdateAccount},
+    bucket::Buckets,
+    container::{CreateContainer, CreateContainers, UpdateContainer},
+    drain::DrainObject,
+    explain::{Explained, Fitness},
+    get::{GetObject, OpenObject},
+    head::{HeadObject, TrustLevel},
+    link::{Link, LinkObject, Linked},
+    list::ListObjects,
+    locate::{LocateObject, Located, LocatedChunk, PlaceOfObject, Placed},
+    lock::LockObject,
+    multipart::{CompleteUpload, CreateUpload, PutPart},
+    object::ShowObject,
+    purge::{FlushContainer, Flushed, PurgeContainer, Removed},
+    put::{PutObject, Stored},
+    remove::{RemoveObject, RemoveObjects},
+    repair::{ChunkCheck, RepairObject, Repaired},
+    revision::{DescribeObject, MakeCurrent},
+    snapshot::{Snapshot, SnapshotContainer},
+    truncate::{TruncateObject, Truncated},
+};
 pub use client::{Client, ClientBuilder};
-pub use cluster::{Cluster, LostObject, NodeReport, problems};
-pub use container::{CreateContainer, CreateContainers, UpdateContainer};
+pub use compat::{
+    delete::{DeleteObject, Deleted},
+    update::{TouchObject, UpdateObject},
+};
 pub use counters::Counters;
 pub use credentials::Credentials;
-pub use damage::{Damage, DamageKind, Damages};
-pub use delete::{DeleteObject, Deleted};
 pub use diagnosis::{
     Advice, DiskStatus, DrainPlan, Explanation, Finding, Health, Kind as ProblemKind, NodeStatus,
     Note, Problem, RebalancePlan, RepairStatus, ReplicaStatus, SearchStatus, StopVerdict, Survey,
-    Topic, Verdict, WaitingStatus, WorkerHealth, advice,
+    Topic, Verdict, WaitingStatus, Warning, WorkerHealth, advice,
 };
-pub use download::Download;
-pub use drain::DrainObject;
-pub use ending::{Ending, Uploaded};
 pub use error::{Error, VolumeFailure};
-pub use explain::{Explained, Fitness};
-pub use file::UnfinishedFile;
-pub use get::{GetObject, OpenObject};
-pub use head::{HeadObject, TrustLevel};
-pub use job::Jobs;
-pub use level::Levels;
-pub use link::{Link, LinkObject, Linked};
-pub use list::ListObjects;
-pub use locate::{LocateObject, Located, LocatedChunk, PlaceOfObject, Placed};
-pub use lock::LockObject;
-pub use members::{OneTimeToken, Welcome};
-pub use object::{ShowObject, UpdateObject};
-pub use put::{PutObject, Stored};
+pub use in_container::InContainer;
 pub use random::FillRandom;
 pub use range::ByteRange;
-pub use recovery::RecoveryReport;
-pub use refresh::TouchObject;
-pub use remove::{RemoveObject, RemoveObjects};
-pub use repair::{ChunkCheck, RepairObject, Repaired};
-pub use revision::{Changed, DescribeObject, MakeCurrent};
-pub use servers::{ChunkFooter, ChunkState, VolumeRef};
-pub use snapshot::{Snapshot, SnapshotContainer};
-pub use source::Source;
-pub use sparse::SparseFile;
-pub use sweep::{FlushContainer, PurgeContainer, Removed};
+pub use read::{
+    damage::{Damage, DamageKind, Damages},
+    download::Download,
+    file::UnfinishedFile,
+    sparse::SparseFile,
+};
+pub use rpc::chunk_servers::{ChunkFooter, ChunkState, VolumeRef};
 pub use timings::{Stages, Timings};
-pub use truncate::{TruncateObject, Truncated};
-pub use upload::{CompleteUpload, CreateUpload, PutPart};
-pub use user::Users;
-pub use within::InContainer;
+pub use write::{
+    commit::Changed,
+    finalize::{Ending, Uploaded},
+    source::Source,
+};
 
-pub use checksum::Hashers;
 pub use model::{
     AccessKey as AccessKeyInfo, AccessKeyId, Account, AccountName, Administrative, Assembly,
     BlobId, Body, Cause, Checksum, ChecksumAlgorithm, ChunkName, Claim, Class, ClusterId,
@@ -287,6 +248,7 @@ pub use model::{
     UploadId, UploadsPage, UploadsQuery, User, UserKey, UserName, Version, VersionId, Versioning,
     Via, Volume, VolumeId, Which, Worker, WorkerChange, WorkerSetting, WriteId,
 };
+pub use multimd5::Hashers;
 pub use transport::{
     AccessKey, BoxIo, Connect, LocalConnector, PublicKey, SealingKey, SecretError, TcpConnector,
 };

@@ -1,4 +1,4 @@
-//! Randomness as an argument, so that a simulation can give its own.
+//! An injectable source of randomness, so that simulations are deterministic.
 
 use std::{sync::Arc, time::Duration};
 
@@ -7,11 +7,11 @@ pub type FillRandom = dyn Fn(&mut [u8]) + Send + Sync;
 
 /// A source of random bytes. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Random(pub(crate) Arc<FillRandom>);
+pub(crate) struct RandomSource(pub(crate) Arc<FillRandom>);
 
-impl Random {
-    /// The generator of the thread, seeded by the system.
-    pub(crate) fn of_the_system() -> Self {
+impl RandomSource {
+    /// The thread-local generator, seeded by the operating system.
+    pub(crate) fn system() -> Self {
         Self(Arc::new(|buffer| rand::Rng::fill_bytes(&mut rand::rng(), buffer)))
     }
 
@@ -21,16 +21,14 @@ impl Random {
         bytes
     }
 
-    /// A number from 0 to `bound` - 1; 0 if the bound is 0. The bias is far below what matters
-    /// for spreading load.
+    /// Returns a number in `0..bound`, or 0 if `bound` is 0. The modulo bias is negligible for spreading load.
     pub(crate) fn below(&self, bound: u64) -> u64 {
         u64::from_le_bytes(self.bytes()).checked_rem(bound).unwrap_or(0)
     }
 
-    /// A duration between a half and the whole of `most`, so that callers that failed together
-    /// do not come back together.
-    pub(crate) fn jitter(&self, most: Duration) -> Duration {
-        let half = most / 2;
+    /// Returns a duration between `max / 2` and `max`, so that callers that failed together do not retry together.
+    pub(crate) fn jitter(&self, max: Duration) -> Duration {
+        let half = max / 2;
         half + Duration::from_nanos(self.below(half.as_nanos() as u64 + 1))
     }
 }

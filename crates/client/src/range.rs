@@ -1,12 +1,12 @@
-//! Parts of a content.
+//! Byte ranges of an object.
 
 use crate::Error;
 use std::ops::Range;
 
-/// A part of a content, as HTTP's `Range` names it.
+/// A byte range of an object, as in HTTP's `Range` header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ByteRange {
-    /// From the first byte to the last, both included; an end behind the content's is clipped.
+    /// From `first` to `last`, inclusive. An end beyond the object is clipped.
     Span {
         /// First byte.
         first: u64,
@@ -15,12 +15,12 @@ pub enum ByteRange {
     },
     /// From this byte to the end.
     From(u64),
-    /// The last bytes, or the whole content if it has fewer.
+    /// The last N bytes, or the whole object if it is shorter.
     Last(u64),
 }
 
 impl From<(u64, u64)> for ByteRange {
-    /// First and last byte, both included.
+    /// The first and the last byte, inclusive.
     fn from((first, last): (u64, u64)) -> Self {
         Self::Span { first, last }
     }
@@ -39,11 +39,11 @@ impl From<std::ops::RangeFrom<u64>> for ByteRange {
 }
 
 impl ByteRange {
-    /// The bytes it means of a content of `size` bytes.
+    /// Resolves the range for an object of `size` bytes.
     ///
     /// # Errors
-    /// [`Error::RangeNotSatisfiable`] if it starts behind the end or asks for the last 0 bytes,
-    /// [`Error::Invalid`] if it ends before it starts.
+    /// [`Error::RangeNotSatisfiable`] if the range starts at or beyond the end, or is `Last(0)`; [`Error::Invalid`] if
+    /// it ends before it starts.
     pub fn resolve(self, size: u64) -> Result<Range<u64>, Error> {
         let (start, end) = match self {
             Self::Span { first, last } if last < first => {
@@ -68,8 +68,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ranges_mean_what_http_says() {
-        let table: [(ByteRange, u64, Option<Range<u64>>); 11] = [
+    fn ranges_follow_http_semantics() {
+        let cases: [(ByteRange, u64, Option<Range<u64>>); 11] = [
             ((0, 0).into(), 1, Some(0..1)),
             ((3, 7).into(), 10, Some(3..8)),
             ((3, 99).into(), 10, Some(3..10)),
@@ -82,7 +82,7 @@ mod tests {
             (ByteRange::Last(40), 10, Some(0..10)),
             (ByteRange::Last(4), 0, None),
         ];
-        for (range, size, expected) in table {
+        for (range, size, expected) in cases {
             assert_eq!(range.resolve(size).ok(), expected, "{range:?} of {size}");
         }
         let beyond = ByteRange::From(10).resolve(10).unwrap_err();

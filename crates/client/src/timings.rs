@@ -1,70 +1,71 @@
-//! How long the stages of an operation took.
+//! Durations of the stages of an upload or a download.
 
 use parking_lot::Mutex;
 use serde::Serialize;
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
 
-/// Filled in by the operation that it is given to, as far as that gets. Cheap to clone: keep one
-/// and give the operation the other.
+/// Collects the durations of an operation's stages as they finish. Clones share their state: pass one to the operation,
+/// and read the result from another.
 #[derive(Debug, Clone, Default)]
 pub struct Timings(Arc<Mutex<Stages>>);
 
-/// How long each stage took; absent where there was none, or where it has not ended.
+/// The duration of each stage. A stage that does not apply, or has not finished, is `None`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub struct Stages {
-    /// Finding out what is where: of an upload the cluster map, of a download the object.
+    /// The initial lookup: of the cluster map for an upload, of the object for a download.
     pub resolve: Option<Duration>,
-    /// Of an upload: choosing the volumes of its first metachunks, and making the container if
-    /// it had to be made.
+    /// Upload: choosing the volumes of the first metachunks, and creating the container if necessary.
     pub prepare: Option<Duration>,
-    /// Of an upload: reading the source, encoding and storing it, until every chunk was durable
-    /// or given up.
+    /// Upload: reading the source, encoding and writing, until every chunk was durable or dropped.
     pub upload: Option<Duration>,
-    /// Of an upload: making it a version.
+    /// Upload: committing the version.
     pub commit: Option<Duration>,
-    /// Of a download: from its start until the first bytes came.
+    /// Download: the time to the first byte.
     pub ttfb: Option<Duration>,
-    /// Of a download: from its start until the last bytes came.
+    /// Download: the time to the last byte.
     pub ttlb: Option<Duration>,
 }
 
 impl Timings {
-    /// What is known by now.
+    /// Returns the durations measured so far.
     pub fn stages(&self) -> Stages {
         *self.0.lock()
     }
 
-    pub(crate) fn note(&self, note: impl FnOnce(&mut Stages)) {
-        note(&mut self.0.lock());
+    pub(crate) fn record(&self, update: impl FnOnce(&mut Stages)) {
+        update(&mut self.0.lock());
     }
 }
 
-/// Measures stages that follow each other, if somebody wants to know.
+/// Measures consecutive stages, if the caller requested timings.
 #[derive(Clone)]
-pub(crate) struct Stopwatch {
+pub(crate) struct StageTimer {
     timings: Option<Timings>,
-    begun: Instant,
+    started: Instant,
 }
 
-impl Stopwatch {
+impl StageTimer {
     pub(crate) fn start(timings: Option<Timings>) -> Self {
-        Self { timings, begun: Instant::now() }
+        Self { timings, started: Instant::now() }
     }
 
-    /// Notes how long the stage took that ends now; the next one begins.
-    pub(crate) fn lap(&mut self, stage: impl FnOnce(&mut Stages) -> &mut Option<Duration>) {
+    /// Records the duration of the stage that ends now, and starts the next.
+    pub(crate) fn end_stage(&mut self, stage: impl FnOnce(&mut Stages) -> &mut Option<Duration>) {
         if let Some(timings) = &self.timings {
-            timings.note(|stages| *stage(stages) = Some(self.begun.elapsed()));
-            self.begun = Instant::now();
+            timings.record(|stages| *stage(stages) = Some(self.started.elapsed()));
+            self.started = Instant::now();
         }
     }
 
-    /// Notes how long it is since the start, unless that was noted before.
-    pub(crate) fn split(&self, stage: impl FnOnce(&mut Stages) -> &mut Option<Duration>) {
+    /// Records the time since the start, unless the stage is already recorded.
+    pub(crate) fn record_since_start(
+        &self,
+        stage: impl FnOnce(&mut Stages) -> &mut Option<Duration>,
+    ) {
         if let Some(timings) = &self.timings {
-            timings.note(|stages| {
-                stage(stages).get_or_insert_with(|| self.begun.elapsed());
+            timings.record(|stages| {
+                stage(stages).get_or_insert_with(|| self.started.elapsed());
             });
         }
     }

@@ -1,37 +1,34 @@
-//! Access keys of S3, and the master key that seals their secrets.
+//! S3 access keys, and the master key that encrypts (seals) their secrets.
 
 use crate::{
     Client, Error,
-    level::KEYS,
-    metadata::{DIRECTORY, Metadata, ask},
+    rpc::metadata::{DIRECTORY, MetadataRpc, call},
 };
 use boxed::boxed;
-use model::{AccessKey, AccessKeyId, Sealed, SecretKey, UserName};
+use model::{AccessKey, AccessKeyId, Sealed, SecretKey, UserName, level};
 use proto::v1::{self, keys_client::KeysClient, update_access_key_request::Policy};
 use std::sync::Arc;
 use transport::SealingKey;
 
-/// The calls about access keys. Users manage their own, operators those of all. From
-/// [`Client::access_keys`].
+/// The access key API, from [`Client::access_keys`]. Users manage their own keys; operators manage all.
 #[derive(Clone)]
 pub struct AccessKeys {
-    metadata: Arc<Metadata>,
+    metadata: Arc<MetadataRpc>,
 }
 
 impl Client {
-    /// The keys with which clients of S3 sign their requests.
+    /// The API for the keys with which S3 clients sign requests.
     pub fn access_keys(&self) -> AccessKeys {
         AccessKeys { metadata: self.inner.metadata.clone() }
     }
 }
 
 impl AccessKeys {
-    /// Makes a key with the rights of its user, narrowed by `policy` (at most 20 KiB; only gateways
-    /// parse it).
+    /// Creates a key with its user's permissions, restricted by `policy` (at most 20 KiB; only gateways parse it).
     ///
     /// # Errors
-    /// [`Error::AlreadyExists`] if the id is taken, [`Error::Exhausted`] if the user has 100 keys,
-    /// [`Error::Conflict`] if the cluster's secret does not open the master key.
+    /// [`Error::AlreadyExists`] if the ID is in use, [`Error::Exhausted`] if the user has 100 keys,
+    /// [`Error::Conflict`] if the cluster secret does not decrypt the master key.
     #[boxed]
     pub async fn create(
         &self,
@@ -47,12 +44,18 @@ impl AccessKeys {
             secret: secret.reveal().to_owned(),
             policy,
         };
-        let key =
-            ask!(self.metadata, DIRECTORY, Write, KeysClient::create_access_key, request, KEYS);
+        let key = call!(
+            self.metadata,
+            DIRECTORY,
+            Write,
+            KeysClient::create_access_key,
+            request,
+            level::ACCESS_KEYS
+        );
         Ok(key.await?.try_into()?)
     }
 
-    /// The keys of a user, or all that the caller may see, by user and id.
+    /// Lists the keys of one user, or all keys visible to the caller, sorted by user and ID.
     #[boxed]
     pub async fn list(&self, user: Option<&UserName>) -> Result<Vec<AccessKey>, Error> {
         let mut keys: Vec<AccessKey> = Vec::new();
@@ -61,14 +64,20 @@ impl AccessKeys {
                 user: user.map(ToString::to_string),
                 after: keys.last().cloned().map(Into::into),
             };
-            let page =
-                ask!(self.metadata, DIRECTORY, Read, KeysClient::list_access_keys, request, KEYS)
-                    .await?;
-            let more = page.truncated && !page.keys.is_empty();
+            let page = call!(
+                self.metadata,
+                DIRECTORY,
+                Read,
+                KeysClient::list_access_keys,
+                request,
+                level::ACCESS_KEYS
+            )
+            .await?;
+            let has_more = page.truncated && !page.keys.is_empty();
             for key in page.keys {
                 keys.push(key.try_into()?);
             }
-            if !more {
+            if !has_more {
                 return Ok(keys);
             }
         }
@@ -88,21 +97,37 @@ impl AccessKeys {
             enabled,
             policy: policy.map(|text| Policy { text }),
         };
-        ask!(self.metadata, DIRECTORY, Write, KeysClient::update_access_key, request, KEYS).await?;
+        call!(
+            self.metadata,
+            DIRECTORY,
+            Write,
+            KeysClient::update_access_key,
+            request,
+            level::ACCESS_KEYS
+        )
+        .await?;
         Ok(())
     }
 
-    /// Removes a key. Gateways remember it for some seconds.
+    /// Deletes a key. Gateways may cache it for a few more seconds.
     #[boxed]
     pub async fn delete(&self, id: &AccessKeyId) -> Result<(), Error> {
         let request_id = self.metadata.request_id();
         let request = v1::DeleteAccessKeyRequest { request_id, id: id.to_string() };
-        ask!(self.metadata, DIRECTORY, Write, KeysClient::delete_access_key, request, KEYS).await?;
+        call!(
+            self.metadata,
+            DIRECTORY,
+            Write,
+            KeysClient::delete_access_key,
+            request,
+            level::ACCESS_KEYS
+        )
+        .await?;
         Ok(())
     }
 
-    /// A key with its secret, be it enabled or not. For daemons. A key from before
-    /// [`reset_master_key`](Self::reset_master_key) counts as absent.
+    /// Returns a key, enabled or not, with its decrypted secret. For daemons. Returns `None` if the key does not exist,
+    /// or was created before [`reset_master_key`](Self::reset_master_key), so that its secret cannot be decrypted.
     #[boxed]
     pub async fn open(
         &self,
@@ -110,76 +135,105 @@ impl AccessKeys {
         master: &SealingKey,
     ) -> Result<Option<(AccessKey, SecretKey)>, Error> {
         let request = v1::FindAccessKeyRequest { id: id.to_string() };
-        let found =
-            ask!(self.metadata, DIRECTORY, Read, KeysClient::find_access_key, request, KEYS)
-                .await?;
-        let Some(key) = found.key.map(AccessKey::try_from).transpose()? else { return Ok(None) };
-        let secret = master.open_secret(id, &key.user, &Sealed(found.sealed_secret));
+        let response = call!(
+            self.metadata,
+            DIRECTORY,
+            Read,
+            KeysClient::find_access_key,
+            request,
+            level::ACCESS_KEYS
+        )
+        .await?;
+        let Some(key) = response.key.map(AccessKey::try_from).transpose()? else { return Ok(None) };
+        let secret = master.open_secret(id, &key.user, &Sealed(response.sealed_secret));
         if secret.is_none() {
-            tracing::warn!(%id, "an access key is sealed under a lost master key: replace the key");
+            tracing::warn!(%id, "an access key is encrypted with a master key that was lost: delete the key and \
+             create a new one");
         }
         Ok(Some(key).zip(secret))
     }
 
-    /// The master key, opened with the sealing key of the cluster's secret.
+    /// Returns the master key, decrypted with the sealing key that derives from the cluster secret.
     ///
     /// # Errors
-    /// [`Error::Conflict`] if it is sealed under other secrets.
+    /// [`Error::Conflict`] if the master key was encrypted with a different secret.
     #[boxed]
     pub async fn master_key(&self, secret: &SealingKey) -> Result<SealingKey, Error> {
-        Ok(secret.open_master(&self.seals().await?)?)
+        Ok(secret.open_master(&self.fetch_sealed_master_keys().await?)?)
     }
 
-    /// Seals the master key under the old secret and a new one. The cluster may run with either.
+    /// Encrypts the master key with both the old and a new cluster secret, so that the cluster can run with either.
     #[boxed]
     pub async fn change_secret(&self, old: &SealingKey, new: &SealingKey) -> Result<(), Error> {
-        let before = self.seals().await?;
-        let master = old.open_master(&before).map_err(|_| {
-            Error::invalid("the old secret does not open the master key: name the earlier secret")
+        let current_seals = self.fetch_sealed_master_keys().await?;
+        let master = old.open_master(&current_seals).map_err(|_| {
+            Error::invalid(
+                "the old secret does not decrypt the master key: specify the cluster's previous \
+             secret",
+            )
         })?;
         let seal = |secret: &SealingKey| secret.seal_master(self.metadata.random_bytes(), &master);
-        self.put_seals(&before, &[seal(old), seal(new)]).await
+        self.replace_sealed_master_keys(&current_seals, &[seal(old), seal(new)]).await
     }
 
-    /// Removes the seal of the old secret, and tells whether there was one.
+    /// Removes the copy of the master key that is encrypted with the old secret. Returns whether that copy existed.
     ///
     /// # Errors
     /// [`Error::Conflict`] while the metadata nodes run with the old secret.
     #[boxed]
     pub async fn drop_old_secret(&self) -> Result<bool, Error> {
-        let before = self.seals().await?;
-        if before.len() < 2 {
+        let current_seals = self.fetch_sealed_master_keys().await?;
+        if current_seals.len() < 2 {
             return Ok(false);
         }
-        self.put_seals(&before, &before[1..]).await.map(|()| true)
+        self.replace_sealed_master_keys(&current_seals, &current_seals[1..]).await.map(|()| true)
     }
 
-    /// Replaces a master key whose secret is lost. All access keys stop working, and objects that were
-    /// encrypted under it can never be read again.
+    /// Replaces a master key whose secret is lost. All access keys stop working, and objects that were encrypted with
+    /// the old master key can never be read again.
     ///
     /// # Errors
-    /// [`Error::Conflict`] if the cluster's secret opens the present key, or `secret` is not of it.
+    /// [`Error::Conflict`] if the cluster secret decrypts the current master key, or if `secret` does not derive from
+    /// the cluster secret.
     #[boxed]
     pub async fn reset_master_key(&self, secret: &SealingKey) -> Result<(), Error> {
         let master = SealingKey::new(self.metadata.random_bytes());
         let seal = secret.seal_master(self.metadata.random_bytes(), &master);
-        self.put_seals(&self.seals().await?, &[seal]).await
+        self.replace_sealed_master_keys(&self.fetch_sealed_master_keys().await?, &[seal]).await
     }
 
-    async fn seals(&self) -> Result<Vec<Sealed>, Error> {
-        let key =
-            ask!(self.metadata, DIRECTORY, Read, KeysClient::get_master_key, v1::Empty {}, KEYS);
+    async fn fetch_sealed_master_keys(&self) -> Result<Vec<Sealed>, Error> {
+        let key = call!(
+            self.metadata,
+            DIRECTORY,
+            Read,
+            KeysClient::get_master_key,
+            v1::Empty {},
+            level::ACCESS_KEYS
+        );
         Ok(key.await?.seals.into_iter().map(Sealed).collect())
     }
 
-    async fn put_seals(&self, expected: &[Sealed], seals: &[Sealed]) -> Result<(), Error> {
+    async fn replace_sealed_master_keys(
+        &self,
+        expected: &[Sealed],
+        seals: &[Sealed],
+    ) -> Result<(), Error> {
         let bytes = |seals: &[Sealed]| seals.iter().map(|seal| seal.0.clone()).collect();
         let request = v1::PutMasterKeyRequest {
             request_id: self.metadata.request_id(),
             expected: bytes(expected),
             seals: bytes(seals),
         };
-        ask!(self.metadata, DIRECTORY, Write, KeysClient::put_master_key, request, KEYS).await?;
+        call!(
+            self.metadata,
+            DIRECTORY,
+            Write,
+            KeysClient::put_master_key,
+            request,
+            level::ACCESS_KEYS
+        )
+        .await?;
         Ok(())
     }
 }

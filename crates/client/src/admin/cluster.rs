@@ -1,8 +1,8 @@
-//! The cluster as a whole: its map, its volumes, its nodes.
+//! Cluster administration: the cluster map, volumes, policies and node status.
 
 use crate::{
-    Error,
-    metadata::{MAX_MESSAGE_BYTES, Metadata, Route, ask},
+    Client, Error,
+    rpc::metadata::{CallRoute, DIRECTORY, MAX_MESSAGE_BYTES, MetadataRpc, call},
 };
 use boxed::boxed;
 use diagnosis::{
@@ -11,17 +11,24 @@ use diagnosis::{
 use futures::{StreamExt, stream};
 use model::{
     AccountName, Administrative, ClusterMap, ContainerName, Node, NodeId, ObjectName, PartitionId,
-    Policy, Version, Volume, VolumeId,
+    Policy, Version, Volume, VolumeId, level,
 };
 use proto::v1::{self, directory_client::DirectoryClient};
 use serde::Serialize;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use tokio::time::Instant;
 
-/// The calls of operators. From [`Client::cluster`](crate::Client::cluster).
+impl Client {
+    /// Returns the API for administering the cluster. Most of its calls are for operators.
+    pub fn cluster(&self) -> Cluster {
+        Cluster { metadata: self.inner.metadata.clone() }
+    }
+}
+
+/// The cluster administration API, from [`Client::cluster`].
 #[derive(Clone)]
 pub struct Cluster {
-    pub(crate) metadata: Arc<Metadata>,
+    pub(crate) metadata: Arc<MetadataRpc>,
 }
 
 /// A node's status, or the reason why there is none.
@@ -29,144 +36,148 @@ pub struct Cluster {
 pub struct NodeReport {
     /// The node.
     pub node: Node,
-    /// Its status.
+    /// The node's status.
     pub status: Result<NodeStatus, Error>,
 }
 
-/// Everything that is wrong with a cluster, by its map and the reports of its nodes.
+/// Returns all problems that the cluster map and the nodes' reports reveal.
 pub fn problems(map: &ClusterMap, reports: &[NodeReport]) -> Vec<Problem> {
-    let reports = reports.iter().map(|report| diagnosis::Report {
+    let reports = reports.iter().map(|report| diagnosis::StatusResponse {
         node: report.node.id,
         status: report.status.as_ref().map_err(ToString::to_string),
     });
     diagnosis::problems(map, &reports.collect::<Vec<_>>())
 }
 
-/// A version of an object that has too few chunks left to be read.
+/// An object version that is unreadable because too few of its chunks remain.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct LostObject {
-    /// Its account.
+    /// The account.
     pub account: AccountName,
-    /// Its container.
+    /// The container.
     pub container: ContainerName,
-    /// Its name.
+    /// The object's name.
     pub object: ObjectName,
-    /// Its version.
+    /// The version.
     pub version: Version,
 }
 
-pub(crate) const DIRECTORY: Route = Route::Partition(PartitionId::DIRECTORY);
-
-/// How long a node may take to say how it is: a healthy one answers from memory.
+/// Timeout of a status request. A healthy node responds from memory.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Nodes asked at the same time.
-pub(crate) const NODES_AT_ONCE: usize = 16;
+/// Maximum number of nodes queried concurrently.
+pub(crate) const MAX_CONCURRENT_NODES: usize = 16;
 
 impl Cluster {
-    /// The map as the directory's leader has it now.
+    /// Fetches the current map from the leader of the directory partition.
     #[boxed]
     pub async fn map(&self) -> Result<Arc<ClusterMap>, Error> {
-        let (request, asked) = (v1::GetMapRequest { leader: true }, Instant::now());
-        let answer =
-            ask!(self.metadata, DIRECTORY, Read, DirectoryClient::get_map, request).await?;
-        self.metadata.remember(answer, asked)
+        let (request, sent_at) = (v1::GetMapRequest { leader: true }, Instant::now());
+        let response =
+            call!(self.metadata, DIRECTORY, Read, DirectoryClient::get_map, request).await?;
+        self.metadata.cache_map(response, sent_at)
     }
 
-    /// The map as any node last saw it, at most about ten seconds old.
+    /// Returns the client's cached map, which may come from any node and be about ten seconds old.
     #[boxed]
     pub async fn cached_map(&self) -> Result<Arc<ClusterMap>, Error> {
         self.metadata.map().await
     }
 
-    /// The time by which the cluster judges when objects, tokens and signatures expire, where a
-    /// clock of this machine reads `clock`; both in microseconds since 1970. That is `clock` itself,
-    /// unless the map, which tells the time, showed that it is more than 5 s off.
+    /// Converts the local time `clock` to the cluster time, which governs the expiry of objects, tokens and
+    /// signatures. Both are in microseconds since 1970. Returns `clock` unchanged unless the timestamp in the
+    /// cluster map showed a skew of more than 5 s.
     pub fn time(&self, clock: u64) -> u64 {
         self.metadata.time.correct(clock)
     }
 
-    /// The volumes, in the order of their numbers.
+    /// Returns the volumes, sorted by ID.
     #[boxed]
     pub async fn volumes(&self) -> Result<Vec<Volume>, Error> {
         Ok(self.map().await?.volumes.clone())
     }
 
-    /// How every metadata node is, as it says itself.
+    /// Fetches the status of every metadata node.
     ///
     /// # Errors
-    /// No map can be had, or the caller may not ask.
+    /// Fails if the map is unavailable or the caller lacks permission.
     #[boxed]
     pub async fn status(&self) -> Result<Vec<NodeReport>, Error> {
         let nodes = self.metadata.map().await?.nodes.clone();
-        let asking = nodes
-            .into_iter()
-            .map(|node| async move { NodeReport { status: self.status_of(&node).await, node } });
+        let requests = nodes.into_iter().map(|node| async move {
+            NodeReport { status: self.fetch_node_status(&node).await, node }
+        });
         let mut reports: Vec<NodeReport> =
-            stream::iter(asking).buffered(NODES_AT_ONCE).collect().await;
-        let denied = |report: &NodeReport| matches!(report.status, Err(Error::Denied(_)));
-        match reports.iter().position(denied).map(|at| reports.swap_remove(at).status) {
+            stream::iter(requests).buffered(MAX_CONCURRENT_NODES).collect().await;
+        let is_denied = |report: &NodeReport| matches!(report.status, Err(Error::Denied(_)));
+        match reports.iter().position(is_denied).map(|at| reports.swap_remove(at).status) {
             Some(Err(error)) => Err(error),
             _ => Ok(reports),
         }
     }
 
-    pub(crate) fn end_of_status(&self) -> Instant {
-        self.metadata.end_of_call().min(Instant::now() + STATUS_TIMEOUT)
+    pub(crate) fn status_deadline(&self) -> Instant {
+        self.metadata.call_deadline().min(Instant::now() + STATUS_TIMEOUT)
     }
 
-    async fn status_of(&self, node: &Node) -> Result<NodeStatus, Error> {
+    async fn fetch_node_status(&self, node: &Node) -> Result<NodeStatus, Error> {
         let send = |channel| async move {
             DirectoryClient::new(channel)
                 .max_decoding_message_size(MAX_MESSAGE_BYTES)
                 .get_status(v1::GetStatusRequest {})
                 .await
         };
-        let answer = self.metadata.attempt(&node.address, self.end_of_status(), &send).await;
-        let answer = answer.map_err(|refusal| match refusal.repeat {
+        let response = self.metadata.attempt(&node.address, self.status_deadline(), &send).await;
+        let response = response.map_err(|failure| match failure.retryable {
             true => Error::unavailable(format!(
-                "metadata node {} does not answer ({}): see whether it runs and can be reached, \
-                 and restart it if it hangs; if it is lost, `cairn member replace` puts another in its place",
-                node.id, refusal.error
+                "metadata node {} does not respond ({}): check that it is running and \
+                 reachable, and restart it if it hangs; if it is lost, replace it with `cairn \
+                 member replace`",
+                node.id, failure.error
             )),
-            false => refusal.error.into(),
+            false => failure.error.into(),
         })?;
-        if answer.id != node.id.0 {
+        if response.id != node.id.0 {
             return Err(Error::unavailable(format!(
-                "metadata node {} does not answer: node {} listens at {}. If that one takes its place, run \
-                 `cairn member replace {2}`",
-                node.id, answer.id, node.address
+                "metadata node {} does not respond: node {} listens at {}. If that node is \
+                 its replacement, run `cairn member replace {2}`",
+                node.id, response.id, node.address
             )));
         }
-        Ok(node_status(answer))
+        Ok(node_status(response))
     }
 
-    /// The objects that have too few chunks left to be read, unless a volume that is down comes
-    /// back. A partition whose leader changed finds its own again within minutes.
+    /// Returns the objects that repair found unreadable: too few chunks remain, unless a volume that is down returns.
+    /// After a leader change, a partition needs some minutes to find its lost objects again.
     #[boxed]
     pub async fn lost_objects(&self) -> Result<Vec<LostObject>, Error> {
-        self.list_lost(false).await
+        self.list_lost_objects(false).await
     }
 
-    /// The objects that the last count could not read, also those that no repair has tried yet.
+    /// Returns the objects that the last census (redundancy scan) found unreadable, including those that no repair has
+    /// attempted yet.
     #[boxed]
     pub async fn unreadable_objects(&self) -> Result<Vec<LostObject>, Error> {
-        self.list_lost(true).await
+        self.list_lost_objects(true).await
     }
 
-    async fn list_lost(&self, counted: bool) -> Result<Vec<LostObject>, Error> {
-        let mut lost = BTreeSet::new();
+    /// Lists the objects that the census found unreadable if `from_census`, and otherwise those that repair did.
+    async fn list_lost_objects(&self, from_census: bool) -> Result<Vec<LostObject>, Error> {
+        let mut lost_objects = BTreeSet::new();
         for partition in &self.map().await?.partitions {
             let mut after = None;
             loop {
-                let request =
-                    v1::ListLostObjectsRequest { partition: partition.id.0, after, counted };
-                let route = Route::Partition(partition.id);
+                let request = v1::ListLostObjectsRequest {
+                    partition: partition.id.0,
+                    after,
+                    counted: from_census,
+                };
+                let route = CallRoute::Partition(partition.id);
                 let page =
-                    ask!(self.metadata, route, Read, DirectoryClient::list_lost_objects, request)
+                    call!(self.metadata, route, Read, DirectoryClient::list_lost_objects, request)
                         .await?;
                 for object in page.objects {
-                    lost.insert(LostObject {
+                    lost_objects.insert(LostObject {
                         account: object.account.parse()?,
                         container: object.container.parse()?,
                         object: object.object.parse()?,
@@ -179,10 +190,10 @@ impl Cluster {
                 }
             }
         }
-        Ok(lost.into_iter().collect())
+        Ok(lost_objects.into_iter().collect())
     }
 
-    /// Sets what is wanted of a volume.
+    /// Sets a volume's administrative state.
     #[boxed]
     pub async fn set_volume(
         &self,
@@ -192,8 +203,8 @@ impl Cluster {
         self.change_volume(volume, administrative, false).await
     }
 
-    /// Says that a volume is lost: its chunks are made anew elsewhere. Refused (conflict) for one
-    /// that is up, unless forced.
+    /// Marks a volume out, so that its chunks are rebuilt elsewhere. Fails with a conflict if the volume is up,
+    /// unless `force` is set.
     #[boxed]
     pub async fn rebuild_volume(&self, volume: VolumeId, force: bool) -> Result<(), Error> {
         self.change_volume(volume, Administrative::Out, force).await
@@ -211,23 +222,23 @@ impl Cluster {
             administrative: v1::Administrative::from(administrative).into(),
             force,
         };
-        ask!(self.metadata, DIRECTORY, Write, DirectoryClient::set_volume, request).await?;
+        call!(self.metadata, DIRECTORY, Write, DirectoryClient::set_volume, request).await?;
         Ok(())
     }
 
-    /// Keeps new chunks off a volume.
+    /// Stops the placement of new chunks on a volume.
     #[boxed]
     pub async fn lock_volume(&self, volume: VolumeId) -> Result<(), Error> {
         self.set_volume(volume, Administrative::Locked).await
     }
 
-    /// Lets a volume take chunks again.
+    /// Allows new chunks on a volume again.
     #[boxed]
     pub async fn unlock_volume(&self, volume: VolumeId) -> Result<(), Error> {
         self.set_volume(volume, Administrative::In).await
     }
 
-    /// Adds a policy or replaces the one of its name, and makes it the default on request.
+    /// Adds a storage policy, or replaces the policy with the same name. `make_default` makes it the cluster's default.
     #[boxed]
     pub async fn set_policy(&self, policy: Policy, make_default: bool) -> Result<(), Error> {
         let request = v1::SetPolicyRequest {
@@ -235,11 +246,11 @@ impl Cluster {
             policy: Some(policy.checked()?.into()),
             make_default,
         };
-        ask!(self.metadata, DIRECTORY, Write, DirectoryClient::set_policy, request).await?;
+        call!(self.metadata, DIRECTORY, Write, DirectoryClient::set_policy, request).await?;
         Ok(())
     }
 
-    /// The same, and gives the policy a class of volumes, or none. Stored objects stay where they are.
+    /// Like `set_policy`, and also sets or clears the policy's volume class. Existing objects are not moved.
     #[boxed]
     pub async fn set_policy_class(
         &self,
@@ -250,20 +261,20 @@ impl Cluster {
         let (request_id, policy) = (self.metadata.request_id(), Some(policy.checked()?.into()));
         let policy = Some(v1::SetPolicyRequest { request_id, policy, make_default });
         let request = v1::SetPolicyClassRequest { policy, class: class.map(ToString::to_string) };
-        ask!(
+        call!(
             self.metadata,
             DIRECTORY,
             Write,
             DirectoryClient::set_policy_class,
             request,
-            crate::level::MEMBERS
+            level::MEMBERS
         )
         .await?;
         Ok(())
     }
 }
 
-fn node_status(m: v1::NodeStatus) -> NodeStatus {
+fn node_status(message: v1::NodeStatus) -> NodeStatus {
     let disk = |disk: v1::node_status::Disk| DiskStatus {
         free: disk.free,
         reserve: disk.reserve,
@@ -271,49 +282,50 @@ fn node_status(m: v1::NodeStatus) -> NodeStatus {
         hangs: disk.hangs,
     };
     NodeStatus {
-        id: NodeId(m.id),
-        version: m.version,
-        replicas: m.replicas.into_iter().map(replica_status).collect(),
-        unheard: m.unheard.into_iter().map(VolumeId).collect(),
-        left_out: m.left_out,
-        highest_level: m.highest_level,
-        recovering: m.recovering,
-        trouble: (!m.trouble.is_empty()).then_some(m.trouble),
-        disk: m.disk.map(disk),
+        id: NodeId(message.id),
+        version: message.version,
+        replicas: message.replicas.into_iter().map(replica_status).collect(),
+        unheard: message.unheard.into_iter().map(VolumeId).collect(),
+        left_out: message.left_out,
+        highest_level: message.highest_level,
+        recovering: message.recovering,
+        trouble: (!message.trouble.is_empty()).then_some(message.trouble),
+        disk: message.disk.map(disk),
     }
 }
 
-fn replica_status(r: v1::node_status::Replica) -> ReplicaStatus {
-    let search = |m: v1::node_status::Search| SearchStatus {
-        volume: VolumeId(m.volume),
-        done: m.done,
-        permille: m.permille,
-        versions: m.versions,
-        chunks: m.chunks,
-        left: m.left.unwrap_or(0),
-        // A node of an older version does not count them: any entry of the queue may be one.
-        more: m.left.map_or(r.repairs_queued > 0, |_| m.more),
+fn replica_status(replica: v1::node_status::Replica) -> ReplicaStatus {
+    let search = |message: v1::node_status::Search| SearchStatus {
+        volume: VolumeId(message.volume),
+        done: message.done,
+        permille: message.permille,
+        versions: message.versions,
+        chunks: message.chunks,
+        left: message.left.unwrap_or(0),
+        // An older release does not report `left`, the volume's chunks that are still queued for repair. Any entry in
+        // the repair queue may then belong to this volume.
+        more: message.left.map_or(replica.repairs_queued > 0, |_| message.more),
     };
     ReplicaStatus {
-        partition: PartitionId(r.partition),
-        state: r.state,
-        leader: r.leader.map(NodeId),
-        term: r.term,
-        last_log: r.last_log,
-        applied: r.applied,
-        snapshot: r.snapshot,
-        deletions_queued: r.deletions_queued,
-        repairs_queued: r.repairs_queued,
-        repairs: r.repairs.map(repair_status),
-        searches: r.searches.into_iter().map(search).collect(),
-        level: r.level,
-        waiting: r.waiting.map(waiting_status),
-        policies: r.policies.iter().filter_map(|name| name.parse().ok()).collect(),
+        partition: PartitionId(replica.partition),
+        state: replica.state,
+        leader: replica.leader.map(NodeId),
+        term: replica.term,
+        last_log: replica.last_log,
+        applied: replica.applied,
+        snapshot: replica.snapshot,
+        deletions_queued: replica.deletions_queued,
+        repairs_queued: replica.repairs_queued,
+        repairs: replica.repairs.map(repair_status),
+        searches: replica.searches.into_iter().map(search).collect(),
+        level: replica.level,
+        waiting: replica.waiting.map(waiting_status),
+        policies: replica.policies.iter().filter_map(|name| name.parse().ok()).collect(),
     }
 }
 
-fn waiting_status(m: v1::node_status::Waiting) -> WaitingStatus {
-    let v1::node_status::Waiting { contents, bytes, oldest_seconds, trouble } = m;
+fn waiting_status(message: v1::node_status::Waiting) -> WaitingStatus {
+    let v1::node_status::Waiting { contents, bytes, oldest_seconds, trouble } = message;
     WaitingStatus {
         contents,
         bytes,
@@ -322,18 +334,18 @@ fn waiting_status(m: v1::node_status::Waiting) -> WaitingStatus {
     }
 }
 
-fn repair_status(m: v1::node_status::Repairs) -> RepairStatus {
-    let said = |text: String| (!text.is_empty()).then_some(text);
+fn repair_status(message: v1::node_status::Repairs) -> RepairStatus {
+    let non_empty = |text: String| (!text.is_empty()).then_some(text);
     RepairStatus {
-        repaired: m.repaired,
-        failed: m.failed,
-        bytes: m.bytes,
-        bytes_per_second: m.bytes_per_second,
-        active: m.active,
-        postponed: m.postponed,
-        paused: said(m.paused),
-        trouble: said(m.trouble),
-        without_target: m.without_target,
-        unreadable: m.unreadable,
+        repaired: message.repaired,
+        failed: message.failed,
+        bytes: message.bytes,
+        bytes_per_second: message.bytes_per_second,
+        active: message.active,
+        postponed: message.postponed,
+        paused: non_empty(message.paused),
+        trouble: non_empty(message.trouble),
+        without_target: message.without_target,
+        unreadable: message.unreadable,
     }
 }

@@ -1,68 +1,71 @@
-//! Lifecycle passes and deliveries of events: the jobs that gateways share.
+//! The background jobs that gateways share: lifecycle passes and event deliveries.
 
 use crate::{
     Client, Error,
-    level::EVENTS,
-    metadata::{DIRECTORY, Metadata, Route, ask},
+    rpc::metadata::{CallRoute, DIRECTORY, MetadataRpc, call},
 };
 use boxed::boxed;
-use model::{AccountName, ContainerId, ContainerName, Event, EventId, Job, JobId, JobStep};
+use model::{AccountName, ContainerId, ContainerName, Event, EventId, Job, JobId, JobStep, level};
 use proto::v1::{self, buckets_client::BucketsClient};
 use std::sync::Arc;
 
-/// The calls about jobs. All but [`Jobs::of`] are for gateways and operators. From [`Client::jobs`].
+/// The job API, from [`Client::jobs`]. All calls except [`Jobs::of`] are for gateways and operators.
 #[derive(Clone)]
 pub struct Jobs {
-    metadata: Arc<Metadata>,
+    metadata: Arc<MetadataRpc>,
 }
 
 impl Client {
-    /// Lifecycle passes and deliveries of events.
+    /// Returns the API for lifecycle passes and event deliveries.
     pub fn jobs(&self) -> Jobs {
         Jobs { metadata: self.inner.metadata.clone() }
     }
 }
 
-fn route_of(account: &AccountName, container: &ContainerName) -> Route {
-    Route::Slot(ContainerId::of(account, container).slot())
+fn container_route(account: &AccountName, container: &ContainerName) -> CallRoute {
+    CallRoute::Slot(ContainerId::of(account, container).slot())
 }
 
 impl Jobs {
-    /// The jobs that have been due longest, 1,000 at most. It is one cheap call whose answer may be a
-    /// little behind; [`Jobs::record`] decides.
+    /// Returns up to 1,000 jobs, the longest overdue first. The call is cheap, but its result may be slightly
+    /// stale; [`Jobs::record`] is authoritative.
     #[boxed]
     pub async fn due(&self, limit: u32) -> Result<Vec<Job>, Error> {
         let request = v1::DueJobsRequest { limit };
-        let jobs = ask!(self.metadata, DIRECTORY, Read, BucketsClient::due_jobs, request, EVENTS);
+        let jobs =
+            call!(self.metadata, DIRECTORY, Read, BucketsClient::due_jobs, request, level::EVENTS);
         Ok(jobs.await?.try_into()?)
     }
 
-    /// A page of all jobs, behind the last one of the page before. An empty page is the end.
+    /// Returns the page of jobs that follows `after`, the last job of the previous page. An empty page marks the end.
     #[boxed]
     pub async fn page(&self, after: Option<&Job>) -> Result<Vec<Job>, Error> {
         let request = v1::ListJobsRequest { after: after.cloned().map(Into::into) };
-        let jobs = ask!(self.metadata, DIRECTORY, Read, BucketsClient::list_jobs, request, EVENTS);
+        let jobs =
+            call!(self.metadata, DIRECTORY, Read, BucketsClient::list_jobs, request, level::EVENTS);
         Ok(jobs.await?.try_into()?)
     }
 
-    /// The jobs of a container.
+    /// Returns the jobs of a container.
     #[boxed]
     pub async fn of(
         &self,
         account: &AccountName,
         container: &ContainerName,
     ) -> Result<Vec<Job>, Error> {
-        let route = route_of(account, container);
+        let route = container_route(account, container);
         let request =
             v1::ShowJobsRequest { account: account.to_string(), container: container.to_string() };
-        let jobs = ask!(self.metadata, route, Read, BucketsClient::show_jobs, request, EVENTS);
+        let jobs =
+            call!(self.metadata, route, Read, BucketsClient::show_jobs, request, level::EVENTS);
         Ok(jobs.await?.try_into()?)
     }
 
-    /// Records a step of a job as it was last seen, and returns the job for the next step.
+    /// Records a step of a job on behalf of `holder`, the worker that leases the job. `job` is the state that the
+    /// caller last saw, and must still be current. Returns the new state, for the next step.
     ///
     /// # Errors
-    /// [`Error::Conflict`] if it is not due, another step came first, or its document changed.
+    /// [`Error::Conflict`] if the job is not due, another step was recorded first, or its bucket configuration changed.
     #[boxed]
     pub async fn record(&self, job: &Job, holder: JobId, step: JobStep) -> Result<Job, Error> {
         let request = v1::RecordJobRequest {
@@ -71,12 +74,13 @@ impl Jobs {
             holder: holder.0.to_vec(),
             step: Some(step.into()),
         };
-        let route = route_of(&job.account, &job.container);
-        let job = ask!(self.metadata, route, Write, BucketsClient::record_job, request, EVENTS);
+        let route = container_route(&job.account, &job.container);
+        let job =
+            call!(self.metadata, route, Write, BucketsClient::record_job, request, level::EVENTS);
         Ok(job.await?.try_into()?)
     }
 
-    /// The oldest events of a container, 1,000 at most.
+    /// Returns a container's oldest undelivered events, at most 1,000.
     #[boxed]
     pub async fn events(
         &self,
@@ -89,12 +93,13 @@ impl Jobs {
             container: container.to_string(),
             limit,
         };
-        let route = route_of(account, container);
-        let page = ask!(self.metadata, route, Read, BucketsClient::list_events, request, EVENTS);
+        let route = container_route(account, container);
+        let page =
+            call!(self.metadata, route, Read, BucketsClient::list_events, request, level::EVENTS);
         page.await?.events.into_iter().map(|event| Ok(event.try_into()?)).collect()
     }
 
-    /// Removes the events up to and including one that [`Jobs::events`] gave. Safe to repeat.
+    /// Removes the events up to and including `through`, an ID from [`Jobs::events`]. Idempotent.
     #[boxed]
     pub async fn events_done(
         &self,
@@ -108,8 +113,9 @@ impl Jobs {
             container: container.to_string(),
             through: Some(through.into()),
         };
-        let route = route_of(account, container);
-        ask!(self.metadata, route, Write, BucketsClient::events_done, request, EVENTS).await?;
+        let route = container_route(account, container);
+        call!(self.metadata, route, Write, BucketsClient::events_done, request, level::EVENTS)
+            .await?;
         Ok(())
     }
 }

@@ -1,67 +1,30 @@
-//! The feature level of a cluster: its partitions use nothing that an older program does not know,
-//! until an operator raises them.
+//! The cluster's feature level. Partitions use no format unknown to older releases until an operator upgrades.
 
 use crate::{
     Cluster, Error, NodeReport,
-    metadata::{Route, ask},
+    rpc::metadata::{CallRoute, call},
 };
 use boxed::boxed;
 use diagnosis::leaders;
-use model::{ErrorKind, NodeId, PartitionId, Subject, Versioning};
+use model::{ErrorKind, NodeId, PartitionId, Subject};
 use proto::v1::{self, directory_client::DirectoryClient};
 use serde::Serialize;
-
-/// The level of null revisions, rules, conditions and descriptions.
-pub(crate) const REVISIONS: u32 = 2;
-
-/// The level of [`Versioning::Newest`].
-const NEWEST: u32 = 3;
-
-/// The level of object lock.
-pub(crate) const LOCKS: u32 = 4;
-
-/// The level of access keys and bucket names.
-pub(crate) const KEYS: u32 = 5;
-
-/// The level of documents.
-pub(crate) const DOCUMENTS: u32 = 7;
-
-/// The level of uploads made of parts, and of owners, grants and encryption.
-pub(crate) const UPLOADS: u32 = 6;
-
-/// The level of events, their causes, and jobs.
-pub(crate) const EVENTS: u32 = 8;
-
-/// The level of workers' settings, drains and garbage.
-pub(crate) const UPKEEP: u32 = 10;
-
-/// The level of changing members, tokens, backups and classes.
-pub(crate) const MEMBERS: u32 = 11;
-
-/// The level of a request that sets this versioning.
-pub(crate) fn of_versioning(versioning: Option<Versioning>) -> u32 {
-    match versioning {
-        Some(Versioning::Paused) => REVISIONS,
-        Some(Versioning::Newest(_)) => NEWEST,
-        _ => 0,
-    }
-}
 
 /// The feature levels of a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Levels {
-    /// All partitions are at this one at least.
+    /// The lowest feature level of any partition.
     pub current: u32,
-    /// All metadata nodes know this one.
+    /// The highest feature level that all metadata nodes support.
     pub known: u32,
 }
 
 impl Levels {
-    /// Of the reports of all nodes but those `without`, which are lost for good.
+    /// Computes the feature levels from node reports, ignoring the permanently lost nodes in `without`.
     ///
     /// # Errors
-    /// `without` names no node, a node does not answer or has an older release than the others, or
-    /// a partition has no leader.
+    /// Fails if `without` contains an unknown node, a node does not respond or runs an older release than the others,
+    /// or a partition has no leader.
     pub fn of(reports: &[NodeReport], without: &[NodeId]) -> Result<Self, Error> {
         if let Some(id) = without.iter().find(|id| reports.iter().all(|r| r.node.id != **id)) {
             let message = format!("the cluster has no metadata node {id}");
@@ -71,14 +34,14 @@ impl Levels {
         for report in reports.iter().filter(|report| !without.contains(&report.node.id)) {
             nodes.push(report.status.as_ref().map_err(|error| {
                 Error::unavailable(format!(
-                    "the release of metadata node {} is not known: {error}. Leave the node out \
-                     only if it is lost for good",
+                    "the release of metadata node {} is not known: {error}. Exclude the node \
+                     only if it is permanently lost",
                     report.node.id
                 ))
             })?);
         }
         let known = nodes.iter().map(|node| node.highest_level).max().unwrap_or_default();
-        // The first release does not tell its level, and cannot be asked to raise one.
+        // Release 0.1 neither reports its feature level nor supports upgrade requests.
         if let Some(older) = nodes.iter().find(|node| node.highest_level < known) {
             let message = format!(
                 "metadata node {} runs the older release {}: install the release of the other \
@@ -89,9 +52,9 @@ impl Levels {
         }
         let leaders = leaders(nodes.iter().copied());
         let partitions = nodes.iter().flat_map(|node| &node.replicas).map(|r| r.partition);
-        if let Some(headless) = partitions.into_iter().find(|id| !leaders.contains_key(id)) {
+        if let Some(leaderless) = partitions.into_iter().find(|id| !leaders.contains_key(id)) {
             return Err(Error::unavailable(format!(
-                "partition {headless} has no leader: see `cairn cluster status`"
+                "partition {leaderless} has no leader: see `cairn cluster status`"
             )));
         }
         let current = leaders.values().map(|(_, replica)| replica.level).min().unwrap_or(known);
@@ -100,21 +63,21 @@ impl Levels {
 }
 
 impl Cluster {
-    /// The feature levels of the cluster, asked of all metadata nodes but those `without`.
+    /// Fetches the cluster's feature levels from all metadata nodes except those in `without`.
     ///
     /// # Errors
-    /// Those of [`Levels::of`] and [`Cluster::status`].
+    /// As [`Levels::of`] and [`Cluster::status`].
     #[boxed]
     pub async fn levels(&self, without: &[NodeId]) -> Result<Levels, Error> {
         Levels::of(&self.status().await?, without)
     }
 
-    /// Raises all partitions to a level that every metadata node must know. There is no way back:
-    /// an older program cannot serve them any more. Safe to repeat.
+    /// Upgrades all partitions to the feature level `level`, which every metadata node must support. This is
+    /// irreversible: older releases can no longer serve the partitions. Idempotent.
     #[boxed]
     pub async fn raise(&self, level: u32) -> Result<(), Error> {
         let map = self.map().await?;
-        // The directory comes last: it tells others that the rest is done.
+        // The directory partition comes last, so its feature level signals that all other partitions are upgraded.
         let partitions = map.partitions.iter().map(|partition| partition.id);
         for partition in partitions.chain([PartitionId::DIRECTORY]) {
             let request = v1::RaiseLevelRequest {
@@ -122,8 +85,8 @@ impl Cluster {
                 partition: partition.0,
                 level,
             };
-            let route = Route::Partition(partition);
-            ask!(self.metadata, route, Write, DirectoryClient::raise_level, request).await?;
+            let route = CallRoute::Partition(partition);
+            call!(self.metadata, route, Write, DirectoryClient::raise_level, request).await?;
             tracing::debug!(%partition, level, "a partition was raised");
         }
         Ok(())
@@ -165,30 +128,32 @@ mod tests {
             trouble: None,
         };
         let node = Node { id: NodeId(id), address: format!("node-{id}:1") };
-        let status = level.map(|_| status).ok_or_else(|| Error::unavailable("it is silent"));
+        let status = level.map(|_| status).ok_or_else(|| Error::unavailable("no response"));
         NodeReport { node, status }
     }
 
     #[test]
-    fn a_cluster_is_at_the_lowest_level_of_its_partitions() {
+    fn cluster_level_is_the_lowest_partition_level() {
         let reports = [report(1, 3, Some(1)), report(2, 3, Some(1))];
         assert_eq!(Levels::of(&reports, &[]).unwrap(), Levels { current: 1, known: 3 });
-        let first_release = [report(1, 0, Some(0))];
-        assert_eq!(Levels::of(&first_release, &[]).unwrap(), Levels { current: 0, known: 0 });
+        let release_0_1 = [report(1, 0, Some(0))];
+        assert_eq!(Levels::of(&release_0_1, &[]).unwrap(), Levels { current: 0, known: 0 });
     }
 
     #[test]
-    fn nodes_that_are_older_or_silent_or_unknown_are_named() {
-        let refusal = |reports: &[NodeReport], without: &[NodeId]| {
+    fn errors_identify_old_unresponsive_and_unknown_nodes() {
+        let error_text = |reports: &[NodeReport], without: &[NodeId]| {
             Levels::of(reports, without).unwrap_err().to_string()
         };
         let older = [report(1, 3, Some(1)), report(2, 0, Some(1))];
-        assert!(refusal(&older, &[]).contains("node 2 runs the older release 1.2"));
-        let silent = [report(1, 3, Some(1)), report(2, 3, None)];
-        assert!(refusal(&silent, &[]).contains("node 2 is not known: it is silent"));
-        assert_eq!(Levels::of(&silent, &[NodeId(2)]).unwrap().known, 3);
-        assert!(refusal(&silent, &[NodeId(7)]).contains("no metadata node 7"));
-        assert!(refusal(&silent[1..], &[NodeId(2), NodeId(1)]).contains("no metadata node 1"));
-        assert!(refusal(&[report(2, 3, Some(1))], &[]).contains("partition 0 has no leader"));
+        assert!(error_text(&older, &[]).contains("node 2 runs the older release 1.2"));
+        let unresponsive = [report(1, 3, Some(1)), report(2, 3, None)];
+        assert!(error_text(&unresponsive, &[]).contains("node 2 is not known: no response"));
+        assert_eq!(Levels::of(&unresponsive, &[NodeId(2)]).unwrap().known, 3);
+        assert!(error_text(&unresponsive, &[NodeId(7)]).contains("no metadata node 7"));
+        assert!(
+            error_text(&unresponsive[1..], &[NodeId(2), NodeId(1)]).contains("no metadata node 1")
+        );
+        assert!(error_text(&[report(2, 3, Some(1))], &[]).contains("partition 0 has no leader"));
     }
 }

@@ -1,22 +1,25 @@
-//! The metadata nodes of a cluster, and the tokens by which machines join it.
+//! Membership of metadata nodes, and single-use tokens for joining a cluster or logging in to the console.
 
-use crate::{Client, Cluster, Error, cluster::DIRECTORY, level::MEMBERS, metadata::ask};
+use crate::{
+    Client, Cluster, Error,
+    rpc::metadata::{DIRECTORY, call},
+};
 use boxed::boxed;
-use model::{MembersReport, NodeId, TokenKind, User, UserName};
+use model::{MembersReport, NodeId, TokenKind, User, UserName, level};
 use proto::v1::{self, membership_client::MembershipClient};
 use std::time::Duration;
 use transport::{AccessKey, PublicKey, Secret};
 
-/// A token that is good once. Never printed by `Debug`.
+/// A single-use token. Never printed by `Debug`.
 #[derive(Clone)]
 pub struct OneTimeToken {
-    /// The key that the cluster's daemons show.
+    /// The public key of the cluster's daemons.
     pub public_key: PublicKey,
-    /// Its random bits.
+    /// The token's random secret.
     pub secret: [u8; 16],
 }
 
-/// The things that a machine gets for its token.
+/// The response to a redeemed join token.
 pub struct Welcome {
     /// The cluster's secret.
     pub secret: Secret,
@@ -25,29 +28,29 @@ pub struct Welcome {
 }
 
 impl Cluster {
-    /// The metadata nodes, and how far a change of them has come.
+    /// Returns the metadata nodes and the progress of any membership change.
     #[boxed]
     pub async fn members(&self) -> Result<MembersReport, Error> {
-        Ok(ask!(
+        Ok(call!(
             self.metadata,
             DIRECTORY,
             Read,
             MembershipClient::get_members,
             v1::Empty {},
-            MEMBERS
+            level::MEMBERS
         )
         .await?
         .into())
     }
 
-    /// Has a node that has joined take the place of a member, which is named by its id or address. Answers the
-    /// nodes that leave; they may be switched off once [`Self::members`] lacks them.
+    /// Replaces a member, given by ID or address, with a node that has joined. Returns the departing nodes, which
+    /// may be shut down once [`Self::members`] no longer lists them.
     #[boxed]
     pub async fn replace_member(&self, name: &str) -> Result<Vec<NodeId>, Error> {
         self.change_members(vec![name.to_owned()], true).await
     }
 
-    /// The same without successors. Voters go two at a time.
+    /// Removes members without replacement and returns the departing nodes. Voters are removed in pairs.
     #[boxed]
     pub async fn remove_members(&self, names: &[String]) -> Result<Vec<NodeId>, Error> {
         self.change_members(names.to_vec(), false).await
@@ -59,19 +62,19 @@ impl Cluster {
         replace: bool,
     ) -> Result<Vec<NodeId>, Error> {
         let request = v1::ChangeMembersRequest { nodes, replace };
-        let answer = ask!(
+        let response = call!(
             self.metadata,
             DIRECTORY,
             Write,
             MembershipClient::change_members,
             request,
-            MEMBERS
+            level::MEMBERS
         )
         .await?;
-        Ok(answer.leaving.into_iter().map(NodeId).collect())
+        Ok(response.leaving.into_iter().map(NodeId).collect())
     }
 
-    /// Makes a token that is good once, for a day at most.
+    /// Creates a single-use token, valid for at most a day.
     #[boxed]
     pub async fn create_token(
         &self,
@@ -81,7 +84,7 @@ impl Cluster {
         self.put_token(kind, self.metadata.random_bytes(), lifetime).await
     }
 
-    /// Makes a code that logs a user in to a console once, unless the user gets another key or role before.
+    /// Creates a single-use console login code. Changing the user's key or role invalidates it.
     #[boxed]
     pub async fn create_login_code(
         &self,
@@ -94,10 +97,10 @@ impl Cluster {
         Ok(code)
     }
 
-    /// Uses up such a code.
+    /// Redeems a code from [`Self::create_login_code`].
     ///
     /// # Errors
-    /// [`Error::Denied`] if it is used, has expired, or was not made for the user as it is now.
+    /// [`Error::Denied`] if the code was already used, has expired, or predates a change of the user's key or role.
     #[boxed]
     pub async fn redeem_login_code(&self, user: &User, code: &[u8; 16]) -> Result<(), Error> {
         self.redeem_console_token(&login_secret(user, code)).await.map(drop)
@@ -118,66 +121,75 @@ impl Cluster {
                 TokenKind::Console(user) => Some(user.to_string()),
             },
         };
-        let answer =
-            ask!(self.metadata, DIRECTORY, Write, MembershipClient::create_token, request, MEMBERS)
-                .await?;
-        let public_key = answer
-            .public_key
-            .try_into()
-            .map_err(|_| Error::invalid("a public key has 32 bytes"))?;
+        let response = call!(
+            self.metadata,
+            DIRECTORY,
+            Write,
+            MembershipClient::create_token,
+            request,
+            level::MEMBERS
+        )
+        .await?;
+        let public_key = response.public_key.try_into().map_err(|_| {
+            Error::invalid("the cluster sent a public key that does not have 32 bytes")
+        })?;
         Ok(OneTimeToken { public_key: PublicKey(public_key), secret })
     }
 
-    /// Uses up a token for a console, and answers its user.
+    /// Redeems a console token and returns its user.
     #[boxed]
     pub async fn redeem_console_token(&self, secret: &[u8; 16]) -> Result<UserName, Error> {
-        Ok(self.redeem(secret, true).await?.user.parse()?)
+        Ok(self.redeem_token(secret, true).await?.user.parse()?)
     }
 
-    /// Needs no map, which a stranger would not get.
-    async fn redeem(
+    /// Redeems a join token, or a console token if `is_console`. Works without the cluster map, which an
+    /// unauthenticated caller cannot fetch.
+    async fn redeem_token(
         &self,
         secret: &[u8; 16],
-        console: bool,
+        is_console: bool,
     ) -> Result<v1::RedeemTokenResponse, Error> {
-        let (metadata, end) = (&self.metadata, self.metadata.end_of_call());
+        let (metadata, deadline) = (&self.metadata, self.metadata.call_deadline());
         let request = v1::RedeemTokenRequest {
             request_id: metadata.request_id(),
             secret: secret.to_vec(),
-            console,
+            console: is_console,
         };
         let send = |channel| {
             let request = request.clone();
             async move { MembershipClient::new(channel).redeem_token(request).await }
         };
         let send = &send;
-        let ask = |address: String| async move { metadata.ask_server(&address, end, send).await };
-        let answer = metadata.ask_in_turn(end, |_| metadata.known_servers(), ask).await;
-        Ok(answer
-            .map_err(|unanswered| unanswered.or_unavailable("no metadata node took the token"))?
+        let try_server =
+            |address: String| async move { metadata.call_server(&address, deadline, send).await };
+        let response =
+            metadata.call_with_failover(deadline, |_| metadata.known_servers(), try_server).await;
+        Ok(response
+            .map_err(|failure| failure.or_unavailable("no metadata node accepted the token"))?
             .1)
     }
 }
 
-/// The token behind a code is bound to the user's name and revision.
+/// Derives a login code's token, which is bound to the user's name and credential generation (`revision`).
 fn login_secret(user: &User, code: &[u8; 16]) -> [u8; 16] {
-    let bound = [code, &user.revision.to_be_bytes()[..], user.name.to_string().as_bytes()].concat();
-    let key = blake3::derive_key("cairn login code v1", &bound);
+    let key_material =
+        [code, &user.revision.to_be_bytes()[..], user.name.to_string().as_bytes()].concat();
+    let key = blake3::derive_key("cairn login code v1", &key_material);
     std::array::from_fn(|at| key[at])
 }
 
 impl OneTimeToken {
-    /// Uses up a token for a machine. It is shown only to a daemon with the cluster's public key.
+    /// Redeems a join token. The token is sent only to a daemon that presents the cluster's public key.
     #[boxed]
     pub async fn redeem(&self, addresses: &[String], deadline: Duration) -> Result<Welcome, Error> {
-        // The call needs no rights, and a client needs somebody to be.
-        let nobody: AccessKey = Secret::new([0; 32]).access_key();
+        // The call needs no authentication, but a client must have an identity.
+        let dummy_key: AccessKey = Secret::new([0; 32]).access_key();
         let client =
-            Client::builder().seeds(addresses).access_key(nobody).public_key(self.public_key);
-        let answer =
-            client.deadline(deadline).build()?.cluster().redeem(&self.secret, false).await?;
-        let secret = Secret::parse(&answer.secret)
+            Client::builder().seeds(addresses).access_key(dummy_key).public_key(self.public_key);
+        let response =
+            client.deadline(deadline).build()?.cluster().redeem_token(&self.secret, false).await?;
+        let secret = Secret::parse(&response.secret)
             .ok_or_else(|| Error::invalid("the cluster sent no secret"))?;
-        Ok(Welcome { secret, settings: answer.settings })
+        Ok(Welcome { secret, settings: response.settings })
     }
 }

@@ -2,70 +2,75 @@
 
 use crate::{
     Cluster, Error,
-    cluster::DIRECTORY,
-    level::MEMBERS,
-    metadata::{Route, ask},
+    rpc::metadata::{CallRoute, DIRECTORY, call},
 };
 use boxed::boxed;
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
-use model::{Administrative, BlobId, Liveness, PartitionId, Recovery, Remains, VolumeId};
+use model::{Administrative, BlobId, Liveness, PartitionId, Recovery, Remains, VolumeId, level};
 use proto::v1::{self, recoveries_client::RecoveriesClient};
 use serde::Serialize;
 
-/// A recovery, summed over all partitions. Times are microseconds since 1970.
+/// The progress of a recovery, summed over all partitions. Times are in microseconds since 1970.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct RecoveryReport {
-    /// When the backup was begun, if there was one.
+    /// When the backup started; `None` if the recovery did not start from a backup.
     pub backup: Option<u64>,
-    /// When it was restored.
+    /// When the backup was restored.
     pub restored: u64,
-    /// When an operator let garbage go.
+    /// When an operator finished the recovery, which resumes garbage collection.
     pub finished: Option<u64>,
-    /// Volumes that every partition has searched.
+    /// Volumes that every partition has scanned.
     pub searched: Vec<VolumeId>,
-    /// Volumes that answer, and are being searched.
+    /// Volumes that are up and still being scanned.
     pub searching: Vec<VolumeId>,
-    /// Volumes that obey the metadata nodes from before the restore.
+    /// Volumes that still accept control requests only from the metadata nodes from before the restore.
     pub disobeying: Vec<VolumeId>,
-    /// The addresses of those nodes.
+    /// The addresses of the metadata nodes that the volumes in `disobeying` still accept requests from.
     pub obeyed: Vec<String>,
-    /// Other volumes that are neither searched nor out.
+    /// Volumes that are down for another reason, and are neither scanned nor marked out.
     pub silent: Vec<VolumeId>,
-    /// Chunks that had moved since the backup, and were found.
+    /// The number of chunks that had moved since the backup, and were found at their new locations.
     pub adopted: u64,
-    /// Chunks that the backup names on searched volumes, and that are gone.
+    /// The number of chunks that the backup references on scanned volumes, but that no longer exist.
     pub missing: u64,
-    /// Chunks of contents that the backup does not know.
+    /// The number of unclaimed chunks, which belong to data that the backup does not reference.
     pub unclaimed: u64,
-    /// Those of them that were written for containers with object lock.
+    /// The number of unclaimed chunks that were written for containers with object lock.
     pub locked: u64,
-    /// Unclaimed packs that could not be searched for contents of the backup.
+    /// The number of unclaimed packs that could not be searched for objects of the backup.
     pub unread_packs: u64,
 }
 
 impl Cluster {
-    /// The bytes of a backup of the metadata. It has everything that was acknowledged before the call.
+    /// Streams a backup of the metadata. The backup includes every change that was acknowledged before the call.
     pub async fn backup(
         &self,
     ) -> Result<impl Stream<Item = Result<Bytes, Error>> + Send + use<>, Error> {
-        let parts =
-            ask!(self.metadata, DIRECTORY, Read, RecoveriesClient::backup, v1::Empty {}, MEMBERS)
-                .await?;
-        Ok(parts.map(|part| {
-            part.map(|it| it.data).map_err(|status| proto::from_status(&status).into())
+        let messages = call!(
+            self.metadata,
+            DIRECTORY,
+            Read,
+            RecoveriesClient::backup,
+            v1::Empty {},
+            level::MEMBERS
+        )
+        .await?;
+        Ok(messages.map(|message| {
+            message.map(|message| message.data).map_err(|status| proto::from_status(&status).into())
         }))
     }
 
-    /// The last recovery; `None` if the cluster was never restored.
+    /// Returns the state of the latest recovery, or `None` if the cluster was never restored.
     #[boxed]
     pub async fn recovery(&self) -> Result<Option<RecoveryReport>, Error> {
-        let (map, directory) = (self.map().await?, self.recovery_of(PartitionId::DIRECTORY).await?);
+        let (map, directory) =
+            (self.map().await?, self.fetch_recovery(PartitionId::DIRECTORY).await?);
         let Some(Recovery { backup, began, finished, .. }) = directory.recovery.map(Into::into)
         else {
             return Ok(None);
         };
-        let backup = Some(backup).filter(|it| *it > 0);
+        let backup = Some(backup).filter(|time| *time > 0);
         let mut report = RecoveryReport {
             backup,
             restored: began,
@@ -73,10 +78,10 @@ impl Cluster {
             obeyed: directory.obeyed,
             ..Default::default()
         };
-        report.searched = map.volumes.iter().map(|it| it.id).collect();
+        report.searched = map.volumes.iter().map(|volume| volume.id).collect();
         for partition in &map.partitions {
             let recovery: Recovery =
-                self.recovery_of(partition.id).await?.recovery.unwrap_or_default().into();
+                self.fetch_recovery(partition.id).await?.recovery.unwrap_or_default().into();
             let pass = recovery.pass.unwrap_or_default();
             report.searched.retain(|id| pass.volumes.contains(id));
             report.adopted += recovery.adopted;
@@ -85,7 +90,7 @@ impl Cluster {
             report.locked += pass.locked;
             report.unread_packs += pass.unread_packs;
         }
-        for volume in map.volumes.iter().filter(|it| !report.searched.contains(&it.id)) {
+        for volume in map.volumes.iter().filter(|volume| !report.searched.contains(&volume.id)) {
             match (volume.liveness, volume.administrative) {
                 (Liveness::Up, _) => report.searching.push(volume.id),
                 _ if directory.disobeying.contains(&volume.id.0) => {
@@ -98,58 +103,61 @@ impl Cluster {
         Ok(Some(report))
     }
 
-    async fn recovery_of(&self, id: PartitionId) -> Result<v1::GetRecoveryResponse, Error> {
+    async fn fetch_recovery(&self, id: PartitionId) -> Result<v1::GetRecoveryResponse, Error> {
         let request = v1::GetRecoveryRequest { partition: id.0 };
-        ask!(
+        call!(
             self.metadata,
-            Route::Partition(id),
+            CallRoute::Partition(id),
             Read,
             RecoveriesClient::get_recovery,
             request,
-            MEMBERS
+            level::MEMBERS
         )
         .await
     }
 
-    /// Ends a recovery: unclaimed chunks become garbage, and the waiting workers go on. Safe to repeat.
+    /// Finishes a recovery: unclaimed chunks become garbage, and the suspended workers resume. Idempotent.
     ///
     /// # Errors
-    /// A conflict while a volume that is not out was not searched. Without `force` also while a pack was
-    /// not read, or unclaimed chunks belong to a container with object lock.
+    /// [`Error::Conflict`] while a volume is neither scanned nor marked out. Without `force`, also while an unclaimed
+    /// pack could not be read, or while unclaimed chunks belong to a container with object lock.
     #[boxed]
     pub async fn finish_recovery(&self, force: bool) -> Result<(), Error> {
-        let (map, open) =
-            (self.map().await?, self.recovery().await?.filter(|it| it.finished.is_none()));
-        for dry in [true, false] {
-            for id in map.partitions.iter().map(|it| it.id).chain([PartitionId::DIRECTORY]) {
+        let (map, unfinished_report) =
+            (self.map().await?, self.recovery().await?.filter(|report| report.finished.is_none()));
+        for is_dry_run in [true, false] {
+            for id in
+                map.partitions.iter().map(|partition| partition.id).chain([PartitionId::DIRECTORY])
+            {
                 let request = v1::FinishRecoveryRequest {
                     request_id: self.metadata.request_id(),
                     partition: id.0,
                     force,
-                    dry,
+                    dry: is_dry_run,
                 };
-                ask!(
+                call!(
                     self.metadata,
-                    Route::Partition(id),
+                    CallRoute::Partition(id),
                     Write,
                     RecoveriesClient::finish_recovery,
                     request,
-                    MEMBERS
+                    level::MEMBERS
                 )
                 .await?;
             }
         }
-        // The operator has seen how many there are, so the brake need not ask again.
-        let searched = open.map(|it| it.searched).unwrap_or_default();
-        for volume in
-            map.volumes.iter().filter(|it| it.liveness == Liveness::Up && searched.contains(&it.id))
-        {
+        // The operator has seen the number of unclaimed chunks, so let garbage collection delete them without a second
+        // confirmation, even if their number would trip its circuit breaker.
+        let scanned_volumes = unfinished_report.map(|report| report.searched).unwrap_or_default();
+        for volume in map.volumes.iter().filter(|volume| {
+            volume.liveness == Liveness::Up && scanned_volumes.contains(&volume.id)
+        }) {
             self.allow_garbage(volume.id).await?;
         }
         Ok(())
     }
 
-    /// The next blobs of a partition that the backup does not know, and the start of the next page. For
+    /// Returns a page of a partition's blobs that the backup does not reference, and the start of the next page. For
     /// daemons.
     #[boxed]
     pub async fn unclaimed(
@@ -158,13 +166,13 @@ impl Cluster {
         from: BlobId,
     ) -> Result<(Vec<Remains>, Option<BlobId>), Error> {
         let request = v1::ListUnclaimedRequest { partition: id.0, from: from.0.to_vec() };
-        let page = ask!(
+        let page = call!(
             self.metadata,
-            Route::Partition(id),
+            CallRoute::Partition(id),
             Read,
             RecoveriesClient::list_unclaimed,
             request,
-            MEMBERS
+            level::MEMBERS
         )
         .await?;
         let blobs = page.blobs.into_iter().map(Remains::try_from).collect::<Result<_, _>>()?;

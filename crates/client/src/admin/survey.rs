@@ -1,75 +1,110 @@
-//! The reports of all metadata nodes on the safety of the data, and on their background work.
+//! Collects the reports of all metadata nodes on redundancy (the census) and on background work.
 
 use crate::{
     Cluster, Error,
-    cluster::NODES_AT_ONCE,
-    level::UPKEEP,
-    metadata::{MAX_MESSAGE_BYTES, explain_older, with_level},
+    admin::cluster::MAX_CONCURRENT_NODES,
     problems,
+    rpc::metadata::{MAX_MESSAGE_BYTES, explain_older_release, with_level},
 };
 use boxed::boxed;
 use diagnosis::Survey;
 use futures::{StreamExt, stream};
-use model::{Node, Upkeep};
+use model::{Node, NodeId, Upkeep, level};
 use proto::v1::{self, upkeep_client::UpkeepClient};
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 use tokio::time::{Instant, sleep};
 
-/// The first and the longest wait between two questions whether a count is done.
-const ASK_AFTER: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
+/// The initial and the maximum interval between polls for the result of a census.
+const POLL_INTERVAL: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
 
-/// How long an order waits for the count that it rests on.
-pub(crate) const COUNT_PATIENCE: Duration = Duration::from_secs(30);
+/// How long to wait for the metadata nodes to check the volumes that reported a lost chunk. A small cluster finishes
+/// that check within this time.
+const VOLUME_CHECK_WAIT: Duration = Duration::from_secs(5);
+
+/// How long an operation waits for the census that it depends on.
+pub(crate) const CENSUS_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Cluster {
-    /// The last counts of the partitions' leaders, and the state of all workers. Health and plans
-    /// are computed from it: see [`Survey::health`].
+    /// Fetches the latest census from each partition's leader, and the state of all workers. Health and plans are
+    /// computed from the result: see [`Survey::health`].
     ///
     /// # Errors
-    /// No metadata node answers, or the caller may not ask.
+    /// Fails if no metadata node responds, or if the caller lacks permission.
     #[boxed]
     pub async fn survey(&self) -> Result<Survey, Error> {
-        self.ask_all(false).await
+        self.fetch_survey(None).await
     }
 
-    /// The same after a new count. If that takes longer than `patience`, the survey has the earlier
-    /// one, and [`Survey::is_exact`] is false.
+    /// Runs a new census, and then returns the same as [`Self::survey`]. If the census takes longer than
+    /// `max_wait`, the survey contains the previous census, and [`Survey::is_exact`] is false. The census relies only
+    /// on volumes that respond after the call began.
     #[boxed]
-    pub async fn count(&self, patience: Duration) -> Result<Survey, Error> {
-        let (started, mut wait) = (Instant::now(), ASK_AFTER.0);
-        let mut survey = self.ask_all(true).await?;
-        while !survey.is_counted() && started.elapsed() < patience {
-            sleep(wait).await;
-            wait = (2 * wait).min(ASK_AFTER.1);
-            survey = self.survey().await?;
+    pub async fn count(&self, max_wait: Duration) -> Result<Survey, Error> {
+        let (start_time, mut poll_interval) = (Instant::now(), POLL_INTERVAL.0);
+        let mut census_nodes = BTreeSet::new();
+        let mut survey = self.fetch_survey(Some(&mut census_nodes)).await?;
+        let is_pending = |survey: &Survey| {
+            !survey.is_counted()
+                || (survey.is_examining() && start_time.elapsed() < VOLUME_CHECK_WAIT)
+        };
+        while is_pending(&survey) && start_time.elapsed() < max_wait {
+            sleep(poll_interval).await;
+            poll_interval = (2 * poll_interval).min(POLL_INTERVAL.1);
+            survey = self.fetch_survey(Some(&mut census_nodes)).await?;
         }
         Ok(survey)
     }
 
-    /// The same, however long the count takes.
+    /// Runs a new census like [`Self::count`], and waits for it without a timeout.
     ///
     /// # Errors
-    /// Unavailable if a partition has no leader that counts.
+    /// [`Error::Unavailable`] if a partition has no leader that runs the census.
     #[boxed]
     pub async fn count_to_the_end(&self) -> Result<Survey, Error> {
-        let mut survey = self.count(COUNT_PATIENCE).await?;
+        let mut survey = self.count(CENSUS_TIMEOUT).await?;
         while survey.uncounted() == 0 && !survey.is_counted() {
-            sleep(ASK_AFTER.1).await;
+            sleep(POLL_INTERVAL.1).await;
             survey = self.survey().await?;
         }
-        let why = "some partitions have no count: try again, or see `cairn cluster health`";
-        if survey.is_counted() { Ok(survey) } else { Err(Error::unavailable(why)) }
+        let message = "the redundancy scan has no result for some partitions: try again, or see `cairn \
+         cluster health`";
+        if survey.is_counted() { Ok(survey) } else { Err(Error::unavailable(message)) }
     }
 
-    async fn ask_all(&self, count: bool) -> Result<Survey, Error> {
-        let map = self.map().await?;
-        let asking = map.nodes.clone().into_iter().map(|it| self.upkeep_of(it, count));
-        let answers = stream::iter(asking).buffered(NODES_AT_ONCE).collect::<Vec<_>>();
-        let (answers, statuses) = tokio::join!(answers, self.status());
+    /// Makes every metadata node probe the volumes, so that a later [status](Self::status) does not rely on earlier
+    /// heartbeats. Nodes that do not respond are skipped; the status reports them.
+    #[boxed]
+    pub async fn probe_volumes(&self) -> Result<(), Error> {
+        let request = v1::GetUpkeepRequest { count: false, probe: true };
+        let nodes = self.cached_map().await?.nodes.clone();
+        let requests = nodes.into_iter().map(|node| self.fetch_maintenance_report(node, request));
+        stream::iter(requests).buffer_unordered(MAX_CONCURRENT_NODES).count().await;
+        Ok(())
+    }
+
+    /// Fetches all nodes' reports. `census_nodes`, if given, holds the nodes that have started the new census: the call
+    /// requests a census from every other node, and adds those that respond. Otherwise a node that missed the first
+    /// request would present its previous census as the new one.
+    async fn fetch_survey(
+        &self,
+        mut census_nodes: Option<&mut BTreeSet<NodeId>>,
+    ) -> Result<Survey, Error> {
+        let (map, already_started) = (self.map().await?, census_nodes.as_deref().cloned());
+        let requests = map.nodes.clone().into_iter().map(|node| {
+            let count = already_started.as_ref().is_some_and(|ids| !ids.contains(&node.id));
+            self.fetch_maintenance_report(node, v1::GetUpkeepRequest { count, probe: false })
+        });
+        let responses = stream::iter(requests).buffered(MAX_CONCURRENT_NODES).collect::<Vec<_>>();
+        let (responses, statuses) = tokio::join!(responses, self.status());
         let (mut reports, mut failure) = (Vec::new(), None);
-        for answer in answers {
-            match answer {
-                Ok(report) => reports.push(report),
+        for (node, response) in map.nodes.iter().zip(responses) {
+            match response {
+                Ok(report) => {
+                    if let Some(census_nodes) = &mut census_nodes {
+                        census_nodes.insert(node.id);
+                    }
+                    reports.push(report);
+                }
                 Err(error) => failure = Some(error),
             }
         }
@@ -82,15 +117,19 @@ impl Cluster {
         Ok(survey)
     }
 
-    async fn upkeep_of(&self, node: Node, count: bool) -> Result<Upkeep, Error> {
+    async fn fetch_maintenance_report(
+        &self,
+        node: Node,
+        request: v1::GetUpkeepRequest,
+    ) -> Result<Upkeep, Error> {
         let send = |channel| async move {
             UpkeepClient::new(channel)
                 .max_decoding_message_size(MAX_MESSAGE_BYTES)
-                .get_upkeep(with_level(v1::GetUpkeepRequest { count }))
+                .get_upkeep(with_level(request))
                 .await
-                .map_err(|status| explain_older(status, UPKEEP))
+                .map_err(|status| explain_older_release(status, level::MAINTENANCE))
         };
-        let answer = self.metadata.attempt(&node.address, self.end_of_status(), &send).await;
-        Ok(answer.map_err(|refusal| refusal.error)?.try_into()?)
+        let response = self.metadata.attempt(&node.address, self.status_deadline(), &send).await;
+        Ok(response.map_err(|failure| failure.error)?.try_into()?)
     }
 }

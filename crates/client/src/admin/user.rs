@@ -1,9 +1,11 @@
-//! Users: who may do what. For operators, and for those who let users in.
+//! User management, for operators and for gateways that authenticate users.
 
 use crate::{
     Client, Error,
-    metadata::{DIRECTORY, Metadata, ask},
-    session::log_in,
+    rpc::{
+        metadata::{DIRECTORY, MetadataRpc, call},
+        session::log_in,
+    },
 };
 use boxed::boxed;
 use model::{AccountName, Role, User, UserKey, UserName};
@@ -13,32 +15,31 @@ use proto::{
 };
 use std::sync::Arc;
 
-/// Users in one page of a listing.
-const PAGE: u32 = 1000;
+/// Page size of the user listing.
+const PAGE_SIZE: u32 = 1000;
 
-/// The calls about users. From [`Client::users`].
+/// The user management API, from [`Client::users`].
 #[derive(Clone)]
 pub struct Users {
-    metadata: Arc<Metadata>,
+    metadata: Arc<MetadataRpc>,
 }
 
 impl Client {
-    /// What operators do with users.
+    /// Returns the API for managing users.
     pub fn users(&self) -> Users {
         Users { metadata: self.inner.metadata.clone() }
     }
 }
 
 impl Users {
-    /// Makes a user; [`Error::AlreadyExists`] if there is one of this name. The key is kept
-    /// hashed, and cannot be read back.
+    /// Creates a user, or fails with [`Error::AlreadyExists`]. The key is stored as a hash and cannot be read back.
     #[boxed]
     pub async fn create(&self, user: &UserName, role: Role, key: &UserKey) -> Result<(), Error> {
         self.put(user, Some(role), Some(key), true).await
     }
 
-    /// Changes role or key of a user. Who logged in before has the old role, or the old key's
-    /// token, until that expires.
+    /// Changes a user's role or key. This invalidates the user's sessions: its clients must log in again, with the new
+    /// key.
     #[boxed]
     pub async fn change(
         &self,
@@ -63,32 +64,32 @@ impl Users {
             key: key.map(|key| key.reveal().to_owned()),
             create,
         };
-        ask!(self.metadata, DIRECTORY, Write, UsersClient::put_user, request).await?;
+        call!(self.metadata, DIRECTORY, Write, UsersClient::put_user, request).await?;
         Ok(())
     }
 
-    /// The user that a key proves, with what it may do: for those who let users in themselves.
-    /// Whoever has a connection may ask, and the client stays who it is.
+    /// Verifies a user's key, and returns the user with its role. For programs that authenticate users themselves. Any
+    /// caller may use it, and the client's own identity does not change.
     ///
     /// # Errors
-    /// [`Error::Denied`] where the key is wrong or there is no such user, in the same words and
-    /// after the same time.
+    /// [`Error::Denied`] if the key is wrong or the user does not exist. Message and timing are the same in both cases.
     #[boxed]
     pub async fn authenticate(&self, user: &UserName, key: &UserKey) -> Result<User, Error> {
-        let answer = log_in(&self.metadata, user, key, self.metadata.end_of_call()).await?;
-        let unsaid = || Error::internal("the metadata node let a user in and did not say whom");
-        Ok(answer.user.ok_or_else(unsaid)?.try_into()?)
+        let response = log_in(&self.metadata, user, key, self.metadata.call_deadline()).await?;
+        let missing_user_error =
+            || Error::internal("the login response does not identify the user");
+        Ok(response.user.ok_or_else(missing_user_error)?.try_into()?)
     }
 
-    /// A user.
+    /// Returns a user.
     #[boxed]
     pub async fn show(&self, user: &UserName) -> Result<User, Error> {
         let request = v1::UserRequest { name: user.to_string() };
-        let user = ask!(self.metadata, DIRECTORY, Read, UsersClient::show_user, request).await?;
+        let user = call!(self.metadata, DIRECTORY, Read, UsersClient::show_user, request).await?;
         Ok(user.try_into()?)
     }
 
-    /// The users of an account, or all: those of no account first, then by account and name.
+    /// Lists the users of one account, or all users: those without an account first, then by account and name.
     #[boxed]
     pub async fn list(&self, account: Option<&AccountName>) -> Result<Vec<User>, Error> {
         let mut users: Vec<User> = Vec::new();
@@ -96,28 +97,28 @@ impl Users {
             let request = v1::ListUsersRequest {
                 account: account.map(ToString::to_string),
                 after: users.last().map(|user| user.name.to_string()),
-                limit: PAGE,
+                limit: PAGE_SIZE,
             };
             let page =
-                ask!(self.metadata, DIRECTORY, Read, UsersClient::list_users, request).await?;
-            let more = page.truncated && !page.users.is_empty();
+                call!(self.metadata, DIRECTORY, Read, UsersClient::list_users, request).await?;
+            let has_more = page.truncated && !page.users.is_empty();
             for user in page.users {
                 users.push(user.try_into()?);
             }
-            if !more {
+            if !has_more {
                 return Ok(users);
             }
         }
     }
 
-    /// Removes a user. A token it has is good until it expires.
+    /// Deletes a user. Tokens that were already issued stay valid until they expire.
     #[boxed]
     pub async fn delete(&self, user: &UserName) -> Result<(), Error> {
         let request = v1::DeleteUserRequest {
             request_id: self.metadata.request_id(),
             name: user.to_string(),
         };
-        ask!(self.metadata, DIRECTORY, Write, UsersClient::delete_user, request).await?;
+        call!(self.metadata, DIRECTORY, Write, UsersClient::delete_user, request).await?;
         Ok(())
     }
 }

@@ -1,20 +1,17 @@
-//! Deleting objects.
+//! `delete_object` and `delete_objects`: deletes with the requests of release 0.1.
 
 use crate::{
     Client, Error,
-    changes::awaitable,
-    container::Place,
-    metadata::ask,
-    remove::{OBJECTS_PER_CALL, check_count},
+    builder::{OBJECTS_PER_CALL, awaitable, check_count},
+    rpc::{container_handle::ContainerHandle, metadata::call},
 };
 use model::{AccountName, ContainerName, ObjectName, Precondition, Rules, Version};
 use proto::v1::{self, delete_objects_response::outcome::Outcome, metadata_client::MetadataClient};
 use serde::Serialize;
 
 impl Client {
-    /// Deletes an object: its latest version, or leaves a delete marker where the container
-    /// keeps versions; or for good the version asked for. [`Client::remove_object`] has more
-    /// options, and needs feature level 2.
+    /// Deletes an object's latest version, or writes a delete marker if the container is versioned. An explicitly
+    /// selected version is deleted permanently. [`Client::remove_object`] has more options, and needs feature level 2.
     pub fn delete_object(
         &self,
         account: &AccountName,
@@ -22,7 +19,7 @@ impl Client {
         object: &ObjectName,
     ) -> DeleteObject {
         DeleteObject {
-            place: self.place(account, container),
+            handle: self.handle(account, container),
             object: object.clone(),
             version: None,
             silent: false,
@@ -31,80 +28,82 @@ impl Client {
         }
     }
 
-    /// Deletes many objects of a container, each as [`Client::delete_object`] does, and says in
-    /// their order what became of each. A thousand of them are one call; they need not all
-    /// succeed together, and when a call fails the ones before it are deleted.
+    /// Deletes several objects like [`Client::delete_object`], and returns the results in input order. Requests
+    /// carry 1,000 objects each. The operation is not atomic: if a request fails, earlier ones remain applied.
     ///
     /// # Errors
-    /// What concerns all of them: [`Error::NoSuchContainer`], servers that do not answer. What
-    /// concerns one object, above all [`Error::NoSuchObject`], is in its own result.
+    /// Failures that affect all objects, such as [`Error::NoSuchContainer`] or unavailable servers. Failures of
+    /// one object, such as [`Error::NoSuchObject`], are in that object's result.
     pub async fn delete_objects(
         &self,
         account: &AccountName,
         container: &ContainerName,
         objects: impl IntoIterator<Item = ObjectName>,
     ) -> Result<Vec<(ObjectName, Result<Deleted, Error>)>, Error> {
-        let place = self.place(account, container);
+        let handle = self.handle(account, container);
         let objects: Vec<ObjectName> = objects.into_iter().collect();
-        check_rules(&place)?;
-        let mut all = Vec::with_capacity(objects.len());
+        check_rules(&handle)?;
+        let mut results = Vec::with_capacity(objects.len());
         for objects in objects.chunks(OBJECTS_PER_CALL) {
-            let outcomes = delete_some(&place, objects).await?;
-            all.extend(objects.iter().cloned().zip(outcomes));
+            let outcomes = delete_batch(&handle, objects).await?;
+            results.extend(objects.iter().cloned().zip(outcomes));
         }
-        Ok(all)
+        Ok(results)
     }
 }
 
-/// By Swift's rules a delete may neither remove nor add a revision, which [`Deleted`] cannot say.
-fn check_rules(place: &Place) -> Result<(), Error> {
-    if place.rules == Some(Rules::Swift) {
-        return Err(Error::invalid("by Swift's rules, use `remove_object` or `remove_objects`"));
+/// Rejects Swift's rules. Under them a delete might neither remove a version nor add a delete marker, which [`Deleted`]
+/// cannot express.
+fn check_rules(handle: &ContainerHandle) -> Result<(), Error> {
+    if handle.rules == Some(Rules::Swift) {
+        return Err(Error::invalid(
+            "this call does not support Swift's rules: use `remove_object` or `remove_objects`",
+        ));
     }
     Ok(())
 }
 
-async fn delete_some(
-    place: &Place,
+async fn delete_batch(
+    handle: &ContainerHandle,
     objects: &[ObjectName],
 ) -> Result<Vec<Result<Deleted, Error>>, Error> {
     let request = v1::DeleteObjectsRequest {
-        request_id: place.metadata.request_id(),
-        account: place.account.to_string(),
-        container: place.container.to_string(),
+        request_id: handle.metadata.request_id(),
+        account: handle.account.to_string(),
+        container: handle.container.to_string(),
         objects: objects.iter().map(ToString::to_string).collect(),
     };
-    let (metadata, route) = (&place.metadata, place.route());
-    let answer = ask!(metadata, route, Write, MetadataClient::delete_objects, request).await?;
-    check_count(objects.len(), answer.outcomes.len())?;
+    let (metadata, route) = (&handle.metadata, handle.route());
+    let response = call!(metadata, route, Write, MetadataClient::delete_objects, request).await?;
+    check_count(objects.len(), response.outcomes.len())?;
     let outcome = |o: v1::delete_objects_response::Outcome| match o.outcome {
         Some(Outcome::Deleted(deleted)) => Ok(deleted.into()),
         Some(Outcome::Failed(failure)) => Err(model::Error::from(failure).into()),
-        None => Err(Error::internal("what became of an object was not answered")),
+        None => Err(Error::internal("the response lacks the result for an object")),
     };
-    Ok(answer.outcomes.into_iter().map(outcome).collect())
+    Ok(response.outcomes.into_iter().map(outcome).collect())
 }
 
-/// What a delete did.
+/// The result of a delete.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Deleted {
     /// The version removed, or that of the delete marker written.
     pub version: Version,
-    /// Whether a delete marker was written. Where versions are kept all are; where they were kept
-    /// only before, the latest is gone for good and the marker hides the older ones.
+    /// Whether a delete marker was written. With versioning on, all versions remain. If versioning was on only
+    /// earlier, the latest version is deleted permanently and the marker hides the older ones.
     pub marker: bool,
 }
 
 impl From<v1::DeleteObjectResponse> for Deleted {
-    fn from(m: v1::DeleteObjectResponse) -> Self {
-        Self { version: Version(m.version), marker: m.marker }
+    fn from(response: v1::DeleteObjectResponse) -> Self {
+        Self { version: Version(response.version), marker: response.marker }
     }
 }
 
 /// Deletes an object when awaited.
 #[must_use = "nothing happens until it is awaited"]
 pub struct DeleteObject {
-    place: Place,
+    handle: ContainerHandle,
     object: ObjectName,
     version: Option<Version>,
     silent: bool,
@@ -115,46 +114,46 @@ pub struct DeleteObject {
 awaitable!(DeleteObject => Deleted);
 
 impl DeleteObject {
-    /// The version to delete for good.
+    /// The version to delete permanently.
     pub fn version(mut self, version: Version) -> Self {
         self.version = Some(version);
         self
     }
 
-    /// A delete marker that is written says since when the object is over (`delete_at`), as that of
-    /// one that expired does, and not that it was deleted.
+    /// Makes the delete marker record an expiry (`delete_at`) rather than a deletion, as for an expired object.
     pub fn silent(mut self) -> Self {
         self.silent = true;
         self
     }
 
-    /// Where versions are kept, a delete marker is written even if there is nothing to delete.
+    /// In a versioned container, writes a delete marker even if the object does not exist.
     pub fn mark_missing(mut self) -> Self {
         self.mark_missing = true;
         self
     }
 
-    /// What must hold of the object.
+    /// Sets a precondition on the object.
     pub fn precondition(mut self, precondition: Precondition) -> Self {
         self.precondition = precondition;
         self
     }
 
     async fn run(self) -> Result<Deleted, Error> {
-        check_rules(&self.place)?;
-        let metadata = &self.place.metadata;
+        check_rules(&self.handle)?;
+        let metadata = &self.handle.metadata;
         let request = v1::DeleteObjectRequest {
             request_id: metadata.request_id(),
-            account: self.place.account.to_string(),
-            container: self.place.container.to_string(),
+            account: self.handle.account.to_string(),
+            container: self.handle.container.to_string(),
             object: self.object.to_string(),
             version: self.version.map(|v| v.0),
             precondition: Some(self.precondition.clone().into()),
             silent: self.silent,
             mark_missing: self.mark_missing,
         };
-        let route = self.place.route();
-        let answer = ask!(metadata, route, Write, MetadataClient::delete_object, request).await?;
-        Ok(answer.into())
+        let route = self.handle.route();
+        let response =
+            call!(metadata, route, Write, MetadataClient::delete_object, request).await?;
+        Ok(response.into())
     }
 }

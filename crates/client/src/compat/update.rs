@@ -1,85 +1,24 @@
-//! Objects: everything but their bytes, which `put` and `get` are about.
+//! `update_object` and `touch_object`: metadata updates with the request of release 0.1.
 
 use crate::{
-    ByteRange, Client, Error, Source,
-    changes::{Changes, awaitable, changes_properties, expiry_to, names_revision},
-    container::Place,
-    get::GetObject,
-    locate::show,
-    metadata::ask,
-    put::PutObject,
+    Client, Error,
+    builder::{PropertyEdits, awaitable, changes_properties, expiry_to},
+    rpc::{container_handle::ContainerHandle, metadata::call},
 };
-use model::{AccountName, ContainerName, Object, ObjectName, Rules, Version, Which};
+use futures::{
+    FutureExt,
+    future::{BoxFuture, pending},
+};
+use model::{AccountName, ContainerName, ObjectName, Rules, Version};
 use proto::v1::{self, metadata_client::MetadataClient};
+use std::{
+    pin::Pin,
+    task::{Context, Poll},
+};
 
 impl Client {
-    /// Stores an object.
-    ///
-    /// The source is [`Bytes`](bytes::Bytes) or anything that turns into them, a
-    /// [`Source::reader`] or a [`Source::stream`].
-    pub fn put_object(
-        &self,
-        account: &AccountName,
-        container: &ContainerName,
-        object: &ObjectName,
-        source: impl Into<Source>,
-    ) -> PutObject {
-        PutObject::new(self.inner.clone(), self.place(account, container), object, source.into())
-    }
-
-    /// Adds to the end of an object, or stores one where there is none. The version and the
-    /// content id stay, and properties are added to those there are; the hash of the content is
-    /// not known afterwards, unless it was empty. The object's own policy is used, not one that
-    /// is asked for. It is one commit: readers see the object before or after it.
-    ///
-    /// It takes a precondition. A description, conditions, a lock and `at_end` are refused as
-    /// [`Error::Invalid`].
-    pub fn append_object(
-        &self,
-        account: &AccountName,
-        container: &ContainerName,
-        object: &ObjectName,
-        source: impl Into<Source>,
-    ) -> PutObject {
-        self.put_object(account, container, object, source).append()
-    }
-
-    /// Reads an object, whole or in parts.
-    pub fn get_object(
-        &self,
-        account: &AccountName,
-        container: &ContainerName,
-        object: &ObjectName,
-    ) -> GetObject {
-        let place = self.place(account, container);
-        GetObject {
-            client: self.inner.clone(),
-            place,
-            object: object.clone(),
-            which: Which::Current,
-            ranges: Vec::<ByteRange>::new(),
-            timings: None,
-            cipher_text: false,
-        }
-    }
-
-    /// What is known of an object, without its bytes and its chunk tables. A delete marker is
-    /// shown too when it is the version asked for, and so is what was drained.
-    pub fn show_object(
-        &self,
-        account: &AccountName,
-        container: &ContainerName,
-        object: &ObjectName,
-    ) -> ShowObject {
-        ShowObject {
-            place: self.place(account, container),
-            object: object.clone(),
-            which: Which::Current,
-            markers: false,
-        }
-    }
-
-    /// Changes what is said of an object: its properties, its media type, when it goes by itself.
+    /// Changes an object's properties, media type or expiry. [`Client::describe_object`] has more options, and needs
+    /// feature level 2.
     pub fn update_object(
         &self,
         account: &AccountName,
@@ -87,49 +26,35 @@ impl Client {
         object: &ObjectName,
     ) -> UpdateObject {
         UpdateObject {
-            place: self.place(account, container),
+            handle: self.handle(account, container),
             object: object.clone(),
             version: None,
-            changes: Changes::default(),
+            changes: PropertyEdits::default(),
             mime_type: None,
             delete_at: None,
         }
     }
-}
 
-/// Shows an object when awaited.
-#[must_use = "nothing happens until it is awaited"]
-pub struct ShowObject {
-    place: Place,
-    object: ObjectName,
-    which: Which,
-    markers: bool,
-}
-
-awaitable!(ShowObject => Object);
-names_revision!(ShowObject);
-
-impl ShowObject {
-    /// Shows the delete marker that stands in place of the current version. Without it, a deleted
-    /// object is [`Error::NoSuchObject`].
-    pub fn markers(mut self, markers: bool) -> Self {
-        self.markers = markers;
-        self
-    }
-
-    async fn run(self) -> Result<Object, Error> {
-        show(&self.place, &self.object, self.which, self.markers).await
+    /// Updates an object's modification time, and nothing else. From feature level 12 on, the bucket's webhooks receive
+    /// the object's `ObjectCreated` event again.
+    pub fn touch_object(
+        &self,
+        account: &AccountName,
+        container: &ContainerName,
+        object: &ObjectName,
+    ) -> TouchObject {
+        let update = Some(self.update_object(account, container, object));
+        TouchObject { update, running: pending().boxed() }
     }
 }
 
-/// Changes what is said of an object when awaited, all at once; without any change to make, it is
-/// touched.
+/// Changes an object's metadata atomically when awaited. Without any changes, it touches the object.
 #[must_use = "nothing happens until it is awaited"]
 pub struct UpdateObject {
-    place: Place,
+    handle: ContainerHandle,
     object: ObjectName,
     version: Option<Version>,
-    changes: Changes,
+    changes: PropertyEdits,
     mime_type: Option<String>,
     delete_at: Option<Option<u64>>,
 }
@@ -138,43 +63,70 @@ changes_properties!(UpdateObject);
 awaitable!(UpdateObject => ());
 
 impl UpdateObject {
-    /// The version to change; the latest otherwise.
+    /// Selects the version to change. Defaults to the latest.
     pub fn version(mut self, version: Version) -> Self {
         self.version = Some(version);
         self
     }
 
-    /// Gives it another media type.
+    /// Sets the media type.
     pub fn mime_type(mut self, mime_type: impl Into<String>) -> Self {
         self.mime_type = Some(mime_type.into());
         self
     }
 
-    /// Says when the version goes by itself, in seconds since 1970, or that it does not.
+    /// Sets the version's expiry in seconds since 1970; `None` removes it.
     pub fn delete_at(mut self, seconds: Option<u64>) -> Self {
         self.delete_at = Some(seconds);
         self
     }
 
     async fn run(self) -> Result<(), Error> {
-        if self.delete_at.is_some() && self.place.rules == Some(Rules::Swift) {
+        if self.delete_at.is_some() && self.handle.rules == Some(Rules::Swift) {
             return Err(Error::invalid(
-                "by Swift's rules, only `describe_object` changes an expiry",
+                "under Swift's rules, only `describe_object` can change an expiry",
             ));
         }
-        let metadata = &self.place.metadata;
+        let metadata = &self.handle.metadata;
         let request = v1::UpdateObjectRequest {
             request_id: metadata.request_id(),
-            account: self.place.account.to_string(),
-            container: self.place.container.to_string(),
+            account: self.handle.account.to_string(),
+            container: self.handle.container.to_string(),
             object: self.object.to_string(),
             version: self.version.map(|v| v.0),
             properties: Some(self.changes.clone().into_message()),
             mime_type: self.mime_type,
             delete_at: expiry_to(self.delete_at),
         };
-        let route = self.place.route();
-        ask!(metadata, route, Write, MetadataClient::update_object, request).await?;
+        let route = self.handle.route();
+        call!(metadata, route, Write, MetadataClient::update_object, request).await?;
         Ok(())
+    }
+}
+
+/// Updates an object's modification time when awaited. Unlike the other builders, this type implements `Future`.
+#[must_use = "nothing happens until it is awaited"]
+pub struct TouchObject {
+    /// The update, until the first poll starts it.
+    update: Option<UpdateObject>,
+    running: BoxFuture<'static, Result<(), Error>>,
+}
+
+impl TouchObject {
+    /// Selects the version to touch. Defaults to the latest.
+    pub fn version(mut self, version: Version) -> Self {
+        self.update = self.update.map(|update| update.version(version));
+        self
+    }
+}
+
+impl Future for TouchObject {
+    type Output = Result<(), Error>;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        if let Some(update) = self.update.take() {
+            self.running = update.into_future();
+        }
+        self.running.as_mut().poll(cx)
     }
 }

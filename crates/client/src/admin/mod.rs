@@ -1,0 +1,11 @@
+//! The public calls for operators and gateways: the cluster, its background work, users, access keys and jobs.
+
+pub(crate) mod access_key;
+pub(crate) mod cluster;
+pub(crate) mod job;
+pub(crate) mod level;
+pub(crate) mod maintenance;
+pub(crate) mod members;
+pub(crate) mod recovery;
+pub(crate) mod survey;
+pub(crate) mod user;
