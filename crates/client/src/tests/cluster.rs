@@ -1,23 +1,23 @@
-//! A chunk server of many volumes on a loopback socket, with faults on demand, and what
-//! metadata servers would do.
+//! A chunk server with many volumes on a loopback socket, with fault injection, and fakes for the metadata.
 
 use crate::{
     Damage, Damages, Download, Error, Source, VolumeRef,
     counters::Counters,
-    leftovers::Leftovers,
-    memory::Memory,
-    metachunk_writer::{Placed, WriteContext},
-    reader::{self, Contents, ReadContext, Whereabouts},
-    servers::ChunkServers,
-    writer::{Placer, Spec, Writer, Written},
+    memory::TransferMemory,
+    read::reader::{self, ChunkLocations, ReadContext, ReadMetadata},
+    rpc::chunk_servers::ChunkClient,
+    write::{
+        metachunk::{MetachunkPlacement, WriteContext},
+        orphans::OrphanGuard,
+        writer::{MetachunkPlacer, ObjectWriter, SOURCE_STALL_TIMEOUT, WriteSpec, WrittenData},
+    },
 };
 use bytes::Bytes;
-use checksum::Hashers;
 use chunk::{
     ChunkServer, Config, VolumeConfig,
-    files::Paths,
-    http::Handler,
-    identity::{Identity, VOLUME_FORMAT},
+    files::VolumePaths,
+    http::ChunkHandler,
+    identity::{VOLUME_FORMAT, VolumeIdentity},
 };
 use futures::{FutureExt, future::BoxFuture};
 use http::{Request, Response, StatusCode};
@@ -26,84 +26,86 @@ use model::{
     BlobId, Body, ChunkName, ClusterId, Extent, Object, ObjectEntry, Policy, Properties, Version,
     VolumeId, WriteId,
 };
+use multimd5::Hashers;
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, ops::Range, path::PathBuf, sync::Arc, time::Duration};
 use transport::{App, HttpHandler, HttpPool, Secret, TcpConnector};
 
-/// What a volume does wrong.
+/// A fault of one volume.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Fault {
-    /// It refuses before the body.
-    RefusePut,
-    /// It stops taking the body after so many bytes.
+pub(super) enum VolumeFault {
+    /// Rejects a PUT before its body.
+    RejectPut,
+    /// Stops reading a PUT's body after this many bytes.
     HangPut(usize),
-    /// It breaks off the body after so many bytes.
+    /// Fails a PUT's body after this many bytes.
     BreakPut(usize),
-    /// It never answers a GET.
+    /// Never responds to a GET.
     HangGet,
-    /// It refuses every GET.
-    RefuseGet,
-    /// It breaks every GET off after so many bytes.
+    /// Rejects every GET.
+    RejectGet,
+    /// Fails every GET after this many bytes.
     BreakGet(usize),
 }
 
 #[derive(Clone)]
-struct Faulty {
-    inner: Handler,
-    faults: Arc<Mutex<BTreeMap<u32, Fault>>>,
+struct FaultyHandler {
+    inner: ChunkHandler,
+    faults: Arc<Mutex<BTreeMap<u32, VolumeFault>>>,
     requests: Arc<Mutex<Vec<String>>>,
 }
 
-type Answer = Response<transport::Body>;
+type HttpReply = Response<transport::Body>;
 
-fn refuse() -> Answer {
-    let mut answer = Response::new(transport::full_body("out of order"));
-    *answer.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
-    answer
+fn unavailable_response() -> HttpReply {
+    let mut response = Response::new(transport::full_body("out of order"));
+    *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
+    response
 }
 
 /// Lets bytes through up to a limit, then hangs or fails.
-fn limited<B>(body: B, limit: usize, hang: bool) -> transport::Body
+fn fail_after<B>(body: B, limit: usize, hang: bool) -> transport::Body
 where
     B: http_body::Body<Data = Bytes> + Send + 'static,
     B::Error: std::fmt::Display,
 {
-    let stream = futures::stream::unfold((Box::pin(body), 0), move |(mut body, seen)| async move {
-        if seen >= limit {
-            if hang {
-                futures::future::pending::<()>().await;
+    let stream =
+        futures::stream::unfold((Box::pin(body), 0), move |(mut body, bytes_passed)| async move {
+            if bytes_passed >= limit {
+                if hang {
+                    futures::future::pending::<()>().await;
+                }
+                return Some((Err("broken on purpose".into()), (body, 0)));
             }
-            return Some((Err("broken on purpose".into()), (body, 0)));
-        }
-        let frame = body.frame().await?;
-        let frame = frame.map_err(|e| transport::BoxError::from(e.to_string()));
-        let length = frame.as_ref().ok().and_then(|f| f.data_ref()).map_or(0, Bytes::len);
-        Some((frame, (body, seen + length)))
-    });
+            let frame = body.frame().await?;
+            let frame = frame.map_err(|e| transport::BoxError::from(e.to_string()));
+            let length = frame.as_ref().ok().and_then(|f| f.data_ref()).map_or(0, Bytes::len);
+            Some((frame, (body, bytes_passed + length)))
+        });
     http_body_util::StreamBody::new(stream).boxed_unsync()
 }
 
-impl HttpHandler for Faulty {
-    fn handle(&self, request: Request<transport::Body>) -> BoxFuture<'_, Answer> {
+impl HttpHandler for FaultyHandler {
+    fn handle(&self, request: Request<transport::Body>) -> BoxFuture<'_, HttpReply> {
         let path = request.uri().path().to_owned();
         let volume = path.split('/').nth(3).and_then(|v| v.parse().ok()).unwrap_or(0);
         let fault = self.faults.lock().get(&volume).copied();
         self.requests.lock().push(format!("{} {volume}", request.method()));
         async move {
             match (request.method().as_str(), fault) {
-                ("PUT", Some(Fault::RefusePut)) => refuse(),
-                ("PUT", Some(Fault::HangPut(limit))) => {
-                    self.inner.answer(request.map(|b| limited(b, limit, true))).await
+                ("PUT", Some(VolumeFault::RejectPut)) => unavailable_response(),
+                ("PUT", Some(VolumeFault::HangPut(limit))) => {
+                    self.inner.respond(request.map(|b| fail_after(b, limit, true))).await
                 }
-                ("PUT", Some(Fault::BreakPut(limit))) => {
-                    self.inner.answer(request.map(|b| limited(b, limit, false))).await
+                ("PUT", Some(VolumeFault::BreakPut(limit))) => {
+                    self.inner.respond(request.map(|b| fail_after(b, limit, false))).await
                 }
-                ("GET", Some(Fault::HangGet)) => futures::future::pending().await,
-                ("GET", Some(Fault::RefuseGet)) => refuse(),
-                ("GET", Some(Fault::BreakGet(limit))) => {
-                    self.inner.answer(request).await.map(|b| limited(b, limit, false))
+                ("GET", Some(VolumeFault::HangGet)) => futures::future::pending().await,
+                ("GET", Some(VolumeFault::RejectGet)) => unavailable_response(),
+                ("GET", Some(VolumeFault::BreakGet(limit))) => {
+                    self.inner.respond(request).await.map(|b| fail_after(b, limit, false))
                 }
-                _ => self.inner.answer(request).await,
+                _ => self.inner.respond(request).await,
             }
         }
         .boxed()
@@ -112,38 +114,41 @@ impl HttpHandler for Faulty {
 
 pub(super) const BLOB: BlobId = BlobId([0xb1; 16]);
 
-/// The chunk server, and a client's side of it.
-pub(super) struct Cluster {
+/// The chunk server, and a client for it.
+pub(super) struct ChunkFixture {
     dir: tempfile::TempDir,
-    faults: Arc<Mutex<BTreeMap<u32, Fault>>>,
+    faults: Arc<Mutex<BTreeMap<u32, VolumeFault>>>,
     requests: Arc<Mutex<Vec<String>>>,
-    pub(super) servers: Arc<ChunkServers>,
+    pub(super) servers: Arc<ChunkClient>,
     pub(super) counters: Arc<Counters>,
     pub(super) reports: Arc<Mutex<Vec<Damage>>>,
-    pub(super) locates: Arc<Mutex<u32>>,
+    /// The number of calls to locate the object again.
+    pub(super) locate_calls: Arc<Mutex<u32>>,
     /// Whether writes compute the MD5 too.
     pub(super) md5: bool,
+    /// How long a source may take to fill a stripe before its metachunk is closed.
+    pub(super) stall_timeout: Duration,
     address: String,
-    count: u32,
+    volume_count: u32,
 }
 
 fn make_volume(path: PathBuf, id: u32) {
-    let identity = Identity {
+    let identity = VolumeIdentity {
         format: VOLUME_FORMAT,
         identity: format!("{id:032x}"),
         fan_out_digits: 1,
         cluster: Some(ClusterId([0xc1; 16])),
         id: Some(VolumeId(id)),
     };
-    let paths = Paths::new(&path, 1);
-    for n in 0..paths.fan_outs() {
-        std::fs::create_dir_all(paths.nth_fan_out(n)).unwrap();
+    let paths = VolumePaths::new(&path, 1);
+    for n in 0..paths.chunk_dir_count() {
+        std::fs::create_dir_all(paths.nth_chunk_dir(n)).unwrap();
     }
     std::fs::create_dir_all(paths.temporaries()).unwrap();
     identity.write(&disk::OsDisk, &paths.identity()).unwrap();
 }
 
-impl Cluster {
+impl ChunkFixture {
     pub(super) async fn new(count: u32) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let path = |id: u32| dir.path().join(format!("v{id}"));
@@ -157,12 +162,13 @@ impl Cluster {
             address: address.clone(),
             cluster: None,
             format: false,
+            needs_volume: true,
             reserve_bytes: None,
         };
         let server = ChunkServer::open(config, Arc::new(disk::OsDisk)).await.unwrap();
         let key = Secret::new([7; 32]).access_key();
         let (faults, requests) = <(Arc<Mutex<_>>, Arc<Mutex<_>>)>::default();
-        let handler = Faulty {
+        let handler = FaultyHandler {
             inner: server.http_handler(Secret::new([7; 32]).keys().capabilities),
             faults: faults.clone(),
             requests: requests.clone(),
@@ -173,7 +179,7 @@ impl Cluster {
             transport::serve(listener, app, futures::future::pending(), Duration::ZERO).await;
             drop(server);
         });
-        let servers = Arc::new(ChunkServers::new(HttpPool::new(Arc::new(TcpConnector), &key)));
+        let servers = Arc::new(ChunkClient::new(HttpPool::new(Arc::new(TcpConnector), &key)));
         Self {
             dir,
             faults,
@@ -181,23 +187,24 @@ impl Cluster {
             servers,
             counters: Arc::default(),
             reports: Arc::default(),
-            locates: Arc::default(),
+            locate_calls: Arc::default(),
             md5: true,
+            stall_timeout: SOURCE_STALL_TIMEOUT,
             address,
-            count,
+            volume_count: count,
         }
     }
 
-    pub(super) fn fail(&self, volume: u32, fault: Fault) {
+    pub(super) fn inject_fault(&self, volume: u32, fault: VolumeFault) {
         self.faults.lock().insert(volume, fault);
     }
 
-    pub(super) fn heal(&self) {
+    pub(super) fn clear_faults(&self) {
         self.faults.lock().clear();
     }
 
     /// Requests since the last call, as method and volume.
-    pub(super) fn requests(&self) -> Vec<String> {
+    pub(super) fn take_requests(&self) -> Vec<String> {
         std::mem::take(&mut *self.requests.lock())
     }
 
@@ -208,34 +215,34 @@ impl Cluster {
             up: true,
             ..VolumeRef::unknown(VolumeId(id))
         };
-        (1..=self.count).map(volume).collect()
+        (1..=self.volume_count).map(volume).collect()
     }
 
-    /// The file of a chunk.
-    pub(super) fn file(&self, volume: VolumeId, name: &ChunkName) -> PathBuf {
-        Paths::new(&self.dir.path().join(format!("v{volume}")), 1).chunk(name)
+    /// The path of a chunk's file.
+    pub(super) fn chunk_path(&self, volume: VolumeId, name: &ChunkName) -> PathBuf {
+        VolumePaths::new(&self.dir.path().join(format!("v{volume}")), 1).chunk(name)
     }
 
-    /// Files of chunks and of chunks under way, on all volumes.
-    pub(super) fn files(&self) -> usize {
+    /// The number of complete and temporary chunk files on all volumes.
+    pub(super) fn chunk_file_count(&self) -> usize {
         let files = |id| {
-            let paths = Paths::new(&self.dir.path().join(format!("v{id}")), 1);
-            let dirs = (0..paths.fan_outs()).map(|n| paths.nth_fan_out(n));
+            let paths = VolumePaths::new(&self.dir.path().join(format!("v{id}")), 1);
+            let dirs = (0..paths.chunk_dir_count()).map(|n| paths.nth_chunk_dir(n));
             dirs.chain([paths.temporaries()])
                 .map(|dir| std::fs::read_dir(dir).unwrap().count())
                 .sum::<usize>()
         };
-        (1..=self.count).map(files).sum()
+        (1..=self.volume_count).map(files).sum()
     }
 
-    /// Writes a content, each position on the volume after its own number.
+    /// Writes an object, with position n on volume n + 1.
     pub(super) async fn write(
         &self,
         policy: &Policy,
         source: impl Into<Source>,
-    ) -> Result<Written, Error> {
+    ) -> Result<WrittenData, Error> {
         let source = source.into();
-        let spec = Spec {
+        let spec = WriteSpec {
             account: "acme".parse().unwrap(),
             container: "stones".parse().unwrap(),
             object: "cairn".parse().unwrap(),
@@ -243,30 +250,30 @@ impl Cluster {
             policy: policy.clone(),
             md5: self.md5.then(|| Hashers::of_the_process().md5()),
             length: source.size,
-            stall: Duration::from_millis(300),
+            stall_timeout: self.stall_timeout,
         };
         let context = WriteContext {
             servers: self.servers.clone(),
             counters: self.counters.clone(),
-            leftovers: Arc::new(Leftovers::new(self.servers.clone())),
+            orphans: Arc::new(OrphanGuard::new(self.servers.clone())),
             blob: BLOB,
             quorum: policy.method.quorum(),
             failed: Default::default(),
             error: Default::default(),
         };
-        let leftovers = context.leftovers.clone();
+        let orphans = context.orphans.clone();
         let volumes = self.volumes();
-        let placer = ByHand { volumes, width: policy.method.width() };
-        let first = placer.rows(1);
-        let memory = Memory::new(64 << 20);
-        let writer = Writer::new(spec, Arc::new(context), Arc::new(placer), memory, first)?;
+        let placer = FixedPlacer { volumes, width: policy.method.width() };
+        let first = placer.placements(1);
+        let memory = TransferMemory::new(64 << 20);
+        let writer = ObjectWriter::new(spec, Arc::new(context), Arc::new(placer), memory, first)?;
         let written = writer.write(source).await?;
-        leftovers.disarm();
+        orphans.disarm();
         Ok(written)
     }
 
-    /// What a locate would answer for what was written.
-    pub(super) fn object(&self, policy: &Policy, written: &Written) -> Object {
+    /// The object that a locate call would return for the written data.
+    pub(super) fn object(&self, policy: &Policy, written: &WrittenData) -> Object {
         let extent = Extent {
             blob: BLOB,
             origin: BLOB,
@@ -316,38 +323,57 @@ impl Cluster {
     pub(super) fn open(&self, object: &Object, ranges: &[Range<u64>]) -> Download {
         let damages = Damages::default();
         let located = Arc::new(Mutex::new(object.clone()));
-        let contents = Fixed {
+        let metadata = FakeMetadata {
             object: located,
             volumes: self.volumes(),
             reports: self.reports.clone(),
-            locates: self.locates.clone(),
+            locate_calls: self.locate_calls.clone(),
         };
-        self.open_with(object, ranges, contents, damages)
+        self.open_with(object, ranges, metadata, damages)
     }
 
+    /// Empties the budget of hedges, so that none of the next 18 requests is hedged, however slow the machine is.
+    fn spend_hedges(&self) {
+        let health = &self.servers.health;
+        while health.take_hedge() {}
+        // Spend the remaining fraction of a token too.
+        while !health.take_hedge() {
+            health.earn_hedge();
+        }
+    }
+
+    /// Opens a download. It has a budget of hedges only if a volume hangs: hedges change which chunks are read.
     pub(super) fn open_with(
         &self,
         object: &Object,
         ranges: &[Range<u64>],
-        contents: Fixed,
+        metadata: FakeMetadata,
         damages: Damages,
     ) -> Download {
+        if !self.faults.lock().values().any(|fault| *fault == VolumeFault::HangGet) {
+            self.spend_hedges();
+        }
         let context = ReadContext {
             servers: self.servers.clone(),
-            memory: Memory::new(64 << 20),
+            memory: TransferMemory::new(64 << 20),
             counters: self.counters.clone(),
-            contents: Arc::new(contents),
+            metadata: Arc::new(metadata),
             damages: damages.clone(),
         };
         let size = object.entry.size;
-        let whole = ranges.len() == 1 && ranges[0] == (0..size);
-        let whereabouts = Whereabouts::new(object.clone(), self.volumes());
-        let sections = reader::Section::only(context.contents.clone(), whereabouts, ranges, whole);
-        let (parts, task) = reader::start(context, sections);
-        Download::new(object.clone(), ranges.to_vec(), damages, parts, task)
+        let is_whole_object = ranges.len() == 1 && ranges[0] == (0..size);
+        let locations = ChunkLocations::new(object.clone(), self.volumes());
+        let sections = reader::ReadSection::single(
+            context.metadata.clone(),
+            locations,
+            ranges,
+            is_whole_object,
+        );
+        let (messages, task) = reader::start(context, sections);
+        Download::new(object.clone(), ranges.to_vec(), damages, messages, task)
     }
 
-    /// Reads a range and says which damages were met.
+    /// Reads a range, and also returns the damage that the read found.
     pub(super) async fn read(
         &self,
         object: &Object,
@@ -359,47 +385,47 @@ impl Cluster {
     }
 }
 
-struct ByHand {
+struct FixedPlacer {
     volumes: Vec<VolumeRef>,
     width: usize,
 }
 
-impl ByHand {
-    fn rows(&self, count: u32) -> Vec<Placed> {
+impl FixedPlacer {
+    fn placements(&self, count: u32) -> Vec<MetachunkPlacement> {
         let (volumes, spares) = self.volumes.split_at(self.width.min(self.volumes.len()));
         let placed = volumes.iter().cloned().map(Some).chain(std::iter::repeat(None));
-        let row = Placed {
-            write: WriteId(0x0123_4567_89ab),
+        let placement = MetachunkPlacement {
+            write_id: WriteId(0x0123_4567_89ab),
             volumes: placed.take(self.width).collect(),
             spares: spares.to_vec(),
         };
-        vec![row; count as usize]
+        vec![placement; count as usize]
     }
 }
 
-impl Placer for ByHand {
+impl MetachunkPlacer for FixedPlacer {
     fn place(
         &self,
         count: u32,
         _: Vec<VolumeId>,
-    ) -> BoxFuture<'static, Result<Vec<Placed>, Error>> {
-        futures::future::ready(Ok(self.rows(count))).boxed()
+    ) -> BoxFuture<'static, Result<Vec<MetachunkPlacement>, Error>> {
+        futures::future::ready(Ok(self.placements(count))).boxed()
     }
 }
 
-/// Metadata of one object.
-pub(super) struct Fixed {
+/// Fake metadata for one object.
+pub(super) struct FakeMetadata {
     pub(super) object: Arc<Mutex<Object>>,
     pub(super) volumes: Vec<VolumeRef>,
     pub(super) reports: Arc<Mutex<Vec<Damage>>>,
-    pub(super) locates: Arc<Mutex<u32>>,
+    pub(super) locate_calls: Arc<Mutex<u32>>,
 }
 
-impl Contents for Fixed {
+impl ReadMetadata for FakeMetadata {
     fn locate(&self) -> BoxFuture<'static, Result<(Object, Vec<VolumeRef>), Error>> {
-        *self.locates.lock() += 1;
-        let answer = (self.object.lock().clone(), self.volumes.clone());
-        futures::future::ready(Ok(answer)).boxed()
+        *self.locate_calls.lock() += 1;
+        let response = (self.object.lock().clone(), self.volumes.clone());
+        futures::future::ready(Ok(response)).boxed()
     }
 
     fn report(&self, damages: Vec<Damage>) -> BoxFuture<'static, Result<(), Error>> {
@@ -408,8 +434,8 @@ impl Contents for Fixed {
     }
 }
 
-/// Bytes without a pattern that a misplaced block could hide in.
-pub(super) fn content(length: usize) -> Bytes {
+/// Pseudorandom bytes, so that a misplaced block is noticed.
+pub(super) fn test_data(length: usize) -> Bytes {
     let mut bytes = vec![0; length];
     blake3::Hasher::new().update(b"content").finalize_xof().fill(&mut bytes);
     bytes.into()

@@ -1,5 +1,4 @@
-//! Metadata calls against servers that follow a script: leaders that change, answers that are lost,
-//! and their effect on uploads.
+//! Metadata calls against scripted servers: leader changes, lost responses, and their effect on uploads.
 
 mod small;
 
@@ -22,72 +21,72 @@ use std::{
 use tonic::{Request, Response, Status};
 use transport::{App, LocalConnector, Secret, TcpConnector};
 
-/// The time that maps tell, in microseconds since 1970.
-const NOON: u64 = 1_700_000_000_000_000;
+/// The timestamp in cluster maps, in microseconds since 1970.
+const MAP_TIME: u64 = 1_700_000_000_000_000;
 
 /// A server's reaction to a call.
 #[derive(Debug, Clone)]
-enum Act {
-    Answer,
-    Refuse(ErrorKind, Subject),
-    /// Refuses as the first release does, without telling a level.
-    RefuseAsOld(ErrorKind),
-    PointTo(&'static str),
-    /// As if the connection broke: nothing says what became of the call.
-    BreakOff,
-    /// Answers after a while.
-    Work(Duration),
-    /// Never answers.
+enum ScriptedAction {
+    Respond,
+    Reject(ErrorKind, Subject),
+    /// Rejects the call like release 0.1, without the feature level header.
+    RejectAsOldRelease(ErrorKind),
+    RedirectTo(&'static str),
+    /// Simulates a broken connection: the outcome is unknown.
+    Disconnect,
+    /// Responds after a delay.
+    Delay(Duration),
+    /// Never responds.
     Hang,
 }
 
-/// The state that all servers of a test share: the script, and the calls that came.
+/// The state that all servers of a test share: the script, and the calls received.
 #[derive(Default)]
-struct Script {
-    /// Acts for the next calls of a method; afterwards it answers.
-    acts: Mutex<VecDeque<(&'static str, Act)>>,
-    /// Server, method and request id of each call.
+struct ServerScript {
+    /// The reactions to the next calls of each method. Once they are used up, calls succeed.
+    actions: Mutex<VecDeque<(&'static str, ScriptedAction)>>,
+    /// The server, method and request ID of each call.
     calls: Mutex<Vec<(String, &'static str, Vec<u8>)>>,
-    /// The next answers to small contents. The map offers to take them while there are some.
-    outcomes: Mutex<VecDeque<v1::small_response::Outcome>>,
-    /// Of each request that has the field.
+    /// The next responses to inline writes. The cluster map allows inline data while this queue is not empty.
+    inline_outcomes: Mutex<VecDeque<v1::small_response::Outcome>>,
+    /// The `first_sent` value of each request that has the field.
     first_sent: Mutex<Vec<u64>>,
 }
 
-impl Script {
-    async fn act(&self, server: &str, method: &'static str, id: Vec<u8>) -> Result<(), Status> {
+impl ServerScript {
+    async fn react(&self, server: &str, method: &'static str, id: Vec<u8>) -> Result<(), Status> {
         self.calls.lock().push((server.to_owned(), method, id));
         match self.next(method) {
-            Act::Answer => Ok(()),
-            Act::Work(time) => {
+            ScriptedAction::Respond => Ok(()),
+            ScriptedAction::Delay(time) => {
                 tokio::time::sleep(time).await;
                 Ok(())
             }
-            Act::Hang => std::future::pending().await,
-            Act::Refuse(kind, subject) => {
+            ScriptedAction::Hang => std::future::pending().await,
+            ScriptedAction::Reject(kind, subject) => {
                 Err(proto::to_status(&model::Error::new(kind, subject, "as the script says")))
             }
-            Act::RefuseAsOld(kind) => {
+            ScriptedAction::RejectAsOldRelease(kind) => {
                 let mut status = proto::to_status(&model::Error::new(kind, Subject::Request, "no"));
                 status.metadata_mut().remove(proto::LEVEL_HEADER);
                 Err(status)
             }
-            Act::PointTo(leader) => {
+            ScriptedAction::RedirectTo(leader) => {
                 let mut status = proto::to_status(&model::Error::unavailable("not the leader"));
                 status.metadata_mut().insert(proto::LEADER, leader.parse().unwrap());
                 Err(status)
             }
-            Act::BreakOff => Err(Status::unavailable("connection reset")),
+            ScriptedAction::Disconnect => Err(Status::unavailable("connection reset")),
         }
     }
 
-    fn next(&self, method: &str) -> Act {
-        let mut acts = self.acts.lock();
-        let at = acts.iter().position(|(m, _)| *m == method);
-        at.and_then(|at| acts.remove(at)).map_or(Act::Answer, |(_, act)| act)
+    fn next(&self, method: &str) -> ScriptedAction {
+        let mut actions = self.actions.lock();
+        let at = actions.iter().position(|(m, _)| *m == method);
+        at.and_then(|at| actions.remove(at)).map_or(ScriptedAction::Respond, |(_, act)| act)
     }
 
-    /// The servers that were asked, in order.
+    /// The servers that were called, in order.
     fn servers(&self) -> Vec<String> {
         self.calls.lock().iter().map(|(server, ..)| server.clone()).collect()
     }
@@ -98,20 +97,20 @@ impl Script {
 }
 
 #[derive(Clone)]
-struct Server {
+struct ScriptedServer {
     name: &'static str,
-    script: Arc<Script>,
+    script: Arc<ServerScript>,
 }
 
-type Answer<T> = Result<Response<T>, Status>;
+type ScriptedResult<T> = Result<Response<T>, Status>;
 
-/// Calls that the tests do not make, as `async_trait` would write them.
+/// Stubs for the calls that the tests never make, expanded as `async_trait` would.
 macro_rules! never {
     ($($method:ident: $request:ident => $response:ident;)*) => {
         $(fn $method<'a, 'b>(
             &'a self,
             _: Request<v1::$request>,
-        ) -> futures::future::BoxFuture<'b, Answer<v1::$response>>
+        ) -> futures::future::BoxFuture<'b, ScriptedResult<v1::$response>>
         where
             'a: 'b,
             Self: 'b,
@@ -122,30 +121,30 @@ macro_rules! never {
 }
 
 #[tonic::async_trait]
-impl Metadata for Server {
-    async fn show_account(&self, _: Request<v1::AccountRequest>) -> Answer<v1::Account> {
-        self.script.act(self.name, "show_account", Vec::new()).await?;
+impl Metadata for ScriptedServer {
+    async fn show_account(&self, _: Request<v1::AccountRequest>) -> ScriptedResult<v1::Account> {
+        self.script.react(self.name, "show_account", Vec::new()).await?;
         Ok(Response::new(v1::Account { name: "acme".into(), ..Default::default() }))
     }
 
     async fn create_account(
         &self,
         request: Request<v1::CreateAccountRequest>,
-    ) -> Answer<v1::CreatedResponse> {
-        self.script.act(self.name, "create_account", request.into_inner().request_id).await?;
+    ) -> ScriptedResult<v1::CreatedResponse> {
+        self.script.react(self.name, "create_account", request.into_inner().request_id).await?;
         Ok(Response::new(v1::CreatedResponse { created: true }))
     }
 
     async fn create_container(
         &self,
         request: Request<v1::CreateContainerRequest>,
-    ) -> Answer<v1::CreatedResponse> {
-        self.script.act(self.name, "create_container", request.into_inner().request_id).await?;
+    ) -> ScriptedResult<v1::CreatedResponse> {
+        self.script.react(self.name, "create_container", request.into_inner().request_id).await?;
         Ok(Response::new(v1::CreatedResponse { created: true }))
     }
 
-    async fn prepare(&self, _: Request<v1::PrepareRequest>) -> Answer<v1::PrepareResponse> {
-        self.script.act(self.name, "prepare", Vec::new()).await?;
+    async fn prepare(&self, _: Request<v1::PrepareRequest>) -> ScriptedResult<v1::PrepareResponse> {
+        self.script.react(self.name, "prepare", Vec::new()).await?;
         Ok(Response::new(v1::PrepareResponse {
             blob: vec![3; 16],
             policy: Some(Policy::built_in()[0].clone().into()),
@@ -153,9 +152,12 @@ impl Metadata for Server {
         }))
     }
 
-    async fn commit(&self, request: Request<v1::CommitRequest>) -> Answer<v1::CommitResponse> {
+    async fn commit(
+        &self,
+        request: Request<v1::CommitRequest>,
+    ) -> ScriptedResult<v1::CommitResponse> {
         assert!(request.metadata().contains_key(proto::LEVEL_HEADER));
-        self.script.act(self.name, "commit", request.into_inner().request_id).await?;
+        self.script.react(self.name, "commit", request.into_inner().request_id).await?;
         let content = vec![3; 16];
         Ok(Response::new(v1::CommitResponse { version: 70, content, ..Default::default() }))
     }
@@ -163,20 +165,20 @@ impl Metadata for Server {
     async fn store_object(
         &self,
         request: Request<v1::StoreObjectRequest>,
-    ) -> Answer<v1::CommitResponse> {
+    ) -> ScriptedResult<v1::CommitResponse> {
         self.script.first_sent.lock().push(request.get_ref().first_sent);
-        self.script.act(self.name, "store_object", request.into_inner().request_id).await?;
+        self.script.react(self.name, "store_object", request.into_inner().request_id).await?;
         Ok(Response::new(v1::CommitResponse { content: vec![3; 16], ..Default::default() }))
     }
 
     async fn store_small(
         &self,
         request: Request<v1::StoreSmallRequest>,
-    ) -> Answer<v1::SmallResponse> {
+    ) -> ScriptedResult<v1::SmallResponse> {
         let object = request.into_inner().object.unwrap();
         self.script.first_sent.lock().push(object.first_sent);
-        self.script.act(self.name, "store_small", object.request_id).await?;
-        let (outcome, log_time) = (self.script.outcomes.lock().pop_front(), small::LOG_TIME);
+        self.script.react(self.name, "store_small", object.request_id).await?;
+        let (outcome, log_time) = (self.script.inline_outcomes.lock().pop_front(), small::LOG_TIME);
         Ok(Response::new(v1::SmallResponse {
             outcome,
             log_time,
@@ -185,8 +187,8 @@ impl Metadata for Server {
         }))
     }
 
-    async fn abort(&self, request: Request<v1::AbortRequest>) -> Answer<v1::Empty> {
-        self.script.act(self.name, "abort", request.into_inner().request_id).await?;
+    async fn abort(&self, request: Request<v1::AbortRequest>) -> ScriptedResult<v1::Empty> {
+        self.script.react(self.name, "abort", request.into_inner().request_id).await?;
         Ok(Response::new(v1::Empty {}))
     }
 
@@ -231,14 +233,15 @@ impl Metadata for Server {
         make_current: MakeCurrentRequest => CommitResponse;
         describe_object: DescribeObjectRequest => CommitResponse;
         lock_object: LockObjectRequest => CommitResponse;
+        keep_content: KeepContentRequest => KeepContentResponse;
         report_damage: ReportDamageRequest => Empty;
         check_chunks: CheckChunksRequest => CheckChunksResponse;
     }
 }
 
 #[tonic::async_trait]
-impl Directory for Server {
-    async fn get_map(&self, _: Request<v1::GetMapRequest>) -> Answer<v1::ClusterMap> {
+impl Directory for ScriptedServer {
+    async fn get_map(&self, _: Request<v1::GetMapRequest>) -> ScriptedResult<v1::ClusterMap> {
         let node = |(id, address): (u64, &str)| model::Node {
             id: model::NodeId(id),
             address: address.to_owned(),
@@ -257,12 +260,12 @@ impl Directory for Server {
             }],
             slots: model::PartitionTable::even(1),
         };
-        let small_bytes = u32::from(!self.script.outcomes.lock().is_empty());
-        Ok(Response::new(v1::ClusterMap { time: NOON, small_bytes, ..map.into() }))
+        let small_bytes = u32::from(!self.script.inline_outcomes.lock().is_empty());
+        Ok(Response::new(v1::ClusterMap { time: MAP_TIME, small_bytes, ..map.into() }))
     }
 
     /// The second node hangs.
-    async fn get_status(&self, _: Request<v1::GetStatusRequest>) -> Answer<v1::NodeStatus> {
+    async fn get_status(&self, _: Request<v1::GetStatusRequest>) -> ScriptedResult<v1::NodeStatus> {
         if self.name == "two:1" {
             std::future::pending::<()>().await;
         }
@@ -281,22 +284,31 @@ impl Directory for Server {
     }
 }
 
-/// A client of two metadata nodes that follow a script, and seeds of which the first is dead.
-fn client(acts: impl IntoIterator<Item = (&'static str, Act)>) -> (Client, Arc<Script>) {
-    patient_client(acts, Duration::from_millis(600))
+/// A client of two scripted metadata nodes. Its first seed is unreachable.
+fn client(
+    actions: impl IntoIterator<Item = (&'static str, ScriptedAction)>,
+) -> (Client, Arc<ServerScript>) {
+    client_with_timeout(actions, Duration::from_secs(60))
 }
 
-/// The same, whose calls may take this long.
-fn patient_client(
-    acts: impl IntoIterator<Item = (&'static str, Act)>,
+/// Like `client`, for calls that are retried until their timeout.
+fn impatient_client(
+    actions: impl IntoIterator<Item = (&'static str, ScriptedAction)>,
+) -> (Client, Arc<ServerScript>) {
+    client_with_timeout(actions, Duration::from_millis(600))
+}
+
+/// Like `client`, with the given timeout.
+fn client_with_timeout(
+    actions: impl IntoIterator<Item = (&'static str, ScriptedAction)>,
     deadline: Duration,
-) -> (Client, Arc<Script>) {
-    let script = Arc::new(Script::default());
-    script.acts.lock().extend(acts);
+) -> (Client, Arc<ServerScript>) {
+    let script = Arc::new(ServerScript::default());
+    script.actions.lock().extend(actions);
     let key = Secret::new([7; 32]).access_key();
     let connector = LocalConnector::new(Arc::new(TcpConnector));
     for name in ["one:1", "two:1"] {
-        let server = Server { name, script: script.clone() };
+        let server = ScriptedServer { name, script: script.clone() };
         let mut routes = tonic::service::Routes::new(MetadataServer::new(server.clone()));
         routes = routes.add_service(DirectoryServer::new(server));
         let app = App::new(key.clone(), routes, None, Arc::new(|| Ok(())), None);
@@ -311,8 +323,8 @@ fn patient_client(
     (client.build().unwrap(), script)
 }
 
-/// Randomness that is always even, so that members are asked from the first one on, and never
-/// the same.
+/// A random source that yields distinct even numbers. The client's random choice between two nodes is then always the
+/// first.
 fn even_numbers() -> Arc<crate::FillRandom> {
     let count = AtomicU8::new(0);
     Arc::new(move |bytes| bytes.fill(count.fetch_add(2, Relaxed)))
@@ -323,32 +335,32 @@ fn account() -> model::AccountName {
 }
 
 #[tokio::test]
-async fn the_leader_is_found_and_remembered() {
-    let (client, script) = client([("show_account", Act::PointTo("two:1"))]);
+async fn leader_is_found_and_cached() {
+    let (client, script) = client([("show_account", ScriptedAction::RedirectTo("two:1"))]);
     client.show_account(&account()).await.unwrap();
     client.show_account(&account()).await.unwrap();
     assert_eq!(script.servers(), ["one:1", "two:1", "two:1"]);
 }
 
 #[tokio::test]
-async fn maps_tell_the_time_to_clients_whose_clock_is_off() {
+async fn cluster_map_corrects_a_skewed_client_clock() {
     let (client, _) = client([]);
-    let clock = NOON - 7_200_000_000;
-    assert_eq!(client.cluster().time(clock), clock, "nothing was asked yet");
+    let clock = MAP_TIME - 7_200_000_000;
+    assert_eq!(client.cluster().time(clock), clock, "no map was fetched yet");
     client.cluster().map().await.unwrap();
     let later = client.traced("t".parse().unwrap()).cluster().time(clock);
-    assert!((NOON..NOON + 60_000_000).contains(&later), "{later}");
-    assert_eq!(client.cluster().time(NOON + 1), NOON + 1);
+    assert!((MAP_TIME..MAP_TIME + 60_000_000).contains(&later), "{later}");
+    assert_eq!(client.cluster().time(MAP_TIME + 1), MAP_TIME + 1);
 }
 
 #[tokio::test]
-async fn a_repeated_mutation_has_the_same_request_id() {
-    let acts = [
-        ("create_account", Act::BreakOff),
-        ("create_account", Act::Refuse(ErrorKind::Unavailable, Subject::Request)),
-        ("create_account", Act::Refuse(ErrorKind::Conflict, Subject::Partition)),
+async fn retried_mutation_keeps_its_request_id() {
+    let actions = [
+        ("create_account", ScriptedAction::Disconnect),
+        ("create_account", ScriptedAction::Reject(ErrorKind::Unavailable, Subject::Request)),
+        ("create_account", ScriptedAction::Reject(ErrorKind::Conflict, Subject::Partition)),
     ];
-    let (client, script) = client(acts);
+    let (client, script) = client(actions);
     assert!(client.create_account(&account()).await.unwrap());
     assert!(client.create_account(&account()).await.unwrap());
     let ids: Vec<_> = script.calls.lock().iter().map(|(_, _, id)| id.clone()).collect();
@@ -357,50 +369,57 @@ async fn a_repeated_mutation_has_the_same_request_id() {
     assert_ne!(ids[4], ids[0], "another mutation, another id");
 }
 
-#[tokio::test]
-async fn what_may_have_happened_is_indeterminate_and_nothing_else_is() {
-    let broken = |method| std::iter::repeat_n((method, Act::BreakOff), 1000);
-    let (one, _) = client(broken("create_account"));
+#[tokio::test(start_paused = true)]
+async fn only_possibly_applied_writes_are_indeterminate() {
+    let disconnects = |method| std::iter::repeat_n((method, ScriptedAction::Disconnect), 1000);
+    let (one, _) = ready_client(disconnects("create_account")).await;
     let error = one.create_account(&account()).await.unwrap_err();
     assert!(matches!(error, Error::Indeterminate(_)), "{error:?}");
 
-    // A server without room, or one that does not let the caller in, refuses before it looks.
+    // A server that is full, or rejects the caller, does so without checking for an earlier attempt.
     for (kind, subject) in
         [(ErrorKind::Exhausted, Subject::Node), (ErrorKind::Unauthenticated, Subject::Request)]
     {
-        let refusal = ("create_account", Act::Refuse(kind, subject));
-        let (lost, _) = client([("create_account", Act::BreakOff), refusal.clone()]);
-        let error = lost.create_account(&account()).await.unwrap_err();
+        let rejection = ("create_account", ScriptedAction::Reject(kind, subject));
+        let (retrying_client, _) =
+            ready_client([("create_account", ScriptedAction::Disconnect), rejection.clone()]).await;
+        let error = retrying_client.create_account(&account()).await.unwrap_err();
         assert!(matches!(error, Error::Indeterminate(_)), "{error:?}");
-        let (sure, _) = client([refusal]);
-        assert_eq!(sure.create_account(&account()).await.unwrap_err().kind(), kind);
+        let (fresh_client, _) = ready_client([rejection]).await;
+        assert_eq!(fresh_client.create_account(&account()).await.unwrap_err().kind(), kind);
     }
-    // The partition's verdict counts, even if it comes late.
-    let conflict = ("create_account", Act::Refuse(ErrorKind::Conflict, Subject::Account));
-    let (decided, _) = client([("create_account", Act::BreakOff), conflict]);
+    // The partition's rejection is final, even after a lost response.
+    let conflict =
+        ("create_account", ScriptedAction::Reject(ErrorKind::Conflict, Subject::Account));
+    let (decided, _) =
+        ready_client([("create_account", ScriptedAction::Disconnect), conflict]).await;
     let error = decided.create_account(&account()).await.unwrap_err();
     assert!(matches!(error, Error::Conflict(_)), "{error:?}");
 
-    let (two, _) = client(broken("show_account"));
+    let (two, _) = ready_client(disconnects("show_account")).await;
     let error = two.show_account(&account()).await.unwrap_err();
     assert!(matches!(error, Error::Unavailable(_)), "a read changes nothing: {error:?}");
 
-    let refused = ("create_account", Act::Refuse(ErrorKind::Unavailable, Subject::Request));
-    let (three, _) = client(std::iter::repeat_n(refused, 1000));
+    let rejected =
+        ("create_account", ScriptedAction::Reject(ErrorKind::Unavailable, Subject::Request));
+    let (three, _) = ready_client(std::iter::repeat_n(rejected, 1000)).await;
     let error = three.create_account(&account()).await.unwrap_err();
     assert!(matches!(error, Error::Unavailable(_)), "{error:?}");
+}
 
-    let nobody = Client::builder()
+#[tokio::test]
+async fn unreachable_seed_is_unavailable() {
+    let unreachable = Client::builder()
         .seed("127.0.0.1:1")
         .access_key(Secret::new([7; 32]).access_key())
         .deadline(Duration::from_millis(200));
-    let error = nobody.connect().await.map(drop).unwrap_err();
+    let error = unreachable.connect().await.map(drop).unwrap_err();
     assert!(matches!(error, Error::Unavailable(_)), "{error:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_status_names_a_node_that_hangs_within_seconds() {
-    let (client, _) = patient_client([], Duration::from_secs(60));
+async fn status_reports_a_hung_node_within_seconds() {
+    let (client, _) = client_with_timeout([], Duration::from_secs(60));
     client.cluster().cached_map().await.unwrap();
     let start = tokio::time::Instant::now();
     let reports = client.cluster().status().await.unwrap();
@@ -411,33 +430,37 @@ async fn the_status_names_a_node_that_hangs_within_seconds() {
     assert!(error.contains("restart it if it hangs"), "{error}");
 }
 
-/// A client that has the map, and may take ten seconds for a call.
+/// A client that has the map, with a timeout of ten seconds.
 async fn ready_client(
-    acts: impl IntoIterator<Item = (&'static str, Act)>,
-) -> (Client, Arc<Script>) {
-    let (client, script) = patient_client(acts, Duration::from_secs(10));
+    actions: impl IntoIterator<Item = (&'static str, ScriptedAction)>,
+) -> (Client, Arc<ServerScript>) {
+    let (client, script) = client_with_timeout(actions, Duration::from_secs(10));
     client.cluster().cached_map().await.unwrap();
     (client, script)
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_that_hangs_costs_one_call_a_second() {
-    let missing = Act::Refuse(ErrorKind::NotFound, Subject::Account);
-    let acts = [("show_account", Act::Hang), ("show_account", missing)];
-    let (client, script) = ready_client(acts).await;
+async fn hung_server_delays_one_call_by_a_second() {
+    let not_found = ScriptedAction::Reject(ErrorKind::NotFound, Subject::Account);
+    let actions = [("show_account", ScriptedAction::Hang), ("show_account", not_found)];
+    let (client, script) = ready_client(actions).await;
     let start = tokio::time::Instant::now();
     let error = client.show_account(&account()).await.unwrap_err();
     assert!(matches!(error, Error::NoSuchAccount(_)), "{error:?}");
     client.show_account(&account()).await.unwrap();
     assert!(start.elapsed() < Duration::from_secs(2), "{:?}", start.elapsed());
-    assert_eq!(script.servers(), ["one:1", "two:1", "two:1"], "the second begins elsewhere");
+    assert_eq!(
+        script.servers(),
+        ["one:1", "two:1", "two:1"],
+        "the second call starts at the other server"
+    );
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_successor_of_a_leader_that_hangs_is_found() {
-    let follows = ("create_account", Act::PointTo("one:1"));
-    let acts = [("create_account", Act::Hang), follows.clone(), follows];
-    let (client, script) = ready_client(acts).await;
+async fn call_fails_over_from_a_hung_leader() {
+    let redirect = ("create_account", ScriptedAction::RedirectTo("one:1"));
+    let actions = [("create_account", ScriptedAction::Hang), redirect.clone(), redirect];
+    let (client, script) = ready_client(actions).await;
     let start = tokio::time::Instant::now();
     assert!(client.create_account(&account()).await.unwrap());
     assert!(start.elapsed() < Duration::from_secs(4), "{:?}", start.elapsed());
@@ -447,55 +470,57 @@ async fn the_successor_of_a_leader_that_hangs_is_found() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_at_work_is_asked_once_and_waited_for() {
-    let work = ("create_account", Act::Work(Duration::from_secs(9)));
-    // The other cannot take it either, and says so.
-    let full = ("create_account", Act::Refuse(ErrorKind::Exhausted, Subject::Node));
-    let follows = std::iter::repeat_n(("create_account", Act::PointTo("one:1")), 100);
-    let (client, script) = ready_client([work, full].into_iter().chain(follows)).await;
+async fn busy_leader_is_called_once_and_awaited() {
+    let slow_response = ("create_account", ScriptedAction::Delay(Duration::from_secs(9)));
+    // The other server rejects the call, because its disk is full.
+    let full = ("create_account", ScriptedAction::Reject(ErrorKind::Exhausted, Subject::Node));
+    let redirect =
+        std::iter::repeat_n(("create_account", ScriptedAction::RedirectTo("one:1")), 100);
+    let (client, script) = ready_client([slow_response, full].into_iter().chain(redirect)).await;
     assert!(client.create_account(&account()).await.unwrap());
-    let asked = script.servers();
-    assert_eq!(asked.iter().filter(|server| *server == "one:1").count(), 1, "{asked:?}");
-    assert!(asked.len() < 20, "the other is asked now and then: {asked:?}");
+    let called = script.servers();
+    assert_eq!(called.iter().filter(|server| *server == "one:1").count(), 1, "{called:?}");
+    assert!(called.len() < 20, "the other server is tried only occasionally: {called:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn silence_leaves_a_write_open_unless_the_partition_says_what_became_of_it() {
-    let hang = ("create_account", Act::Hang);
-    let refuse = |kind, subject| ("create_account", Act::Refuse(kind, subject));
-    let table = [
-        (refuse(ErrorKind::Conflict, Subject::Account), ErrorKind::Conflict),
-        (refuse(ErrorKind::Denied, Subject::Request), ErrorKind::Indeterminate),
-        (refuse(ErrorKind::Denied, Subject::Object), ErrorKind::Denied),
+async fn write_without_response_is_indeterminate_unless_the_partition_decides() {
+    let hang = ("create_account", ScriptedAction::Hang);
+    let reject = |kind, subject| ("create_account", ScriptedAction::Reject(kind, subject));
+    let cases = [
+        (reject(ErrorKind::Conflict, Subject::Account), ErrorKind::Conflict),
+        (reject(ErrorKind::Denied, Subject::Request), ErrorKind::Indeterminate),
+        (reject(ErrorKind::Denied, Subject::Object), ErrorKind::Denied),
         (hang.clone(), ErrorKind::Indeterminate),
     ];
-    for (second, kind) in table {
+    for (second, kind) in cases {
         let (client, _) = ready_client([hang.clone(), second]).await;
         let error = client.create_account(&account()).await.unwrap_err();
         assert_eq!(error.kind(), kind, "{error:?}");
     }
-    let (client, _) = ready_client(std::iter::repeat_n(("show_account", Act::Hang), 2)).await;
+    let (client, _) =
+        ready_client(std::iter::repeat_n(("show_account", ScriptedAction::Hang), 2)).await;
     let error = client.show_account(&account()).await.unwrap_err();
     assert!(matches!(error, Error::Unavailable(_)), "a read changes nothing: {error:?}");
 }
 
-type Refusal = (ErrorKind, Subject, fn(&Error) -> bool);
+type ErrorCase = (ErrorKind, Subject, fn(&Error) -> bool);
 
 #[tokio::test]
-async fn refusals_are_typed() {
-    let table: [Refusal; 5] = [
+async fn server_errors_map_to_error_variants() {
+    let cases: [ErrorCase; 5] = [
         (ErrorKind::NotFound, Subject::Account, |e| matches!(e, Error::NoSuchAccount(_))),
         (ErrorKind::NotFound, Subject::Container, |e| matches!(e, Error::NoSuchContainer(_))),
         (ErrorKind::Unauthenticated, Subject::Request, |e| matches!(e, Error::Denied(_))),
         (ErrorKind::Exhausted, Subject::Container, |e| matches!(e, Error::Exhausted(_))),
         (ErrorKind::Internal, Subject::Request, |e| matches!(e, Error::Internal(_))),
     ];
-    for (kind, subject, is_right) in table {
-        let (client, script) = client([("show_account", Act::Refuse(kind, subject))]);
+    for (kind, subject, is_right) in cases {
+        let (client, script) = client([("show_account", ScriptedAction::Reject(kind, subject))]);
         let error = client.show_account(&account()).await.unwrap_err();
         assert!(is_right(&error), "{error:?}");
         assert_eq!(error.kind(), kind);
-        assert_eq!(script.methods(), ["show_account"], "it is not repeated");
+        assert_eq!(script.methods(), ["show_account"], "the call is not retried");
     }
 }
 
@@ -506,44 +531,44 @@ async fn put(client: &Client, autocreate: bool) -> Result<crate::Stored, Error> 
 }
 
 #[tokio::test]
-async fn a_container_is_created_if_it_may_be() {
-    let missing = || ("prepare", Act::Refuse(ErrorKind::NotFound, Subject::Container));
-    let (one, script) = client([missing()]);
+async fn missing_container_is_created_only_with_autocreate() {
+    let not_found = || ("prepare", ScriptedAction::Reject(ErrorKind::NotFound, Subject::Container));
+    let (one, script) = client([not_found()]);
     assert_eq!(put(&one, true).await.unwrap().version.0, 70);
     assert_eq!(script.methods(), ["prepare", "create_container", "prepare", "commit"]);
 
-    let (two, script) = client([missing()]);
+    let (two, script) = client([not_found()]);
     let error = put(&two, false).await.unwrap_err();
     assert!(matches!(error, Error::NoSuchContainer(_)), "{error:?}");
     assert_eq!(script.methods(), ["prepare"]);
 }
 
 #[tokio::test]
-async fn what_became_of_a_commit_is_found_out() {
-    let refused = Act::Refuse(ErrorKind::Precondition, Subject::Object);
-    let conflict = Act::Refuse(ErrorKind::Conflict, Subject::Object);
-    let lost = |n| std::iter::repeat_n(("commit", Act::BreakOff), n);
+async fn abort_determines_the_outcome_of_a_commit() {
+    let rejected = ScriptedAction::Reject(ErrorKind::Precondition, Subject::Object);
+    let conflict = ScriptedAction::Reject(ErrorKind::Conflict, Subject::Object);
+    let lost_responses = |n| std::iter::repeat_n(("commit", ScriptedAction::Disconnect), n);
 
-    let (client_1, script) = client([("commit", refused.clone())]);
+    let (client_1, script) = client([("commit", rejected.clone())]);
     let error = put(&client_1, true).await.unwrap_err();
     assert!(matches!(error, Error::Precondition(_)), "{error:?}");
     assert_eq!(script.methods(), ["prepare", "commit", "abort"]);
 
-    // The answer is lost for good, and the abort wins: it certainly did not happen.
-    let (client_2, script) = client(lost(1000));
+    // Every response is lost, and the abort succeeds: the write certainly had no effect.
+    let (client_2, script) = impatient_client(lost_responses(1000));
     let error = put(&client_2, true).await.unwrap_err();
     assert!(matches!(error, Error::Unavailable(_)), "{error:?}");
     assert_eq!(script.methods().last(), Some(&"abort"));
 
-    // The abort finds it committed, and the same request gets the answer after all.
-    let (client_3, script) = client([("abort", conflict)]);
+    // The abort finds the write committed, and resending the request returns its response.
+    let (client_3, script) = impatient_client([("abort", conflict)]);
     let script_3 = script.clone();
-    script.acts.lock().extend(lost(1000));
+    script.actions.lock().extend(lost_responses(1000));
     let healing = tokio::spawn(async move {
         while !script_3.methods().contains(&"abort") {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
-        script_3.acts.lock().clear();
+        script_3.actions.lock().clear();
     });
     assert_eq!(put(&client_3, true).await.unwrap().version.0, 70);
     healing.await.unwrap();
@@ -552,26 +577,26 @@ async fn what_became_of_a_commit_is_found_out() {
     let ids: std::collections::BTreeSet<_> = commits.map(|(_, _, id)| id.clone()).collect();
     assert_eq!(ids.len(), 1, "one request id");
 
-    // Neither answers: nobody knows.
-    let aborts = std::iter::repeat_n(("abort", Act::BreakOff), 1000);
-    let (client_4, _) = client(lost(1000).chain(aborts));
+    // Neither the commit nor the abort gets a response: the outcome is unknown.
+    let aborts = std::iter::repeat_n(("abort", ScriptedAction::Disconnect), 1000);
+    let (client_4, _) = impatient_client(lost_responses(1000).chain(aborts));
     let error = put(&client_4, true).await.unwrap_err();
     assert!(matches!(error, Error::Indeterminate(_)), "{error:?}");
 
-    // A refusal stays a refusal, even if the abort fails.
-    let aborts = std::iter::repeat_n(("abort", Act::BreakOff), 1000);
-    let (client_5, _) = client([("commit", refused)].into_iter().chain(aborts));
+    // A rejection is final, even if the abort fails.
+    let aborts = std::iter::repeat_n(("abort", ScriptedAction::Disconnect), 1000);
+    let (client_5, _) = impatient_client([("commit", rejected)].into_iter().chain(aborts));
     let error = put(&client_5, true).await.unwrap_err();
     assert!(matches!(error, Error::Precondition(_)), "{error:?}");
 }
 
 #[tokio::test]
-async fn a_server_of_the_first_release_is_named_as_the_reason() {
+async fn errors_from_release_0_1_advise_an_upgrade() {
     let (client, script) = ready_client([
-        ("store_object", Act::RefuseAsOld(ErrorKind::Denied)),
-        ("store_object", Act::Refuse(ErrorKind::Denied, Subject::Request)),
-        ("create_container", Act::RefuseAsOld(ErrorKind::Invalid)),
-        ("create_container", Act::RefuseAsOld(ErrorKind::Invalid)),
+        ("store_object", ScriptedAction::RejectAsOldRelease(ErrorKind::Denied)),
+        ("store_object", ScriptedAction::Reject(ErrorKind::Denied, Subject::Request)),
+        ("create_container", ScriptedAction::RejectAsOldRelease(ErrorKind::Invalid)),
+        ("create_container", ScriptedAction::RejectAsOldRelease(ErrorKind::Invalid)),
     ])
     .await;
     let stones = client.container(&account(), &"stones".parse().unwrap());
@@ -580,7 +605,11 @@ async fn a_server_of_the_first_release_is_named_as_the_reason() {
     assert_eq!(error.kind(), ErrorKind::Unavailable);
     assert!(error.to_string().contains("level 2, and a metadata node runs an older"), "{error}");
     assert_eq!(script.methods(), ["prepare", "store_object", "abort"]);
-    assert_eq!(put().await.unwrap_err().kind(), ErrorKind::Denied, "a new server means it");
+    assert_eq!(
+        put().await.unwrap_err().kind(),
+        ErrorKind::Denied,
+        "a current server's denial is genuine"
+    );
 
     let create = |versioning| stones.create_container().versioning(versioning);
     let error = create(Versioning::Newest(3)).await.unwrap_err();

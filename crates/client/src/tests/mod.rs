@@ -1,8 +1,8 @@
-//! Contents written to and read from real chunk servers, without metadata servers: the
-//! placement is made by hand.
+//! Tests of the read and write paths against real chunk servers with fixed placements, and of metadata calls against
+//! scripted servers.
 
 mod cluster;
 mod metadata;
-mod page;
+mod openio_roles;
 mod read;
 mod write;

@@ -1,17 +1,17 @@
-//! The page for users of OpenIO says what the servers do.
+//! Checks the table of roles in `OPENIO.md` against the servers' access rules.
 
 use model::Role;
 
-const PAGE: &str = include_str!("../../OPENIO.md");
+const OPENIO_MD: &str = include_str!("../../OPENIO.md");
 
 #[test]
-fn each_call_stands_with_the_least_role_that_may_make_it() {
+fn each_call_is_listed_under_its_minimum_role() {
     let mut checked = 0;
     for role in Role::ALL {
-        let row = PAGE.lines().find(|line| line.starts_with(&format!("| `{role}` |")));
+        let row = OPENIO_MD.lines().find(|line| line.starts_with(&format!("| `{role}` |")));
         for call in row.unwrap_or_default().split('`').skip(3).step_by(2) {
             let method: String = call.split('_').map(capitalized).collect();
-            // Some calls are made of others, whose names differ.
+            // Some library calls are composed of RPCs with other names.
             let path = format!("/cairn.v1.Metadata/{method}");
             if let Some(right) = proto::right_of(&path) {
                 assert_eq!(role.reach(), right, "{call}");
@@ -19,7 +19,7 @@ fn each_call_stands_with_the_least_role_that_may_make_it() {
             }
         }
     }
-    assert!(checked > 20, "the table is found: {checked}");
+    assert!(checked > 20, "too few calls were found in the table: {checked}");
 }
 
 fn capitalized(word: &str) -> String {

@@ -1,14 +1,14 @@
 //! Access keys and the master key.
 
-use crate::cluster::{Cluster, secret};
+use crate::cluster::{StoreFixture, secret};
 use cairn_client::{AccessKeyId, Client, Error, Role, SealingKey, SecretKey, UserKey, UserName};
 
-fn pair(byte: u8) -> (AccessKeyId, SecretKey) {
+fn key_pair(byte: u8) -> (AccessKeyId, SecretKey) {
     (AccessKeyId::generate([byte; 18]), SecretKey::generate([byte; 40]))
 }
 
-/// A new admin of an account, and a client that logs in as that user.
-async fn admin(daemon: &Client, name: &str) -> (UserName, Client) {
+/// Creates an admin of an account, and a client that logs in as that user.
+async fn create_admin(daemon: &Client, name: &str) -> (UserName, Client) {
     let (name, key) = (name.parse().unwrap(), UserKey::generate([1; 32]));
     daemon.users().create(&name, Role::Admin, &key).await.unwrap();
     let address = daemon.cluster().map().await.unwrap().nodes[0].address.clone();
@@ -17,45 +17,60 @@ async fn admin(daemon: &Client, name: &str) -> (UserName, Client) {
 
 #[tokio::test]
 async fn users_manage_their_own_keys_and_only_daemons_read_secrets() {
-    let cluster = Cluster::start().await;
-    let (alice, as_alice) = admin(&cluster.client, "acme:alice").await;
-    let (bob, as_bob) = admin(&cluster.client, "acme:bob").await;
-    let [all, hers, his] = [&cluster.client, &as_alice, &as_bob].map(Client::access_keys);
-    let (id, half) = pair(1);
-    let made = hers.create(&alice, &id, &half, Some("{}".into())).await.unwrap();
-    let master = all.master_key(&secret().sealing_key()).await.unwrap();
-    assert_eq!(all.open(&id, &master).await.unwrap(), Some((made.clone(), half.clone())));
-    assert!(matches!(hers.open(&id, &master).await, Err(Error::Denied(_))));
+    let cluster = StoreFixture::start().await;
+    let (alice, as_alice) = create_admin(&cluster.client, "acme:alice").await;
+    let (bob, as_bob) = create_admin(&cluster.client, "acme:bob").await;
+    let [daemon_keys, alice_keys, bob_keys] =
+        [&cluster.client, &as_alice, &as_bob].map(Client::access_keys);
+    let (id, secret_key) = key_pair(1);
+    let created = alice_keys.create(&alice, &id, &secret_key, Some("{}".into())).await.unwrap();
+    let master = daemon_keys.master_key(&secret().sealing_key()).await.unwrap();
+    assert_eq!(
+        daemon_keys.open(&id, &master).await.unwrap(),
+        Some((created.clone(), secret_key.clone()))
+    );
+    assert!(matches!(alice_keys.open(&id, &master).await, Err(Error::Denied(_))));
 
-    assert!(matches!(his.create(&bob, &id, &half, None).await, Err(Error::AlreadyExists(_))));
-    assert!(matches!(his.create(&alice, &pair(2).0, &half, None).await, Err(Error::Denied(_))));
-    assert!(matches!(his.list(Some(&alice)).await, Err(Error::Denied(_))));
-    assert!(matches!(his.update(&id, Some(false), None).await, Err(Error::NotFound(_))));
-    assert!(matches!(his.delete(&id).await, Err(Error::NotFound(_))));
-    assert_eq!(his.list(None).await.unwrap(), []);
-    assert_eq!(all.list(None).await.unwrap(), [made]);
+    assert!(matches!(
+        bob_keys.create(&bob, &id, &secret_key, None).await,
+        Err(Error::AlreadyExists(_))
+    ));
+    assert!(matches!(
+        bob_keys.create(&alice, &key_pair(2).0, &secret_key, None).await,
+        Err(Error::Denied(_))
+    ));
+    assert!(matches!(bob_keys.list(Some(&alice)).await, Err(Error::Denied(_))));
+    assert!(matches!(bob_keys.update(&id, Some(false), None).await, Err(Error::NotFound(_))));
+    assert!(matches!(bob_keys.delete(&id).await, Err(Error::NotFound(_))));
+    assert_eq!(bob_keys.list(None).await.unwrap(), []);
+    assert_eq!(daemon_keys.list(None).await.unwrap(), [created]);
 
-    for (enabled, policy, left) in [(Some(false), None, Some("{}")), (None, Some(None), None)] {
-        hers.update(&id, enabled, policy).await.unwrap();
-        let changed = hers.list(None).await.unwrap().remove(0);
-        assert_eq!((changed.enabled, changed.policy.as_deref()), (false, left));
+    for (enabled, policy, expected_policy) in
+        [(Some(false), None, Some("{}")), (None, Some(None), None)]
+    {
+        alice_keys.update(&id, enabled, policy).await.unwrap();
+        let changed = alice_keys.list(None).await.unwrap().remove(0);
+        assert_eq!((changed.enabled, changed.policy.as_deref()), (false, expected_policy));
     }
-    hers.delete(&id).await.unwrap();
-    assert_eq!(all.open(&id, &master).await.unwrap(), None);
+    alice_keys.delete(&id).await.unwrap();
+    assert_eq!(daemon_keys.open(&id, &master).await.unwrap(), None);
 
-    // Her token has not expired yet.
+    // Changing Alice's key invalidates her session, although its token has not expired.
     cluster.client.users().change(&alice, None, Some(&UserKey::generate([2; 32]))).await.unwrap();
-    assert!(matches!(hers.create(&alice, &id, &half, None).await, Err(Error::Denied(_))));
+    assert!(matches!(
+        alice_keys.create(&alice, &id, &secret_key, None).await,
+        Err(Error::Denied(_))
+    ));
     cluster.stop().await;
 }
 
 #[tokio::test]
-async fn no_call_takes_the_master_key_from_a_running_cluster() {
-    let cluster = Cluster::start().await;
+async fn no_call_can_lock_a_running_cluster_out_of_its_master_key() {
+    let cluster = StoreFixture::start().await;
     let (keys, old, new) =
         (cluster.client.access_keys(), secret().sealing_key(), SealingKey::new([8; 32]));
     let (master, again) = tokio::try_join!(keys.master_key(&old), keys.master_key(&old)).unwrap();
-    assert_eq!(master, again, "two first uses make one key");
+    assert_eq!(master, again, "two concurrent first uses create one key");
     assert!(matches!(keys.master_key(&new).await, Err(Error::Conflict(_))));
     assert!(matches!(keys.change_secret(&new, &old).await, Err(Error::Invalid(_))));
     assert!(!keys.drop_old_secret().await.unwrap());

@@ -1,21 +1,21 @@
-//! Bucket names, documents, events and jobs.
+//! Bucket names, bucket configurations, events and jobs.
 
-use crate::cluster::{Cluster, account, container, object, stones};
+use crate::cluster::{StoreFixture, account, container, object, stones};
 use cairn_client::{
     Cause, Client, Container, DocumentKind, Error, EventKind, JobCounts, JobId, JobStep, Via,
 };
 
-async fn with_document(client: &Client, name: &str, kind: DocumentKind) -> Container {
+async fn create_with_configuration(client: &Client, name: &str, kind: DocumentKind) -> Container {
     let (acme, name) = (account("acme"), container(name));
     client.create_container(&acme, &name).await.unwrap();
-    let made = client.show_container(&acme, &name).await.unwrap();
-    client.put_document(&made, kind, Some(b"rules".to_vec())).await.unwrap();
+    let created = client.show_container(&acme, &name).await.unwrap();
+    client.put_document(&created, kind, Some(b"rules".to_vec())).await.unwrap();
     client.show_container(&acme, &name).await.unwrap()
 }
 
 #[tokio::test]
-async fn a_bucket_has_one_account_and_its_documents() {
-    let cluster = Cluster::start().await;
+async fn bucket_name_has_one_owner_and_configurations_round_trip() {
+    let cluster = StoreFixture::start().await;
     let (client, acme, name) = (&cluster.client, account("acme"), container("stones"));
     let buckets = client.buckets();
     let claim = buckets.claim(&acme, &name, None).await.unwrap();
@@ -25,10 +25,10 @@ async fn a_bucket_has_one_account_and_its_documents() {
     assert_eq!(buckets.show(&name).await.unwrap(), None);
 
     for kind in DocumentKind::ALL {
-        let made = with_document(client, "stones", kind).await;
-        let expected = (made.documents[&kind], b"rules".to_vec());
+        let created = create_with_configuration(client, "stones", kind).await;
+        let expected = (created.documents[&kind], b"rules".to_vec());
         assert_eq!(client.document(&acme, &name, kind).await.unwrap(), Some(expected));
-        client.put_document(&made, kind, None).await.unwrap();
+        client.put_document(&created, kind, None).await.unwrap();
         assert_eq!(client.document(&acme, &name, kind).await.unwrap(), None);
     }
     let listed = client.list_containers(&acme).await.unwrap().items.remove(0).entry().unwrap();
@@ -37,15 +37,15 @@ async fn a_bucket_has_one_account_and_its_documents() {
 }
 
 #[tokio::test]
-async fn jobs_of_all_partitions_are_found_and_taken_once() {
-    let cluster = Cluster::start().await;
+async fn jobs_of_all_partitions_are_listed_and_leased_once() {
+    let cluster = StoreFixture::start().await;
     let jobs = cluster.client.jobs();
     assert_eq!(jobs.due(9).await.unwrap(), []);
     for name in ["a", "b", "c", "d", "e"] {
-        with_document(&cluster.client, name, DocumentKind::Lifecycle).await;
+        create_with_configuration(&cluster.client, name, DocumentKind::Lifecycle).await;
     }
-    let all = jobs.page(None).await.unwrap();
-    assert_eq!(jobs.page(Some(&all[1])).await.unwrap(), all[2..5]);
+    let all_jobs = jobs.page(None).await.unwrap();
+    assert_eq!(jobs.page(Some(&all_jobs[1])).await.unwrap(), all_jobs[2..5]);
 
     let (first, counts) =
         (jobs.due(1).await.unwrap().remove(0), JobCounts { seen: 3, done: 2, failed: 1 });
@@ -62,19 +62,20 @@ async fn jobs_of_all_partitions_are_found_and_taken_once() {
 }
 
 #[tokio::test]
-async fn events_wait_until_they_are_done() {
-    let cluster = Cluster::start().await;
+async fn events_stay_queued_until_acknowledged() {
+    let cluster = StoreFixture::start().await;
     let (client, o) = (&cluster.client, object("o"));
     let Container { account, name, .. } =
-        with_document(client, "stones", DocumentKind::Notifications).await;
+        create_with_configuration(client, "stones", DocumentKind::Notifications).await;
     let cause = Cause { user: "acme:u".parse().ok(), address: "::1".parse().ok(), via: Via::Form };
     stones(client).put_object(&o, "one").cause(cause.clone()).await.unwrap();
     stones(client).delete_object(&o).await.unwrap();
 
     let jobs = client.jobs();
     let events = jobs.events(&account, &name, 9).await.unwrap();
-    let told: Vec<_> = events.iter().map(|it| (it.kind, it.size, it.cause.clone())).collect();
-    assert_eq!(told, [(EventKind::Stored, 3, cause), (EventKind::Removed, 0, Cause::default())]);
+    let listed: Vec<_> =
+        events.iter().map(|event| (event.kind, event.size, event.cause.clone())).collect();
+    assert_eq!(listed, [(EventKind::Stored, 3, cause), (EventKind::Removed, 0, Cause::default())]);
     jobs.events_done(&account, &name, events[0].id).await.unwrap();
     assert_eq!(jobs.events(&account, &name, 9).await.unwrap(), events[1..]);
     assert_eq!(jobs.due(9).await.unwrap()[0].waiting, 1);

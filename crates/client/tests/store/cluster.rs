@@ -1,4 +1,4 @@
-//! A whole store in this process: a metadata node and a chunk server on a loopback socket.
+//! A complete cluster in this process: a metadata node and a chunk server on a loopback socket.
 
 use crate::volume_disk::VolumeDisk;
 use async_trait::async_trait;
@@ -7,10 +7,12 @@ use cairn_client::{
     ObjectName, TcpConnector, VolumeId,
 };
 use chunk::{
-    Beat, ChunkServer, DirectoryApi, Heard, Registered, Registration, VolumeConfig,
-    files::Paths,
-    identity::{Identity, VOLUME_FORMAT},
+    ChunkServer, DirectoryApi, HeartbeatReply, RegistrationReply, VolumeConfig, VolumeHeartbeat,
+    VolumeRegistration,
+    files::VolumePaths,
+    identity::{VOLUME_FORMAT, VolumeIdentity},
 };
+use kvstore::{MemoryStore, Store};
 use meta::{Node, OpenStores, PartitionStores, Services};
 use model::{ChunkName, ClusterId, Error, Policy, Role, SmallObjects, UserKey, UserName};
 use parking_lot::Mutex;
@@ -21,87 +23,98 @@ use std::{
     sync::Arc,
     time::Duration,
 };
-use store::{MemoryStore, Store};
 use tokio::{net::TcpListener, task::JoinHandle};
 use tokio_util::sync::CancellationToken;
 use transport::{App, Secret};
 
-/// Volumes of the store: enough for 4+2 with one to spare.
+/// The number of volumes: enough for 4+2 and a spare.
 pub const VOLUMES: u32 = 7;
 
 /// Partitions that containers and accounts are spread over.
 const PARTITIONS: u32 = 4;
 
 type Channel =
-    tonic::service::interceptor::InterceptedService<transport::Channel, transport::Authenticated>;
+    tonic::service::interceptor::InterceptedService<transport::Channel, transport::AuthInterceptor>;
 
-/// A store with a client to it.
-pub struct Cluster {
+/// A test cluster and a client for it.
+pub struct StoreFixture {
     pub client: Client,
     pub channel: Channel,
     pub address: String,
     pub node: Node,
-    pub packer: Option<packer::Handle>,
+    pub packer: Option<packer::PackerHandle>,
     pub disk: Arc<VolumeDisk>,
     dir: tempfile::TempDir,
     server: ChunkServer,
     stop: CancellationToken,
-    work: Vec<JoinHandle<()>>,
+    tasks: Vec<JoinHandle<()>>,
 }
 
-impl Cluster {
-    /// A store with the built-in policies and some with small metachunks: `EC` (4+2) and `COPIES`
-    /// (3) of 256 KiB, `TINY` (1) of 64 KiB, and `BY_SIZE`, which keeps up to 100 KiB as `COPIES`
-    /// and more as `EC`. Deleted chunks stay.
+impl StoreFixture {
+    /// Starts a cluster with the built-in policies and some with small metachunks: `EC` (4+2) and `COPIES` (3) of 256
+    /// KiB, `TINY` (1) of 64 KiB, and `BY_SIZE`, which stores up to 100 KiB as `COPIES` and more as `EC`. The chunks of
+    /// deleted objects are kept.
     pub async fn start() -> Self {
-        Self::start_with(None, |_| ()).await.raised().await
+        Self::start_with(None, |_| ()).await.upgrade().await
     }
 
-    /// The same, but deleted chunks go at once.
-    pub async fn start_forgetful() -> Self {
-        Self::start_with(None, |config| config.delete_grace = Duration::ZERO).await.raised().await
+    /// Like `start`, but the chunks of deleted objects are deleted immediately.
+    pub async fn start_without_grace() -> Self {
+        Self::start_with(None, |config| config.delete_grace = Duration::ZERO).await.upgrade().await
     }
 
-    /// A store at the feature level of the first release.
-    pub async fn start_unraised() -> Self {
+    /// Like `start`, but the chunks of deleted objects are deleted after `grace`.
+    pub async fn start_with_grace(grace: Duration) -> Self {
+        Self::start_with(None, |config| config.delete_grace = grace).await.upgrade().await
+    }
+
+    /// Starts a cluster at the feature level of release 0.1.
+    pub async fn start_at_level_1() -> Self {
         Self::start_with(None, |_| ()).await
     }
 
-    /// A store that takes small contents of up to 128 KiB, with a [`patient`] packer.
+    /// Starts a cluster that accepts inline data of up to 128 KiB, with a [`manual_packer`].
     pub async fn start_packing() -> Self {
-        Self::start_packing_with(patient(), |_| ()).await
+        Self::start_packing_with(manual_packer(), |_| ()).await
     }
 
-    /// The same with other settings of the packer and the metadata node.
+    /// Like `start_packing`, with other settings for the packer and the metadata node.
     pub async fn start_packing_with(
         packing: packer::Config,
         adjust: impl FnOnce(&mut meta::Config),
     ) -> Self {
-        Self::start_with(Some(packing), adjust).await.raised().await
+        Self::start_with(Some(packing), adjust).await.upgrade().await
     }
 
-    /// Packs all waiting contents.
+    /// Packs all inline data.
     pub async fn pack(&self) {
         self.packer.as_ref().unwrap().pack_now().await.unwrap();
     }
 
-    /// Empties all packs that have lost a content.
-    pub async fn empty_packs(&self) {
-        self.packer.as_ref().unwrap().empty_now().await.unwrap();
+    /// Compacts all packs that contain a deleted object.
+    pub async fn compact_packs(&self) {
+        self.packer.as_ref().unwrap().compact_now().await.unwrap();
     }
 
-    /// A client of a new user of an account.
-    pub async fn user(&self, name: &str, role: Role, of: &str) -> Client {
-        let name = UserName::new(role.is_of_account().then(|| account(of)), name).unwrap();
+    /// Pauses repair, which would otherwise rebuild any lost chunk that a read reports.
+    pub async fn pause_repairs(&self) {
+        let change = model::WorkerChange { pause_seconds: Some(3600), ..Default::default() };
+        self.client.cluster().set_worker(model::Worker::Repair, change).await.unwrap();
+    }
+
+    /// Creates a user, and returns a client for it. `account_name` is ignored for roles that belong to no account.
+    pub async fn create_user(&self, name: &str, role: Role, account_name: &str) -> Client {
+        let name =
+            UserName::new(role.is_of_account().then(|| account(account_name)), name).unwrap();
         let key = UserKey::generate([1; 32]);
         self.client.users().create(&name, role, &key).await.unwrap();
         Client::builder().seed(&self.address).user(name, key).connect().await.unwrap()
     }
 
-    async fn raised(self) -> Self {
+    async fn upgrade(self) -> Self {
         let cluster = self.client.cluster();
         cluster.raise(cluster.levels(&[]).await.unwrap().known).await.unwrap();
-        // The client learns the limit of small contents.
+        // Refresh the map, so that the client has the inline limit.
         cluster.map().await.unwrap();
         self
     }
@@ -139,7 +152,7 @@ impl Cluster {
             connector: connector.clone(),
             clock: Arc::new(|| std::time::UNIX_EPOCH.elapsed().unwrap().as_micros() as u64),
             random: Arc::new(|bytes| rand::fill(bytes)),
-            stores: Arc::new(InMemory),
+            stores: Arc::new(MemoryStoreOpener),
         };
         let (node, _) = Node::open(config, seams, keys.clone()).await.unwrap();
         let disk = Arc::new(VolumeDisk::default());
@@ -151,80 +164,83 @@ impl Cluster {
         let app = App::new(node.gate(), routes, Some(handler), Arc::new(|| Ok(())), None);
         connector.add(address.clone(), app.clone());
         let stop = CancellationToken::new();
-        let ended = || stop.clone().cancelled_owned();
-        let serving = transport::serve(listener, app, ended(), Duration::ZERO);
+        let on_stop = || stop.clone().cancelled_owned();
+        let serving = transport::serve(listener, app, on_stop(), Duration::ZERO);
         let mut work = vec![tokio::spawn(serving)];
-        let (running, until) = (node.clone(), ended());
+        let (running, until) = (node.clone(), on_stop());
         work.push(tokio::spawn(async move { running.run(until).await }));
-        node.found().await.unwrap();
-        wait_for("partitions without a leader", || node.ready().is_ok()).await;
+        node.bootstrap().await.unwrap();
+        wait_for("a leader for every partition", || node.ready().is_ok()).await;
 
         let channel = {
             let shared: Arc<dyn Connect> = connector.clone();
             transport::channel(shared, &address, &key, Duration::from_secs(5)).unwrap()
         };
-        let directory = Arc::new(Directory(DirectoryClient::new(channel.clone())));
-        let heart = server.run_heartbeats(directory, ended());
-        work.push(tokio::spawn(async move { drop(heart.await) }));
+        let directory = Arc::new(DirectoryStub(DirectoryClient::new(channel.clone())));
+        let heartbeats = server.run_heartbeats(directory, on_stop());
+        work.push(tokio::spawn(async move { drop(heartbeats.await) }));
         let daemon = || {
             Client::builder().seed(&address).access_key(key.clone()).connector(connector.clone())
         };
         let packer = packing.map(|config| {
             let packer = packer::Packer::attach(&node, daemon().build().unwrap(), config);
             let handle = packer.handle();
-            work.push(tokio::spawn(packer.run(ended())));
+            work.push(tokio::spawn(packer.run(on_stop())));
             handle
         });
         let client = daemon().connect().await.unwrap();
         let cluster =
-            Self { client, channel, address, node, packer, disk, dir, server, stop, work };
+            Self { client, channel, address, node, packer, disk, dir, server, stop, tasks: work };
         cluster.wait_for_volumes().await;
         cluster
     }
 
     async fn wait_for_volumes(&self) {
-        // Told to the directory, and the answer told to the server.
-        let known = |v: &cairn_client::Volume| self.server.volumes().get(v.id).is_ok();
+        // Wait until the directory has registered each volume, and the chunk server has received its ID.
+        let is_registered = |v: &cairn_client::Volume| self.server.volumes().get(v.id).is_ok();
         let waiting = async {
             let cluster = self.client.cluster();
-            let all = VOLUMES as usize;
-            while cluster.volumes().await.unwrap().iter().filter(|v| known(v)).count() < all {
+            let expected = VOLUMES as usize;
+            while cluster.volumes().await.unwrap().iter().filter(|v| is_registered(v)).count()
+                < expected
+            {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         };
         tokio::time::timeout(Duration::from_secs(60), waiting).await.expect("volumes are missing");
     }
 
-    /// Locates an object of [`stones`] with the request that the first release sends.
-    pub async fn locate_as_first_release(&self, name: &str) -> Result<v1::Object, Error> {
+    /// Locates an object in [`stones`] with the request that release 0.1 sends.
+    pub async fn locate_as_release_0_1(&self, name: &str) -> Result<v1::Object, Error> {
         let (account, container, object) = ("acme".into(), "stones".into(), name.into());
         let request = v1::LocateRequest { account, container, object, ..Default::default() };
-        let answer = MetadataClient::new(self.channel.clone()).locate(request).await;
-        Ok(answer.map_err(|status| proto::from_status(&status))?.into_inner().object.unwrap())
+        let response = MetadataClient::new(self.channel.clone()).locate(request).await;
+        Ok(response.map_err(|status| proto::from_status(&status))?.into_inner().object.unwrap())
     }
 
-    /// Where a chunk is kept.
-    pub fn file(&self, volume: VolumeId, chunk: &ChunkName) -> PathBuf {
+    /// The path of a chunk's file.
+    pub fn chunk_path(&self, volume: VolumeId, chunk: &ChunkName) -> PathBuf {
         let volumes = self.server.volumes();
         let path = volumes.get(volume).unwrap().path().to_owned();
-        Paths::new(&path, 1).chunk(chunk)
+        VolumePaths::new(&path, 1).chunk(chunk)
     }
 
-    /// Files of chunks, and of chunks under way, on all volumes.
-    pub fn files(&self) -> usize {
+    /// The number of complete and temporary chunk files on all volumes.
+    pub fn chunk_file_count(&self) -> usize {
         let count = |dir: PathBuf| std::fs::read_dir(dir).map_or(0, Iterator::count);
-        let of_volume = |n| {
-            let paths = Paths::new(&volume_path(self.dir.path(), n), 1);
-            let fan_outs: usize = (0..paths.fan_outs()).map(|n| count(paths.nth_fan_out(n))).sum();
+        let files_on_volume = |n| {
+            let paths = VolumePaths::new(&volume_path(self.dir.path(), n), 1);
+            let fan_outs: usize =
+                (0..paths.chunk_dir_count()).map(|n| count(paths.nth_chunk_dir(n))).sum();
             fan_outs + count(paths.temporaries())
         };
-        (1..=VOLUMES).map(of_volume).sum()
+        (1..=VOLUMES).map(files_on_volume).sum()
     }
 
-    /// Ends the store in order.
+    /// Shuts the cluster down cleanly.
     pub async fn stop(self) {
         self.stop.cancel();
-        for work in self.work {
+        for work in self.tasks {
             work.await.unwrap();
         }
         self.server.close().await;
@@ -232,8 +248,8 @@ impl Cluster {
     }
 }
 
-/// The settings of a packer that works only on request, or when 8 MiB wait.
-pub fn patient() -> packer::Config {
+/// The settings of a packer that runs only on request, or when 8 MiB of inline data have accumulated.
+pub fn manual_packer() -> packer::Config {
     let day = Duration::from_secs(24 * 3600);
     packer::Config {
         early_wait: day,
@@ -244,7 +260,7 @@ pub fn patient() -> packer::Config {
     }
 }
 
-/// The secret of every store.
+/// The secret of every test cluster.
 pub fn secret() -> Secret {
     Secret::new([7; 32])
 }
@@ -262,19 +278,20 @@ fn volume_path(dir: &Path, n: u32) -> PathBuf {
     dir.join(format!("v{n}"))
 }
 
-/// Volumes with few directories: making them is most of the start.
+/// Opens volumes with few directories, because creating them dominates the startup time.
 async fn open_volumes(dir: &Path, address: &str, disk: Arc<VolumeDisk>) -> ChunkServer {
     let volume = |n| {
         let path = volume_path(dir, n);
-        let identity = Identity {
+        let identity = VolumeIdentity {
             format: VOLUME_FORMAT,
             identity: format!("{n:032x}"),
             fan_out_digits: 1,
             cluster: None,
             id: None,
         };
-        let paths = Paths::new(&path, 1);
-        (0..paths.fan_outs()).for_each(|n| std::fs::create_dir_all(paths.nth_fan_out(n)).unwrap());
+        let paths = VolumePaths::new(&path, 1);
+        (0..paths.chunk_dir_count())
+            .for_each(|n| std::fs::create_dir_all(paths.nth_chunk_dir(n)).unwrap());
         std::fs::create_dir_all(paths.temporaries()).unwrap();
         identity.write(&disk::OsDisk, &paths.identity()).unwrap();
         VolumeConfig::disk(path, format!("host{n}.disk").parse().unwrap())
@@ -286,34 +303,35 @@ async fn open_volumes(dir: &Path, address: &str, disk: Arc<VolumeDisk>) -> Chunk
         cluster: None,
         reserve_bytes: None,
         format: false,
+        needs_volume: true,
     };
     ChunkServer::open(config, disk).await.unwrap()
 }
 
 /// State stores that live as long as the node.
-struct InMemory;
+struct MemoryStoreOpener;
 
 #[derive(Default)]
 struct MemoryStores(Mutex<BTreeMap<String, Arc<MemoryStore>>>);
 
-impl OpenStores for InMemory {
-    fn open(&self, _: &Path) -> Result<Arc<dyn PartitionStores>, store::Error> {
+impl OpenStores for MemoryStoreOpener {
+    fn open(&self, _: &Path) -> Result<Arc<dyn PartitionStores>, kvstore::Error> {
         Ok(Arc::new(MemoryStores::default()))
     }
 }
 
 impl PartitionStores for MemoryStores {
-    fn partition(&self, name: &str) -> Result<Arc<dyn Store>, store::Error> {
+    fn partition(&self, name: &str) -> Result<Arc<dyn Store>, kvstore::Error> {
         Ok(self.0.lock().entry(name.to_owned()).or_default().clone())
     }
 }
 
-/// The directory as the chunk server asks it.
-struct Directory(DirectoryClient<Channel>);
+/// The chunk server's client for the directory.
+struct DirectoryStub(DirectoryClient<Channel>);
 
 #[async_trait]
-impl DirectoryApi for Directory {
-    async fn register(&self, registration: Registration) -> Result<Registered, Error> {
+impl DirectoryApi for DirectoryStub {
+    async fn register(&self, registration: VolumeRegistration) -> Result<RegistrationReply, Error> {
         let request = v1::RegisterVolumeRequest {
             request_id: registration.request.0.to_vec(),
             cluster: registration.cluster.map(|c| c.0.to_vec()).unwrap_or_default(),
@@ -327,48 +345,52 @@ impl DirectoryApi for Directory {
             era: 0,
             kind: None,
         };
-        let answer = self.0.clone().register_volume(request).await;
-        let answer = answer.map_err(|status| proto::from_status(&status))?.into_inner();
-        let cluster = ClusterId::try_from(&answer.cluster[..])?;
-        Ok(Registered { id: VolumeId(answer.id), cluster })
+        let response = self.0.clone().register_volume(request).await;
+        let response = response.map_err(|status| proto::from_status(&status))?.into_inner();
+        let cluster = ClusterId::try_from(&response.cluster[..])?;
+        Ok(RegistrationReply { id: VolumeId(response.id), cluster })
     }
 
-    async fn heartbeat(&self, address: &str, beats: Vec<Beat>) -> Result<Heard, Error> {
-        let report = |beat: Beat| v1::heartbeat_request::Report {
-            id: beat.report.id.0,
-            identity: beat.identity,
-            capacity: beat.report.capacity,
-            free: beat.report.free,
-            score: beat.report.score.into(),
-            failed: beat.report.failed.unwrap_or_default(),
+    async fn heartbeat(
+        &self,
+        address: &str,
+        heartbeats: Vec<VolumeHeartbeat>,
+    ) -> Result<HeartbeatReply, Error> {
+        let report = |heartbeat: VolumeHeartbeat| v1::heartbeat_request::Report {
+            id: heartbeat.report.id.0,
+            identity: heartbeat.identity,
+            capacity: heartbeat.report.capacity,
+            free: heartbeat.report.free,
+            score: heartbeat.report.score.into(),
+            failed: heartbeat.report.failed.unwrap_or_default(),
             ..Default::default()
         };
-        let volumes = beats.into_iter().map(report).collect();
+        let volumes = heartbeats.into_iter().map(report).collect();
         let request = v1::HeartbeatRequest {
             address: address.to_owned(),
             volumes,
             left_out: Vec::new(),
             era: 0,
         };
-        let answer = self.0.clone().heartbeat(request).await;
-        let answer = answer.map_err(|status| proto::from_status(&status))?.into_inner();
-        let unknown = answer.unknown.into_iter().map(VolumeId).collect();
-        Ok(Heard { unknown, time: answer.time, ..Heard::default() })
+        let response = self.0.clone().heartbeat(request).await;
+        let response = response.map_err(|status| proto::from_status(&status))?.into_inner();
+        let unknown = response.unknown.into_iter().map(VolumeId).collect();
+        Ok(HeartbeatReply { unknown, time: response.time, ..HeartbeatReply::default() })
     }
 }
 
-/// Waits until something holds.
-pub async fn wait_for(what: &str, mut holds: impl FnMut() -> bool) {
+/// Waits until a condition holds.
+pub async fn wait_for(description: &str, mut condition: impl FnMut() -> bool) {
     let waiting = async {
-        while !holds() {
+        while !condition() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
     let outcome = tokio::time::timeout(Duration::from_secs(60), waiting).await;
-    outcome.unwrap_or_else(|_| panic!("never ended: {what}"));
+    outcome.unwrap_or_else(|_| panic!("timed out waiting for {description}"));
 }
 
-/// Names, for short.
+/// Parses an account name.
 pub fn account(name: &str) -> AccountName {
     name.parse().unwrap()
 }
@@ -391,7 +413,7 @@ pub async fn read(
     client.get_object(account, container, object).await?.bytes().await
 }
 
-/// A time that no test lives to see, in seconds since 1970.
+/// A time after the end of any test, in seconds since 1970.
 pub fn tomorrow() -> u64 {
     std::time::UNIX_EPOCH.elapsed().unwrap().as_secs() + 24 * 3600
 }
@@ -401,14 +423,14 @@ pub fn stones(client: &Client) -> InContainer {
     client.container(&account("acme"), &container("stones"))
 }
 
-/// All revisions of a container, with their properties and tags.
+/// All versions and delete markers of a container, with their properties and tags.
 pub async fn revisions(container: &InContainer) -> Vec<ObjectEntry> {
     let list = container.list_objects().versions(true).properties(true).tags(true);
     futures::TryStreamExt::try_collect(list.entries()).await.unwrap()
 }
 
-/// Bytes without a pattern that a misplaced block could hide in.
-pub fn content(length: usize) -> bytes::Bytes {
+/// Pseudorandom bytes, so that a misplaced block is noticed.
+pub fn test_data(length: usize) -> bytes::Bytes {
     let mut bytes = vec![0; length];
     blake3::Hasher::new().update(b"content").finalize_xof().fill(&mut bytes);
     bytes.into()

@@ -1,12 +1,12 @@
-//! Deleting, purging and flushing.
+//! Deleting objects, purging old versions, and emptying (flushing) containers.
 
-use crate::cluster::{Cluster, account, container, content, object, read, wait_for};
+use crate::cluster::{StoreFixture, account, container, object, read, test_data, wait_for};
 use cairn_client::{Error, Versioning};
 use std::time::Duration;
 
 #[tokio::test]
-async fn a_delete_marker_is_taken_back_by_its_version_alone() {
-    let cluster = Cluster::start().await;
+async fn delete_marker_is_removed_only_by_its_version() {
+    let cluster = StoreFixture::start().await;
     let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
     let name = object("cairn");
     client.create_container(&acme, &stones).versioning(Versioning::Unlimited).await.unwrap();
@@ -15,8 +15,8 @@ async fn a_delete_marker_is_taken_back_by_its_version_alone() {
     let (first, second) = (delete().await.unwrap(), delete().await.unwrap());
     assert!(first.marker && second.marker && second.version > first.version);
     assert!(matches!(read(client, &acme, &stones, &name).await, Err(Error::NoSuchObject(_))));
-    let gone = delete().version(second.version).await.unwrap();
-    assert!(!gone.marker);
+    let removal = delete().version(second.version).await.unwrap();
+    assert!(!removal.marker);
     assert!(matches!(read(client, &acme, &stones, &name).await, Err(Error::NoSuchObject(_))));
     delete().version(first.version).await.unwrap();
     assert_eq!(read(client, &acme, &stones, &name).await.unwrap(), "bytes");
@@ -27,7 +27,7 @@ async fn a_delete_marker_is_taken_back_by_its_version_alone() {
 
 #[tokio::test]
 async fn a_purge_keeps_the_newest() {
-    let cluster = Cluster::start_forgetful().await;
+    let cluster = StoreFixture::start_without_grace().await;
     let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
     let missing = client.purge_container(&acme, &stones).await;
     assert!(matches!(missing, Err(Error::NoSuchContainer(_))), "{missing:?}");
@@ -39,7 +39,7 @@ async fn a_purge_keeps_the_newest() {
     }
     client.delete_object(&acme, &stones, &b).await.unwrap();
     let purged = client.purge_container(&acme, &stones).await.unwrap();
-    assert_eq!((purged.versions, purged.markers), (0, 0), "it keeps all");
+    assert_eq!((purged.versions, purged.markers), (0, 0), "the container keeps all versions");
     let purged = client.purge_container(&acme, &stones).object(&a).keep(3).await.unwrap();
     assert_eq!(purged.versions, 2);
     client.update_container(&acme, &stones).versioning(Versioning::Keep(2)).await.unwrap();
@@ -50,15 +50,15 @@ async fn a_purge_keeps_the_newest() {
     assert_eq!(client.show_container(&acme, &stones).await.unwrap().objects, 4);
     let purge = client.purge_container(&acme, &stones).keep(0);
     let purged = purge.markers_older_than(Duration::ZERO).await.unwrap();
-    assert_eq!((purged.versions, purged.markers), (3, 1), "b as a whole, and one of a");
+    assert_eq!((purged.versions, purged.markers), (3, 1), "all of b, and one version of a");
     assert_eq!(read(client, &acme, &stones, &a).await.unwrap(), "a4");
-    wait_for("chunks of what was purged", || cluster.files() == 6).await;
+    wait_for("deletion of the purged chunks", || cluster.chunk_file_count() == 6).await;
     cluster.stop().await;
 }
 
 #[tokio::test]
-async fn a_flushed_container_is_empty_and_stays() {
-    let cluster = Cluster::start_forgetful().await;
+async fn flush_empties_a_container_and_keeps_its_properties() {
+    let cluster = StoreFixture::start_without_grace().await;
     let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
     for fast in [false, true] {
         let missing = client.flush_container(&acme, &container("missing")).fast(fast).await;
@@ -70,16 +70,16 @@ async fn a_flushed_container_is_empty_and_stays() {
             }
             let removed = client.flush_container(&acme, &stones).fast(fast).await.unwrap();
             assert_eq!(removed.versions, count);
-            let shown = client.show_container(&acme, &stones).await.unwrap();
-            assert_eq!((shown.objects, shown.bytes), (0, 0));
-            assert_eq!(shown.properties["a"], "1");
+            let info = client.show_container(&acme, &stones).await.unwrap();
+            assert_eq!((info.objects, info.bytes), (0, 0));
+            assert_eq!(info.properties["a"], "1");
             assert!(client.list_objects(&acme, &stones).await.unwrap().items.is_empty());
         }
     }
-    // Where versions are kept, only the fast one drops them.
+    // In a versioned container, only a fast flush removes the versions.
     client.update_container(&acme, &stones).versioning(Versioning::Unlimited).await.unwrap();
     for _ in 0..3 {
-        client.put_object(&acme, &stones, &object("o"), content(100)).await.unwrap();
+        client.put_object(&acme, &stones, &object("o"), test_data(100)).await.unwrap();
     }
     client.flush_container(&acme, &stones).await.unwrap();
     assert!(client.list_objects(&acme, &stones).await.unwrap().items.is_empty());
@@ -88,7 +88,7 @@ async fn a_flushed_container_is_empty_and_stays() {
     let removed = client.flush_container(&acme, &stones).fast(true).await.unwrap();
     assert_eq!((removed.versions, removed.markers), (3, 1));
     assert!(versions().await.unwrap().items.is_empty());
-    wait_for("chunks of what was flushed", || cluster.files() == 0).await;
+    wait_for("deletion of the flushed chunks", || cluster.chunk_file_count() == 0).await;
     client.delete_container(&acme, &stones).await.unwrap();
     cluster.stop().await;
 }

@@ -1,6 +1,6 @@
 //! Object lock.
 
-use crate::cluster::{Cluster, account, container, object, revisions, stones, tomorrow};
+use crate::cluster::{StoreFixture, account, container, object, revisions, stones, tomorrow};
 use cairn_client::{
     ContainerLock, DefaultRetention, Lock, LockMode, Period, Retention, Versioning, Which,
 };
@@ -9,18 +9,18 @@ const HOLD: Lock = Lock { retention: None, hold: true };
 
 #[tokio::test]
 async fn a_locked_version_stays_until_its_lock_is_lifted() {
-    let cluster = Cluster::start().await;
+    let cluster = StoreFixture::start().await;
     let (stones, o) = (stones(&cluster.client), object("o"));
     let mode = LockMode::Governance;
     let lock = ContainerLock { default: Some(DefaultRetention { mode, period: Period::Days(2) }) };
     assert!(stones.create_container().lock(lock).quota(99).await.unwrap());
-    let shown = stones.show_container().await.unwrap();
+    let info = stones.show_container().await.unwrap();
     assert_eq!(
-        (shown.lock, shown.versioning, shown.quota),
+        (info.lock, info.versioning, info.quota),
         (Some(lock), Versioning::Unlimited, Some(99))
     );
     let version = stones.put_object(&o, "deed").lock(HOLD).await.unwrap().version;
-    let before = (revisions(&stones).await, cluster.files());
+    let before = (revisions(&stones).await, cluster.chunk_file_count());
     let remove = || stones.remove_objects([(o.clone(), Which::Number(version))]);
     let shorter = Some(Retention { mode, until: tomorrow() });
     for error in [
@@ -35,7 +35,7 @@ async fn a_locked_version_stays_until_its_lock_is_lifted() {
     ] {
         assert!(error.is_locked(), "{error:?}");
     }
-    assert_eq!((revisions(&stones).await, cluster.files()), before);
+    assert_eq!((revisions(&stones).await, cluster.chunk_file_count()), before);
 
     let (acme, other) = (account("acme"), container("other"));
     let link = || stones.link_object(&o).to(&acme, &other, &o);
@@ -50,12 +50,12 @@ async fn a_locked_version_stays_until_its_lock_is_lifted() {
 }
 
 #[tokio::test]
-async fn a_flush_goes_on_behind_locked_versions() {
-    let cluster = Cluster::start().await;
+async fn flush_continues_past_locked_versions() {
+    let cluster = StoreFixture::start().await;
     let stones = stones(&cluster.client);
     stones.create_container().versioning(Versioning::Unlimited).await.unwrap();
     stones.lock_container(ContainerLock::default()).await.unwrap();
-    // More than one command looks at.
+    // More versions than one command scans.
     let put = |n| stones.put_object(&object(&format!("a{n}")), "").lock(HOLD).into_future();
     for batch in 0..11 {
         futures::future::try_join_all((0..100).map(|n| put(batch * 100 + n))).await.unwrap();
@@ -64,7 +64,7 @@ async fn a_flush_goes_on_behind_locked_versions() {
     let flush = || cluster.client.flush_container(&account("acme"), &container("stones"));
     assert_eq!(flush().fast(true).await.unwrap().versions, 1);
     assert_eq!(flush().await.unwrap().versions, 1100);
-    let shown = stones.show_container().await.unwrap();
-    assert_eq!((shown.objects, shown.live_objects), (1100, 0));
+    let info = stones.show_container().await.unwrap();
+    assert_eq!((info.objects, info.live_objects), (1100, 0));
     cluster.stop().await;
 }

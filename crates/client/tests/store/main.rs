@@ -1,11 +1,12 @@
-//! The client against a whole store: metadata node and chunk servers in this process, over
-//! loopback, with real volumes. One file per family of operations.
-#![allow(clippy::unwrap_used, reason = "a test may")]
+//! The client against a complete cluster in this process, over loopback and with real volumes. There is one file for
+//! each family of operations.
+#![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod access_keys;
 mod accounts;
 mod appends;
 mod buckets;
+mod chunk_maps;
 mod cluster;
 mod containers;
 mod deadlines;
@@ -18,12 +19,13 @@ mod objects;
 mod pack_repairs;
 mod packs;
 mod parts;
+mod permissions;
 mod protections;
-mod repeats;
+mod quotas;
+mod retries;
 mod revisions;
 mod small;
 mod snapshots;
-mod tables;
 mod truncates;
 mod uploads;
 mod volume_disk;

@@ -1,6 +1,6 @@
-//! Objects: presence, locating, deleting many.
+//! Objects: existence checks, locating, bulk deletes, timings, ranges and MD5s.
 
-use crate::cluster::{Cluster, account, container, content, object};
+use crate::cluster::{StoreFixture, account, container, object, test_data};
 use cairn_client::{
     ChunkState, Error, LocatedChunk, ObjectName, Source, Timings, TrustLevel, Versioning,
 };
@@ -9,36 +9,41 @@ use md5::{Digest, Md5};
 const METACHUNK: usize = 256 * 1024;
 
 #[tokio::test]
-async fn presence_is_as_sure_as_one_wants() {
-    let cluster = Cluster::start().await;
+async fn head_checks_chunks_according_to_the_trust_level() {
+    let cluster = StoreFixture::start().await;
+    cluster.pause_repairs().await;
     let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
     for (policy, width, k) in [("EC", 6, 4), ("COPIES", 3, 1)] {
         let name = object(policy);
-        let at = |trust| client.head_object(&acme, &stones, &name).trust(trust);
-        assert!(!at(TrustLevel::Complete).await.unwrap(), "not even its container need exist");
-        let body = content(3 * METACHUNK + 17);
+        let head_with = |trust| client.head_object(&acme, &stones, &name).trust(trust);
+        assert!(!head_with(TrustLevel::Complete).await.unwrap(), "the container need not exist");
+        let body = test_data(3 * METACHUNK + 17);
         client
             .put_object(&acme, &stones, &name, body.clone())
             .policy(policy.parse().unwrap())
             .await
             .unwrap();
-        assert!(at(TrustLevel::Complete).await.unwrap());
+        assert!(head_with(TrustLevel::Complete).await.unwrap());
 
-        // The chunks of the last metachunk go one by one.
+        // Remove the chunks of the last metachunk one by one.
         let located = client.locate_object(&acme, &stones, &name).await.unwrap();
         let last = &located.chunks[located.chunks.len() - width..];
         for (lost, chunk) in (1..).zip(last) {
             let volume = chunk.volume.as_ref().unwrap().id;
-            std::fs::remove_file(cluster.file(volume, &chunk.name)).unwrap();
-            assert!(at(TrustLevel::Metadata).await.unwrap());
-            assert_eq!(at(TrustLevel::Readable).await.unwrap(), width - lost >= k, "{lost} lost");
-            assert!(!at(TrustLevel::Complete).await.unwrap());
+            std::fs::remove_file(cluster.chunk_path(volume, &chunk.name)).unwrap();
+            assert!(head_with(TrustLevel::Metadata).await.unwrap());
+            assert_eq!(
+                head_with(TrustLevel::Readable).await.unwrap(),
+                width - lost >= k,
+                "{lost} lost"
+            );
+            assert!(!head_with(TrustLevel::Complete).await.unwrap());
         }
         let read = client.get_object(&acme, &stones, &name).await.unwrap().bytes().await;
         assert!(matches!(read, Err(Error::Corrupt(_))), "{read:?}");
     }
 
-    // A delete marker is no object.
+    // A delete marker does not count as an object.
     client.update_container(&acme, &stones).versioning(Versioning::Unlimited).await.unwrap();
     let deleted = client.delete_object(&acme, &stones, &object("EC")).await.unwrap();
     assert!(deleted.marker);
@@ -53,11 +58,11 @@ async fn presence_is_as_sure_as_one_wants() {
 }
 
 #[tokio::test]
-async fn chunk_servers_say_what_they_have() {
-    let cluster = Cluster::start().await;
+async fn locate_reports_chunk_states_and_footers() {
+    let cluster = StoreFixture::start().await;
     let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
     let name = object("cairn");
-    client.put_object(&acme, &stones, &name, content(METACHUNK + 5)).await.unwrap();
+    client.put_object(&acme, &stones, &name, test_data(METACHUNK + 5)).await.unwrap();
     let located = client.locate_object(&acme, &stones, &name).ask_servers(true).await.unwrap();
     assert_eq!(located.chunks.len(), 12);
     let footer = |chunk: &LocatedChunk| match &chunk.state {
@@ -66,7 +71,7 @@ async fn chunk_servers_say_what_they_have() {
     };
     for chunk in &located.chunks {
         let (bytes, footer) = footer(chunk);
-        let file = cluster.file(chunk.volume.as_ref().unwrap().id, &chunk.name);
+        let file = cluster.chunk_path(chunk.volume.as_ref().unwrap().id, &chunk.name);
         assert_eq!(bytes, file.metadata().unwrap().len());
         assert_eq!(footer.metachunk_length, chunk.metachunk_length);
         assert_eq!(footer.origin, located.object.extents()[0].origin);
@@ -74,9 +79,10 @@ async fn chunk_servers_say_what_they_have() {
         assert_eq!(named, (&acme, &stones, &name));
     }
     let (hash, other) = (footer(&located.chunks[0]).1, footer(&located.chunks[5]).1);
-    assert_eq!(hash.metachunk_hash, other.metachunk_hash, "of one metachunk");
+    assert_eq!(hash.metachunk_hash, other.metachunk_hash, "both belong to one metachunk");
 
-    let file = |chunk: &LocatedChunk| cluster.file(chunk.volume.as_ref().unwrap().id, &chunk.name);
+    let file =
+        |chunk: &LocatedChunk| cluster.chunk_path(chunk.volume.as_ref().unwrap().id, &chunk.name);
     std::fs::remove_file(file(&located.chunks[1])).unwrap();
     std::fs::write(file(&located.chunks[2]), b"something else").unwrap();
     let located = client.locate_object(&acme, &stones, &name).ask_servers(true).await.unwrap();
@@ -89,7 +95,7 @@ async fn chunk_servers_say_what_they_have() {
 
 #[tokio::test]
 async fn many_objects_are_deleted_by_one_call() {
-    let cluster = Cluster::start().await;
+    let cluster = StoreFixture::start().await;
     let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
     let missing = client.delete_objects(&acme, &stones, [object("o")]).await;
     assert!(matches!(missing, Err(Error::NoSuchContainer(_))), "{missing:?}");
@@ -98,17 +104,17 @@ async fn many_objects_are_deleted_by_one_call() {
     for name in &names {
         client.put_object(&acme, &stones, name, "bytes").await.unwrap();
     }
-    let asked = names.iter().cloned().chain([object("absent"), names[0].clone()]);
-    let outcomes = client.delete_objects(&acme, &stones, asked.clone()).await.unwrap();
-    let told: Vec<_> = outcomes.iter().map(|(name, _)| name.clone()).collect();
-    assert_eq!(told, asked.collect::<Vec<_>>());
+    let requested = names.iter().cloned().chain([object("absent"), names[0].clone()]);
+    let outcomes = client.delete_objects(&acme, &stones, requested.clone()).await.unwrap();
+    let returned: Vec<_> = outcomes.iter().map(|(name, _)| name.clone()).collect();
+    assert_eq!(returned, requested.collect::<Vec<_>>());
     assert!(outcomes[..8].iter().all(|(_, outcome)| outcome.is_ok()), "{outcomes:?}");
     for (_, outcome) in &outcomes[8..] {
         assert!(matches!(outcome, Err(Error::NoSuchObject(_))), "{outcome:?}");
     }
     assert!(client.list_objects(&acme, &stones).await.unwrap().items.is_empty());
 
-    // More than fit in a call, and markers where versions are kept.
+    // More objects than fit in one request, and delete markers in a versioned container.
     client.update_container(&acme, &stones).versioning(Versioning::Unlimited).await.unwrap();
     client.put_object(&acme, &stones, &names[0], "bytes").await.unwrap();
     let many = (0..1500).map(|n| object(&format!("absent{n}"))).chain([names[0].clone()]);
@@ -120,21 +126,29 @@ async fn many_objects_are_deleted_by_one_call() {
 
 #[tokio::test]
 async fn stages_are_measured() {
-    let cluster = Cluster::start().await;
+    let cluster = StoreFixture::start().await;
     let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
-    let (name, up, down) = (object("cairn"), Timings::default(), Timings::default());
-    client.put_object(&acme, &stones, &name, content(METACHUNK)).timings(&up).await.unwrap();
-    let put = up.stages();
+    let (name, upload_timings, download_timings) =
+        (object("cairn"), Timings::default(), Timings::default());
+    client
+        .put_object(&acme, &stones, &name, test_data(METACHUNK))
+        .timings(&upload_timings)
+        .await
+        .unwrap();
+    let put = upload_timings.stages();
     assert!([put.resolve, put.prepare, put.upload, put.commit].iter().all(Option::is_some));
     assert_eq!((put.ttfb, put.ttlb), (None, None));
 
-    let download = client.get_object(&acme, &stones, &name).timings(&down).await.unwrap();
-    assert!(down.stages().resolve.is_some() && down.stages().ttlb.is_none());
+    let download =
+        client.get_object(&acme, &stones, &name).timings(&download_timings).await.unwrap();
+    assert!(
+        download_timings.stages().resolve.is_some() && download_timings.stages().ttlb.is_none()
+    );
     download.bytes().await.unwrap();
-    let get = down.stages();
+    let get = download_timings.stages();
     assert!(get.resolve <= get.ttfb && get.ttfb <= get.ttlb, "{get:?}");
 
-    // What failed tells how far it came.
+    // A failed upload records the stages that it finished.
     let failed = Timings::default();
     let short = Source::reader(tokio::io::empty()).sized(1);
     client.put_object(&acme, &stones, &name, short).timings(&failed).await.unwrap_err();
@@ -143,10 +157,10 @@ async fn stages_are_measured() {
 }
 
 #[tokio::test]
-async fn any_list_of_ranges_comes_in_its_order() {
-    let cluster = Cluster::start().await;
+async fn ranges_are_returned_in_request_order() {
+    let cluster = StoreFixture::start().await;
     let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
-    let (name, body) = (object("cairn"), content(12 * METACHUNK));
+    let (name, body) = (object("cairn"), test_data(12 * METACHUNK));
     let size = body.len() as u64;
     client.put_object(&acme, &stones, &name, body.clone()).await.unwrap();
     let m = METACHUNK as u64;
@@ -169,14 +183,15 @@ async fn any_list_of_ranges_comes_in_its_order() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn uploads_at_once_have_each_its_own_md5() {
-    let cluster = Cluster::start().await;
+async fn concurrent_uploads_get_the_right_md5() {
+    let cluster = StoreFixture::start().await;
     let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
     client.create_container(&acme, &stones).await.unwrap();
-    let all = content(2 * METACHUNK + 40 * 999);
+    let all_data = test_data(2 * METACHUNK + 40 * 999);
     let put = |n: usize| {
-        // Some are so short that they are hashed where they are.
-        let data = all.slice(n * 999..[1, 1000, METACHUNK, all.len()][n % 4].max(n * 999));
+        // Some objects are so short that they are hashed on the calling thread.
+        let data =
+            all_data.slice(n * 999..[1, 1000, METACHUNK, all_data.len()][n % 4].max(n * 999));
         let policy = ["EC", "COPIES"][n % 2].parse().unwrap();
         let (client, acme, stones) = (client.clone(), acme.clone(), stones.clone());
         async move {
@@ -184,8 +199,8 @@ async fn uploads_at_once_have_each_its_own_md5() {
             let put = client.put_object(&acme, &stones, &name, data.clone()).policy(policy);
             let stored = put.expect_etag(&md5).await.unwrap();
             assert_eq!((stored.etag(), stored.size), (md5.clone(), data.len() as u64));
-            let shown = client.show_object(&acme, &stones, &name).await.unwrap();
-            assert_eq!(shown.entry.md5.map(hex::encode), Some(md5));
+            let info = client.show_object(&acme, &stones, &name).await.unwrap();
+            assert_eq!(info.entry.md5.map(hex::encode), Some(md5));
         }
     };
     futures::future::join_all((0..40).map(|n| tokio::spawn(put(n))))
@@ -193,7 +208,7 @@ async fn uploads_at_once_have_each_its_own_md5() {
         .into_iter()
         .for_each(|put| put.unwrap());
 
-    let wrong = client.put_object(&acme, &stones, &object("wrong"), all.clone());
+    let wrong = client.put_object(&acme, &stones, &object("wrong"), all_data.clone());
     let error = wrong.expect_etag(hex::encode(Md5::digest(b"another"))).await.unwrap_err();
     assert!(matches!(error, Error::EtagMismatch { algorithm: "MD5", .. }), "{error:?}");
     assert!(!client.head_object(&acme, &stones, &object("wrong")).await.unwrap());

@@ -1,13 +1,13 @@
-//! Null revisions, current versions and conditions, by the rules of S3 and of Swift.
+//! Null versions, current versions and conditions, under the rules of S3 and of Swift.
 
-use crate::cluster::{Cluster, account, container, object, revisions, stones, tomorrow};
+use crate::cluster::{StoreFixture, account, container, object, revisions, stones, tomorrow};
 use cairn_client::{
     Condition, Error, ErrorKind, Precondition, Rules, VersionId, Versioning, Which,
 };
 
 #[tokio::test]
 async fn each_protocol_has_its_rules() {
-    let cluster = Cluster::start().await;
+    let cluster = StoreFixture::start().await;
     let [s3, swift] = [Rules::S3, Rules::Swift]
         .map(|r| stones(&cluster.client.with_rules(r).traced("t".parse().unwrap())));
     let o = object("o");
@@ -19,13 +19,13 @@ async fn each_protocol_has_its_rules() {
     assert_eq!(two.id, Some(VersionId::Number(two.version)));
     assert_eq!(read(Which::Null).await.unwrap(), "one");
 
-    let end = tomorrow();
-    let make = swift.make_current(&o, two.version).until(end);
-    let made = make.condition(Condition::Version(three)).await.unwrap();
-    assert_eq!((made.id, made.etag, made.size), (two.id, Some(two.etag()), 3));
+    let expiry = tomorrow();
+    let make = swift.make_current(&o, two.version).until(expiry);
+    let changed = make.condition(Condition::Version(three)).await.unwrap();
+    assert_eq!((changed.id, changed.etag, changed.size), (two.id, Some(two.etag()), 3));
     assert_eq!(read(Which::Current).await.unwrap(), "two");
     let listed: Vec<_> = revisions(&s3).await.iter().map(|e| (e.latest, e.current_until)).collect();
-    assert_eq!(listed, [(false, None), (true, Some(end)), (false, None)]);
+    assert_eq!(listed, [(false, None), (true, Some(expiry)), (false, None)]);
 
     s3.update_container().versioning(Versioning::Paused).await.unwrap();
     assert_eq!(s3.show_container().await.unwrap().versioning, Versioning::Paused);
@@ -42,50 +42,57 @@ async fn each_protocol_has_its_rules() {
 
     assert!(matches!(swift.delete_object(&o).await, Err(Error::Invalid(_))));
     assert!(matches!(swift.append_object(&o, "x").await, Err(Error::Invalid(_))));
-    assert!(matches!(swift.update_object(&o).delete_at(Some(end)).await, Err(Error::Invalid(_))));
+    assert!(matches!(
+        swift.update_object(&o).delete_at(Some(expiry)).await,
+        Err(Error::Invalid(_))
+    ));
     cluster.stop().await;
 }
 
 #[tokio::test]
 async fn a_condition_that_does_not_hold_changes_nothing() {
-    let cluster = Cluster::start().await;
-    let (stones, o, none) = (stones(&cluster.client), object("o"), object("none"));
+    let cluster = StoreFixture::start().await;
+    let (stones, o, absent) = (stones(&cluster.client), object("o"), object("none"));
     let stored = stones.put_object(&o, "one").condition(Condition::Absent).await.unwrap();
-    let before = (revisions(&stones).await, cluster.files());
+    let before = (revisions(&stones).await, cluster.chunk_file_count());
     let put = || stones.put_object(&o, "other").condition(Condition::Present);
     let link = |to| stones.link_object(&o).to(&account("acme"), &container("stones"), to);
-    let wrong = || Condition::Size(4);
+    let false_condition = || Condition::Size(4);
     for error in [
-        put().condition(wrong()).await.unwrap_err(),
+        put().condition(false_condition()).await.unwrap_err(),
         put().precondition(Precondition::Absent).await.unwrap_err(),
-        link(&o).condition(wrong()).await.unwrap_err(),
-        stones.remove_object(&o).condition(wrong()).await.unwrap_err(),
-        stones.describe_object(&o, Default::default()).condition(wrong()).await.unwrap_err(),
+        link(&o).condition(false_condition()).await.unwrap_err(),
+        stones.remove_object(&o).condition(false_condition()).await.unwrap_err(),
+        stones
+            .describe_object(&o, Default::default())
+            .condition(false_condition())
+            .await
+            .unwrap_err(),
     ] {
         assert_eq!(error.kind(), ErrorKind::Precondition, "{error}");
     }
-    let missing = link(&none).condition(Condition::Present).await;
+    let missing = link(&absent).condition(Condition::Present).await;
     assert!(matches!(missing, Err(Error::NoSuchObject(_))), "{missing:?}");
     let many = (0..16).fold(put(), |put, _| put.condition(Condition::Present));
     assert!(matches!(many.await, Err(Error::Invalid(_))));
     assert!(matches!(
-        stones.append_object(&o, "x").condition(wrong()).await,
+        stones.append_object(&o, "x").condition(false_condition()).await,
         Err(Error::Invalid(_))
     ));
-    assert_eq!((revisions(&stones).await, cluster.files()), before);
+    assert_eq!((revisions(&stones).await, cluster.chunk_file_count()), before);
     put().condition(Condition::Etag(stored.etag())).await.unwrap();
     cluster.stop().await;
 }
 
 #[tokio::test]
-async fn many_removals_are_answered_in_order_and_markers_keep_a_container() {
-    let cluster = Cluster::start().await;
+async fn bulk_removal_keeps_order_and_markers_block_container_deletion() {
+    let cluster = StoreFixture::start().await;
     let (native, s3) = (stones(&cluster.client), stones(&cluster.client.with_rules(Rules::S3)));
     s3.create_container().versioning(Versioning::Unlimited).await.unwrap();
     let version = s3.put_object(&object("o"), "").await.unwrap().version;
     let missing = |n| (object(&format!("m{n}")), Which::Current);
-    let all = (0..1000).map(missing).chain([(object("o"), Which::Number(version))]);
-    let outcomes = s3.remove_objects(all).await.unwrap();
+    let targets = (0..1000).map(missing).chain([(object("o"), Which::Number(version))]);
+    let outcomes = s3.remove_objects(targets).await.unwrap();
     assert_eq!(outcomes.into_iter().position(|removal| removal.unwrap().found), Some(1000));
     assert_eq!(revisions(&s3).await, []);
 
@@ -99,8 +106,8 @@ async fn many_removals_are_answered_in_order_and_markers_keep_a_container() {
 }
 
 #[tokio::test]
-async fn other_calls_go_by_the_current_version_and_the_versioning() {
-    let cluster = Cluster::start().await;
+async fn other_calls_respect_the_current_version_and_the_versioning() {
+    let cluster = StoreFixture::start().await;
     let (client, acme, name, o) =
         (&cluster.client, account("acme"), container("stones"), object("o"));
     let stones = stones(client);

@@ -1,4 +1,4 @@
-//! Small contents, as callers of the library see them.
+//! Small objects, as callers of the library see them.
 
 mod lost;
 mod network;

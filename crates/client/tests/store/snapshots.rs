@@ -1,7 +1,7 @@
 //! Snapshots of containers.
 
 use crate::cluster::{
-    Cluster, account, container, content, object, read, revisions, tomorrow, wait_for,
+    StoreFixture, account, container, object, read, revisions, test_data, tomorrow, wait_for,
 };
 use cairn_client::{
     AccountName, Client, ContainerName, DescriptionChanges, Error, Object, ObjectEntry, Rules,
@@ -15,21 +15,22 @@ async fn versions(client: &Client, a: &AccountName, c: &ContainerName) -> Vec<Ob
     revisions(&client.container(a, c)).await
 }
 
-/// A container with versions, a marker, appended, empty, linked and drained objects.
+/// Fills a container with versions, a delete marker, appended, empty and linked objects, and one whose data was
+/// discarded.
 async fn fill(client: &Client, acme: &AccountName, stones: &ContainerName) {
     let create = client.create_container(acme, stones).property("of", "stones");
     create.await.unwrap();
     client.put_object(acme, stones, &object("o02"), "the null revision").await.unwrap();
     client.update_container(acme, stones).versioning(Versioning::Unlimited).await.unwrap();
     for n in 0..100 {
-        let put = client.put_object(acme, stones, &object(&format!("o{n:02}")), content(100 + n));
+        let put = client.put_object(acme, stones, &object(&format!("o{n:02}")), test_data(100 + n));
         let policy = if n % 2 == 0 { "EC" } else { "COPIES" };
         put.policy(policy.parse().unwrap()).property("n", n.to_string()).await.unwrap();
     }
     for n in 0..3 {
-        client.put_object(acme, stones, &object("o07"), content(10 * n)).await.unwrap();
+        client.put_object(acme, stones, &object("o07"), test_data(10 * n)).await.unwrap();
     }
-    client.append_object(acme, stones, &object("o08"), content(300_000)).await.unwrap();
+    client.append_object(acme, stones, &object("o08"), test_data(300_000)).await.unwrap();
     client.delete_object(acme, stones, &object("o09")).await.unwrap();
     client.drain_object(acme, stones, &object("o10")).await.unwrap();
     let link = client.link_object(acme, stones, &object("o08"));
@@ -37,8 +38,8 @@ async fn fill(client: &Client, acme: &AccountName, stones: &ContainerName) {
 }
 
 #[tokio::test]
-async fn a_snapshot_is_what_its_source_was() {
-    let cluster = Cluster::start().await;
+async fn snapshot_equals_its_source() {
+    let cluster = StoreFixture::start().await;
     let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
     fill(client, &acme, &stones).await;
     let (other, snap) = (account("other"), container("snap"));
@@ -47,11 +48,11 @@ async fn a_snapshot_is_what_its_source_was() {
     assert_eq!((snapshot.objects, snapshot.bytes), (source.objects, source.bytes));
 
     assert_eq!(versions(client, &other, &snap).await, versions(client, &acme, &stones).await);
-    let shown = client.show_container(&other, &snap).await.unwrap();
-    assert_eq!(shown.snapshot_of, Some(source.id));
-    assert_eq!(shown.properties, source.properties);
-    let told = client.show_account(&other).await.unwrap();
-    assert_eq!((told.containers, told.objects), (1, source.objects));
+    let info = client.show_container(&other, &snap).await.unwrap();
+    assert_eq!(info.snapshot_of, Some(source.id));
+    assert_eq!(info.properties, source.properties);
+    let usage = client.show_account(&other).await.unwrap();
+    assert_eq!((usage.containers, usage.objects), (1, source.objects));
     for name in ["o00", "o01", "o07", "o08", "link"].map(object) {
         let bytes = read(client, &acme, &stones, &name).await.unwrap();
         assert!(read(client, &other, &snap, &name).await.unwrap() == bytes, "{name}");
@@ -63,11 +64,11 @@ async fn a_snapshot_is_what_its_source_was() {
         let same = chunks(&old).iter().zip(chunks(&new)).filter(|(a, b)| a.1 == b.1).count();
         assert_eq!(same, 0, "{name}");
     }
-    // It stays as it is, and its source goes on.
-    let refused = client.put_object(&other, &snap, &object("o"), "x").await;
-    assert!(matches!(refused, Err(Error::Conflict(_))), "{refused:?}");
+    // The snapshot is read-only, and its source is writable again.
+    let rejected = client.put_object(&other, &snap, &object("o"), "x").await;
+    assert!(matches!(rejected, Err(Error::Conflict(_))), "{rejected:?}");
     client.put_object(&acme, &stones, &object("o00"), "changed").await.unwrap();
-    assert!(read(client, &other, &snap, &object("o00")).await.unwrap() == content(100));
+    assert!(read(client, &other, &snap, &object("o00")).await.unwrap() == test_data(100));
 
     let existing = client.snapshot_container(&acme, &stones, &other, &snap).await;
     assert!(matches!(existing, Err(Error::AlreadyExists(_))), "{existing:?}");
@@ -84,11 +85,11 @@ async fn a_snapshot_is_what_its_source_was() {
 }
 
 #[tokio::test]
-async fn a_snapshot_that_was_broken_off_is_taken_up_again() {
-    let cluster = Cluster::start().await;
+async fn interrupted_snapshot_is_resumed() {
+    let cluster = StoreFixture::start().await;
     let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
     fill(client, &acme, &stones).await;
-    // These come first, so the job copies them before it is broken off.
+    // These names sort first, so the job copies them before it is interrupted.
     let swift = client.with_rules(Rules::Swift).container(&acme, &stones);
     let names = ["a0", "a1", "a2", "a3", "a4", "a5", "a6"].map(object);
     let mut numbers = Vec::new();
@@ -99,30 +100,30 @@ async fn a_snapshot_that_was_broken_off_is_taken_up_again() {
         numbers.push(three);
     }
     let snap = container("snap");
-    let take = || client.snapshot_container(&acme, &stones, &acme, &snap).lease(LEASE);
-    let files = cluster.files();
-    let job = tokio::spawn(take().into_future());
-    wait_for("nothing is copied", || cluster.files() > files + 60).await;
+    let take_snapshot = || client.snapshot_container(&acme, &stones, &acme, &snap).lease(LEASE);
+    let files = cluster.chunk_file_count();
+    let job = tokio::spawn(take_snapshot().into_future());
+    wait_for("the first copies", || cluster.chunk_file_count() > files + 60).await;
     job.abort();
-    assert!(job.await.unwrap_err().is_cancelled(), "it was to be broken off before its end");
+    assert!(job.await.unwrap_err().is_cancelled(), "the job finished before it was interrupted");
 
-    // What is half is not seen, and the source is frozen until the lease is over.
+    // The partial snapshot is hidden, and the source is frozen until the lease expires.
     let hidden = client.show_container(&acme, &snap).await;
     assert!(matches!(hidden, Err(Error::NoSuchContainer(_))), "{hidden:?}");
-    let taken = client.create_container(&acme, &snap).await;
-    assert!(matches!(taken, Err(Error::Conflict(_))), "{taken:?}");
+    let name_in_use = client.create_container(&acme, &snap).await;
+    assert!(matches!(name_in_use, Err(Error::Conflict(_))), "{name_in_use:?}");
     let busy = client.put_object(&acme, &stones, &object("o00"), "changed").await;
     assert!(matches!(busy, Err(Error::Unavailable(_))), "{busy:?}");
     let mut waited = Duration::ZERO;
     while client.put_object(&acme, &stones, &object("o00"), "changed").await.is_err() {
         tokio::time::sleep(Duration::from_millis(50)).await;
         waited += Duration::from_millis(50);
-        assert!(waited < Duration::from_secs(60), "the lease never ends");
+        assert!(waited < Duration::from_secs(60), "the lease never expires");
     }
     client.delete_object(&acme, &stones, &object("o01")).await.unwrap();
     let marker = client.list_objects(&acme, &stones).versions(true).prefix("o01").await.unwrap();
     assert_eq!(marker.items.len(), 2);
-    // Changes that modify no version. The last name stays as it is.
+    // These changes update no version's modification time. The last object is left unchanged.
     let tagged = || DescriptionChanges {
         tags: Some([("k".into(), "v".into())].into()),
         ..Default::default()
@@ -134,27 +135,27 @@ async fn a_snapshot_that_was_broken_off_is_taken_up_again() {
     swift.describe_object(&names[4], tagged()).await.unwrap();
     swift.describe_object(&names[5], tagged()).version(numbers[5][2]).await.unwrap();
 
-    let snapshot = take().await.unwrap();
+    let snapshot = take_snapshot().await.unwrap();
     let expected = versions(client, &acme, &stones).await;
     assert_eq!(versions(client, &acme, &snap).await, expected);
-    assert!((snapshot.imported as usize) < expected.len(), "{snapshot:?} goes on");
+    assert!((snapshot.imported as usize) < expected.len(), "{snapshot:?} did not resume");
     assert_eq!(read(client, &acme, &snap, &object("o00")).await.unwrap(), "changed");
     cluster.stop().await;
 }
 
 #[tokio::test]
-async fn a_snapshot_that_nobody_finishes_can_be_discarded() {
-    let cluster = Cluster::start_forgetful().await;
+async fn interrupted_snapshot_can_be_discarded() {
+    let cluster = StoreFixture::start_without_grace().await;
     let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
     fill(client, &acme, &stones).await;
-    let (snap, files) = (container("snap"), cluster.files());
-    let none = client.discard_snapshot(&acme, &snap).await;
-    assert!(matches!(none, Err(Error::NoSuchContainer(_))), "{none:?}");
-    let take = client.snapshot_container(&acme, &stones, &acme, &snap).lease(LEASE);
-    let job = tokio::spawn(take.into_future());
-    wait_for("nothing is copied", || cluster.files() > files + 60).await;
+    let (snap, files) = (container("snap"), cluster.chunk_file_count());
+    let no_snapshot = client.discard_snapshot(&acme, &snap).await;
+    assert!(matches!(no_snapshot, Err(Error::NoSuchContainer(_))), "{no_snapshot:?}");
+    let take_snapshot = client.snapshot_container(&acme, &stones, &acme, &snap).lease(LEASE);
+    let job = tokio::spawn(take_snapshot.into_future());
+    wait_for("the first copies", || cluster.chunk_file_count() > files + 60).await;
     job.abort();
-    assert!(job.await.unwrap_err().is_cancelled(), "it was to be broken off before its end");
+    assert!(job.await.unwrap_err().is_cancelled(), "the job finished before it was interrupted");
     client.discard_snapshot(&acme, &snap).await.unwrap();
     client.thaw_container(&acme, &stones).await.unwrap();
     client.put_object(&acme, &snap, &object("o"), "x").await.unwrap();

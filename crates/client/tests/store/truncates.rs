@@ -1,15 +1,15 @@
-//! Cutting objects short, and draining them.
+//! Truncating objects, and discarding their data.
 
-use crate::cluster::{Cluster, account, container, content, object, read, wait_for};
+use crate::cluster::{StoreFixture, account, container, object, read, test_data, wait_for};
 use cairn_client::{Error, TrustLevel, Versioning};
 
 const METACHUNK: u64 = 256 * 1024;
 
 #[tokio::test]
-async fn any_size_up_to_the_present_one_can_be_cut_to() {
-    let cluster = Cluster::start().await;
+async fn object_can_be_truncated_to_any_smaller_size() {
+    let cluster = StoreFixture::start().await;
     let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
-    let body = content(3 * METACHUNK as usize + 1000);
+    let body = test_data(3 * METACHUNK as usize + 1000);
     let size = body.len() as u64;
     for policy in ["EC", "COPIES"] {
         // The second extent begins in the middle of what would be the third metachunk.
@@ -25,29 +25,32 @@ async fn any_size_up_to_the_present_one_can_be_cut_to() {
 
             let beyond = client.truncate_object(&acme, &stones, &name, size + 1).await;
             assert!(matches!(beyond, Err(Error::Invalid(_))), "{beyond:?}");
-            let done = client.truncate_object(&acme, &stones, &name, cut).await.unwrap();
-            assert_eq!((done.version, done.before, done.size), (put.version, size, cut));
-            assert!(done.rewritten < METACHUNK, "{done:?}");
-            let shown = client.show_object(&acme, &stones, &name).await.unwrap();
-            assert_eq!((shown.entry.size, shown.entry.content), (cut, put.content));
+            let truncated = client.truncate_object(&acme, &stones, &name, cut).await.unwrap();
+            assert_eq!(
+                (truncated.version, truncated.before, truncated.size),
+                (put.version, size, cut)
+            );
+            assert!(truncated.rewritten < METACHUNK, "{truncated:?}");
+            let info = client.show_object(&acme, &stones, &name).await.unwrap();
+            assert_eq!((info.entry.size, info.entry.content), (cut, put.content));
             let bytes = read(client, &acme, &stones, &name).await.unwrap();
             assert!(bytes == body.slice(..cut as usize), "{policy} cut to {cut}");
             let head = client.head_object(&acme, &stones, &name).trust(TrustLevel::Complete);
             assert!(head.await.unwrap());
 
-            // What was cut can grow again.
+            // A truncated object can be appended to.
             client.append_object(&acme, &stones, &name, "more").await.unwrap();
             let bytes = read(client, &acme, &stones, &name).await.unwrap();
             assert!(bytes == [&body[..cut as usize], b"more"].concat(), "{policy} cut to {cut}");
         }
     }
-    let shown = client.show_container(&acme, &stones).await.unwrap();
+    let info = client.show_container(&acme, &stones).await.unwrap();
     let page = client.list_objects(&acme, &stones).await.unwrap();
     let sizes = page.items.iter().map(|item| match item {
         cairn_client::ListedName::Entry(entry) => entry.size,
         other => panic!("{other:?}"),
     });
-    assert_eq!(shown.bytes, sizes.sum::<u64>());
+    assert_eq!(info.bytes, sizes.sum::<u64>());
 
     let missing = client.truncate_object(&acme, &stones, &object("missing"), 0).await;
     assert!(matches!(missing, Err(Error::NoSuchObject(_))), "{missing:?}");
@@ -55,8 +58,8 @@ async fn any_size_up_to_the_present_one_can_be_cut_to() {
 }
 
 #[tokio::test]
-async fn an_older_version_is_cut_alone() {
-    let cluster = Cluster::start().await;
+async fn truncating_an_old_version_leaves_the_latest_unchanged() {
+    let cluster = StoreFixture::start().await;
     let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
     let name = object("cairn");
     client.create_container(&acme, &stones).versioning(Versioning::Unlimited).await.unwrap();
@@ -70,10 +73,10 @@ async fn an_older_version_is_cut_alone() {
 }
 
 #[tokio::test]
-async fn a_cut_that_races_with_appends_loses_neither() {
-    let cluster = Cluster::start().await;
+async fn truncation_that_races_with_appends_stays_consistent() {
+    let cluster = StoreFixture::start().await;
     let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
-    let body = content(600_000);
+    let body = test_data(600_000);
     for round in 0..4 {
         let name = object(&format!("o{round}"));
         client.put_object(&acme, &stones, &name, body.clone()).await.unwrap();
@@ -84,9 +87,9 @@ async fn a_cut_that_races_with_appends_loses_neither() {
         let cut = async { client.truncate_object(&acme, &stones, &name, 300_001).await.unwrap() };
         tokio::join!(append("a"), cut, append("b"), append("c"));
         let bytes = read(client, &acme, &stones, &name).await.unwrap();
-        let (kept, tail) = bytes.split_at(300_001);
-        assert!(kept == &body[..300_001]);
-        // Those that came before the cut went with it; no two of the same are there.
+        let (retained, tail) = bytes.split_at(300_001);
+        assert!(retained == &body[..300_001]);
+        // Appends before the truncation are cut off, and no append appears twice.
         let mut letters = tail.to_vec();
         letters.sort_unstable();
         letters.dedup();
@@ -97,29 +100,29 @@ async fn a_cut_that_races_with_appends_loses_neither() {
 }
 
 #[tokio::test]
-async fn a_drained_object_keeps_everything_but_its_bytes() {
-    let cluster = Cluster::start_forgetful().await;
+async fn discarding_data_keeps_the_metadata() {
+    let cluster = StoreFixture::start_without_grace().await;
     let (client, acme, stones) = (&cluster.client, account("acme"), container("stones"));
     let name = object("cairn");
-    let put = client.put_object(&acme, &stones, &name, content(600_000));
+    let put = client.put_object(&acme, &stones, &name, test_data(600_000));
     let put = put.property("height", "2 m").await.unwrap();
     let missing = client.drain_object(&acme, &stones, &object("missing")).await;
     assert!(matches!(missing, Err(Error::NoSuchObject(_))), "{missing:?}");
     client.drain_object(&acme, &stones, &name).await.unwrap();
     client.drain_object(&acme, &stones, &name).await.unwrap();
-    wait_for("chunks of a drained object", || cluster.files() == 0).await;
+    wait_for("deletion of the drained object's chunks", || cluster.chunk_file_count() == 0).await;
 
-    let drained = |outcome: Result<(), Error>| matches!(outcome, Err(Error::Drained(_)));
-    assert!(drained(read(client, &acme, &stones, &name).await.map(drop)));
-    assert!(drained(client.locate_object(&acme, &stones, &name).await.map(drop)));
-    assert!(drained(client.append_object(&acme, &stones, &name, "x").await.map(drop)));
-    assert!(drained(client.truncate_object(&acme, &stones, &name, 3).await.map(drop)));
+    let is_drained_error = |outcome: Result<(), Error>| matches!(outcome, Err(Error::Drained(_)));
+    assert!(is_drained_error(read(client, &acme, &stones, &name).await.map(drop)));
+    assert!(is_drained_error(client.locate_object(&acme, &stones, &name).await.map(drop)));
+    assert!(is_drained_error(client.append_object(&acme, &stones, &name, "x").await.map(drop)));
+    assert!(is_drained_error(client.truncate_object(&acme, &stones, &name, 3).await.map(drop)));
     let link = client.link_object(&acme, &stones, &name).to(&acme, &stones, &object("link"));
-    assert!(drained(link.await.map(drop)));
+    assert!(is_drained_error(link.await.map(drop)));
 
-    let shown = client.show_object(&acme, &stones, &name).await.unwrap();
-    assert!(shown.entry.drained);
-    let entry = (shown.entry.size, shown.entry.version, shown.entry.hash);
+    let info = client.show_object(&acme, &stones, &name).await.unwrap();
+    assert!(info.entry.drained);
+    let entry = (info.entry.size, info.entry.version, info.entry.hash);
     assert_eq!(entry, (600_000, put.version, Some(put.hash)));
     assert_eq!(client.show_container(&acme, &stones).await.unwrap().bytes, 600_000);
     let head = |trust| client.head_object(&acme, &stones, &name).trust(trust);
@@ -132,6 +135,6 @@ async fn a_drained_object_keeps_everything_but_its_bytes() {
     client.drain_object(&acme, &stones, &name).await.unwrap();
     client.delete_object(&acme, &stones, &name).await.unwrap();
     assert_eq!(client.show_container(&acme, &stones).await.unwrap().bytes, 0);
-    wait_for("chunks of deleted objects", || cluster.files() == 0).await;
+    wait_for("deletion of all chunks", || cluster.chunk_file_count() == 0).await;
     cluster.stop().await;
 }

@@ -1,24 +1,24 @@
 //! The disk of the volumes, whose free space a test can set.
 
-use disk::{Disk, Entry, File, Mode, OsDisk, Space};
+use disk::{DirEntry, Disk, DiskSpace, File, OpenMode, OsDisk};
 use parking_lot::Mutex;
 use std::{io, path::Path, sync::Arc};
 
 #[derive(Default)]
-pub struct VolumeDisk(Mutex<Option<Space>>);
+pub struct VolumeDisk(Mutex<Option<DiskSpace>>);
 
 impl VolumeDisk {
-    /// From now on it has so much free of 1 GiB. The reserve of such a volume is 64 MiB.
+    /// Sets the free space, out of a total of 1 GiB. The reserve of such a volume is 64 MiB.
     pub fn set_free(&self, free: u64) {
-        *self.0.lock() = Some(Space { total: 1 << 30, free, read_only: false });
+        *self.0.lock() = Some(DiskSpace { total: 1 << 30, free, read_only: false, inodes: None });
     }
 }
 
 impl Disk for VolumeDisk {
-    fn space(&self, path: &Path) -> io::Result<Space> {
+    fn space(&self, path: &Path) -> io::Result<DiskSpace> {
         self.0.lock().map_or_else(|| OsDisk.space(path), Ok)
     }
-    fn open(&self, path: &Path, mode: Mode) -> io::Result<Arc<dyn File>> {
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
         OsDisk.open(path, mode)
     }
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -39,7 +39,7 @@ impl Disk for VolumeDisk {
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
         OsDisk.sync_dir(path)
     }
-    fn read_dir(&self, path: &Path) -> io::Result<Vec<Entry>> {
+    fn read_dir(&self, path: &Path) -> io::Result<Vec<DirEntry>> {
         OsDisk.read_dir(path)
     }
     fn exists(&self, path: &Path) -> io::Result<bool> {

@@ -1,41 +1,46 @@
-//! Small contents whose tries are declined, late or unanswered. They are empty, so no chunk is needed.
+//! Inline writes whose attempts are declined, late or get no response. The objects are empty, so no chunk is needed.
 
-use super::{Act, NOON, Script, patient_client};
+use super::{MAP_TIME, ScriptedAction, ServerScript, client_with_timeout};
 use crate::{Error, Stored};
 use proto::v1::{self, small_response::Outcome};
 use std::{sync::Arc, time::Duration};
 
-/// The time that answers tell: an hour ahead of the map's.
-pub(super) const LOG_TIME: u64 = NOON + 3_600_000_000;
+/// The log time in responses: an hour ahead of the map's.
+pub(super) const LOG_TIME: u64 = MAP_TIME + 3_600_000_000;
 
 const UNTIMELY: Outcome = Outcome::Untimely(v1::Empty {});
 
-async fn put(first: Act, outcomes: &[Outcome]) -> (Result<Stored, Error>, Arc<Script>) {
-    let (client, script) = patient_client([("store_small", first)], Duration::from_secs(30));
-    script.outcomes.lock().extend(outcomes.iter().cloned());
+async fn put(
+    first: ScriptedAction,
+    outcomes: &[Outcome],
+) -> (Result<Stored, Error>, Arc<ServerScript>) {
+    let (client, script) = client_with_timeout([("store_small", first)], Duration::from_secs(30));
+    script.inline_outcomes.lock().extend(outcomes.iter().cloned());
     let container = client.container(&"a".parse().unwrap(), &"c".parse().unwrap());
     (container.put_object(&"o".parse().unwrap(), "").await, script)
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_time_of_a_request_is_corrected_only_if_every_try_was_answered() {
+async fn request_time_is_corrected_only_if_every_attempt_got_a_response() {
     let stored = Outcome::Stored(v1::CommitResponse { content: vec![3; 16], ..Default::default() });
-    let corrected =
-        |script: &Script| Vec::from_iter(script.first_sent.lock().iter().map(|at| *at >= LOG_TIME));
-    let (outcome, script) = put(Act::Answer, &[UNTIMELY, stored]).await;
+    let uses_log_time = |script: &ServerScript| {
+        Vec::from_iter(script.first_sent.lock().iter().map(|at| *at >= LOG_TIME))
+    };
+    let (outcome, script) = put(ScriptedAction::Respond, &[UNTIMELY, stored]).await;
     outcome.unwrap();
-    assert_eq!(corrected(&script), [false, true]);
+    assert_eq!(uses_log_time(&script), [false, true]);
 
-    let (outcome, script) = put(Act::BreakOff, &[UNTIMELY, UNTIMELY]).await;
+    let (outcome, script) = put(ScriptedAction::Disconnect, &[UNTIMELY, UNTIMELY]).await;
     assert!(matches!(outcome, Err(Error::Indeterminate(_))), "{outcome:?}");
-    assert_eq!(corrected(&script), [false; 3]);
+    assert_eq!(uses_log_time(&script), [false; 3]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn chunks_after_an_unanswered_try_have_its_id_and_its_time() {
-    let (outcome, script) = put(Act::Hang, &[Outcome::AsChunks("off".into())]).await;
+async fn fallback_to_chunks_reuses_id_and_time_of_an_unresolved_attempt() {
+    let (outcome, script) = put(ScriptedAction::Hang, &[Outcome::AsChunks("off".into())]).await;
     outcome.unwrap();
-    // The answer names no blob of this upload, so the bytes came first.
+    // The response references no blob of this upload, so the client concludes that the inline attempt was applied, and
+    // aborts its blob.
     assert_eq!(
         script.methods(),
         ["store_small", "store_small", "prepare", "store_object", "abort"]

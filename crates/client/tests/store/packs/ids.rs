@@ -1,9 +1,9 @@
-//! The id of a pack is no blob of an object.
+//! A pack's ID cannot be used as an object's blob ID.
 
 use super::*;
 use proto::v1::{self, metadata_client::MetadataClient, uploads_client::UploadsClient};
 
-/// A message about the container `stones`, with some more fields.
+/// A request for the container `stones`, with the given additional fields.
 macro_rules! message {
     ($kind:ident $(, $field:ident)*) => {
         v1::$kind {
@@ -16,38 +16,39 @@ macro_rules! message {
 }
 
 #[track_caller]
-fn refused<T: std::fmt::Debug>(answer: Result<T, tonic::Status>) {
-    let error = proto::from_status(&answer.unwrap_err());
+fn assert_rejected<T: std::fmt::Debug>(response: Result<T, tonic::Status>) {
+    let error = proto::from_status(&response.unwrap_err());
     assert!(error.message.contains("is a pack"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_call_takes_the_id_of_a_pack() {
-    let cluster = start(patient()).await;
+async fn no_call_accepts_a_pack_id() {
+    let cluster = start(manual_packer()).await;
     put_all(&cluster, &[1], "TINY").await;
     cluster.pack().await;
     let mut metadata = MetadataClient::new(cluster.channel.clone());
     let (object, small, id) = ("1".to_owned(), true, vec![1; 16]);
-    let found = metadata.locate(message!(LocateRequest, object, small)).await.unwrap().into_inner();
-    let (entry, pack) = (found.object.unwrap().entry, found.small.unwrap().pack.unwrap());
+    let response =
+        metadata.locate(message!(LocateRequest, object, small)).await.unwrap().into_inner();
+    let (entry, pack) = (response.object.unwrap().entry, response.small.unwrap().pack.unwrap());
 
     let blob = pack.blob.clone();
     let tail = Some(v1::NewExtent { extent: Some(pack), staged_rows: None });
-    refused(metadata.prepare(message!(PrepareRequest, blob)).await);
-    refused(metadata.stage_page(message!(StagePageRequest, blob)).await);
-    refused(metadata.truncate_object(message!(TruncateObjectRequest, tail)).await);
+    assert_rejected(metadata.prepare(message!(PrepareRequest, blob)).await);
+    assert_rejected(metadata.stage_page(message!(StagePageRequest, blob)).await);
+    assert_rejected(metadata.truncate_object(message!(TruncateObjectRequest, tail)).await);
     for (blob, extent) in [(blob, None), (id.clone(), tail)] {
         let extents = Vec::from_iter(extent.clone());
-        refused(metadata.commit(message!(CommitRequest, object, blob, extents)).await);
-        refused(metadata.store_object(message!(StoreObjectRequest, blob, extents)).await);
-        refused(
+        assert_rejected(metadata.commit(message!(CommitRequest, object, blob, extents)).await);
+        assert_rejected(metadata.store_object(message!(StoreObjectRequest, blob, extents)).await);
+        assert_rejected(
             metadata.import_version(message!(ImportVersionRequest, entry, blob, extents)).await,
         );
         let (hash, md5) = (vec![0; 32], vec![0; 16]);
         let part = Some(v1::Part { number: 1, blob, hash, md5, ..Default::default() });
         let upload = Some(v1::UploadRef { id: id.clone(), ..message!(UploadRef, object) });
         let request = v1::StorePartRequest { upload, part, extent, ..Default::default() };
-        refused(UploadsClient::new(cluster.channel.clone()).store_part(request).await);
+        assert_rejected(UploadsClient::new(cluster.channel.clone()).store_part(request).await);
     }
     cluster.stop().await;
 }

@@ -1,6 +1,6 @@
-//! A network that holds back one request, and new connections from then on.
+//! A network that delays one request, and blocks new connections from then on until it is restored.
 
-use crate::cluster::{Cluster, secret};
+use crate::cluster::{StoreFixture, secret};
 use cairn_client::{BoxIo, Client, Connect, TcpConnector};
 use futures::future::BoxFuture;
 use std::{io, sync::Arc};
@@ -14,54 +14,61 @@ use tokio_util::sync::CancellationToken;
 const HEADERS: u8 = 1;
 
 #[derive(Clone, Default)]
-pub struct Network {
-    /// The first request with these bytes is lost: its connection breaks.
-    pub loses: Option<&'static str>,
-    /// Requests with these bytes get no answer.
-    pub swallows: Option<String>,
+pub struct LossyNetwork {
+    /// The first request that contains these bytes is held back, and the client's connection breaks.
+    pub hold_back: Option<&'static str>,
+    /// Requests that contain these bytes are discarded, and get no response.
+    pub discard: Option<String>,
+    /// Cancelled when the request has been held back.
     pub lost: CancellationToken,
-    pub mended: CancellationToken,
-    /// The lost request, and its connection to the server.
-    pub held: Arc<Mutex<Option<Held>>>,
+    /// The test cancels this to allow new connections again.
+    pub restored: CancellationToken,
+    /// The request that was held back, and its connection to the server.
+    pub held: Arc<Mutex<Option<HeldRequest>>>,
 }
 
-type Held = (Vec<u8>, BoxIo);
+type HeldRequest = (Vec<u8>, BoxIo);
 
-impl Network {
-    pub async fn client(&self, cluster: &Cluster) -> Client {
+impl LossyNetwork {
+    pub async fn client(&self, cluster: &StoreFixture) -> Client {
         let builder = Client::builder().seed(&cluster.address).access_key(secret().keys().daemon);
         builder.connector(Arc::new(self.clone())).connect().await.unwrap()
     }
 
-    /// Lets the lost request arrive, and waits until the server answers it.
+    /// Delivers the request that was held back, and waits for the server's response.
     pub async fn deliver(&self) {
         let (request, mut server) = self.held.lock().await.take().unwrap();
         server.write_all(&request).await.unwrap();
-        let mut head = [0; 9];
-        while head[3] != HEADERS {
-            server.read_exact(&mut head).await.unwrap();
-            server.read_exact(&mut vec![0; payload_bytes(&head)]).await.unwrap();
+        let mut frame_header = [0; 9];
+        while frame_header[3] != HEADERS {
+            server.read_exact(&mut frame_header).await.unwrap();
+            server.read_exact(&mut vec![0; payload_bytes(&frame_header)]).await.unwrap();
         }
     }
 
-    async fn carry(self, mut client: DuplexStream, mut server: BoxIo) -> io::Result<()> {
+    async fn forward(self, mut client: DuplexStream, mut server: BoxIo) -> io::Result<()> {
         loop {
-            let (mut up, mut down) = (Vec::with_capacity(1 << 16), Vec::with_capacity(1 << 16));
+            let (mut from_client, mut from_server) =
+                (Vec::with_capacity(1 << 16), Vec::with_capacity(1 << 16));
             let count = tokio::select! {
-                count = client.read_buf(&mut up) => count?,
-                count = server.read_buf(&mut down) => count?,
+                count = client.read_buf(&mut from_client) => count?,
+                count = server.read_buf(&mut from_server) => count?,
             };
-            let has = |text: &str| up.windows(text.len()).any(|it| it == text.as_bytes());
+            let has = |text: &str| {
+                from_client.windows(text.len()).any(|window| window == text.as_bytes())
+            };
             if count == 0 {
                 return Ok(());
-            } else if self.loses.is_some_and(has) && !self.lost.is_cancelled() {
-                while !ends_a_request(&up) && client.read_buf(&mut up).await? > 0 {}
-                *self.held.lock().await = Some((up, server));
+            } else if self.hold_back.is_some_and(has) && !self.lost.is_cancelled() {
+                while !ends_a_request(&from_client) && client.read_buf(&mut from_client).await? > 0
+                {
+                }
+                *self.held.lock().await = Some((from_client, server));
                 self.lost.cancel();
                 return Ok(());
-            } else if !self.swallows.as_deref().is_some_and(has) {
-                server.write_all(&up).await?;
-                client.write_all(&down).await?;
+            } else if !self.discard.as_deref().is_some_and(has) {
+                server.write_all(&from_client).await?;
+                client.write_all(&from_server).await?;
             }
         }
     }
@@ -77,15 +84,15 @@ fn ends_a_request(frames: &[u8]) -> bool {
         && (frames[3..5] == [0, 1] || ends_a_request(&frames[9 + payload_bytes(frames)..]))
 }
 
-impl Connect for Network {
+impl Connect for LossyNetwork {
     fn connect(&self, address: &str) -> BoxFuture<'static, io::Result<BoxIo>> {
         let (network, connecting) = (self.clone(), TcpConnector.connect(address));
         Box::pin(async move {
             if network.lost.is_cancelled() {
-                network.mended.cancelled().await;
+                network.restored.cancelled().await;
             }
             let (near, far) = tokio::io::duplex(1 << 16);
-            tokio::spawn(network.carry(far, connecting.await?));
+            tokio::spawn(network.forward(far, connecting.await?));
             Ok(Box::new(near) as BoxIo)
         })
     }

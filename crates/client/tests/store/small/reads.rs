@@ -1,42 +1,42 @@
-//! Reads from the metadata and from packs, with damage and moves.
+//! Reads of inline and packed objects, with damage and moves.
 
-use super::{network::Network, place, read};
-use crate::cluster::{Cluster, content, object, stones};
+use super::{network::LossyNetwork, place, read};
+use crate::cluster::{StoreFixture, object, stones, test_data};
 use cairn_client::{ByteRange, Error, Role, Rules, TrustLevel};
 use std::{fs, path::PathBuf, time::Duration};
 
-/// A store whose only pack holds `o` and then `p`.
-async fn packed() -> Cluster {
-    let cluster = Cluster::start_packing().await;
+/// Starts a cluster whose only pack holds `o` and then `p`.
+async fn start_with_pack() -> StoreFixture {
+    let cluster = StoreFixture::start_packing().await;
     for (name, size) in [("o", 100), ("p", 4000)] {
-        stones(&cluster.client).put_object(&object(name), content(size)).await.unwrap();
+        stones(&cluster.client).put_object(&object(name), test_data(size)).await.unwrap();
     }
     cluster.pack().await;
     cluster
 }
 
 /// The files of the chunks that hold `o`.
-async fn files(cluster: &Cluster) -> Vec<PathBuf> {
+async fn files(cluster: &StoreFixture) -> Vec<PathBuf> {
     let placed = stones(&cluster.client).place_of_object(&object("o")).await.unwrap();
     let chunks = placed.located.chunks.into_iter();
-    chunks.map(|chunk| cluster.file(chunk.volume.unwrap().id, &chunk.name)).collect()
+    chunks.map(|chunk| cluster.chunk_path(chunk.volume.unwrap().id, &chunk.name)).collect()
 }
 
 #[tokio::test]
-async fn daemons_and_users_read_ranges_wherever_the_content_is() {
-    let cluster = Cluster::start_packing().await;
-    let user = cluster.user("bob", Role::Reader, "acme").await;
+async fn daemons_and_users_read_ranges_of_inline_and_packed_objects() {
+    let cluster = StoreFixture::start_packing().await;
+    let user = cluster.create_user("bob", Role::Reader, "acme").await;
     let mut stored = Vec::new();
-    // The last content crosses a border of metachunks.
+    // The last object crosses a metachunk boundary.
     for policy in ["EC", "COPIES"] {
         for size in [10, 100_000, 90_000, 128 << 10] {
             let o = object(&format!("{policy}{size}"));
-            let put = stones(&cluster.client).put_object(&o, content(size));
+            let put = stones(&cluster.client).put_object(&o, test_data(size));
             put.policy(policy.parse().unwrap()).await.unwrap();
-            stored.push((o, content(size)));
+            stored.push((o, test_data(size)));
         }
     }
-    for _waiting_then_packed in 0..2 {
+    for _inline_then_packed in 0..2 {
         for stones in [stones(&cluster.client), stones(&user)] {
             for (o, bytes) in &stored {
                 let download = stones.get_object(o).range(3..).range(0..=4).await.unwrap();
@@ -52,15 +52,15 @@ async fn daemons_and_users_read_ranges_wherever_the_content_is() {
 
 #[tokio::test]
 async fn a_flipped_bit_reaches_no_reader_of_a_range() {
-    let cluster = packed().await;
+    let cluster = start_with_pack().await;
     let (stones, file) = (stones(&cluster.client), files(&cluster).await.remove(0));
     let mut chunk = fs::read(&file).unwrap();
     chunk[50] ^= 1;
     fs::write(&file, &chunk).unwrap();
-    // The neighbour shares the damaged block.
-    assert_eq!(read(&stones, "p").await, content(4000));
+    // The neighboring object shares the damaged block.
+    assert_eq!(read(&stones, "p").await, test_data(4000));
     let download = stones.get_object(&object("o")).range(50..=50).await.unwrap();
-    assert_eq!(download.bytes().await.unwrap(), content(51).slice(50..));
+    assert_eq!(download.bytes().await.unwrap(), test_data(51).slice(50..));
     let repair = stones.repair_object(&object("o")).wait(Duration::from_secs(60));
     assert!(repair.await.unwrap().is_whole());
     assert!(place(&stones, "o").await.is_some());
@@ -68,13 +68,13 @@ async fn a_flipped_bit_reaches_no_reader_of_a_range() {
 }
 
 #[tokio::test]
-async fn a_reader_has_a_missing_chunk_of_a_pack_repaired() {
-    let cluster = packed().await;
+async fn read_triggers_the_repair_of_a_missing_pack_chunk() {
+    let cluster = start_with_pack().await;
     let stones = stones(&cluster.client);
     fs::remove_file(&files(&cluster).await[0]).unwrap();
     let repaired = async {
         while !files(&cluster).await.iter().all(|file| file.exists()) {
-            assert_eq!(read(&stones, "o").await, content(100));
+            assert_eq!(read(&stones, "o").await, test_data(100));
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
@@ -84,9 +84,10 @@ async fn a_reader_has_a_missing_chunk_of_a_pack_repaired() {
 
 #[tokio::test]
 async fn trust_levels_look_at_the_chunks_of_the_pack() {
-    let cluster = packed().await;
+    let cluster = start_with_pack().await;
+    cluster.pause_repairs().await;
     let callers =
-        [stones(&cluster.client), stones(&cluster.user("bob", Role::Reader, "acme").await)];
+        [stones(&cluster.client), stones(&cluster.create_user("bob", Role::Reader, "acme").await)];
     for (file, readable) in files(&cluster).await.iter().zip([true, true, false]) {
         fs::remove_file(file).unwrap();
         for stones in &callers {
@@ -103,40 +104,40 @@ async fn trust_levels_look_at_the_chunks_of_the_pack() {
 }
 
 #[tokio::test]
-async fn a_silent_volume_is_decoded_around() {
-    let cluster = packed().await;
+async fn read_decodes_around_an_unresponsive_volume() {
+    let cluster = start_with_pack().await;
     let placed = stones(&cluster.client).place_of_object(&object("o")).await.unwrap();
-    let swallows = Some(placed.located.chunks[0].name.to_string());
-    let client = Network { swallows, ..Network::default() }.client(&cluster).await;
-    assert_eq!(read(&stones(&client), "o").await, content(100));
+    let discard = Some(placed.located.chunks[0].name.to_string());
+    let client = LossyNetwork { discard, ..LossyNetwork::default() }.client(&cluster).await;
+    assert_eq!(read(&stones(&client), "o").await, test_data(100));
     assert_eq!((client.counters().stripes_decoded(), client.counters().bytes_read()), (1, 100));
     cluster.stop().await;
 }
 
 #[tokio::test]
-async fn a_reader_follows_a_content_whose_pack_is_gone() {
-    let cluster = packed().await;
+async fn read_follows_an_object_whose_pack_was_deleted() {
+    let cluster = start_with_pack().await;
     let (stones, o) = (stones(&cluster.client), object("o"));
-    let (opened, old) = (stones.get_object(&o).open().await.unwrap(), files(&cluster).await);
+    let (opened, old_files) = (stones.get_object(&o).open().await.unwrap(), files(&cluster).await);
     let read = || opened.read([ByteRange::From(0)]).unwrap().bytes();
     stones.delete_object(&object("p")).await.unwrap();
-    cluster.empty_packs().await;
-    old.iter().for_each(|file| fs::remove_file(file).unwrap());
-    assert_eq!(read().await.unwrap(), content(100));
+    cluster.compact_packs().await;
+    old_files.iter().for_each(|file| fs::remove_file(file).unwrap());
+    assert_eq!(read().await.unwrap(), test_data(100));
     stones.append_object(&o, "more").await.unwrap();
-    assert_eq!(read().await.unwrap(), content(100));
+    assert_eq!(read().await.unwrap(), test_data(100));
     stones.truncate_object(&o, 10).await.unwrap();
     assert!(matches!(read().await, Err(Error::Unavailable(_))));
     cluster.stop().await;
 }
 
 #[tokio::test]
-async fn a_gateway_is_shown_a_packed_content_without_its_method() {
-    let cluster = packed().await;
+async fn show_with_rules_omits_the_method_of_a_packed_object() {
+    let cluster = start_with_pack().await;
     let native = stones(&cluster.client).show_object(&object("o")).await.unwrap();
-    let shown =
+    let info =
         stones(&cluster.client.with_rules(Rules::S3)).show_object(&object("o")).await.unwrap();
     assert!(native.method.is_some());
-    assert_eq!((shown.method, shown.entry.hash), (None, native.entry.hash));
+    assert_eq!((info.method, info.entry.hash), (None, native.entry.hash));
     cluster.stop().await;
 }

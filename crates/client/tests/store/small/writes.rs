@@ -2,7 +2,8 @@
 
 use super::{place, read};
 use crate::cluster::{
-    Cluster, account, container, content, object, patient, policy, revisions, stones, wait_for,
+    StoreFixture, account, container, manual_packer, object, policy, revisions, stones, test_data,
+    wait_for,
 };
 use cairn_client::{
     Condition, Ending, Error, Precondition, Role, SmallPlace, Source, Timings, Versioning,
@@ -12,21 +13,21 @@ use packer::Packer;
 use std::{io::Cursor, time::Instant};
 
 #[tokio::test]
-async fn contents_up_to_the_limit_need_no_chunks() {
-    let cluster = Cluster::start_packing_with(patient(), |config| {
+async fn objects_up_to_the_inline_limit_need_no_chunks() {
+    let cluster = StoreFixture::start_packing_with(manual_packer(), |config| {
         config.small_bytes = 1000;
         config.policies = vec![policy("EC", "ec/algo=rs_vand,k=4,m=2", 1)];
     })
     .await;
     let (stones, o) = (stones(&cluster.client), object("o"));
     for size in [0, 1, 1000, 1001, 5000] {
-        for source in [content(size).into(), Source::reader(Cursor::new(content(size)))] {
+        for source in [test_data(size).into(), Source::reader(Cursor::new(test_data(size)))] {
             let timings = Timings::default();
             let stored = stones.put_object(&o, source).md5(true).timings(&timings).await.unwrap();
             assert_eq!(stored.waiting, (1..=1000).contains(&size));
-            assert_eq!(cluster.files() > 0, size > 1000);
-            assert_eq!(stored.etag(), hex::encode(Md5::digest(content(size))));
-            assert_eq!(read(&stones, "o").await, content(size));
+            assert_eq!(cluster.chunk_file_count() > 0, size > 1000);
+            assert_eq!(stored.etag(), hex::encode(Md5::digest(test_data(size))));
+            assert_eq!(read(&stones, "o").await, test_data(size));
             let stages = timings.stages();
             assert!(
                 stages.resolve.and(stages.prepare).and(stages.upload).and(stages.commit).is_some()
@@ -37,12 +38,12 @@ async fn contents_up_to_the_limit_need_no_chunks() {
 }
 
 #[tokio::test]
-async fn the_options_of_an_upload_hold() {
-    let cluster = Cluster::start_packing().await;
+async fn upload_options_apply_to_inline_objects() {
+    let cluster = StoreFixture::start_packing().await;
     let (stones, o) = (stones(&cluster.client), object("o"));
     let put = || stones.put_object(&o, "bytes");
     assert!(matches!(put().autocreate(false).await, Err(Error::NoSuchContainer(_))));
-    let (silent, _held) = tokio::io::duplex(1);
+    let (silent, _open_writer) = tokio::io::duplex(1);
     let slow = stones.put_object(&o, Source::reader(silent).sized(5)).autocreate(false);
     assert!(matches!(slow.await, Err(Error::NoSuchContainer(_))));
     let unread = Source::from("bytes").watched(|_| panic!("the source was read"));
@@ -64,15 +65,15 @@ async fn the_options_of_an_upload_hold() {
     assert!(matches!(put().precondition(Precondition::Absent).await, Err(Error::Precondition(_))));
     put().keep_latest().await.unwrap();
     assert!(matches!(stones.put_object(&object("p"), "bytes").await, Err(Error::Exhausted(_))));
-    assert_eq!((revisions(&stones).await.len(), cluster.files()), (2, 0));
+    assert_eq!((revisions(&stones).await.len(), cluster.chunk_file_count()), (2, 0));
     cluster.stop().await;
 }
 
 #[tokio::test]
-async fn a_repetition_as_chunks_finds_the_try_with_bytes() {
-    let cluster = Cluster::start().await;
+async fn retry_as_chunks_finds_the_inline_attempt() {
+    let cluster = StoreFixture::start().await;
     let (stones, o) = (stones(&cluster.client), object("o"));
-    let packer = Packer::attach(&cluster.node, cluster.client.clone(), patient());
+    let packer = Packer::attach(&cluster.node, cluster.client.clone(), manual_packer());
     cluster.client.cluster().map().await.unwrap();
     stones.create_container().versioning(Versioning::Unlimited).await.unwrap();
     let put = |n| stones.put_object(&o, "once").condition(Condition::Absent).repeatable([1; 32], n);
@@ -83,15 +84,15 @@ async fn a_repetition_as_chunks_finds_the_try_with_bytes() {
     let link = stones.link_object(&o).to(&account("acme"), &container("stones"), &object("link"));
     assert!(!link.await.unwrap().waiting);
     assert_eq!(put(3).await.unwrap().version, first.version);
-    wait_for("chunks of the last try", || cluster.files() == 6).await;
+    wait_for("deletion of the last attempt's chunks", || cluster.chunk_file_count() == 6).await;
     assert_eq!([read(&stones, "o").await, read(&stones, "link").await], ["once"; 2]);
     cluster.stop().await;
 }
 
 #[tokio::test]
-async fn copies_leave_a_content_in_its_place_and_changes_give_it_chunks() {
-    let cluster = Cluster::start_packing().await;
-    let user = cluster.user("ann", Role::Admin, "acme").await;
+async fn copies_leave_a_small_object_in_place_and_changes_move_it_to_chunks() {
+    let cluster = StoreFixture::start_packing().await;
+    let user = cluster.create_user("ann", Role::Admin, "acme").await;
     let (stones, acme) = (stones(&user), account("acme"));
     let [source, links, snapshot] = ["stones", "links", "snapshot"].map(container);
     stones.put_object(&object("packed"), "packed").await.unwrap();
@@ -117,15 +118,15 @@ async fn copies_leave_a_content_in_its_place_and_changes_give_it_chunks() {
 }
 
 #[tokio::test]
-async fn a_snapshot_shares_chunks_where_its_target_declines_bytes() {
-    let cluster = Cluster::start().await;
-    // This client saw the map before the node had a packer.
-    let (declined, acme, copy) = (&cluster.client, account("acme"), container("copy"));
-    let daemon = super::network::Network::default().client(&cluster).await;
-    let packer = Packer::attach(&cluster.node, daemon.clone(), patient());
+async fn snapshot_shares_chunks_if_its_target_declines_inline_data() {
+    let cluster = StoreFixture::start().await;
+    // This client fetched the map before the node had a packer, so it believes that inline data is not accepted.
+    let (stale_client, acme, copy) = (&cluster.client, account("acme"), container("copy"));
+    let daemon = super::network::LossyNetwork::default().client(&cluster).await;
+    let packer = Packer::attach(&cluster.node, daemon.clone(), manual_packer());
     daemon.cluster().map().await.unwrap();
     assert!(stones(&daemon).put_object(&object("o"), "bytes").await.unwrap().waiting);
-    declined.snapshot_container(&acme, &container("stones"), &acme, &copy).await.unwrap();
+    stale_client.snapshot_container(&acme, &container("stones"), &acme, &copy).await.unwrap();
     assert_eq!(read(&daemon.container(&acme, &copy), "o").await, "bytes");
     drop(packer);
     cluster.stop().await;
