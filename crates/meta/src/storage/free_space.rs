@@ -1,104 +1,214 @@
-//! The free space on the disk of the data directory, and which commands it allows.
+//! The free space on the data directory's disk, and which commands it allows.
 //!
-//! The reserve is room for files that a node has to write whatever it is asked: segments of the
-//! log, tables of the state stores and copies of them while they are merged, snapshots. Commands
-//! that add to the metadata are refused as soon as less is free. Deletes are still taken, because
-//! they make room, and stop short of the last of it: a log or a state store that cannot write ends
-//! the node, and a node without room still serves reads.
+//! The reserve is for files that a node must always be able to write: log segments, the state stores' tables
+//! and their compaction output, and snapshots. Commands that grow the metadata are rejected once free bytes or
+//! inodes fall below it. Deletes are still accepted, because they free space, but stop before the disk is
+//! completely full: a failed write to the log or a state store is fatal, whereas a full node still serves reads.
 
+mod ballast;
+
+pub use ballast::Ballast;
+
+use crate::Config;
+use diagnosis::DiskStatus;
 use model::{Error, ErrorKind, NodeId, Subject};
 use parking_lot::Mutex;
-use std::{path::PathBuf, time::Duration};
+use std::{fmt, path::PathBuf, time::Duration};
 use tokio::time::{Instant, timeout};
 use wal::Wal;
 
-/// How old the look may be that a command is judged by. One look costs microseconds, and in this
-/// time a fast disk takes some megabytes.
-const FRESH: Duration = Duration::from_millis(10);
+/// Maximum age of the measurement used to admit a command. A measurement costs microseconds, and a fast
+/// disk writes a few megabytes in this time.
+const MAX_MEASUREMENT_AGE: Duration = Duration::from_millis(10);
 
-/// How long a command waits for a look.
-const PATIENCE: Duration = Duration::from_secs(1);
+/// How long a command waits for a measurement.
+const MEASURE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Free bytes below which no command is taken: as many as all state stores together gather of
-/// records and write out at once. Small contents have stopped at the reserve. Less than chunk servers
-/// leave free on a disk that they share with the node.
-pub const LAST_BYTES: u64 = 32 << 20;
+/// Free bytes below which no command is accepted: the combined write buffers of all state stores. Inline data needs no
+/// allowance, because it is already rejected at the reserve. This is less than chunk servers leave free on a disk that
+/// they share with the node.
+pub const MIN_FREE_BYTES: u64 = 32 << 20;
 
-/// The part of a small reserve that takes the place of [`LAST_BYTES`].
-const LAST_PART: u64 = 8;
+/// With a small reserve, the minimum is the reserve divided by this, if that is less than [`MIN_FREE_BYTES`].
+const MIN_FREE_DIVISOR: u64 = 8;
+
+/// The reserve of inodes: some tables and snapshots for each partition.
+const RESERVE_INODES: u64 = 512;
+
+/// Free inodes below which no command is accepted.
+const MIN_FREE_INODES: u64 = 64;
+
+fn min_free_bytes(reserve_bytes: u64) -> u64 {
+    MIN_FREE_BYTES.min(reserve_bytes / MIN_FREE_DIVISOR)
+}
+
+/// Why a node accepts only deletes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SpaceShortage {
+    Bytes,
+    Inodes,
+    Quota,
+}
+
+impl fmt::Display for SpaceShortage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Bytes => "its free space has reached the reserve",
+            Self::Inodes => "its free inodes have reached the reserve",
+            Self::Quota => "a quota of its file system is exhausted",
+        })
+    }
+}
+
+/// A measurement of free space.
+#[derive(Debug, Clone, Copy)]
+pub struct SpaceMeasurement {
+    /// Bytes that the file system reports as free.
+    pub free: u64,
+    /// Bytes that the node can count on: fewer under a quota, and none without inodes.
+    pub usable: u64,
+    pub shortage: Option<SpaceShortage>,
+}
 
 /// Watches the free space of a node's data directory.
-pub struct Room {
+pub struct SpaceMonitor {
     node: NodeId,
     data_dir: PathBuf,
     reserve_bytes: u64,
     wal: Wal,
-    /// The last look, and when it ended.
-    seen: Mutex<Option<(Instant, wal::Room)>>,
-    /// Held during a look. Others wait for it and share its result.
-    looking: tokio::sync::Mutex<()>,
+    ballast: Option<Ballast>,
+    /// The last measurement, and when it finished.
+    last: Mutex<Option<(Instant, SpaceMeasurement)>>,
+    /// Held during a measurement. Other callers wait and share its result.
+    measuring: tokio::sync::Mutex<()>,
+    /// When a write was last rejected for lack of space, on this disk or on volumes.
+    last_rejection: Mutex<Option<Instant>>,
 }
 
-impl Room {
-    /// Of a node whose log is in its data directory.
-    pub fn new(node: NodeId, data_dir: PathBuf, reserve_bytes: u64, wal: Wal) -> Self {
-        let (seen, looking) = (Mutex::default(), tokio::sync::Mutex::default());
-        Self { node, data_dir, reserve_bytes, wal, seen, looking }
+impl SpaceMonitor {
+    /// Watches the data directory that holds `wal`.
+    pub fn new(node: NodeId, config: &Config, wal: Wal, ballast: Option<Ballast>) -> Self {
+        let (data_dir, reserve_bytes) = (config.data_dir.clone(), config.reserve_bytes);
+        let (measurement, measuring, last_rejection) = Default::default();
+        Self {
+            node,
+            data_dir,
+            reserve_bytes,
+            wal,
+            ballast,
+            last: measurement,
+            measuring,
+            last_rejection,
+        }
     }
 
-    /// Free space as last looked at.
-    pub fn seen(&self) -> Option<wal::Room> {
-        self.seen.lock().map(|(_, room)| room)
+    /// The last measurement.
+    pub fn last_measurement(&self) -> Option<SpaceMeasurement> {
+        self.last.lock().map(|(_, measurement)| measurement)
     }
 
-    /// Whether less than the reserve was free at the last look.
+    /// Whether the last measurement allows only deletes.
     pub fn is_low(&self) -> bool {
-        self.seen().is_some_and(|room| room.low)
+        self.last_measurement().is_some_and(|measurement| measurement.shortage.is_some())
     }
 
-    /// Whether nothing was taken any more at the last look.
+    /// Whether the last measurement allows no command at all.
     pub fn is_exhausted(&self) -> bool {
-        self.seen().is_some_and(|room| room.free < self.last_bytes())
+        self.last_measurement()
+            .is_some_and(|measurement| measurement.usable < min_free_bytes(self.reserve_bytes))
     }
 
-    fn last_bytes(&self) -> u64 {
-        LAST_BYTES.min(self.reserve_bytes / LAST_PART)
+    /// Records that a write was rejected for lack of space, on this disk or on volumes.
+    pub fn note_rejection(&self) {
+        *self.last_rejection.lock() = Some(Instant::now());
     }
 
-    /// Looks at the disk.
+    /// Whether a write was rejected for lack of space within the last `span`.
+    pub fn has_rejected_within(&self, span: Duration) -> bool {
+        self.last_rejection.lock().is_some_and(|at| at.elapsed() < span)
+    }
+
+    /// Creates or deletes the ballast as the disk requires. `is_busy` means that the node has changes to write.
+    pub async fn maintain_ballast(&self, is_busy: bool) {
+        if let Some(ballast) = &self.ballast {
+            // A timeout is ignored here: a hung disk is detected when the log is written.
+            let _timed_out = timeout(MEASURE_TIMEOUT, ballast.maintain(is_busy)).await;
+        }
+    }
+
+    /// Measures the free space.
     ///
     /// # Errors
-    /// The file system does not say what is free.
-    pub async fn look(&self) -> Result<wal::Room, wal::Error> {
-        self.look_within(Duration::ZERO).await
+    /// The file system does not report it.
+    pub async fn measure(&self) -> Result<SpaceMeasurement, wal::Error> {
+        self.measure_within(Duration::ZERO).await
     }
 
-    /// The last look if it is younger than `age`, or else a new one.
-    async fn look_within(&self, age: Duration) -> Result<wal::Room, wal::Error> {
-        let recent = || self.seen.lock().filter(|(at, _)| at.elapsed() < age);
-        if let Some((_, room)) = recent() {
-            return Ok(room);
+    /// The last measurement if it is younger than `age`, or else a new one.
+    async fn measure_within(&self, age: Duration) -> Result<SpaceMeasurement, wal::Error> {
+        let recent = || self.last.lock().filter(|(at, _)| at.elapsed() < age);
+        if let Some((_, measurement)) = recent() {
+            return Ok(measurement);
         }
-        let _one_at_a_time = self.looking.lock().await;
-        if let Some((_, room)) = recent() {
-            return Ok(room);
+        let _guard = self.measuring.lock().await;
+        if let Some((_, measurement)) = recent() {
+            return Ok(measurement);
         }
-        let room = self.wal.space().await?;
-        let before = self.seen.lock().replace((Instant::now(), room));
-        let was_low = before.is_some_and(|(_, before)| before.low);
-        match (was_low, room.low) {
-            (false, true) => tracing::error!(
-                free = room.free,
+        let previous_shortage =
+            self.last_measurement().and_then(|measurement| measurement.shortage);
+        let measurement = self.assess(self.wal.space().await?, previous_shortage);
+        *self.last.lock() = Some((Instant::now(), measurement));
+        match measurement.shortage {
+            now if now == previous_shortage => {}
+            Some(why) => tracing::error!(
+                free = measurement.free,
                 reserve = self.reserve_bytes,
-                "the disk is nearly full: only deletes are taken"
+                "the metadata disk is nearly full, so only deletes are accepted: {why}"
             ),
-            (true, false) => tracing::info!(free = room.free, "the disk has room again"),
-            _ => {}
+            None => tracing::info!(
+                free = measurement.free,
+                "the metadata disk has enough free space again"
+            ),
         }
-        Ok(room)
+        Ok(measurement)
     }
 
-    /// Refuses a command while there is too little room for any.
+    /// Decides whether there is a shortage. A shortage ends only well above the reserve, because a rejected upload
+    /// frees its own space.
+    fn assess(
+        &self,
+        space: wal::LogSpace,
+        previous_shortage: Option<SpaceShortage>,
+    ) -> SpaceMeasurement {
+        let (free, inodes) = (space.free, space.inodes.unwrap_or(u64::MAX));
+        let needed = |kind, reserve| match previous_shortage == Some(kind) {
+            true => DiskStatus::resumes_at(reserve),
+            false => reserve,
+        };
+        let is_over_quota = (space.low && free >= self.reserve_bytes)
+            || self.ballast.as_ref().is_some_and(Ballast::is_over_quota);
+        let shortage = if free < needed(SpaceShortage::Bytes, self.reserve_bytes) {
+            Some(SpaceShortage::Bytes)
+        } else if inodes < needed(SpaceShortage::Inodes, RESERVE_INODES) {
+            Some(SpaceShortage::Inodes)
+        } else {
+            is_over_quota.then_some(SpaceShortage::Quota)
+        };
+        let usable = match is_over_quota {
+            _ if inodes < MIN_FREE_INODES => 0,
+            true => free.min(Ballast::bytes(self.reserve_bytes)),
+            false => free,
+        };
+        SpaceMeasurement { free, usable, shortage }
+    }
+
+    /// A measurement fresh enough for a command, if available. The maintenance worker warns of a file system
+    /// that does not report free space; a hung one is detected when the log is written.
+    async fn recent_measurement(&self) -> Option<SpaceMeasurement> {
+        timeout(MEASURE_TIMEOUT, self.measure_within(MAX_MEASUREMENT_AGE)).await.ok()?.ok()
+    }
+
+    /// Rejects a command while there is too little space for any.
     ///
     /// # Errors
     /// [`ErrorKind::Exhausted`].
@@ -108,43 +218,52 @@ impl Room {
 
     /// As [`Self::check`], once `bytes` more are on the disk.
     pub async fn check_after(&self, bytes: u64) -> Result<(), Error> {
-        match timeout(PATIENCE, self.look_within(FRESH)).await {
-            Ok(Ok(room)) if room.free < self.last_bytes() + bytes => Err(self.exhausted(
-                "full: it takes no changes, not even deletes, until something else is removed from \
-                 the file system of",
-            )),
-            // The keeper warns of a file system that does not say what is free. One that does not
-            // answer shows when the log is written.
-            _ => Ok(()),
+        let is_short = |measurement: &SpaceMeasurement| {
+            measurement.usable < min_free_bytes(self.reserve_bytes) + bytes
+        };
+        let mut short = self.recent_measurement().await.filter(is_short);
+        if short.is_some() && self.ballast.is_some() {
+            self.maintain_ballast(true).await;
+            short = timeout(MEASURE_TIMEOUT, self.measure())
+                .await
+                .ok()
+                .and_then(Result::ok)
+                .filter(is_short);
         }
+        short.map_or(Ok(()), |measurement| {
+            let how = "full: the node accepts no changes, not even deletes, until other files are \
+             removed from the file system of";
+            Err(self.exhausted_error(how, measurement.shortage.unwrap_or(SpaceShortage::Bytes)))
+        })
     }
 
-    /// Refuses a command that adds to the metadata while less than the reserve is free.
+    /// Rejects a command that grows the metadata while less than the reserve is free.
     ///
     /// # Errors
     /// [`ErrorKind::Exhausted`].
     pub async fn check_growth(&self) -> Result<(), Error> {
-        match timeout(PATIENCE, self.look_within(FRESH)).await {
-            Ok(Ok(room)) if room.low => {
-                Err(self
-                    .exhausted("nearly full: it takes only deletes until there is room again in"))
-            }
-            _ => Ok(()),
-        }
+        let Some(why) =
+            self.recent_measurement().await.and_then(|measurement| measurement.shortage)
+        else {
+            return Ok(());
+        };
+        self.note_rejection();
+        Err(self.exhausted_error(
+            "nearly full: the node accepts only deletes until space is freed in",
+            why,
+        ))
     }
 
-    /// Whether twice the reserve would stay free after `bytes` more. Small contents need that much:
-    /// they have another way, and must leave room for the metadata that has none.
-    pub async fn has_ample(&self, bytes: u64) -> bool {
-        match timeout(PATIENCE, self.look_within(FRESH)).await {
-            Ok(Ok(room)) => room.free >= self.reserve_bytes.saturating_mul(2).saturating_add(bytes),
-            _ => true,
-        }
+    /// Whether twice the reserve would stay free after writing `bytes`. Inline data requires that much: it can
+    /// be written as chunks instead, and must leave space for metadata, which cannot.
+    pub async fn has_ample_space(&self, bytes: u64) -> bool {
+        let ample = self.reserve_bytes.saturating_mul(2).saturating_add(bytes);
+        self.recent_measurement().await.is_none_or(|measurement| measurement.usable >= ample)
     }
 
-    fn exhausted(&self, how: &str) -> Error {
+    fn exhausted_error(&self, how: &str, why: SpaceShortage) -> Error {
         let (node, dir) = (self.node, self.data_dir.display());
-        let message = format!("the disk of metadata node {node} is {how} {dir}");
+        let message = format!("the disk of metadata node {node} is {how} {dir}; {why}");
         Error::new(ErrorKind::Exhausted, Subject::Node, message)
     }
 }

@@ -1,41 +1,51 @@
 //! Disks of metadata nodes with little free space.
 
-use super::harness::{
-    Cluster, PATIENCE, Served, close_all, create, data, leader, snapshot, wait_for,
+use super::{
+    disk::{FreeSpaceControl, NodeDisk, WriteGate},
+    harness::{
+        NodeCluster, RunningNode, TEST_TIMEOUT, allow_elections, close_all, create_accounts,
+        data_partition, leader, pinned_leader, read_view, take_snapshot, wait_for,
+    },
 };
-use crate::{Node, Services, partition::Refusal, worker::keeper::keep_log_short};
+use crate::{
+    Config, Node, Services,
+    consensus::partition::RequestError,
+    storage::free_space::{Ballast, SpaceMonitor},
+    worker::maintenance::snapshot_and_purge,
+};
 use model::{ErrorKind, VolumeId};
 use proto::v1::{self, directory_server::Directory};
+use std::sync::Arc;
 use tokio::time::timeout;
 
 const MIB: u64 = 1 << 20;
 
-/// Sets what is free on the disk, and lets the node judge commands until it has noticed. No keeper
-/// runs in these tests: commands alone make it look.
-async fn leave_free(cluster: &Cluster, node: &Node, bytes: u64) {
+/// Sets the disk's free bytes, and runs space checks until the node has noticed. No maintenance worker runs in these
+/// tests, so only commands trigger a measurement.
+async fn set_free(cluster: &NodeCluster, node: &Node, bytes: u64) {
     cluster.free.set(bytes);
     let noticed = async {
-        while node.0.room.seen().is_none_or(|room| room.free != bytes) {
-            let _ = node.0.room.check().await;
+        while node.space.last_measurement().is_none_or(|space| space.free != bytes) {
+            let _ = node.space.check().await;
             tokio::task::yield_now().await;
         }
     };
-    timeout(PATIENCE, noticed).await.expect("it looks");
+    timeout(TEST_TIMEOUT, noticed).await.expect("the node measures the free space");
 }
 
-fn exhausted<T: std::fmt::Debug>(answer: Result<T, Refusal>) -> String {
-    match answer {
-        Err(Refusal::Failed(error)) if error.kind == ErrorKind::Exhausted => error.message,
-        other => panic!("it is not refused for want of room: {other:?}"),
+fn exhausted_message<T: std::fmt::Debug>(reply: Result<T, RequestError>) -> String {
+    match reply {
+        Err(RequestError::Failed(error)) if error.kind == ErrorKind::Exhausted => error.message,
+        other => panic!("expected a rejection for lack of space: {other:?}"),
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_disk_below_the_reserve_takes_only_deletes_and_in_the_last_of_it_nothing() {
-    let cluster = Cluster::new(1);
+async fn a_nearly_full_disk_accepts_only_deletes_and_a_full_one_nothing() {
+    let cluster = NodeCluster::new(1);
     let nodes = cluster.start().await;
     let node = leader(&nodes).await;
-    let services = Services(node.clone());
+    let services = Services { node: node.clone() };
     let create = |container: &str| {
         services.create_container(v1::CreateContainerRequest {
             account: "a".into(),
@@ -60,23 +70,30 @@ async fn a_disk_below_the_reserve_takes_only_deletes_and_in_the_last_of_it_nothi
                 ..Default::default()
             },
             false,
+            None,
         )
     };
     for container in ["first", "second"] {
         create(container).await.unwrap();
     }
     prepare().await.unwrap();
+    assert!(!node.is_full());
 
-    leave_free(&cluster, &node, 255 * MIB).await;
-    assert!(exhausted(create("third").await).contains("takes only deletes"));
-    assert!(exhausted(prepare().await).contains("takes only deletes"));
+    set_free(&cluster, &node, 255 * MIB).await;
+    assert!(exhausted_message(create("third").await).contains("accepts only deletes"));
+    assert!(exhausted_message(prepare().await).contains("accepts only deletes"));
     delete("first").await.unwrap();
 
-    leave_free(&cluster, &node, 31 * MIB).await;
-    assert!(exhausted(delete("second").await).contains("not even deletes"));
-    drop(data(&node).read().await.map_err(|e| format!("{e:?}")).expect("reads go on"));
+    set_free(&cluster, &node, 31 * MIB).await;
+    assert!(exhausted_message(delete("second").await).contains("not even deletes"));
+    drop(read_view(&node).await);
 
-    leave_free(&cluster, &node, 257 * MIB).await;
+    // The shortage persists just above the reserve, because a rejected upload frees its own space.
+    set_free(&cluster, &node, 300 * MIB).await;
+    assert!(exhausted_message(prepare().await).contains("accepts only deletes"));
+
+    set_free(&cluster, &node, 321 * MIB).await;
+    assert!(node.is_full(), "chunks are deleted early for a while after a rejection");
     prepare().await.unwrap();
     create("third").await.unwrap();
     delete("second").await.unwrap();
@@ -86,10 +103,10 @@ async fn a_disk_below_the_reserve_takes_only_deletes_and_in_the_last_of_it_nothi
 
 #[tokio::test(flavor = "multi_thread")]
 async fn volumes_register_while_the_disk_is_nearly_full() {
-    let cluster = Cluster::new(1);
+    let cluster = NodeCluster::new(1);
     let nodes = cluster.start().await;
-    let services = Services(leader(&nodes).await);
-    leave_free(&cluster, &services.0, 255 * MIB).await;
+    let services = Services { node: leader(&nodes).await };
+    set_free(&cluster, &services.node, 255 * MIB).await;
     for (number, address) in [(1, "first:1"), (2, "second:1")] {
         let volume = v1::RegisterVolumeRequest {
             identity: number.to_string().repeat(32),
@@ -99,7 +116,7 @@ async fn volumes_register_while_the_disk_is_nearly_full() {
             ..Default::default()
         };
         services.register_volume(tonic::Request::new(volume)).await.unwrap();
-        let map = services.0.0.registry.logged().unwrap();
+        let map = services.node.registry.logged_map().unwrap();
         assert_eq!(map.volume(VolumeId(number)).unwrap().address, address);
     }
     drop(services);
@@ -107,39 +124,85 @@ async fn volumes_register_while_the_disk_is_nearly_full() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_log_is_cut_while_only_deletes_are_taken() {
-    let cluster = Cluster::new(1);
+async fn snapshots_continue_while_only_deletes_are_accepted() {
+    let cluster = NodeCluster::new(1);
     let nodes = cluster.start().await;
     let node = leader(&nodes).await;
-    let partition = data(&node);
-    create(&node, 0..100).await;
-    snapshot(&node).await;
-    create(&node, 100..200).await;
+    let partition = data_partition(&node);
+    create_accounts(&node, 0..100).await;
+    take_snapshot(&node).await;
+    create_accounts(&node, 100..200).await;
     cluster.free.set(255 * MIB);
     let upto = partition.metrics().last_applied;
-    keep_log_short(&node, &partition).await;
+    snapshot_and_purge(&node, &partition).await;
     wait_for("a snapshot", || partition.metrics().snapshot >= upto).await;
     drop((partition, node));
     close_all(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_without_room_leaves_its_lead_to_others_once() {
-    let cluster = Cluster::new(3);
+async fn a_leader_with_a_full_disk_yields_once() {
+    let cluster = NodeCluster::new(3);
     let nodes = cluster.start().await;
-    let full = leader(&nodes).await;
-    let standing = &full.0.standing;
-    leave_free(&cluster, &full, 31 * MIB).await;
-    full.look_at_log();
-    assert!(standing.stands_aside());
-    wait_for("another leads", || {
-        let leads = |node: &Served| node.id() != full.id() && data(node).leads();
+    let full_node = pinned_leader(&nodes).await;
+    let admission = &full_node.admission;
+    set_free(&cluster, &full_node, 31 * MIB).await;
+    full_node.check_log_disk();
+    assert!(admission.is_yielding());
+    allow_elections(&nodes);
+    wait_for("another node leads", || {
+        let leads =
+            |node: &RunningNode| node.id() != full_node.id() && data_partition(node).is_leader();
         nodes.iter().any(leads)
     })
     .await;
-    leave_free(&cluster, &full, 257 * MIB).await;
-    full.look_at_log();
-    assert!(!standing.stands_aside(), "it has room again");
-    drop(full);
+    set_free(&cluster, &full_node, 257 * MIB).await;
+    full_node.check_log_disk();
+    assert!(!admission.is_yielding(), "the node has free space again");
+    drop(full_node);
+    close_all(nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_quota_that_is_used_up_frees_the_ballast_for_deletes() {
+    let cluster = NodeCluster::new(1);
+    let nodes = cluster.start().await;
+    let node = leader(&nodes).await;
+    let config = Config { keeps_ballast: true, ..node.config.clone() };
+    let free = FreeSpaceControl::default();
+    free.set(1 << 40);
+    cluster.free.set(1 << 40);
+    let disk = Arc::new(NodeDisk { free: free.clone(), gate: WriteGate::default() });
+    let space =
+        SpaceMonitor::new(node.id(), &config, node.wal.clone(), Ballast::open(&config, disk).await);
+    let files = || std::fs::read_dir(config.data_dir.join(Ballast::DIR)).map_or(0, Iterator::count);
+    let maintain_until = async |is_busy, expected| {
+        let maintaining = async {
+            space.maintain_ballast(is_busy).await;
+            while files() != expected {
+                space.maintain_ballast(is_busy).await;
+            }
+        };
+        timeout(TEST_TIMEOUT, maintaining)
+            .await
+            .expect("the ballast reaches the expected number of files");
+        space.measure().await.unwrap();
+    };
+    maintain_until(false, 256).await;
+    space.check_growth().await.unwrap();
+
+    free.set_over_quota(true);
+    maintain_until(false, 256).await;
+    for _ in 0..2 {
+        maintain_until(true, 0).await;
+        let error = space.check_growth().await.unwrap_err();
+        assert!(error.message.contains("quota"), "{error}");
+        space.check().await.unwrap();
+    }
+
+    free.set_over_quota(false);
+    maintain_until(false, 256).await;
+    space.check_growth().await.unwrap();
+    drop((space, node));
     close_all(nodes).await;
 }

@@ -1,0 +1,152 @@
+//! Ballast: files that reserve bytes and inodes for when the disk is full.
+//!
+//! The reserve restricts only Cairn, and does not account for user and group quotas. When other programs or
+//! a quota have used up the space, the node deletes these files. It can then start, and accept the deletes
+//! that free more.
+
+use super::{MIN_FREE_INODES, RESERVE_INODES, min_free_bytes};
+use crate::Config;
+use diagnosis::DiskStatus;
+use disk::{Disk, OpenMode, can_allocate, is_full, offload};
+use std::{
+    io,
+    path::PathBuf,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+/// The number of files. The first one has all the bytes.
+const FILES: u64 = 256;
+
+/// Bytes that a quota must still allow beside the ballast.
+const PROBE_BYTES: u64 = 4 << 20;
+
+/// The ballast of a data directory. Cheap to clone.
+#[derive(Clone)]
+pub struct Ballast {
+    disk: Arc<dyn Disk>,
+    dir: PathBuf,
+    reserve_bytes: u64,
+    is_over_quota: Arc<AtomicBool>,
+    /// Held while the files are changed.
+    lock: Arc<tokio::sync::Mutex<()>>,
+}
+
+impl Ballast {
+    /// The ballast's subdirectory in a data directory.
+    pub const DIR: &str = "ballast";
+
+    /// The ballast's size: 1.5 times the space that a node needs to accept deletes.
+    pub(super) fn bytes(reserve_bytes: u64) -> u64 {
+        min_free_bytes(reserve_bytes) / 2 * 3
+    }
+
+    /// Opens the ballast of a starting node, if the node is configured to keep one. On a full disk the files are
+    /// deleted now.
+    pub async fn open(config: &Config, disk: Arc<dyn Disk>) -> Option<Self> {
+        if !config.keeps_ballast {
+            return None;
+        }
+        let (dir, reserve_bytes) = (config.data_dir.join(Self::DIR), config.reserve_bytes);
+        let (is_over_quota, lock) = Default::default();
+        let ballast = Self { disk, dir, reserve_bytes, is_over_quota, lock };
+        ballast
+            .run(
+                |opened| {
+                    if opened.disk.exists(&opened.dir)? {
+                        opened.delete_if_needed()
+                    } else {
+                        Ok(())
+                    }
+                },
+            )
+            .await;
+        Some(ballast)
+    }
+
+    /// Whether the last allocation failed although the file system reported free space.
+    pub(super) fn is_over_quota(&self) -> bool {
+        self.is_over_quota.load(Ordering::Relaxed)
+    }
+
+    /// Creates the files if there is space. Deletes them only if the node `is_busy`: a program that is still
+    /// filling the disk would consume the freed space too.
+    pub(super) async fn maintain(&self, is_busy: bool) {
+        self.run(move |ballast| match ballast.disk.exists(&ballast.file(FILES - 1))? {
+            true if is_busy => ballast.delete_if_needed(),
+            true => Ok(()),
+            false => ballast.create_if_possible(),
+        })
+        .await;
+    }
+
+    async fn run(&self, work: impl FnOnce(&Self) -> io::Result<()> + Send + 'static) {
+        let (this, lock) = (self.clone(), self.lock.clone().lock_owned().await);
+        // The lock is held until the work finishes, even if the caller has gone.
+        let (result, _guard) = offload(&*self.disk, move || (work(&this), lock)).await;
+        if let Err(error) = result {
+            tracing::warn!(%error, path = %self.dir.display(), "cannot create or delete the ballast files");
+        }
+    }
+
+    fn file(&self, number: u64) -> PathBuf {
+        self.dir.join(number.to_string())
+    }
+
+    /// Whether the file system reports at least these free bytes and inodes.
+    fn has_free(&self, bytes: u64, inodes: u64) -> io::Result<bool> {
+        let space = self.disk.space(self.dir.parent().unwrap_or(&self.dir))?;
+        Ok(space.free >= bytes && space.inodes.is_none_or(|counts| counts.free >= inodes))
+    }
+
+    fn passes_probe(&self) -> io::Result<bool> {
+        let bytes = PROBE_BYTES.min(min_free_bytes(self.reserve_bytes));
+        can_allocate(&*self.disk, &self.dir.join("probe"), bytes)
+    }
+
+    fn delete_if_needed(&self) -> io::Result<()> {
+        if self.has_free(min_free_bytes(self.reserve_bytes), MIN_FREE_INODES)? {
+            if self.passes_probe()? {
+                return Ok(());
+            }
+            self.is_over_quota.store(true, Ordering::Relaxed);
+        }
+        tracing::warn!(path = %self.dir.display(), "the metadata disk is full: deleting the ballast files to free emergency space");
+        self.delete()
+    }
+
+    fn delete(&self) -> io::Result<()> {
+        if !self.disk.exists(&self.dir)? {
+            return Ok(());
+        }
+        for entry in self.disk.read_dir(&self.dir)? {
+            self.disk.remove_file(&self.dir.join(entry.name))?;
+        }
+        // A file system with a journal reuses blocks only after a commit.
+        self.disk.sync_dir(&self.dir)
+    }
+
+    fn create_if_possible(&self) -> io::Result<()> {
+        let bytes = Self::bytes(self.reserve_bytes);
+        let needed = DiskStatus::resumes_at(self.reserve_bytes).saturating_add(bytes);
+        if !self.has_free(needed, DiskStatus::resumes_at(RESERVE_INODES) + FILES)? {
+            self.is_over_quota.store(false, Ordering::Relaxed);
+            return Ok(());
+        }
+        let create = || {
+            self.delete()?;
+            self.disk.create_dir_all(&self.dir)?;
+            self.disk.open(&self.file(0), OpenMode::CreateNew)?.allocate(bytes.max(1))?;
+            for number in 1..FILES {
+                self.disk.open(&self.file(number), OpenMode::CreateNew)?;
+            }
+            self.passes_probe()
+        };
+        let fits =
+            create().or_else(|error| if is_full(&error) { Ok(false) } else { Err(error) })?;
+        self.is_over_quota.store(!fits, Ordering::Relaxed);
+        if fits { Ok(()) } else { self.delete() }
+    }
+}
