@@ -1,13 +1,15 @@
-//! A node's standing among its peers: whether it may take part, and its memory of them.
+//! A node's admission state: whether it may take part in Raft or lead, and its records of its peers.
 
-use crate::{
-    circle::Circle,
-    clocks::{Clocks, Off},
-    hang::Hang,
-    node::Clock,
-    witness::{Boot, Claim, Seen, Witness},
+use super::{
+    clock_skew::{ClockSkew, PeerClocks},
+    peer_set::PeerSet,
+};
+use crate::storage::{
+    boot_records::{AdmissionRequest, Boot, BootRecords, PeerRecord},
+    hang::HangDetector,
 };
 use bytes::Bytes;
+use model::Clock;
 use model::{ErrorKind, PartitionId, Subject};
 use parking_lot::Mutex;
 use proto::v1;
@@ -20,105 +22,111 @@ use tokio::{sync::watch, time::Instant};
 use transport::ClusterTime;
 use wal::Wal;
 
-/// The register of the shared log, of the directory's group, that holds what is remembered.
-const SLOT: u8 = 1;
+/// The register of the directory's group in the shared log that stores the peers' boot records.
+const BOOT_RECORDS_REGISTER: u8 = 1;
 
-/// How long a leader whose disk is full leaves the lead to others: longer than they need to elect one.
-const YIELD: Duration = Duration::from_secs(15);
+/// How long a leader with a full disk yields leadership: longer than the others need to elect a leader.
+const YIELD_DURATION: Duration = Duration::from_secs(15);
 
-/// Shared by all that speaks to peers.
-pub struct Standing {
+/// The admission state, shared by all code that talks to peers.
+pub struct AdmissionState {
     id: u64,
     boot: Boot,
     wal: Wal,
-    /// Whether consensus may send and be sent to.
+    /// Whether Raft messages may be sent and received.
     admitted: AtomicBool,
-    witness: Mutex<Witness>,
-    /// Held while the memory is written down: a later write must have the newer state.
+    /// Whether the cluster is about to be upgraded automatically to this release's feature level.
+    pub awaits_upgrade: AtomicBool,
+    /// Whether the cluster is so new that its chunk servers may not have registered yet.
+    pub awaits_volumes: AtomicBool,
+    boot_records: Mutex<BootRecords>,
+    /// Held while the boot records are saved, so that a later write has the newer state.
     writing: tokio::sync::Mutex<()>,
-    /// Whether something was heard that is not written down.
-    news: AtomicBool,
+    /// Whether the boot records have unsaved changes.
+    is_dirty: AtomicBool,
     clock: Clock,
-    clocks: Mutex<Clocks>,
-    /// The peers whose clocks count; all, while this is empty.
+    clocks: Mutex<PeerClocks>,
+    /// The peers whose clocks are compared with this node's. While the set is empty, all peers are compared.
     voters: Mutex<BTreeSet<u64>>,
-    /// Where nodes were last found. The log may not have it yet.
+    /// The last verified address of each node. The log may not have it yet.
     addresses: Mutex<BTreeMap<u64, String>>,
-    /// The cluster's time as the directory's leader tells it.
-    followed: ClusterTime,
-    /// Whether others may lead in place of this node because its clock is off.
-    aside: AtomicBool,
+    /// The cluster time, as reported by the directory's leader.
+    leader_time: ClusterTime,
+    /// Whether this node yields leadership because its clock is skewed.
+    yields_for_clock: AtomicBool,
     /// Whether the disk of the log hangs.
-    hang: Hang,
-    /// When this node began to lead, or led, with a disk without room for any command.
+    hang: HangDetector,
+    /// Since when this node has been a leader with a disk too full for any command.
     full_since: Mutex<Option<Instant>>,
-    /// Why no peer will count this start any more, once one has said so.
-    outdated: watch::Sender<Option<String>>,
+    /// The reason why the peers permanently reject this boot, once a peer has reported it.
+    rejection: watch::Sender<Option<String>>,
 }
 
-impl Standing {
-    /// That of node `id` in one of its boots, with what its log remembers of the others.
+impl AdmissionState {
+    /// The state of node `id` in this boot, with the peers' boot records from its log.
     ///
     /// # Errors
-    /// The node's memory of its peers cannot be read.
+    /// The boot records cannot be decoded.
     pub fn new(id: u64, boot: Boot, wal: Wal, clock: Clock) -> Result<Self, String> {
-        let witness = match wal.get(PartitionId::DIRECTORY.0, SLOT) {
+        let records = match wal.get(PartitionId::DIRECTORY.0, BOOT_RECORDS_REGISTER) {
             Some(bytes) => postcard::from_bytes(&bytes)
-                .map_err(|e| format!("what is remembered of the peers is unreadable ({e})"))?,
-            None => Witness::default(),
+                .map_err(|e| format!("the boot records of the peers are unreadable ({e})"))?,
+            None => BootRecords::default(),
         };
         Ok(Self {
             id,
             boot,
             wal,
             admitted: AtomicBool::new(false),
-            witness: Mutex::new(witness),
+            awaits_upgrade: AtomicBool::new(false),
+            awaits_volumes: AtomicBool::new(false),
+            boot_records: Mutex::new(records),
             writing: tokio::sync::Mutex::default(),
-            news: AtomicBool::new(false),
+            is_dirty: AtomicBool::new(false),
             clock,
             clocks: Mutex::default(),
             voters: Mutex::default(),
             addresses: Mutex::default(),
-            followed: ClusterTime::default(),
-            aside: AtomicBool::new(false),
-            hang: Hang::default(),
+            leader_time: ClusterTime::default(),
+            yields_for_clock: AtomicBool::new(false),
+            hang: HangDetector::default(),
             full_since: Mutex::default(),
-            outdated: watch::Sender::default(),
+            rejection: watch::Sender::default(),
         })
     }
 
-    /// This start of the node.
+    /// The current boot of the node.
     pub fn boot(&self) -> Boot {
         self.boot
     }
 
-    /// Whether this node may take part.
-    pub fn admitted(&self) -> bool {
+    /// Whether this node may take part in Raft.
+    pub fn is_admitted(&self) -> bool {
         self.admitted.load(Ordering::Acquire)
     }
 
-    /// It may from now on.
+    /// Marks this node as admitted.
     pub fn set_admitted(&self) {
         self.admitted.store(true, Ordering::Release);
     }
 
-    /// Takes note of a node's address.
-    pub fn found_at(&self, node: u64, address: &str) {
+    /// Records a node's verified address.
+    pub fn set_address(&self, node: u64, address: &str) {
         self.addresses.lock().insert(node, address.to_owned());
     }
 
-    /// Where a node was last found; otherwise the address that the log has.
+    /// A node's last verified address, or else the `logged` one.
     pub fn address(&self, node: u64, logged: &str) -> String {
         self.addresses.lock().get(&node).map_or(logged, String::as_str).to_owned()
     }
 
-    /// Compares clocks with the voters of a circle from now on, and forgets the boots of nodes outside it.
-    pub fn keep_to(&self, circle: &Circle) {
-        *self.voters.lock() = circle.voters();
-        if !circle.nodes.is_empty()
-            && self.witness.lock().forget(|id| !circle.nodes.contains_key(&id))
+    /// Adopts a peer set: compares clocks only with its voters, and drops the boot records of non-members.
+    pub fn set_peers(&self, peer_set: &PeerSet) {
+        *self.voters.lock() = peer_set.voters();
+        if !peer_set.nodes.is_empty()
+            && self.boot_records.lock().forget(|id| !peer_set.nodes.contains_key(&id))
         {
-            self.news.store(true, Ordering::Relaxed);
+            self.is_dirty.store(true, Ordering::Relaxed);
         }
     }
 
@@ -139,188 +147,193 @@ impl Standing {
         (self.clock)()
     }
 
-    /// The cluster's time while this node leads the directory: its clock, corrected if the others'
-    /// show that it is off.
+    /// The cluster time while this node leads the directory: its own clock, corrected if the peers' clocks show that it
+    /// is skewed.
     pub fn time_as_leader(&self) -> u64 {
         self.clocks.lock().correct(self.now(), Instant::now())
     }
 
-    /// The cluster's time while another node leads the directory, once that was heard.
+    /// The cluster time while another node leads the directory, once that node has reported it.
     pub fn time_as_follower(&self) -> Option<u64> {
-        self.followed.now()
+        self.leader_time.now()
     }
 
-    /// Takes over the time of the directory's leader.
-    pub fn follow(&self, leader: &v1::Sender) {
-        // Older versions tell their clock alone.
+    /// Adopts the time of the directory's leader.
+    pub fn adopt_leader_time(&self, leader: &v1::Sender) {
+        // Older releases send only their clock.
         let time = if leader.time == 0 { leader.clock } else { leader.time };
-        self.followed.told(time, Instant::now());
+        self.leader_time.update(time, Instant::now());
     }
 
-    /// Whether this node's clock is too far from its peers'.
-    pub fn clock_off(&self) -> Option<Off> {
-        self.clocks.lock().judge(self.now(), Instant::now())
+    /// The skew of this node's clock, if it is too far from its peers' clocks.
+    pub fn clock_skew(&self) -> Option<ClockSkew> {
+        self.clocks.lock().skew(self.now(), Instant::now())
     }
 
-    /// Refuses what goes by the clock while that is off.
+    /// Rejects operations that depend on the clock while it is skewed.
     pub fn check_clock(&self) -> Result<(), model::Error> {
-        let Some(off) = self.clock_off() else { return Ok(()) };
+        let Some(skew) = self.clock_skew() else { return Ok(()) };
         Err(model::Error::unavailable(format!(
-            "metadata node {} accepts no writes: {off}",
+            "metadata node {} accepts no writes: {skew}",
             self.id
         )))
     }
 
-    /// Whether this node leaves it to others to lead.
-    pub fn stands_aside(&self) -> bool {
-        let full = self.full_since.lock().is_some_and(|since| since.elapsed() < YIELD);
-        self.aside.load(Ordering::Acquire) || self.hang.is_left_to_others() || full
+    /// Whether this node is yielding leadership.
+    pub fn is_yielding(&self) -> bool {
+        let is_full = self.full_since.lock().is_some_and(|since| since.elapsed() < YIELD_DURATION);
+        self.yields_for_clock.load(Ordering::Acquire) || self.hang.is_yielding() || is_full
     }
 
-    /// Takes note of whether this node has no room for any command while others can lead. If it
-    /// leads, it then leaves that to them once, for [`YIELD`]: where their disks are full as well,
-    /// somebody must still lead for reads.
-    pub fn look_at_room(&self, full: bool, leads: bool) {
+    /// Records whether this node's disk is too full for any command while others can lead. A leader then yields once,
+    /// for [`YIELD_DURATION`]. If the other disks are full too, some node must still lead to serve reads.
+    pub fn update_disk_full(&self, is_full: bool, is_leader: bool) {
         let mut since = self.full_since.lock();
         *since = match *since {
-            _ if !full => None,
-            None if leads => Some(Instant::now()),
+            _ if !is_full => None,
+            None if is_leader => Some(Instant::now()),
             before => before,
         };
     }
 
-    /// Whether the disk of this node's log hangs.
-    pub fn hang(&self) -> &Hang {
+    /// The detector for a hanging log disk.
+    pub fn hang_detector(&self) -> &HangDetector {
         &self.hang
     }
 
-    /// Refuses commands while the disk of the log hangs and no other node can take them.
+    /// Rejects commands while the log disk hangs and no other node can accept them.
     pub fn check_log(&self) -> Result<(), model::Error> {
         if !self.hang.is_stuck() {
             return Ok(());
         }
         Err(model::Error::unavailable(format!(
-            "metadata node {} takes no changes until its disk answers: a write to its log hangs",
+            "metadata node {} accepts no changes until its disk responds: a write to its log \
+             hangs",
             self.id
         )))
     }
 
-    /// Looks at the clock: whether this node begins (`true`) or ceases to stand aside. It does so
-    /// only where the others can tell whose clock is right.
-    pub fn look_at_clock(&self) -> Option<bool> {
-        let off = self.clock_off();
-        let aside = off.is_some_and(|off| off.is_certain());
-        if self.aside.swap(aside, Ordering::AcqRel) == aside {
+    /// Checks the clock. Returns `Some(true)` when the node starts to yield leadership, and `Some(false)` when it
+    /// stops. It yields only if there are enough clocks to identify the wrong one.
+    pub fn update_clock_skew(&self) -> Option<bool> {
+        let skew = self.clock_skew();
+        let yields = skew.is_some_and(|skew| skew.is_certain());
+        if self.yields_for_clock.swap(yields, Ordering::AcqRel) == yields {
             return None;
         }
-        match off {
-            Some(off) => tracing::error!(%off, "this node does not lead until its clock is right"),
-            None => tracing::info!("this node's clock is as its peers' again"),
+        match skew {
+            Some(skew) => {
+                tracing::error!(%skew, "this node will not lead until its clock is corrected")
+            }
+            None => tracing::info!("this node's clock agrees with its peers' clocks again"),
         }
-        Some(aside)
+        Some(yields)
     }
 
-    /// Notes the boot, the synced sequence and the clock that a message tells of its sender.
+    /// Records the boot, synced sequence and clock of a message's sender.
     ///
     /// # Errors
-    /// This node has not admitted the peer's boot; then the message must not count.
-    pub fn heard(&self, sender: Option<&v1::Sender>) -> Result<(), model::Error> {
-        let known = sender.and_then(|sender| {
+    /// This node has not admitted the sender's boot. The message must then be ignored.
+    pub fn accept_sender(&self, sender: Option<&v1::Sender>) -> Result<(), model::Error> {
+        let recorded = sender.and_then(|sender| {
             let boot = sender.boot.map(Boot::from)?;
-            self.witness.lock().heard(sender.node, boot, sender.synced)
+            self.boot_records.lock().record_synced(sender.node, boot, sender.synced)
         });
-        let Some(news) = known else {
+        let Some(changed) = recorded else {
             let boot = sender.and_then(|sender| Some((sender.node, sender.boot?.into())));
             if let Some(why) =
-                boot.and_then(|(node, boot)| self.witness.lock().outdated(node, boot))
+                boot.and_then(|(node, boot)| self.boot_records.lock().outdated(node, boot))
             {
                 return Err(model::Error::new(ErrorKind::Conflict, Subject::Node, why));
             }
             return Err(model::Error::unavailable(format!(
-                "node {} has not admitted the other node's last start yet",
+                "node {} has not admitted the sender's current boot yet",
                 self.id
             )));
         };
-        if news {
-            self.news.store(true, Ordering::Relaxed);
+        if changed {
+            self.is_dirty.store(true, Ordering::Relaxed);
         }
-        // A machine that joins with a wrong clock must stop nobody.
-        let votes = |sender: &&v1::Sender| {
+        // Only the clocks of voters count: a joining node with a wrong clock must not stop other nodes.
+        let is_voter = |sender: &&v1::Sender| {
             let voters = self.voters.lock();
             voters.is_empty() || voters.contains(&sender.node)
         };
-        if let Some(sender) = sender.filter(votes) {
-            self.clocks.lock().heard(sender.node, sender.clock, Instant::now());
+        if let Some(sender) = sender.filter(is_voter) {
+            self.clocks.lock().record(sender.node, sender.clock, Instant::now());
         }
         Ok(())
     }
 
-    /// Looks at why a peer did not take a message: a later start may have taken this one's place.
-    pub fn was_refused(&self, status: &tonic::Status) {
+    /// Inspects a peer's rejection of a message: a later boot may have replaced this one.
+    pub fn note_rejection(&self, status: &tonic::Status) {
         let error = proto::from_status(status);
         if (error.kind, error.subject) == (ErrorKind::Conflict, Subject::Node) {
-            self.outdated.send_replace(Some(error.message));
+            self.rejection.send_replace(Some(error.message));
         }
     }
 
-    /// Tells why this start is over for its peers, if it ever is.
-    pub fn outdated(&self) -> watch::Receiver<Option<String>> {
-        self.outdated.subscribe()
+    /// A watch that receives the reason if the peers ever reject this boot permanently.
+    pub fn watch_rejection(&self) -> watch::Receiver<Option<String>> {
+        self.rejection.subscribe()
     }
 
-    /// Judges a peer's claim, and leaves no trace of it: the peer may be refused by others.
+    /// Checks a peer's admission request without recording it, because other nodes may still reject the peer.
     ///
     /// # Errors
-    /// Why it must not take part.
-    pub fn judge(&self, claim: &Claim) -> Result<(), String> {
-        self.witness.lock().clone().admit(claim)
+    /// The reason why the peer must not take part.
+    pub fn check_request(&self, request: &AdmissionRequest) -> Result<(), String> {
+        self.boot_records.lock().clone().admit(request)
     }
 
-    /// Admits a peer that others have let take part, if nothing speaks against it here: else the
-    /// inner error says why. It is remembered durably before anything counts that it says.
-    pub async fn admit(&self, claim: &Claim) -> Result<Result<(), String>, wal::Error> {
-        let _one_at_a_time = self.writing.lock().await;
-        let now = self.witness.lock().clone();
-        let mut then = now.clone();
-        if let Err(why) = then.admit(claim) {
+    /// Admits a peer that other nodes have accepted, unless the local records contradict it; the inner error then has
+    /// the reason. The boot is saved durably before any of its messages are accepted.
+    pub async fn admit(
+        &self,
+        request: &AdmissionRequest,
+    ) -> Result<Result<(), String>, wal::Error> {
+        let _guard = self.writing.lock().await;
+        let current = self.boot_records.lock().clone();
+        let mut updated = current.clone();
+        if let Err(why) = updated.admit(request) {
             return Ok(Err(why));
         }
-        if then != now {
-            self.wal.put(PartitionId::DIRECTORY.0, SLOT, encode(&then)).await?;
+        if updated != current {
+            self.wal.put(PartitionId::DIRECTORY.0, BOOT_RECORDS_REGISTER, encode(&updated)).await?;
         }
-        // Of its last boot more may have been heard meanwhile: then that is written down again.
-        let judged = self.witness.lock().admit(claim);
-        self.news.fetch_or(judged.is_err(), Ordering::Relaxed);
-        Ok(judged)
+        // A message from the peer's previous boot may have arrived meanwhile. If so, the records must be saved again.
+        let verdict = self.boot_records.lock().admit(request);
+        self.is_dirty.fetch_or(verdict.is_err(), Ordering::Relaxed);
+        Ok(verdict)
     }
 
-    /// Takes over what a peer remembers of others.
-    pub fn learn(&self, seen: impl IntoIterator<Item = (u64, Seen)>) {
-        let mut witness = self.witness.lock();
-        let before = witness.clone();
-        witness.learn(seen.into_iter().filter(|(node, _)| *node != self.id));
-        self.news.fetch_or(*witness != before, Ordering::Relaxed);
+    /// Merges a peer's boot records of other nodes.
+    pub fn merge_records(&self, peer_records: impl IntoIterator<Item = (u64, PeerRecord)>) {
+        let mut records = self.boot_records.lock();
+        let before = records.clone();
+        records.merge(peer_records.into_iter().filter(|(node, _)| *node != self.id));
+        self.is_dirty.fetch_or(*records != before, Ordering::Relaxed);
     }
 
-    /// This node's memory of the others.
-    pub fn seen(&self) -> Vec<(u64, Seen)> {
-        self.witness.lock().all().collect()
+    /// This node's boot records of its peers.
+    pub fn peer_records(&self) -> Vec<(u64, PeerRecord)> {
+        self.boot_records.lock().all().collect()
     }
 
-    /// Has what was heard since the last time written down with the next sync.
-    pub async fn write_down(&self) -> Result<(), wal::Error> {
-        if self.news.swap(false, Ordering::Relaxed) {
-            let _one_at_a_time = self.writing.lock().await;
-            let encoded = encode(&self.witness.lock());
-            self.wal.put_later(PartitionId::DIRECTORY.0, SLOT, encoded).await?;
+    /// Saves any changed boot records with the next sync of the log.
+    pub async fn save(&self) -> Result<(), wal::Error> {
+        if self.is_dirty.swap(false, Ordering::Relaxed) {
+            let _guard = self.writing.lock().await;
+            let encoded = encode(&self.boot_records.lock());
+            self.wal.put_later(PartitionId::DIRECTORY.0, BOOT_RECORDS_REGISTER, encoded).await?;
         }
         Ok(())
     }
 }
 
-fn encode(witness: &Witness) -> Bytes {
-    // A map of integers: nothing in it can fail to be encoded.
-    postcard::to_stdvec(witness).unwrap_or_default().into()
+fn encode(records: &BootRecords) -> Bytes {
+    // Encoding a map of integers cannot fail.
+    postcard::to_stdvec(records).unwrap_or_default().into()
 }
 
 impl From<Boot> for v1::Boot {
@@ -335,13 +348,13 @@ impl From<v1::Boot> for Boot {
     }
 }
 
-/// The memory of a node, as it is sent to a peer.
-pub fn seen_to((node, seen): (u64, Seen)) -> v1::Seen {
-    v1::Seen { node, boot: Some(seen.boot.into()), synced: seen.synced, found: seen.found }
+/// Converts a boot record to its protobuf message.
+pub fn record_to_proto((node, record): (u64, PeerRecord)) -> v1::Seen {
+    v1::Seen { node, boot: Some(record.boot.into()), synced: record.synced, found: record.found }
 }
 
-/// A peer's memory of a node; `None` if the message does not have it.
-pub fn seen_from(message: &v1::Seen) -> Option<(u64, Seen)> {
+/// Parses a boot record; `None` if the message has no boot.
+pub fn record_from_proto(message: &v1::Seen) -> Option<(u64, PeerRecord)> {
     let boot = message.boot?.into();
-    Some((message.node, Seen { boot, found: message.found, synced: message.synced }))
+    Some((message.node, PeerRecord { boot, found: message.found, synced: message.synced }))
 }

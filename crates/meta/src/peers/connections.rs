@@ -1,6 +1,6 @@
 //! Connections to the other metadata nodes, one per address.
 
-use crate::raft::MESSAGE_BYTES;
+use super::outage_log::OutageLog;
 use model::Error;
 use parking_lot::Mutex;
 use proto::v1::{
@@ -10,42 +10,51 @@ use proto::v1::{
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::service::interceptor::InterceptedService;
-use transport::{AccessKey, Authenticated, Channel, Connect};
+use transport::{AccessKey, AuthInterceptor, Channel, Connect};
 
-/// A connection that shows the cluster's key.
-pub type PeerConnection = InterceptedService<Channel, Authenticated>;
+/// A connection authenticated with the cluster's key.
+pub type PeerConnection = InterceptedService<Channel, AuthInterceptor>;
 /// A client of the `Peer` service.
 pub type PeerChannel = PeerClient<PeerConnection>;
 
-/// How long a call may take that sets no deadline of its own.
+/// Timeout for a call that sets no deadline of its own.
 const DEADLINE: Duration = Duration::from_secs(30);
 
-/// How long a chunk server may work on a call: longer than any deadline that goes with one.
+/// Timeout for a call to a chunk server: longer than any deadline that such a call carries.
 const CHUNK_DEADLINE: Duration = Duration::from_secs(5 * 60);
 
 /// The largest message between peers: a batch of log entries and its framing.
 const MAX_MESSAGE_BYTES: usize = 32 * 1024 * 1024;
 
 /// Connections by address. Shared by all partitions.
-pub struct Peers {
+pub struct PeerConnections {
     connector: Arc<dyn Connect>,
     key: AccessKey,
-    /// By address, and by how long a call may take.
+    /// By address and timeout.
     channels: Mutex<BTreeMap<(String, Duration), PeerConnection>>,
-    /// By address: the bytes of log entries that may still set out for it.
+    /// By address: the remaining send window for log entries, in bytes.
     windows: Mutex<BTreeMap<String, Arc<Semaphore>>>,
+    /// The peers that do not respond to Raft messages.
+    pub outages: OutageLog,
 }
 
-impl Peers {
-    /// No connection yet.
+impl PeerConnections {
+    /// Creates an empty pool.
     pub fn new(connector: Arc<dyn Connect>, key: AccessKey) -> Self {
-        Self { connector, key, channels: Mutex::default(), windows: Mutex::default() }
+        Self {
+            connector,
+            key,
+            channels: Mutex::default(),
+            windows: Mutex::default(),
+            outages: OutageLog::default(),
+        }
     }
 
-    /// Waits until so many bytes of log entries may travel to a peer. Partitions take turns.
+    /// Reserves `bytes` of a peer's send window, which all partitions share in turn.
     pub async fn reserve(&self, address: &str, bytes: usize) -> Option<OwnedSemaphorePermit> {
-        let open = || Arc::new(Semaphore::new(MESSAGE_BYTES));
-        let window = self.windows.lock().entry(address.to_owned()).or_insert_with(open).clone();
+        let new_window = || Arc::new(Semaphore::new(MESSAGE_BYTES));
+        let window =
+            self.windows.lock().entry(address.to_owned()).or_insert_with(new_window).clone();
         window.acquire_many_owned(bytes.min(MESSAGE_BYTES) as u32).await.ok()
     }
 
@@ -66,25 +75,31 @@ impl Peers {
             .max_encoding_message_size(MAX_MESSAGE_BYTES))
     }
 
-    /// The reports on background work of the peer at an address.
-    pub fn upkeep(&self, address: &str) -> Result<UpkeepClient<PeerConnection>, Error> {
+    /// A client of a peer's `Upkeep` (maintenance) service.
+    pub fn maintenance(&self, address: &str) -> Result<UpkeepClient<PeerConnection>, Error> {
         let connection = self.connection(address, DEADLINE)?;
         Ok(UpkeepClient::new(connection).max_decoding_message_size(MAX_MESSAGE_BYTES))
     }
 
-    /// The service of members of the peer at an address.
+    /// A client of the `Membership` service of the peer at an address.
     pub fn membership(&self, address: &str) -> Result<MembershipClient<PeerConnection>, Error> {
         Ok(MembershipClient::new(self.connection(address, DEADLINE)?))
     }
 
-    /// The directory service of the peer at an address.
+    /// A client of the `Directory` service of the peer at an address.
     pub fn directory(&self, address: &str) -> Result<DirectoryClient<PeerConnection>, Error> {
         Ok(DirectoryClient::new(self.connection(address, DEADLINE)?))
     }
 
-    /// The control service of the chunk server at an address. Reading a chunk from a busy disk
-    /// takes its time.
+    /// A client of the control service of the chunk server at an address. Its timeout is long, because reading a chunk
+    /// from a busy disk is slow.
     pub fn volumes(&self, address: &str) -> Result<VolumesClient<PeerConnection>, Error> {
         Ok(VolumesClient::new(self.connection(address, CHUNK_DEADLINE)?))
     }
 }
+
+/// Maximum bytes of log entries per message to a follower, unless a single entry is larger. It also bounds the large
+/// messages of all partitions to one node together. Heartbeats queue behind them, and need a response within their
+/// interval; these bytes take a third of that interval at 20 Mbit/s. The cost is that a node receives at most this much
+/// per round trip and sync.
+pub const MESSAGE_BYTES: usize = 256 * 1024;

@@ -1,152 +1,152 @@
-//! How a node that starts comes to take part: its peers are asked first whether they remember
-//! more of it than its data directory does.
+//! Admission of a starting node: its peers check that its data directory has not been rolled back.
 //!
-//! Until then its consensus neither sends nor is sent to, so that it can give no vote twice and
-//! acknowledge nothing on top of entries it has forgotten. It asks its circle and the addresses in its
-//! settings, and goes on when all voters have answered, or after [`GRACE`] with as many as
-//! it needs for a quorum anyway: a cluster that lost its power as a whole starts like any other,
-//! and one node that is lost does not hold up the others. Then it tells all of them that it takes
-//! part; each judges it again, and remembers it before it counts anything that it says. A refusal
-//! that comes late ends it late. What was only asked for leaves no trace: an older copy that one
-//! peer does not refuse must not stand in the way of the newest.
+//! Until the node is admitted it neither sends nor receives Raft messages, so it cannot vote twice or acknowledge
+//! entries on top of ones it has forgotten. It asks the known members and the configured addresses. It proceeds when
+//! all voters have responded, or after [`ADMISSION_GRACE`] with a quorum: a cluster restarts normally after a full
+//! power cut, and one lost node does not block the others. The node then announces that it participates; each peer
+//! checks it again and records the boot before accepting its messages. A late rejection still stops the node. The first
+//! request leaves no record, so an older copy of the directory that one peer fails to reject cannot lock out the newest
+//! copy.
 //!
-//! It tells them again every few seconds. So new circles and addresses reach nodes that were off, and a
-//! copy from the time when a node was alone learns that it is not.
+//! The announcement repeats every few seconds. It carries new memberships and addresses to nodes that were offline. If
+//! a node runs from a copy taken while it was the only member, the announcement tells it that it now has peers.
 //!
-//! A peer also looks where the start that asks answers (`place`), and admits no second one.
+//! A peer also verifies the address of the starting process (`address_check`), and rejects a second instance.
 //!
-//! A node that is of no cluster remembers nothing. Its answer counts only beside all the others:
-//! then the cluster is being founded.
+//! A node that belongs to no cluster has no records. Its response counts only if all other peers respond too, which
+//! means that the cluster is being bootstrapped.
 
 mod round;
 
-use crate::{Error, identity::Identity, node::Node};
-use round::Round;
+use crate::{Error, node::Node, storage::identity::NodeIdentity};
+use round::AdmissionRound;
 use std::{sync::atomic::Ordering, time::Duration};
 use tokio::time::Instant;
 
-/// How long a node that has answers enough waits for the rest of its peers: longer than they take
-/// to write an answer down on a busy disk.
-pub(crate) const GRACE: Duration = Duration::from_secs(5);
+/// How long a node with a quorum of responses waits for its other peers: longer than they need to
+/// persist a response on a busy disk.
+pub(crate) const ADMISSION_GRACE: Duration = Duration::from_secs(5);
 
-/// How long one peer may take to answer.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// Timeout for one peer's response.
+const ADMIT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long between two attempts to ask a peer.
-pub(crate) const PAUSE: Duration = Duration::from_millis(200);
+/// Delay between attempts to reach a peer.
+pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// How often a node that cannot go on says why, and one that takes part says so again.
-pub(crate) const TELL_EVERY: Duration = Duration::from_secs(10);
+/// Interval at which a blocked node logs the reason, and an admitted node repeats its announcement.
+pub(crate) const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// A reason against a node.
-pub(crate) enum Refusal {
-    /// More is remembered of it than its data directory knows.
-    Older(String),
-    /// It is no member.
-    Stranger(String),
-    /// Another process answers where the cluster knows the node.
+/// Why a peer rejects this node's admission.
+pub(crate) enum AdmissionError {
+    /// The peer has seen a newer state of the node than its data directory holds.
+    RolledBack(String),
+    /// The node is not a member.
+    NotMember(String),
+    /// Another process responds at the node's known address.
     Misplaced(String),
 }
 
 impl Node {
-    /// Lets consensus speak, after this is written down.
-    pub(crate) fn take_part(&self) -> Result<(), Error> {
-        if self.0.standing.admitted() {
+    /// Persists the admission, then enables Raft traffic.
+    pub(crate) fn start_participating(&self) -> Result<(), Error> {
+        if self.admission.is_admitted() {
             return Ok(());
         }
-        self.record(Identity::set_admitted)?;
-        self.0.standing.set_admitted();
-        self.lead_or_stand_aside();
+        self.update_identity(NodeIdentity::set_admitted)?;
+        self.admission.set_admitted();
+        self.update_leadership();
         Ok(())
     }
 
-    /// Asks the other nodes to be let in, and returns once enough of them have agreed.
+    /// Requests admission, and returns once enough peers have agreed.
     ///
     /// # Errors
-    /// One of them remembers more of this node than its data directory does, is of a cluster of
-    /// which this node is no member, or knows the node where another process answers.
-    pub(crate) async fn ask_to_take_part(&self) -> Result<(), Error> {
-        if !self.0.standing.admitted() {
-            self.check_own_place().await?;
-            self.wait_for_agreement().await.map_err(|refusal| self.refused(refusal))?;
-            self.take_part()?;
+    /// A peer has seen a newer state of this node than its data directory holds, belongs to a cluster without
+    /// this node, or finds another process at the node's known address.
+    pub(crate) async fn request_admission(&self) -> Result<(), Error> {
+        if !self.admission.is_admitted() {
+            self.check_own_address().await?;
+            self.wait_for_agreement().await.map_err(|error| self.admission_failure(error))?;
+            self.start_participating()?;
         }
-        // Those that work know at once, and count what this node says first.
-        let (mut telling, started) = (Round::new(self, true), Instant::now());
-        while !telling.is_answered(self) && started.elapsed() < PATIENCE {
-            telling.advance().await.map_err(|refusal| self.refused(refusal))?;
+        // Running peers learn of the admission immediately, so they accept this node's first messages.
+        let (mut announcement, started) = (AdmissionRound::new(self, true), Instant::now());
+        while !announcement.is_complete(self) && started.elapsed() < ADMIT_TIMEOUT {
+            announcement.advance().await.map_err(|error| self.admission_failure(error))?;
         }
-        if !self.0.is_telling.swap(true, Ordering::AcqRel) {
-            tokio::spawn(keep_telling(telling));
+        if !self.is_announcing.swap(true, Ordering::AcqRel) {
+            tokio::spawn(keep_announcing(announcement));
         }
         Ok(())
     }
 
-    async fn wait_for_agreement(&self) -> Result<(), Refusal> {
-        let mut asking = Round::new(self, false);
-        let (started, mut told) = (Instant::now(), Instant::now());
-        while !asking.is_answered(self) {
-            if started.elapsed() >= GRACE && asking.has_majority(self) {
+    async fn wait_for_agreement(&self) -> Result<(), AdmissionError> {
+        let mut round = AdmissionRound::new(self, false);
+        let (started, mut last_logged) = (Instant::now(), Instant::now());
+        while !round.is_complete(self) {
+            if started.elapsed() >= ADMISSION_GRACE && round.has_majority(self) {
                 tracing::warn!(
-                    silent = ?asking.silent,
-                    "this node takes part though not every member has said that it may; the \
-                     others are asked on"
+                    silent = ?round.silent,
+                    "this node is starting with a quorum, although not every member has \
+                     admitted it yet; it keeps asking the others"
                 );
                 break;
             }
-            if told.elapsed() >= TELL_EVERY {
-                told = Instant::now();
+            if last_logged.elapsed() >= ANNOUNCE_INTERVAL {
+                last_logged = Instant::now();
                 tracing::warn!(
-                    silent = ?asking.silent,
-                    "waiting for other metadata nodes to admit this one. If most are lost for good, \
-                     stop it and run `cairn backup --offline` and `cairn restore`"
+                    silent = ?round.silent,
+                    "waiting for other metadata nodes to admit this one. If a majority is \
+                     permanently lost, stop this node and run `cairn backup --offline` and \
+                     `cairn restore`"
                 );
             }
-            asking.advance().await?;
+            round.advance().await?;
         }
         Ok(())
     }
 
-    /// The error that a refusal ends this node with.
-    pub(crate) fn refused(&self, refusal: Refusal) -> Error {
-        let path = self.0.config.data_dir.clone();
-        match refusal {
-            Refusal::Older(why) => {
-                let mut first = String::new();
-                // For all later starts.
-                let written = self.record(|identity| {
-                    first.clone_from(identity.quarantined.get_or_insert(why));
+    /// Converts a rejection into the node's fatal error.
+    pub(crate) fn admission_failure(&self, rejection: AdmissionError) -> Error {
+        let path = self.config.data_dir.clone();
+        match rejection {
+            AdmissionError::RolledBack(why) => {
+                let mut first_reason = String::new();
+                // Persisted, so that later starts fail too.
+                let written = self.update_identity(|identity| {
+                    first_reason.clone_from(identity.quarantined.get_or_insert(why));
                 });
                 if let Err(error) = written {
-                    tracing::error!(%error, "the quarantine is not written down");
+                    tracing::error!(%error, "cannot record the quarantine in the data directory");
                 }
-                Error::Quarantined { path, why: first }
+                Error::Quarantined { path, why: first_reason }
             }
-            Refusal::Stranger(why) => Error::Identity { path, why },
-            Refusal::Misplaced(why) => {
-                Error::Misplaced { node: self.0.id, address: self.0.config.address.clone(), why }
+            AdmissionError::NotMember(why) => Error::Identity { path, why },
+            AdmissionError::Misplaced(why) => {
+                Error::Misplaced { node: self.id, address: self.config.address.clone(), why }
             }
         }
     }
 }
 
-/// A refusal decides however late it comes. A node that is removed while it runs goes on all the same: its
-/// process may serve volumes.
-async fn keep_telling(mut telling: Round) {
+/// Repeats the announcement. A rejection is fatal however late it arrives, except that a node removed while
+/// running stays up: its process may serve volumes.
+async fn keep_announcing(mut announcement: AdmissionRound) {
     let (mut began, mut is_first) = (Instant::now(), true);
     loop {
-        let outcome = telling.advance().await;
-        let Some(node) = telling.node() else { return };
+        let outcome = announcement.advance().await;
+        let Some(node) = announcement.node() else { return };
         match outcome {
-            Ok(()) if began.elapsed() >= TELL_EVERY => {
-                (telling, began, is_first) = (Round::new(&node, true), Instant::now(), false);
+            Ok(()) if began.elapsed() >= ANNOUNCE_INTERVAL => {
+                (announcement, began, is_first) =
+                    (AdmissionRound::new(&node, true), Instant::now(), false);
             }
             Ok(()) => {}
-            Err(Refusal::Stranger(_)) if !is_first => {
-                tracing::warn!("this metadata node is no member any more, and may be switched off");
-                return node.0.is_removed.store(true, Ordering::Release);
+            Err(AdmissionError::NotMember(_)) if !is_first => {
+                tracing::warn!("this metadata node is no longer a member, and can be shut down");
+                return node.is_removed.store(true, Ordering::Release);
             }
-            Err(refusal) => return drop(node.0.fatal.send(node.refused(refusal))),
+            Err(error) => return drop(node.fatal.send(node.admission_failure(error))),
         }
     }
 }

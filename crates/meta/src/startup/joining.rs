@@ -1,90 +1,92 @@
-//! How a new node becomes a learner of a cluster that exists. The leaders do the rest (`worker::members`).
+//! Joins a new node to an existing cluster as a learner. The leaders do the rest (`worker::members`).
 
-use crate::{
-    Error,
-    admission::{PAUSE, TELL_EVERY},
-    node::Node,
-};
-use model::ErrorKind;
+use super::admission::{ANNOUNCE_INTERVAL, RETRY_DELAY};
+use crate::{Error, consensus::partition::Partition, node::Node};
+use model::{ErrorKind, level};
 use proto::v1;
 use tokio::time::{Instant, sleep};
 
 impl Node {
-    /// Whether this node was told to join, and is not part of every group yet. It never founds a cluster.
+    /// Whether this node is configured to join, and is not yet in every group. Such a node never bootstraps.
     pub(crate) fn is_joining(&self) -> bool {
-        self.0.identity.lock().joining
+        self.identity.lock().joining
     }
 
-    /// Records whether this node has peers. Releases below the level of members do not know the field.
+    /// Records in `node.json` that this node has peers. That needs the feature level for membership changes, because
+    /// older releases do not know the field.
     pub(crate) fn note_peers(&self) {
-        let has_peers = self.directory().circle().nodes.len() > 1
-            && self.directory().level() >= state::MEMBERS_LEVEL;
-        // A node that was founded with others is never a single server.
+        let has_peers = self.directory().peer_set().nodes.len() > 1
+            && self.directory().feature_level() >= level::MEMBERS;
+        // The field is not needed on a node that was bootstrapped with others, which is never taken for a single
+        // server.
         if has_peers
             && !self.is_joining()
-            && self.0.config.peers.len() <= 1
-            && !self.0.identity.lock().has_peers
-            && let Err(error) = self.record(|identity| identity.has_peers = true)
+            && self.config.peers.len() <= 1
+            && !self.identity.lock().has_peers
+            && let Err(error) = self.update_identity(|identity| identity.has_peers = true)
         {
-            tracing::warn!(%error, "this node cannot record that it has peers");
+            tracing::warn!(%error, "cannot record in the data directory that this node has peers");
         }
     }
 
-    /// Joins, and returns once this node has the log of every group up to its own entry.
+    /// Joins the cluster, and returns once every partition has applied the log entry that adds this node.
     pub(crate) async fn join(&self) -> Result<(), Error> {
-        // There may be no leader to ask without this node's vote.
-        if !self.circle().voters().contains(&self.0.id.0) {
-            self.apply_to_join().await?;
+        // A node that is already a voter sends no join request: without its vote there may be no leader to ask.
+        if !self.peer_set().voters().contains(&self.id.0) {
+            self.request_join().await?;
         }
-        self.ask_to_take_part().await?;
-        let is_in = |it: &crate::partition::Partition| {
-            it.settled_circle().is_some_and(|circle| circle.nodes.contains_key(&self.0.id.0))
+        self.request_admission().await?;
+        let has_joined = |partition: &Partition| {
+            partition
+                .settled_peer_set()
+                .is_some_and(|peer_set| peer_set.nodes.contains_key(&self.id.0))
         };
         loop {
-            let map = self.0.registry.logged().ok();
-            if let Some(map) = map.filter(|_| self.0.partitions.values().all(is_in)) {
+            let map = self.registry.logged_map().ok();
+            if let Some(map) = map.filter(|_| self.partitions.values().all(has_joined)) {
                 tracing::info!(cluster = %map.cluster, "this node has joined: see `cairn member list`");
-                return self.record(|identity| {
+                return self.update_identity(|identity| {
                     (identity.cluster, identity.joining, identity.has_peers) =
                         (Some(map.cluster), false, true)
                 });
             }
-            sleep(PAUSE).await;
+            sleep(RETRY_DELAY).await;
         }
     }
 
-    /// Asks the directory's leader until it agrees or refuses.
-    async fn apply_to_join(&self) -> Result<(), Error> {
-        let refused = |why| Error::Join { path: self.0.config.data_dir.clone(), why };
-        let known = self.circle().nodes.into_values().filter(|it| *it != self.0.config.address);
-        let addresses: Vec<String> = self.given_peers().cloned().chain(known).collect();
-        let (mut leader, mut told) = (None, None::<Instant>);
+    /// Sends join requests to the directory's leader until it accepts or rejects one.
+    async fn request_join(&self) -> Result<(), Error> {
+        let rejected = |why| Error::Join { path: self.config.data_dir.clone(), why };
+        let known =
+            self.peer_set().nodes.into_values().filter(|member| *member != self.config.address);
+        let addresses: Vec<String> = self.configured_peers().cloned().chain(known).collect();
+        let (mut leader, mut last_logged) = (None, None::<Instant>);
         for address in addresses.iter().cycle() {
             let address = leader.take().unwrap_or_else(|| address.clone());
             let request = v1::JoinRequest {
-                id: self.0.id.0,
-                address: self.0.config.address.clone(),
+                id: self.id.0,
+                address: self.config.address.clone(),
                 clock: self.now(),
-                level: state::FEATURE_LEVEL,
-                partitions: self.0.config.partitions,
+                level: level::HIGHEST,
+                partitions: self.config.partitions,
             };
             let mut peer =
-                self.0.peers.membership(&address).map_err(|error| refused(error.message))?;
+                self.peers.membership(&address).map_err(|error| rejected(error.message))?;
             let Err(status) = peer.join(request).await else { return Ok(()) };
             let error = proto::from_status(&status);
             if matches!(
                 error.kind,
                 ErrorKind::Invalid | ErrorKind::Unauthenticated | ErrorKind::Denied
             ) {
-                return Err(refused(format!("{address} says: {error}")));
+                return Err(rejected(format!("{address} reports: {error}")));
             }
             leader = proto::leader_of(&status).map(str::to_owned);
-            if leader.is_none() && told.is_none_or(|at| at.elapsed() >= TELL_EVERY) {
-                told = Some(Instant::now());
+            if leader.is_none() && last_logged.is_none_or(|at| at.elapsed() >= ANNOUNCE_INTERVAL) {
+                last_logged = Some(Instant::now());
                 tracing::warn!(address, %error, "waiting to join the cluster");
             }
-            sleep(PAUSE).await;
+            sleep(RETRY_DELAY).await;
         }
-        Err(refused("it knows no other metadata node: name one with --join".to_owned()))
+        Err(rejected("no other metadata node is known: specify one with --join".to_owned()))
     }
 }

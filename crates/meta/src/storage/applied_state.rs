@@ -1,25 +1,25 @@
-//! How far the state of a partition has come, as far as its next commands have to know.
+//! The parts of a partition's applied state that new commands depend on.
 
-use crate::logtime::LogTime;
-use state::read::Status;
+use super::log_time::LogTime;
+use state::read::PartitionSummary;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// How far the state of a replica has come.
+/// A replica's applied log time and feature level.
 #[derive(Debug, Default)]
-pub struct Reached {
+pub struct AppliedState {
     /// Log time.
     pub time: LogTime,
     level: AtomicU32,
 }
 
-impl Reached {
-    /// The replica's state is this one now.
-    pub fn state(&self, status: &Status) {
-        self.time.reached(status.log_time);
+impl AppliedState {
+    /// Updates the log time and the feature level from the replica's status.
+    pub fn update(&self, status: &PartitionSummary) {
+        self.time.advance_to(status.log_time);
         self.level.fetch_max(status.feature_level, Ordering::Relaxed);
     }
 
-    /// The feature level, which only rises. Replicas that have applied less know a lower one.
+    /// The feature level, which only increases. A replica that is behind may report a lower one.
     pub fn level(&self) -> u32 {
         self.level.load(Ordering::Relaxed)
     }

@@ -1,12 +1,9 @@
-//! What nodes remember of each other, so that one whose data directory was put back to an older
-//! state cannot pass for one that has forgotten nothing.
+//! The records that nodes keep of each other, to detect a node whose data directory was rolled back.
 //!
-//! Every start after which a node may act is a *boot*: a number that grows, and a random nonce,
-//! both written down by the node before it asks its peers to let it take part. They remember the
-//! newest boot of each node, durably, and up to which sequence of its log the node has said
-//! everything to be synced. A directory that is older than what a peer remembers has another
-//! boot in its place, or a log that ends too early; both mean that votes or entries that the
-//! node had acknowledged are forgotten.
+//! A *boot* is a start after which a node may act. It has an increasing number and a random nonce, which the node saves
+//! before it requests admission. Its peers durably record its newest boot, and the log sequence that it has reported as
+//! synced. A data directory that is older than a peer's record has a different boot, or a log that ends too early.
+//! Either means that the node has lost votes or entries that it had acknowledged.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -14,118 +11,123 @@ use std::collections::BTreeMap;
 /// A start of a node after which it may act.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Boot {
-    /// One more for each that was admitted.
+    /// Incremented after each admitted boot.
     pub number: u64,
-    /// Another for each process: tells apart those that have the same number, because the first
-    /// was not admitted, or because one of them was started from a copy.
+    /// Unique to each process. It distinguishes boots with the same number, which occur if the first was not admitted,
+    /// or if one was started from a copy.
     pub nonce: u64,
 }
 
-/// What a node says of itself when it asks to take part.
+/// A node's request for admission.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Claim {
-    /// Its id.
+pub struct AdmissionRequest {
+    /// The node's id.
     pub node: u64,
-    /// The boot it begins.
+    /// The boot that it is starting.
     pub boot: Boot,
-    /// The last one before that was admitted.
+    /// The node's last admitted boot.
     pub previous: Option<Boot>,
-    /// The sequence up to which its log was found when the boot was begun.
-    pub found: u64,
+    /// The last sequence number of its log when the boot began.
+    pub log_end: u64,
 }
 
-/// What is remembered of a node.
+/// The record of one peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Seen {
-    /// Its newest boot.
+pub struct PeerRecord {
+    /// The peer's newest boot.
     pub boot: Boot,
-    /// The sequence up to which its log was found when that boot was begun.
+    /// The last sequence number of the peer's log when that boot began (`log_end` in the request).
     pub found: u64,
-    /// Up to which sequence it has said its log to be synced.
+    /// The highest sequence number that the peer has reported as synced.
     pub synced: u64,
 }
 
-/// The memory of one node, of all others.
+/// A node's records of all its peers.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Witness(BTreeMap<u64, Seen>);
+pub struct BootRecords {
+    by_node: BTreeMap<u64, PeerRecord>,
+}
 
-impl Witness {
-    /// Judges a claim, and remembers it if nothing speaks against it.
+impl BootRecords {
+    /// Checks an admission request, and records the boot if it is acceptable.
     ///
     /// # Errors
-    /// What does, in words.
-    pub fn admit(&mut self, claim: &Claim) -> Result<(), String> {
-        let Claim { node, boot, previous, found } = *claim;
-        let Some(seen) = self.0.get(&node) else {
-            self.0.insert(node, Seen { boot, found, synced: found });
+    /// The reason for the rejection.
+    pub fn admit(&mut self, request: &AdmissionRequest) -> Result<(), String> {
+        let AdmissionRequest { node, boot, previous, log_end } = *request;
+        let Some(record) = self.by_node.get(&node) else {
+            self.by_node.insert(node, PeerRecord { boot, found: log_end, synced: log_end });
             return Ok(());
         };
-        let known = seen.boot;
-        // The same process goes on, and asks again because an answer was lost.
+        let known = record.boot;
+        // The same process is retrying, because a response was lost.
         if known == boot {
             return Ok(());
         }
-        // Boots that are skipped were admitted without this node.
+        // The previous boot must be the recorded one, or a later one that other peers admitted while this node was
+        // away.
         if !previous.is_some_and(|p| p == known || p.number > known.number) {
             return Err(unknown_boot(node, known));
         }
-        if found < seen.synced {
+        if log_end < record.synced {
             return Err(format!(
-                "node {node} had synced its log up to sequence {}, and it ends at {found} now: \
-                 the data directory is an older copy, or the end of its log is lost",
-                seen.synced
+                "node {node} had synced its log up to sequence {}, but the log now ends at \
+                 {log_end}: the data directory is an older copy, or the end of its log is lost",
+                record.synced
             ));
         }
-        self.0.insert(node, Seen { boot, found, synced: found });
+        self.by_node.insert(node, PeerRecord { boot, found: log_end, synced: log_end });
         Ok(())
     }
 
-    /// A node said up to where its log is synced; whether that was news. `None` if it speaks for
-    /// a boot that is not the one known here: then nothing it says may count, because what it
-    /// acknowledges would not be remembered, and it may be an older copy of itself.
-    pub fn heard(&mut self, node: u64, boot: Boot, synced: u64) -> Option<bool> {
-        let seen = self.0.get_mut(&node).filter(|seen| seen.boot == boot)?;
-        let news = seen.synced < synced;
-        seen.synced = seen.synced.max(synced);
-        Some(news)
+    /// Records a node's synced sequence, and returns whether it advanced. Returns `None` for a boot other than the
+    /// recorded one. Such a message must be ignored: its acknowledgements would not be recorded, and the sender may be
+    /// an older copy of the node.
+    pub fn record_synced(&mut self, node: u64, boot: Boot, synced: u64) -> Option<bool> {
+        let record = self.by_node.get_mut(&node).filter(|record| record.boot == boot)?;
+        let advanced = record.synced < synced;
+        record.synced = record.synced.max(synced);
+        Some(advanced)
     }
 
-    /// Why nothing that a boot of a node says will ever count here, if a later one has taken part:
-    /// a copy of the node's data directory was started, and admitted because the node did not
-    /// answer.
+    /// Why a boot is permanently rejected, if a later boot has been admitted. That happens when a copy of the data
+    /// directory is started while the node does not respond.
     pub fn outdated(&self, node: u64, boot: Boot) -> Option<String> {
-        let known = self.0.get(&node)?.boot;
+        let known = self.by_node.get(&node)?.boot;
         (known.number > boot.number).then(|| unknown_boot(node, known))
     }
 
-    /// Takes over what another node remembers, where it would have been remembered here as well:
-    /// a newer boot whose log may lack what was heard here has to be judged here.
-    pub fn learn(&mut self, others: impl IntoIterator<Item = (u64, Seen)>) {
-        for (node, theirs) in others {
-            let seen = self.0.entry(node).or_insert(theirs);
-            if theirs.boot == seen.boot {
-                seen.synced = seen.synced.max(theirs.synced);
-            } else if theirs.boot.number > seen.boot.number && theirs.found >= seen.synced {
-                *seen = theirs;
+    /// Merges another node's records, as far as this node would have accepted them too. A newer boot is not merged if
+    /// its log may lack entries that this node has recorded as synced; that peer must request admission from this node
+    /// itself.
+    pub fn merge(&mut self, others: impl IntoIterator<Item = (u64, PeerRecord)>) {
+        for (node, other_record) in others {
+            let record = self.by_node.entry(node).or_insert(other_record);
+            if other_record.boot == record.boot {
+                record.synced = record.synced.max(other_record.synced);
+            } else if other_record.boot.number > record.boot.number
+                && other_record.found >= record.synced
+            {
+                *record = other_record;
             }
         }
     }
 
-    /// Forgets some nodes, and answers whether there were any.
-    pub fn forget(&mut self, is_gone: impl Fn(u64) -> bool) -> bool {
-        self.0.extract_if(.., |node, _| is_gone(*node)).count() > 0
+    /// Removes the records of some nodes, and returns whether there were any.
+    pub fn forget(&mut self, is_removed: impl Fn(u64) -> bool) -> bool {
+        self.by_node.extract_if(.., |node, _| is_removed(*node)).count() > 0
     }
 
-    /// All of it.
-    pub fn all(&self) -> impl Iterator<Item = (u64, Seen)> + '_ {
-        self.0.iter().map(|(node, seen)| (*node, *seen))
+    /// All records, by node id.
+    pub fn all(&self) -> impl Iterator<Item = (u64, PeerRecord)> + '_ {
+        self.by_node.iter().map(|(node, record)| (*node, *record))
     }
 }
 
 fn unknown_boot(node: u64, known: Boot) -> String {
     format!(
-        "boot {} of node {node} was seen here, and its data directory knows nothing of it: the \
-         directory is an older copy, or a copy of it was started in its place",
+        "boot {} of node {node} is on record, but its data directory does not contain that \
+         boot: the directory is an older copy, or a copy of it was started in its place",
         known.number
     )
 }
@@ -140,73 +142,76 @@ mod tests {
         Boot { number, nonce }
     }
 
-    fn claim(boot: Boot, previous: Option<Boot>, found: u64) -> Claim {
-        Claim { node: NODE, boot, previous, found }
+    fn request(boot: Boot, previous: Option<Boot>, log_end: u64) -> AdmissionRequest {
+        AdmissionRequest { node: NODE, boot, previous, log_end }
     }
 
-    fn seen(boot: Boot, found: u64, synced: u64) -> (u64, Seen) {
-        (NODE, Seen { boot, found, synced })
+    fn record(boot: Boot, log_end: u64, synced: u64) -> (u64, PeerRecord) {
+        (NODE, PeerRecord { boot, found: log_end, synced })
     }
 
     #[test]
-    fn boots_that_follow_each_other_are_admitted_again_and_again() {
-        let mut witness = Witness::default();
+    fn successive_boots_are_admitted_idempotently() {
+        let mut records = BootRecords::default();
         let (one, two, four) = (boot(1, 10), boot(2, 20), boot(4, 40));
-        assert_eq!(witness.heard(NODE, one, 100), None, "nobody knows it yet");
-        witness.admit(&claim(one, None, 0)).unwrap();
-        assert_eq!(witness.heard(NODE, one, 100), Some(true));
-        assert_eq!(witness.heard(NODE, one, 90), Some(false));
-        assert_eq!(witness.heard(NODE, two, 130), None, "it acts before it is judged here");
-        witness.admit(&claim(two, Some(one), 100)).unwrap();
-        assert_eq!(witness.heard(NODE, one, 130), None, "a message of the boot before is late");
-        assert_eq!(witness.heard(NODE, two, 150), Some(true));
-        // The answer was lost, and the node goes on meanwhile.
-        witness.admit(&claim(two, Some(one), 100)).unwrap();
-        assert_eq!(witness.heard(NODE, two, 160), Some(true));
-        // One was missed here.
-        witness.admit(&claim(four, Some(boot(3, 30)), 170)).unwrap();
-        assert!(witness.all().eq([seen(four, 170, 170)]));
+        assert_eq!(records.record_synced(NODE, one, 100), None, "the node is not recorded yet");
+        records.admit(&request(one, None, 0)).unwrap();
+        assert_eq!(records.record_synced(NODE, one, 100), Some(true));
+        assert_eq!(records.record_synced(NODE, one, 90), Some(false));
+        assert_eq!(records.record_synced(NODE, two, 130), None, "the boot is not admitted yet");
+        records.admit(&request(two, Some(one), 100)).unwrap();
+        assert_eq!(
+            records.record_synced(NODE, one, 130),
+            None,
+            "a late message of the previous boot"
+        );
+        assert_eq!(records.record_synced(NODE, two, 150), Some(true));
+        // The response was lost, and the node has continued meanwhile.
+        records.admit(&request(two, Some(one), 100)).unwrap();
+        assert_eq!(records.record_synced(NODE, two, 160), Some(true));
+        // This node missed one boot.
+        records.admit(&request(four, Some(boot(3, 30)), 170)).unwrap();
+        assert!(records.all().eq([record(four, 170, 170)]));
     }
 
     #[test]
-    fn an_older_copy_is_refused_whenever_it_was_taken() {
-        let mut witness = Witness::default();
+    fn an_older_copy_is_rejected_whenever_it_was_taken() {
+        let mut records = BootRecords::default();
         let (one, two) = (boot(1, 10), boot(2, 20));
-        witness.admit(&claim(two, Some(one), 100)).unwrap();
-        witness.heard(NODE, two, 200);
-        let before = witness.clone();
-        for (claim, says) in [
-            // While the node was down before its last boot, or waited for it to be admitted: the
-            // number is the same again.
-            (claim(boot(2, 21), Some(one), 100), "older copy"),
-            (claim(boot(2, 21), Some(one), 500), "older copy"),
-            (claim(one, None, 50), "older copy"),
-            // As new as can be, but for the log.
-            (claim(boot(1, 11), None, 0), "older copy"),
-            // In the middle of its last boot.
-            (claim(boot(3, 30), Some(two), 199), "sequence 200"),
+        records.admit(&request(two, Some(one), 100)).unwrap();
+        records.record_synced(NODE, two, 200);
+        let before = records.clone();
+        for (request, expected) in [
+            // Copied while the node was down before its last boot, or was waiting for admission: the number repeats.
+            (request(boot(2, 21), Some(one), 100), "older copy"),
+            (request(boot(2, 21), Some(one), 500), "older copy"),
+            (request(one, None, 50), "older copy"),
+            // Copied before the first boot.
+            (request(boot(1, 11), None, 0), "older copy"),
+            // Copied during its last boot.
+            (request(boot(3, 30), Some(two), 199), "sequence 200"),
         ] {
-            let why = witness.admit(&claim).unwrap_err();
-            assert!(why.contains(says), "{why}");
+            let why = records.admit(&request).unwrap_err();
+            assert!(why.contains(expected), "{why}");
         }
-        assert_eq!(witness, before);
-        witness.admit(&claim(boot(3, 30), Some(two), 200)).unwrap();
+        assert_eq!(records, before);
+        records.admit(&request(boot(3, 30), Some(two), 200)).unwrap();
     }
 
     #[test]
-    fn what_others_remember_is_taken_over_where_it_would_be_remembered_here() {
-        let mut witness = Witness::default();
-        witness.admit(&claim(boot(2, 20), None, 100)).unwrap();
-        let other = (8, Seen { boot: boot(1, 1), found: 0, synced: 5 });
+    fn only_acceptable_records_of_peers_are_merged() {
+        let mut records = BootRecords::default();
+        records.admit(&request(boot(2, 20), None, 100)).unwrap();
+        let other = (8, PeerRecord { boot: boot(1, 1), found: 0, synced: 5 });
         let mut expect = |learned, expected| {
-            witness.learn([learned, other]);
-            assert!(witness.all().eq([expected, other]), "{learned:?}");
+            records.merge([learned, other]);
+            assert!(records.all().eq([expected, other]), "{learned:?}");
         };
-        expect(seen(boot(1, 10), 800, 900), seen(boot(2, 20), 100, 100));
-        expect(seen(boot(2, 20), 100, 130), seen(boot(2, 20), 100, 130));
-        expect(seen(boot(2, 21), 100, 900), seen(boot(2, 20), 100, 130));
-        // It may have been an older copy, which has acted since.
-        expect(seen(boot(3, 30), 129, 900), seen(boot(2, 20), 100, 130));
-        expect(seen(boot(3, 30), 130, 140), seen(boot(3, 30), 130, 140));
+        expect(record(boot(1, 10), 800, 900), record(boot(2, 20), 100, 100));
+        expect(record(boot(2, 20), 100, 130), record(boot(2, 20), 100, 130));
+        expect(record(boot(2, 21), 100, 900), record(boot(2, 20), 100, 130));
+        // This boot may have started from an older copy and written entries since, so it is not merged.
+        expect(record(boot(3, 30), 129, 900), record(boot(2, 20), 100, 130));
+        expect(record(boot(3, 30), 130, 140), record(boot(3, 30), 130, 140));
     }
 }

@@ -1,75 +1,74 @@
 //! The identity of a data directory: minted once, and never reused after a wipe.
 
-use crate::{Error, witness::Boot};
+use super::boot_records::Boot;
+use crate::Error;
 use disk::Disk;
-use model::{ClusterId, NodeId};
+use model::{ClusterId, NodeId, level};
 use serde::{Deserialize, Serialize};
 use std::{io, path::Path};
 
 const FILE: &str = "node.json";
 
-/// No identity file is larger.
+/// Maximum size of the identity file.
 const MAX_BYTES: u64 = 64 * 1024;
 
-/// The version of the data directory's layout. Version 2 differs from 1 only in that the first
-/// release, which ignores the level, refuses it before it changes anything.
+/// The version of the data directory's layout. Version 2 differs from 1 only in that release 0.1, which ignores the
+/// feature level, rejects the directory before changing anything.
 const FORMAT: u32 = 2;
 
-/// The record of a data directory.
+/// The identity of a data directory, stored in `node.json`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Identity {
+pub struct NodeIdentity {
     format: u32,
     /// The node's id.
     pub id: NodeId,
-    /// The cluster it belongs to, once it knows.
+    /// The cluster that it belongs to, once known.
     pub cluster: Option<ClusterId>,
-    /// Data partitions of the cluster.
+    /// The number of data partitions of the cluster.
     pub partitions: u32,
-    /// The members this node set out to create the cluster with: if it stopped in the middle,
-    /// it goes on with the same ones.
+    /// The members with which this node began the bootstrap. An interrupted bootstrap resumes with them.
     pub founding: Option<Vec<(NodeId, String)>>,
     /// The newest boot, once there was one.
     pub boot: Option<BootRecord>,
-    /// Why the directory must not be used any more, if that was found out.
+    /// Why the directory is quarantined, if it is.
     pub quarantined: Option<String>,
-    /// The highest level that a partition in it may have been raised to. The first release knows
-    /// only the first level, and leaves this out.
+    /// The highest feature level that any of the node's partitions may have. Release 0.1 knows only feature level 1,
+    /// and omits this field.
     #[serde(default = "first_level")]
     pub level: u32,
-    /// Whether it was told to join a cluster, and has not caught up with it yet.
+    /// Whether the node is joining a cluster, and has not caught up with it yet.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub joining: bool,
-    /// Whether it has other nodes beside it. It is no single server then, whose metadata may be put back.
+    /// Whether the node has peers. Only the metadata of a node without peers may be rolled back to a pre-upgrade copy.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_peers: bool,
 }
 
-/// The number of partitions that a data directory was made with, if it was made.
+/// The number of partitions of an existing data directory.
 pub fn partitions_of(disk: &dyn Disk, dir: &Path) -> Option<u32> {
-    Some(Identity::read(disk, dir).ok()??.partitions)
+    Some(NodeIdentity::read(disk, dir).ok()??.partitions)
 }
 
 fn first_level() -> u32 {
     1
 }
 
-/// A boot as its own node records it, before anybody else hears of it.
+/// The node's own record of a boot, persisted before any peer learns of it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BootRecord {
     /// The boot.
     pub boot: Boot,
-    /// The last one before that was admitted.
+    /// The last admitted boot before it.
     pub previous: Option<Boot>,
-    /// Up to which sequence the log was found when it was begun. Later attempts to be admitted
-    /// write to the log as well, and must not make it look longer than it was.
+    /// The log's last sequence number when this boot began (`log_end` elsewhere). Later admission attempts also write
+    /// to the log, and must not make it look longer than it was.
     pub found: u64,
     /// Whether the node was admitted and has acted since.
     pub admitted: bool,
 }
 
-impl Identity {
-    /// The record of a new node. Not saved yet: there is none without a boot, or a node could
-    /// begin its first one twice.
+impl NodeIdentity {
+    /// The identity of a new node. It is saved only together with a boot, or a node could begin its first boot twice.
     pub fn new(id: NodeId, partitions: u32) -> Self {
         Self {
             format: FORMAT,
@@ -79,16 +78,16 @@ impl Identity {
             founding: None,
             boot: None,
             quarantined: None,
-            level: state::FEATURE_LEVEL,
+            level: level::HIGHEST,
             joining: false,
             has_peers: false,
         }
     }
 
-    /// Reads the record of `dir`, which is created if it is missing.
+    /// Reads the identity in `dir`, if there is one. Creates `dir` if it is missing.
     ///
     /// # Errors
-    /// The directory holds something else, or was made for another number of partitions.
+    /// The directory holds something else, or was created with another number of partitions.
     pub fn load(disk: &dyn Disk, dir: &Path, partitions: u32) -> Result<Option<Self>, Error> {
         disk.create_dir_all(dir).map_err(|source| Error::Io {
             action: "create",
@@ -100,8 +99,8 @@ impl Identity {
             Some(created) if created != partitions => Err(Error::Identity {
                 path: dir.into(),
                 why: format!(
-                    "it was created with {created} partitions, the configuration says \
-                     {partitions}; the number cannot change: set it back"
+                    "it was created with --partitions {created}, but the configuration has \
+                     {partitions}; the number cannot change, so set it back"
                 ),
             }),
             _ => Ok(identity),
@@ -124,42 +123,44 @@ impl Identity {
         }
         let bytes = disk::read_file(disk, &path, MAX_BYTES).map_err(io("read"))?;
         let identity: Self = serde_json::from_slice(&bytes)
-            .map_err(|e| unusable(format!("{FILE} is not a record of a node ({e})")))?;
+            .map_err(|e| unusable(format!("{FILE} is not a valid node record ({e})")))?;
         if !(1..=FORMAT).contains(&identity.format) {
             return Err(unusable(format!(
-                "its format is {}, this version of cairn knows {FORMAT}",
+                "its format is {}, but this version of cairn knows only formats up to \
+                 {FORMAT}: start the newer release",
                 identity.format
             )));
         }
-        if identity.level > state::FEATURE_LEVEL {
+        if identity.level > level::HIGHEST {
             return Err(unusable(format!(
-                "it was raised to level {}, this version of cairn knows {}: start the newer release",
+                "it was upgraded to feature level {}, but this version of cairn knows only \
+                 levels up to {}: start the newer release",
                 identity.level,
-                state::FEATURE_LEVEL
+                level::HIGHEST
             )));
         }
         Ok(Some(identity))
     }
 
-    /// Keeps programs out that do not know a level.
-    pub fn raise(&mut self, level: u32) {
+    /// Records a feature level, which locks out releases that do not know it.
+    pub fn upgrade_to(&mut self, level: u32) {
         (self.format, self.level) = (FORMAT, self.level.max(level));
     }
 
-    /// The boot that this start begins, in place of the last one if that was not admitted. Saved
-    /// before anybody hears of it.
-    pub fn begin_boot(&mut self, nonce: u64, found: u64) -> Boot {
+    /// Begins a boot, reusing the last one's number if it was never admitted. Must be saved before any peer
+    /// learns of it.
+    pub fn begin_boot(&mut self, nonce: u64, log_end: u64) -> Boot {
         if let Some(BootRecord { boot, admitted: false, .. }) = &mut self.boot {
             boot.nonce = nonce;
             return *boot;
         }
         let previous = self.boot.as_ref().map(|record| record.boot);
         let boot = Boot { number: previous.map_or(1, |p| p.number + 1), nonce };
-        self.boot = Some(BootRecord { boot, previous, found, admitted: false });
+        self.boot = Some(BootRecord { boot, previous, found: log_end, admitted: false });
         boot
     }
 
-    /// The node acts from now on. Saved before it does.
+    /// Marks the boot as admitted. Must be saved before the node acts.
     pub fn set_admitted(&mut self) {
         if let Some(record) = &mut self.boot {
             record.admitted = true;

@@ -1,9 +1,8 @@
-//! The time that the commands of a partition carry.
+//! Log time: the timestamp that a partition's commands carry.
 //!
-//! Log time never goes back, and what waits for a time waits for log time. A clock that was ahead
-//! and is set right leaves log time in the future: if it stood still until the clock caught up,
-//! nothing would expire for as long, and no lease would end. So a leader has it go on meanwhile, at
-//! half the pace, that the clock can catch up.
+//! Log time never goes back, and all timers use it. Correcting a fast clock leaves log time in the future. If
+//! it stood still until the clock caught up, no object or lease would expire meanwhile. The leader therefore
+//! advances it at half speed, which lets the clock catch up.
 
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,17 +12,17 @@ use tokio::time::Instant;
 #[derive(Debug, Default)]
 pub struct LogTime {
     applied: AtomicU64,
-    /// Where log time was, and when, as the clock was found behind it.
+    /// The log time at which the clock was found to be behind, and when that was.
     ahead: Mutex<Option<(u64, Instant)>>,
 }
 
 impl LogTime {
-    /// A command with this time was applied.
-    pub fn reached(&self, time: u64) {
+    /// Records that a command with this time was applied.
+    pub fn advance_to(&self, time: u64) {
         self.applied.fetch_max(time, Ordering::Relaxed);
     }
 
-    /// The time of the next command, with this clock.
+    /// The log time of the next command, given the node's `clock`.
     pub fn next(&self, clock: u64) -> u64 {
         let applied = self.applied.load(Ordering::Relaxed);
         let mut ahead = self.ahead.lock();
@@ -37,7 +36,7 @@ impl LogTime {
         if time >= applied {
             return time;
         }
-        // Another leader was further.
+        // Another leader has advanced log time further.
         *ahead = Some((applied, now));
         applied
     }
@@ -52,25 +51,25 @@ mod tests {
     const HOUR: u64 = 3_600_000_000;
 
     #[tokio::test(start_paused = true)]
-    async fn time_follows_the_clock_and_goes_on_at_half_pace_where_the_clock_is_behind() {
+    async fn log_time_advances_at_half_speed_while_the_clock_is_behind() {
         let time = LogTime::default();
         assert_eq!(time.next(NOON), NOON);
-        time.reached(NOON + HOUR);
+        time.advance_to(NOON + HOUR);
         assert_eq!(time.next(NOON), NOON + HOUR);
         tokio::time::advance(Duration::from_secs(1200)).await;
         assert_eq!(time.next(NOON + HOUR / 3), NOON + HOUR + HOUR / 6);
-        time.reached(NOON + HOUR + HOUR / 6);
-        // What another leader reached counts.
-        time.reached(NOON + HOUR + HOUR / 3);
+        time.advance_to(NOON + HOUR + HOUR / 6);
+        // The time that another leader reached takes precedence.
+        time.advance_to(NOON + HOUR + HOUR / 3);
         assert_eq!(time.next(NOON + HOUR / 3), NOON + HOUR + HOUR / 3);
         tokio::time::advance(Duration::from_secs(1800)).await;
         let further = NOON + HOUR + HOUR / 3 + HOUR / 4;
         assert_eq!(time.next(NOON + HOUR / 3 + HOUR / 2), further);
-        time.reached(further);
-        // Caught up with: the next time the clock is set back counts anew.
+        time.advance_to(further);
+        // The clock has caught up, so the next setback starts a new period.
         tokio::time::advance(Duration::from_secs(3600)).await;
         assert_eq!(time.next(further + 1), further + 1);
-        time.reached(further + 1);
+        time.advance_to(further + 1);
         tokio::time::advance(Duration::from_secs(36_000)).await;
         assert_eq!(time.next(further), further + 1);
     }

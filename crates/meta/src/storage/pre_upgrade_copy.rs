@@ -1,33 +1,39 @@
-//! A copy of a single server's metadata from before its store is raised to a higher level: the
-//! release that wrote them can go on with it.
+//! Copies a single server's metadata before a feature level upgrade, so that the previous release can be
+//! run on the copy.
 //!
-//! Nobody writes to tables, snapshots and log segments again once another process has opened their
-//! directory, so the copy shares them by hard links. The rest is copied. All of it happens before
-//! anything is open, and on real disks alone: clusters are raised without a copy.
+//! Tables, snapshots and log segments are immutable once another process has opened their directory, so the
+//! copy hard-links them and copies the rest. This happens before any store is open, and only on real disks.
+//! Clusters are upgraded without a copy.
 
-use crate::{Config, Error, identity::Identity};
+use super::{free_space::Ballast, identity::NodeIdentity};
+use crate::{Config, Error};
 use disk::{Disk, OsDisk};
-use state::FEATURE_LEVEL;
+use model::level;
 use std::{
     fs::{self, File},
     io,
     path::{Path, PathBuf},
 };
 
-/// How the names of copies begin: the number of the level follows.
+/// Name prefix of a copy; the feature level follows.
 const PREFIX: &str = "meta-before-";
 
-/// Copies the metadata of a single server, if this release will raise them to a level that they
-/// were not at. Answers where the copy is, at later starts too, until somebody removes it.
+/// Copies a single server's metadata if this release will upgrade its feature level. Returns the path of the copy.
+/// Later starts return that path too, until the copy is removed.
 ///
 /// # Errors
-/// The copy cannot be made; then the metadata are as they were.
-pub fn keep_earlier(config: &Config) -> Result<Option<PathBuf>, Error> {
-    keep_below(FEATURE_LEVEL, &config.data_dir, config.reserve_bytes)
+/// The copy cannot be made. The metadata is then unchanged.
+pub fn copy_before_upgrade(config: &Config) -> Result<Option<PathBuf>, Error> {
+    copy_if_below(level::HIGHEST, &config.data_dir, config.reserve_bytes)
 }
 
-pub(crate) fn keep_below(level: u32, dir: &Path, reserve: u64) -> Result<Option<PathBuf>, Error> {
-    let single = Identity::read(&OsDisk, dir)?.filter(|it| !it.has_peers && !it.joining);
+pub(crate) fn copy_if_below(
+    level: u32,
+    dir: &Path,
+    reserve: u64,
+) -> Result<Option<PathBuf>, Error> {
+    let single = NodeIdentity::read(&OsDisk, dir)?
+        .filter(|identity| !identity.has_peers && !identity.joining);
     let Some(mut identity) = single else { return Ok(None) };
     let parent = dir.parent().unwrap_or(Path::new("/"));
     let copy = parent.join(format!("{PREFIX}{level}"));
@@ -38,9 +44,10 @@ pub(crate) fn keep_below(level: u32, dir: &Path, reserve: u64) -> Result<Option<
     let failed = |source| Error::Io { action: "copy the metadata to", path: copy.clone(), source };
 
     remove(&unfinished).map_err(failed)?;
-    let (needed, free) = (unshared(dir).map_err(failed)?, OsDisk.space(dir).map_err(failed)?.free);
+    let (needed, free) =
+        (unshared_bytes(dir).map_err(failed)?, OsDisk.space(dir).map_err(failed)?.free);
     if needed.saturating_add(reserve) > free {
-        return Err(Error::NoRoomForCopy { path: copy, needed, free, reserve });
+        return Err(Error::NoSpaceForCopy { path: copy, needed, free, reserve });
     }
     if let Err(error) = copy_into(dir, &unfinished) {
         let _ = remove(&unfinished);
@@ -60,26 +67,28 @@ pub(crate) fn keep_below(level: u32, dir: &Path, reserve: u64) -> Result<Option<
         Ok(())
     };
     replace().map_err(failed)?;
-    identity.raise(level);
+    identity.upgrade_to(level);
     identity.save(&OsDisk, dir)?;
     Ok(Some(copy))
 }
 
-/// Whether nobody writes to a file again that is in this directory of the metadata.
-fn is_final(file: &Path) -> bool {
-    let ends = |ending: &str| file.extension().is_some_and(|extension| extension == ending);
+/// Whether a file of the data directory is immutable.
+fn is_immutable(file: &Path) -> bool {
+    let has_extension =
+        |ending: &str| file.extension().is_some_and(|extension| extension == ending);
     let is_table = file.parent().is_some_and(|directory| directory.ends_with("tables"));
-    is_table || ends("wal") || ends("snapshot")
+    is_table || has_extension("wal") || has_extension("snapshot")
 }
 
 /// Bytes of the files that a copy does not share.
-fn unshared(dir: &Path) -> io::Result<u64> {
+fn unshared_bytes(dir: &Path) -> io::Result<u64> {
     let mut bytes = 0;
     for entry in fs::read_dir(dir)? {
         let (path, metadata) = entry.and_then(|entry| Ok((entry.path(), entry.metadata()?)))?;
         bytes += match metadata.is_dir() {
-            true => unshared(&path)?,
-            false if is_final(&path) => 0,
+            true if path.ends_with(Ballast::DIR) => 0,
+            true => unshared_bytes(&path)?,
+            false if is_immutable(&path) => 0,
             false => metadata.len(),
         };
     }
@@ -92,9 +101,12 @@ fn copy_into(from: &Path, to: &Path) -> io::Result<()> {
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         let (from, to) = (entry.path(), to.join(entry.file_name()));
+        if from.ends_with(Ballast::DIR) {
+            continue;
+        }
         if entry.file_type()?.is_dir() {
             copy_into(&from, &to)?;
-        } else if !is_final(&from) || fs::hard_link(&from, &to).is_err() {
+        } else if !is_immutable(&from) || fs::hard_link(&from, &to).is_err() {
             fs::copy(&from, &to)?;
             sync(&to)?;
         }

@@ -1,8 +1,8 @@
 //! State stores on disk.
 
-use crate::node::{OpenStores, PartitionStores};
+use crate::seams::{OpenStores, PartitionStores};
+use kvstore::{FjallDatabase, Store};
 use std::{path::Path, sync::Arc};
-use store::{FjallDatabase, Store};
 
 /// Opens fjall databases with a cache of a given size.
 #[derive(Debug, Clone, Copy)]
@@ -12,14 +12,15 @@ pub struct FjallStores {
 }
 
 impl OpenStores for FjallStores {
-    fn open(&self, dir: &Path) -> Result<Arc<dyn PartitionStores>, store::Error> {
-        let config = store::Config { cache_bytes: self.cache_bytes, ..store::Config::default() };
+    fn open(&self, dir: &Path) -> Result<Arc<dyn PartitionStores>, kvstore::Error> {
+        let config =
+            kvstore::Config { cache_bytes: self.cache_bytes, ..kvstore::Config::default() };
         Ok(Arc::new(FjallDatabase::open(dir, config)?))
     }
 }
 
 impl PartitionStores for FjallDatabase {
-    fn partition(&self, name: &str) -> Result<Arc<dyn Store>, store::Error> {
+    fn partition(&self, name: &str) -> Result<Arc<dyn Store>, kvstore::Error> {
         FjallDatabase::partition(self, name)
     }
 }

@@ -1,10 +1,12 @@
-//! Asks every peer until it has answered once. The circle may change meanwhile.
+//! One admission round: asks every peer until it has responded once. The membership may change meanwhile.
 
-use super::{PATIENCE, PAUSE, Refusal};
+use super::{ADMIT_TIMEOUT, AdmissionError, RETRY_DELAY};
 use crate::{
-    circle::Circle,
-    node::{Inner, Node},
-    standing::{seen_from, seen_to},
+    node::{Node, NodeState},
+    peers::{
+        admission_state::{record_from_proto, record_to_proto},
+        peer_set::PeerSet,
+    },
 };
 use model::{ErrorKind, Subject};
 use proto::v1;
@@ -15,97 +17,111 @@ use std::{
 use tokio::task::JoinSet;
 
 /// A node's id, 0 where only the address is known, and its address.
-type Peer = (u64, String);
+type AdmissionPeer = (u64, String);
 
-/// The answer of a peer.
-enum Answer {
-    /// `knows` says whether it is of the cluster, and would know a reason against this node.
+/// A peer's response.
+enum PeerVerdict {
+    /// `is_member` is true if the peer belongs to the cluster, and so would know of any reason to reject this node.
     Agrees {
         id: u64,
-        knows: bool,
+        is_member: bool,
     },
-    Refuses(Refusal),
-    /// There is none yet, for this reason.
-    Silent(String),
+    Rejects(AdmissionError),
+    /// The peer did not respond, or its response decides nothing, so it is asked again. Holds the reason.
+    Undecided(String),
 }
 
-pub(super) struct Round {
-    node: Weak<Inner>,
+pub(super) struct AdmissionRound {
+    node: Weak<NodeState>,
+    /// False while this node only asks for admission. True once it is admitted and announces that it takes part in the
+    /// cluster; only then do the peers record its boot.
     takes_part: bool,
-    calls: JoinSet<(Peer, Answer)>,
-    /// Peers that are being asked, or have answered.
-    asked: BTreeSet<Peer>,
-    /// The addresses that have answered.
+    calls: JoinSet<(AdmissionPeer, PeerVerdict)>,
+    /// Peers that have a request in flight, or have responded.
+    asked: BTreeSet<AdmissionPeer>,
+    /// The addresses that have responded.
     reached: BTreeSet<String>,
-    /// The nodes that have agreed, and whether each knows the cluster.
+    /// The nodes that have agreed, and whether each belongs to the cluster.
     agreed: BTreeMap<u64, bool>,
-    /// Why peers have not answered, by address.
+    /// Why peers have given no verdict yet, by address.
     pub(super) silent: BTreeMap<String, String>,
 }
 
-impl Round {
+impl AdmissionRound {
     pub(super) fn new(node: &Node, takes_part: bool) -> Self {
         let (calls, asked, reached, silent) = Default::default();
-        let agreed = [(node.0.id.0, true)].into();
-        Self { node: Arc::downgrade(&node.0), takes_part, calls, asked, reached, agreed, silent }
+        let agreed = [(node.id.0, true)].into();
+        Self {
+            node: Arc::downgrade(&node.inner),
+            takes_part,
+            calls,
+            asked,
+            reached,
+            agreed,
+            silent,
+        }
     }
 
     pub(super) fn node(&self) -> Option<Node> {
-        self.node.upgrade().map(Node)
+        self.node.upgrade().map(|inner| Node { inner })
     }
 
-    /// Whether all voters have agreed; before a cluster is founded, all peers.
-    pub(super) fn is_answered(&self, node: &Node) -> bool {
-        let circle = node.circle();
-        if circle.nodes.is_empty() {
-            return !node.is_joining() && node.given_peers().all(|it| self.reached.contains(it));
+    /// Whether all voters have agreed; before bootstrap, all peers.
+    pub(super) fn is_complete(&self, node: &Node) -> bool {
+        let peer_set = node.peer_set();
+        if peer_set.nodes.is_empty() {
+            return !node.is_joining()
+                && node.configured_peers().all(|address| self.reached.contains(address));
         }
-        circle.voters().iter().all(|id| self.agreed.contains_key(id))
+        peer_set.voters().iter().all(|id| self.agreed.contains_key(id))
     }
 
     pub(super) fn has_majority(&self, node: &Node) -> bool {
-        let circle = node.circle();
-        !circle.nodes.is_empty() && circle.has_majority(|id| self.agreed.get(id) == Some(&true))
+        let peer_set = node.peer_set();
+        !peer_set.nodes.is_empty() && peer_set.has_majority(|id| self.agreed.get(id) == Some(&true))
     }
 
-    /// Those who have not agreed. While there are any, they may have moved to addresses of the settings.
-    fn open_peers(&self, node: &Node) -> Vec<Peer> {
-        let nodes = node.circle().nodes;
-        let mut open: Vec<Peer> =
+    /// The peers that have not agreed, plus the configured addresses, to which they may have moved.
+    fn pending_peers(&self, node: &Node) -> Vec<AdmissionPeer> {
+        let nodes = node.peer_set().nodes;
+        let mut pending: Vec<AdmissionPeer> =
             nodes.clone().into_iter().filter(|(id, _)| !self.agreed.contains_key(id)).collect();
-        if nodes.is_empty() || !open.is_empty() {
-            let unknown = node.given_peers().filter(|it| nodes.values().all(|known| known != *it));
-            open.extend(unknown.map(|address| (0, address.clone())));
+        if nodes.is_empty() || !pending.is_empty() {
+            let unknown = node
+                .configured_peers()
+                .filter(|address| nodes.values().all(|known| known != *address));
+            pending.extend(unknown.map(|address| (0, address.clone())));
         }
-        open
+        pending
     }
 
-    /// Asks those who are not being asked, and waits a moment for an answer.
-    pub(super) async fn advance(&mut self) -> Result<(), Refusal> {
-        let open = self.node().map(|node| self.open_peers(&node)).unwrap_or_default();
-        for peer in open.into_iter().filter(|peer| self.asked.insert(peer.clone())) {
+    /// Sends a request to each peer without one in flight, and waits briefly for a response.
+    pub(super) async fn advance(&mut self) -> Result<(), AdmissionError> {
+        let pending = self.node().map(|node| self.pending_peers(&node)).unwrap_or_default();
+        for peer in pending.into_iter().filter(|peer| self.asked.insert(peer.clone())) {
             let (node, takes_part) = (self.node.clone(), self.takes_part);
             self.calls.spawn(async move {
-                let answer = ask(node, &peer, takes_part).await.unwrap_or_else(Answer::Silent);
-                if matches!(answer, Answer::Silent(_)) {
-                    tokio::time::sleep(PAUSE).await;
+                let response =
+                    ask_peer(node, &peer, takes_part).await.unwrap_or_else(PeerVerdict::Undecided);
+                if matches!(response, PeerVerdict::Undecided(_)) {
+                    tokio::time::sleep(RETRY_DELAY).await;
                 }
-                (peer, answer)
+                (peer, response)
             });
         }
-        let (peer, answer) = tokio::select! {
+        let (peer, response) = tokio::select! {
             biased;
             Some(Ok(ended)) = self.calls.join_next() => ended,
-            () = tokio::time::sleep(PAUSE) => return Ok(()),
+            () = tokio::time::sleep(RETRY_DELAY) => return Ok(()),
         };
-        match answer {
-            Answer::Agrees { id, knows } => {
+        match response {
+            PeerVerdict::Agrees { id, is_member } => {
                 self.silent.remove(&peer.1);
-                self.agreed.insert(id.max(peer.0), knows);
+                self.agreed.insert(id.max(peer.0), is_member);
                 self.reached.insert(peer.1);
             }
-            Answer::Refuses(refusal) => return Err(refusal),
-            Answer::Silent(why) => {
+            PeerVerdict::Rejects(error) => return Err(error),
+            PeerVerdict::Undecided(why) => {
                 self.asked.remove(&peer);
                 self.silent.insert(peer.1, why);
             }
@@ -114,77 +130,90 @@ impl Round {
     }
 }
 
-/// Asks a peer once. The node is not held meanwhile: it may be closed, and opened anew.
-async fn ask(node: Weak<Inner>, (id, address): &Peer, takes_part: bool) -> Result<Answer, String> {
-    let held = || node.upgrade().map(Node).ok_or("this node has ended");
+/// Asks a peer once. Holds no strong reference to the node meanwhile, so that the node can be closed and reopened.
+async fn ask_peer(
+    node: Weak<NodeState>,
+    (id, address): &AdmissionPeer,
+    takes_part: bool,
+) -> Result<PeerVerdict, String> {
+    let upgrade = || node.upgrade().map(|inner| Node { inner }).ok_or("this node has stopped");
     let (mut peer, request) = {
-        let node = held()?;
-        (node.0.peers.get(address).map_err(|e| e.message)?, request(&node, *id, takes_part)?)
+        let node = upgrade()?;
+        (node.peers.get(address).map_err(|e| e.message)?, admit_request(&node, *id, takes_part)?)
     };
     match peer.admit(request).await.map_err(|status| proto::from_status(&status)) {
-        Ok(answer) => Ok(judge(&held()?, address, answer.into_inner())),
+        Ok(response) => Ok(interpret(&upgrade()?, address, response.into_inner())),
         Err(error) if (error.kind, error.subject) == (ErrorKind::Conflict, Subject::Node) => {
-            Ok(Answer::Refuses(Refusal::Misplaced(format!("{address} says: {}", error.message))))
+            Ok(PeerVerdict::Rejects(AdmissionError::Misplaced(format!(
+                "{address} reports: {}",
+                error.message
+            ))))
         }
         Err(error) => Err(error.message),
     }
 }
 
-fn request(
+/// In the request, `found` is the highest log sequence number on this node's disk at boot, `seen` holds the peers' boot
+/// records, and `circle` is the peer set.
+fn admit_request(
     node: &Node,
     target: u64,
     takes_part: bool,
 ) -> Result<tonic::Request<v1::AdmitRequest>, String> {
-    let identity = node.0.identity.lock().clone();
-    let record = identity.boot.ok_or("this node has not begun a boot")?;
+    let identity = node.identity.lock().clone();
+    let record = identity.boot.ok_or("this node has no boot record")?;
     let mut request = tonic::Request::new(v1::AdmitRequest {
-        id: node.0.id.0,
+        id: node.id.0,
         cluster: identity.cluster.map(|c| c.0.to_vec()).unwrap_or_default(),
         boot: Some(record.boot.into()),
         previous: record.previous.map(v1::Boot::from),
         found: record.found,
-        seen: node.0.standing.seen().into_iter().map(seen_to).collect(),
+        seen: node.admission.peer_records().into_iter().map(record_to_proto).collect(),
         target,
         takes_part,
-        address: node.0.config.address.clone(),
-        circle: Some(node.circle().into()),
+        address: node.config.address.clone(),
+        circle: Some(node.peer_set().into()),
     });
-    request.set_timeout(PATIENCE);
+    request.set_timeout(ADMIT_TIMEOUT);
     Ok(request)
 }
 
-fn judge(node: &Node, address: &str, answer: v1::AdmitResponse) -> Answer {
-    if !answer.refused.is_empty() {
-        return Answer::Refuses(Refusal::Older(format!("{address} says: {}", answer.refused)));
+fn interpret(node: &Node, address: &str, response: v1::AdmitResponse) -> PeerVerdict {
+    if !response.refused.is_empty() {
+        return PeerVerdict::Rejects(AdmissionError::RolledBack(format!(
+            "{address} reports: {}",
+            response.refused
+        )));
     }
-    if answer.members.is_empty() || answer.members.contains(&node.0.id.0) {
-        node.hear_circle(answer.circle);
-        node.0.standing.learn(answer.seen.iter().filter_map(seen_from));
-        return Answer::Agrees { id: answer.id, knows: !answer.members.is_empty() };
+    if response.members.is_empty() || response.members.contains(&node.id.0) {
+        node.adopt_peer_set(response.circle);
+        node.admission.merge_records(response.seen.iter().filter_map(record_from_proto));
+        return PeerVerdict::Agrees { id: response.id, is_member: !response.members.is_empty() };
     }
     let is_behind =
-        answer.circle.is_some_and(|theirs| node.circle().is_newer_than(&Circle::from(theirs)));
+        response.circle.is_some_and(|theirs| node.peer_set().is_newer_than(&PeerSet::from(theirs)));
     if is_behind || node.is_joining() {
-        return Answer::Silent("it does not know this node yet".to_owned());
+        return PeerVerdict::Undecided("it does not know this node yet".to_owned());
     }
-    let (id, nodes) = (node.0.id, node.circle().nodes);
-    // It may be a restore on trial.
-    if !nodes.is_empty() && answer.id != 0 && !nodes.contains_key(&answer.id) {
-        return Answer::Silent(
-            "another node answers there, which knows this one as no member".to_owned(),
+    let (id, nodes) = (node.id, node.peer_set().nodes);
+    // Ignore a responder that this node does not know as a member: it may be a test restore at a member's address.
+    if !nodes.is_empty() && response.id != 0 && !nodes.contains_key(&response.id) {
+        return PeerVerdict::Undecided(
+            "another node responds there, and does not list this node as a member".to_owned(),
         );
     }
-    Answer::Refuses(Refusal::Stranger(match node.0.identity.lock().cluster {
+    PeerVerdict::Rejects(AdmissionError::NotMember(match node.identity.lock().cluster {
         Some(_) => format!(
-            "node {id} is no member of its cluster any more, as {address} says. Empty the directory of \
-             the metadata to join as a new node; `cairn chunk` serves volumes without it"
+            "node {id} is no longer a member of its cluster, according to {address}. To join \
+             as a new node, empty the metadata directory. `cairn chunk` serves volumes \
+             without a metadata node"
         ),
         None => format!(
-            "it is that of a new node, {id}, and {address} belongs to a cluster already of which \
-             that is no member; a node whose data was lost or emptied cannot come back in its old \
-             place, because what it had acknowledged is gone: put its data back, or start it with \
-             `--join {address}` and run `cairn member replace {}`",
-            node.0.config.address
+            "it belongs to a new node, {id}, which is not a member of the existing cluster \
+             at {address}. A node whose data was lost or wiped cannot resume its old role, \
+             because the changes that it acknowledged are gone. Restore its data, or start it \
+             with `--join {address}` and run `cairn member replace {}`",
+            node.config.address
         ),
     }))
 }

@@ -1,0 +1,58 @@
+//! Logs once when a peer stops responding, and once when it responds again. Openraft would log every failed message of
+//! every partition.
+
+use parking_lot::Mutex;
+use std::{collections::BTreeMap, time::Duration};
+use tokio::time::Instant;
+
+/// An outage is logged after this long without a response, and this many messages. A single lost message is thus never
+/// logged.
+const OUTAGE_THRESHOLD: (Duration, u32) = (Duration::from_secs(3), 5);
+
+/// The peers that have not responded to the latest messages, by id.
+#[derive(Default)]
+pub struct OutageLog {
+    by_node: Mutex<BTreeMap<u64, PeerOutage>>,
+}
+
+struct PeerOutage {
+    since: Instant,
+    messages: u32,
+    error: Option<String>,
+    is_logged: bool,
+}
+
+impl OutageLog {
+    /// Counts a message before it is sent, because openraft drops calls that time out without failing them.
+    pub fn record_send(&self, node: u64, address: impl FnOnce() -> String) {
+        let mut outages = self.by_node.lock();
+        let new =
+            || PeerOutage { since: Instant::now(), messages: 0, error: None, is_logged: false };
+        let outage = outages.entry(node).or_insert_with(new);
+        outage.messages = outage.messages.saturating_add(1);
+        let is_silent =
+            outage.since.elapsed() >= OUTAGE_THRESHOLD.0 && outage.messages > OUTAGE_THRESHOLD.1;
+        if is_silent && !std::mem::replace(&mut outage.is_logged, true) {
+            let (node, address) = (model::NodeId(node), address());
+            let error = outage.error.as_deref().unwrap_or("timeout");
+            tracing::warn!(%node, address, error, "a metadata node does not respond");
+        }
+    }
+
+    /// Saves the error for the log line.
+    pub fn record_failure(&self, node: u64, error: &str) {
+        if let Some(outage) = self.by_node.lock().get_mut(&node) {
+            outage.error = Some(error.to_owned());
+        }
+    }
+
+    /// Records a response, which ends an outage.
+    pub fn record_response(&self, node: u64, address: impl FnOnce() -> String) {
+        let outage = self.by_node.lock().remove(&node);
+        if let Some(outage) = outage.filter(|outage| outage.is_logged) {
+            let (node, address) = (model::NodeId(node), address());
+            let seconds = outage.since.elapsed().as_secs();
+            tracing::info!(%node, address, seconds, "a metadata node responds again");
+        }
+    }
+}
