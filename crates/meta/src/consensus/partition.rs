@@ -1,21 +1,21 @@
 //! A replica of one partition: how the rest of the crate proposes commands and reads state.
 
+use super::{
+    proposals::{CommandLanes, LaneSender, PendingCommand, propose_batches},
+    raft::{EncodedEntry, LogId, Membership, Raft},
+};
 use crate::{
-    circle::Circle,
-    proposals::{Entrance, Lanes, Pending, propose_batches},
-    raft::{EncodedEntry, LogId, Raft},
-    reached::Reached,
-    room::Room,
-    standing::Standing,
+    peers::{admission_state::AdmissionState, peer_set::PeerSet},
+    storage::{applied_state::AppliedState, free_space::SpaceMonitor},
 };
 use bytes::Bytes;
-use model::{Error, ErrorKind, PartitionId, Recovery, RequestId, Subject};
+use kvstore::{Read, Store};
+use model::{Error, ErrorKind, PartitionId, Recovery, RequestId, Subject, level};
 use openraft::{
     RaftMetrics, ServerState,
     error::{CheckIsLeaderError, RaftError},
 };
 use std::{future::Future, sync::Arc, time::Duration};
-use store::{Read, Store};
 use tokio::sync::{
     Mutex,
     mpsc::{self, error::SendTimeoutError},
@@ -23,368 +23,396 @@ use tokio::sync::{
 };
 use tokio::time::{Instant, timeout, timeout_at};
 
-/// How long a command may wait for its quorum, and a read for its round.
+/// Timeout for a command's quorum, and for a read-index round.
 pub const DEADLINE: Duration = Duration::from_secs(10);
 
-/// Why a replica did not do what it was asked to.
+/// Why a request to a replica failed.
 #[derive(Debug, Clone)]
-pub enum Refusal {
-    /// The partition refused, or it failed.
+pub enum RequestError {
+    /// The partition rejected the request, or failed.
     Failed(Error),
     /// This replica does not lead; perhaps the one at this address does.
     NotLeader {
         /// Where the leader is thought to be.
         leader: Option<String>,
-        /// Whether the command had entered the log of this replica: then it may still come to
-        /// be, and a repetition must carry the same request id.
+        /// Whether the command had entered this replica's log. If so, it may still be committed, and a
+        /// retry must carry the same request id.
         proposed: bool,
     },
 }
 
-impl From<Error> for Refusal {
+impl From<Error> for RequestError {
     fn from(error: Error) -> Self {
         Self::Failed(error)
     }
 }
 
-/// For workers, which only try again.
-impl From<Refusal> for Error {
-    fn from(refusal: Refusal) -> Self {
-        match refusal {
-            Refusal::Failed(error) => error,
-            Refusal::NotLeader { .. } => Self::indeterminate("another node leads the partition"),
+/// For workers, which simply retry.
+impl From<RequestError> for Error {
+    fn from(request_error: RequestError) -> Self {
+        match request_error {
+            RequestError::Failed(error) => error,
+            RequestError::NotLeader { .. } => {
+                Self::indeterminate("another node leads the partition")
+            }
         }
     }
 }
 
-impl From<store::Error> for Refusal {
-    fn from(error: store::Error) -> Self {
+impl From<kvstore::Error> for RequestError {
+    fn from(error: kvstore::Error) -> Self {
         Self::Failed(Error::internal(error.to_string()))
     }
 }
 
 /// The parts that a replica consists of.
-pub struct Replica {
-    /// Its consensus.
+pub struct ReplicaParts {
+    /// The Raft instance.
     pub raft: Raft,
-    /// Its state.
+    /// The state store.
     pub store: Arc<dyn Store>,
-    /// Up to which index it has applied its log.
+    /// The index up to which the log is applied.
     pub applied: watch::Receiver<u64>,
     /// The last index of the log when the replica was opened.
     pub opened_at: u64,
-    /// How far its state has come.
-    pub reached: Arc<Reached>,
+    /// The log time and feature level of the applied state.
+    pub applied_state: Arc<AppliedState>,
 }
 
 /// A replica of a partition. Cheap to clone.
 #[derive(Clone)]
-pub struct Partition(Arc<Inner>);
+pub struct Partition {
+    inner: Arc<PartitionInner>,
+}
 
-struct Inner {
+struct PartitionInner {
     id: PartitionId,
     node: u64,
-    replica: Replica,
-    standing: Arc<Standing>,
-    room: Arc<Room>,
-    proposals: Entrance,
+    replica: ReplicaParts,
+    admission: Arc<AdmissionState>,
+    space: Arc<SpaceMonitor>,
+    proposals: LaneSender,
     /// Readers that wait for the next read-index round.
-    readers: mpsc::UnboundedSender<oneshot::Sender<Result<(), Refusal>>>,
-    /// Held by whoever works on the outbox or deletions of this partition, one at a time.
-    turn: Mutex<Turn>,
-    /// When a leader was last heard.
-    heard_leader: parking_lot::Mutex<Instant>,
-    /// Until when this replica leaves the lead to others.
+    readers: mpsc::UnboundedSender<oneshot::Sender<Result<(), RequestError>>>,
+    /// Serializes work on this partition's outbox and deletion queue.
+    cursors: Mutex<WorkerCursors>,
+    /// When the last message from a leader arrived.
+    last_leader_message: parking_lot::Mutex<Instant>,
+    /// Until when this replica yields leadership.
     yields_until: parking_lot::Mutex<Instant>,
 }
 
-/// How far the workers of a partition are.
+/// The cursors of a partition's workers.
 #[derive(Debug, Default)]
-pub struct Turn {
-    /// The index up to which nothing is left in the outbox.
+pub struct WorkerCursors {
+    /// The outbox is empty up to this index.
     pub outbox: u64,
-    /// The due time before which nothing is left in the queue of deletions.
+    /// The deletion queue has no entry that is due before this time.
     pub deletions: u64,
-    /// While the store is full: the due time up to which deletions were made early.
-    pub early: u64,
+    /// While the cluster is full: the due time up to which deletions were run ahead of schedule.
+    pub early_deletions: u64,
 }
 
 impl Partition {
-    /// A handle on a replica that runs; its tasks end with the last handle.
+    /// Creates a handle to a running replica. Its tasks stop when the last handle is dropped.
     pub fn new(
         id: PartitionId,
         node: u64,
-        replica: Replica,
-        standing: Arc<Standing>,
-        room: Arc<Room>,
+        replica: ReplicaParts,
+        admission: Arc<AdmissionState>,
+        space: Arc<SpaceMonitor>,
     ) -> Self {
-        let (proposals, queue) = Lanes::new();
-        let (readers, waiting) = mpsc::unbounded_channel();
+        let (proposals, queue) = CommandLanes::new();
+        let (readers, requests) = mpsc::unbounded_channel();
         tokio::spawn(propose_batches(
             replica.raft.clone(),
             replica.store.clone(),
-            standing.clone(),
+            admission.clone(),
             queue,
         ));
-        tokio::spawn(confirm_reads(replica.raft.clone(), waiting));
-        let turn = Mutex::default();
-        let [heard_leader, yields_until] = [Instant::now(); 2].map(parking_lot::Mutex::new);
-        Self(Arc::new(Inner {
-            id,
-            node,
-            replica,
-            standing,
-            room,
-            proposals,
-            readers,
-            turn,
-            heard_leader,
-            yields_until,
-        }))
+        tokio::spawn(confirm_reads(replica.raft.clone(), requests));
+        let cursors = Mutex::default();
+        let [last_leader_message, yields_until] = [Instant::now(); 2].map(parking_lot::Mutex::new);
+        Self {
+            inner: Arc::new(PartitionInner {
+                id,
+                node,
+                replica,
+                admission,
+                space,
+                proposals,
+                readers,
+                cursors,
+                last_leader_message,
+                yields_until,
+            }),
+        }
     }
 
-    /// Its number.
+    /// The partition's id.
     pub fn id(&self) -> PartitionId {
-        self.0.id
+        self.inner.id
     }
 
-    /// Its consensus, for peers' messages.
+    /// Its Raft instance, for messages from peers.
     pub fn raft(&self) -> &Raft {
-        &self.0.replica.raft
+        &self.inner.replica.raft
     }
 
-    /// Its store, for what needs no consistency with other replicas.
+    /// Its store, for uses that need no consistency with other replicas.
     pub fn store(&self) -> &Arc<dyn Store> {
-        &self.0.replica.store
+        &self.inner.replica.store
     }
 
-    /// The time that a command would carry now, with this clock.
+    /// The log time that a command proposed now would carry, given the node's `clock`.
     pub fn time(&self, clock: u64) -> u64 {
-        self.0.replica.reached.time.next(clock)
+        self.inner.replica.applied_state.time.next(clock)
     }
 
-    /// Its feature level, as far as this replica has applied the log.
-    pub fn level(&self) -> u32 {
-        self.0.replica.reached.level()
+    /// The partition's feature level, as far as this replica has applied the log.
+    pub fn feature_level(&self) -> u32 {
+        self.inner.replica.applied_state.level()
     }
 
-    /// Changes whenever something was applied.
-    pub fn applied(&self) -> watch::Receiver<u64> {
-        self.0.replica.applied.clone()
+    /// A watch on the applied log index.
+    pub fn watch_applied(&self) -> watch::Receiver<u64> {
+        self.inner.replica.applied.clone()
     }
 
-    /// The metrics of its consensus.
+    /// Its Raft metrics.
     pub fn metrics(&self) -> RaftMetrics<u64, openraft::BasicNode> {
-        self.0.replica.raft.metrics().borrow().clone()
+        self.inner.replica.raft.metrics().borrow().clone()
     }
 
-    /// Whether this replica leads, as far as it knows, and should.
-    pub fn leads(&self) -> bool {
-        self.0.replica.raft.metrics().borrow().state == ServerState::Leader && !self.stands_aside()
+    /// Whether this replica believes that it leads, and is not yielding leadership.
+    pub fn is_leader(&self) -> bool {
+        self.inner.replica.raft.metrics().borrow().state == ServerState::Leader
+            && !self.is_yielding()
     }
 
-    /// Whether this replica leaves the lead to others.
-    pub fn stands_aside(&self) -> bool {
-        self.0.standing.stands_aside() || Instant::now() < *self.0.yields_until.lock()
+    /// Whether this replica is yielding leadership.
+    pub fn is_yielding(&self) -> bool {
+        self.inner.admission.is_yielding() || Instant::now() < *self.inner.yields_until.lock()
     }
 
-    /// Leaves the lead to others for some time. The library cannot hand it over.
+    /// Yields leadership for some time. Openraft cannot transfer it.
     pub fn yield_for(&self, time: Duration) {
-        *self.0.yields_until.lock() = Instant::now() + time;
+        *self.inner.yields_until.lock() = Instant::now() + time;
     }
 
-    /// Takes note of a leader's message.
-    pub fn hear_leader(&self) {
-        *self.0.heard_leader.lock() = Instant::now();
+    /// Records that a message from a leader arrived.
+    pub fn note_leader_message(&self) {
+        *self.inner.last_leader_message.lock() = Instant::now();
     }
 
-    /// The time since the last one.
-    pub fn silence(&self) -> Duration {
-        self.0.heard_leader.lock().elapsed()
+    /// The time since a leader's last message.
+    pub fn leader_silence(&self) -> Duration {
+        self.inner.last_leader_message.lock().elapsed()
     }
 
-    /// Its voters and learners, as far as this replica's log goes.
-    pub fn circle(&self) -> Circle {
-        Circle::of(&self.0.replica.raft.metrics().borrow().membership_config)
+    /// Its voters and learners, according to this replica's log.
+    pub fn peer_set(&self) -> PeerSet {
+        peer_set_of(&self.inner.replica.raft.metrics().borrow().membership_config)
     }
 
-    /// The same, unless they are being changed.
-    pub fn settled_circle(&self) -> Option<Circle> {
+    /// The membership, unless a change is in progress.
+    pub fn settled_peer_set(&self) -> Option<PeerSet> {
         let metrics = self.metrics();
-        let circle = Circle::of(&metrics.membership_config);
-        (circle.halves.len() == 1 && metrics.last_applied >= *metrics.membership_config.log_id())
-            .then_some(circle)
+        let peer_set = peer_set_of(&metrics.membership_config);
+        (peer_set.voter_sets.len() == 1
+            && metrics.last_applied >= *metrics.membership_config.log_id())
+        .then_some(peer_set)
     }
 
-    /// The recovery that is under way. A record that cannot be read counts as one, so nothing is deleted.
+    /// The recovery in progress, if any. An unreadable record counts as a recovery, so that nothing is deleted.
     pub fn recovery(&self) -> Option<Recovery> {
-        let last =
-            state::read::recovery(&*self.local()).unwrap_or_else(|_| Some(Recovery::default()));
-        last.filter(|it| it.finished.is_none())
+        let last = state::read::recovery(&*self.local_view())
+            .unwrap_or_else(|_| Some(Recovery::default()));
+        last.filter(|recovery| recovery.finished.is_none())
     }
 
     /// A log index that covers everything acknowledged before the call.
-    pub async fn read_index(&self) -> Result<u64, Refusal> {
-        drop(self.read().await?);
-        Ok(*self.0.replica.applied.borrow())
+    pub async fn read_index(&self) -> Result<u64, RequestError> {
+        drop(self.linearizable_view().await?);
+        Ok(*self.inner.replica.applied.borrow())
     }
 
-    /// The leader's address, as far as this replica knows. A replica that stands aside does not name
-    /// itself: while its consensus waits for the disk, it does not hear of another leader.
+    /// The leader's address, as far as this replica knows. A replica that yields leadership never returns
+    /// its own: while Raft waits for the disk, it does not learn of a new leader.
     pub fn leader_address(&self) -> Option<String> {
-        let metrics = self.0.replica.raft.metrics();
+        let metrics = self.inner.replica.raft.metrics();
         let metrics = metrics.borrow();
-        let aside = self.stands_aside();
-        let leader = metrics.current_leader.filter(|leader| !(aside && self.is_on(*leader)))?;
+        let is_yielding = self.is_yielding();
+        let leader =
+            metrics.current_leader.filter(|leader| !(is_yielding && self.is_on_node(*leader)))?;
         let node = metrics.membership_config.nodes().find(|(id, _)| **id == leader)?;
-        Some(self.0.standing.address(leader, &node.1.addr))
+        Some(self.inner.admission.address(leader, &node.1.addr))
     }
 
-    /// Puts a command through consensus and gives its answer, once it is applied here. `clock` is
-    /// this node's.
+    /// Replicates a command, and returns its result once it is applied locally. `clock` is this node's clock.
     pub async fn propose(
         &self,
         clock: u64,
         request: Option<RequestId>,
         command: state::Command,
-    ) -> Result<state::Answer, Refusal> {
-        self.check_leads()?;
-        self.0.standing.check_log()?;
-        self.unless_others_lead(true, self.enter(clock, request, command)).await
+    ) -> Result<state::CommandResponse, RequestError> {
+        self.check_is_leader()?;
+        self.inner.admission.check_log()?;
+        self.await_unless_disk_hangs(true, self.append(clock, request, command)).await
     }
 
-    /// Puts a command into the log and waits for its answer.
-    async fn enter(
+    /// Appends a command to the log, and waits for its result.
+    async fn append(
         &self,
         clock: u64,
         request: Option<RequestId>,
         command: state::Command,
-    ) -> Result<state::Answer, Refusal> {
-        self.0.standing.check_clock()?;
-        // A node says these once when it starts, and must come to serve reads on a full disk.
-        let is_of_the_start = matches!(
+    ) -> Result<state::CommandResponse, RequestError> {
+        self.inner.admission.check_clock()?;
+        // A node proposes these commands once at startup, and must be able to start and serve reads on a full disk.
+        let is_startup_command = matches!(
             command,
             state::Command::RaiseFeatureLevel { .. } | state::Command::UpdateNode { .. }
         );
-        if !is_of_the_start {
-            self.0.room.check().await?;
+        if !is_startup_command {
+            self.inner.space.check().await?;
         }
-        let reached = &self.0.replica.reached;
-        let (time, level) = (reached.time.next(clock), reached.level());
-        let (parts, has_content) = (command.assembled_parts(), command.content_bytes() > 0);
-        let depends_on_expiry = level < state::VERSIONS_LEVEL && command.depends_on_expiry();
+        let applied_state = &self.inner.replica.applied_state;
+        let (time, level) = (applied_state.time.next(clock), applied_state.level());
+        if command.level() > level
+            && self.inner.admission.awaits_upgrade.load(std::sync::atomic::Ordering::Relaxed)
+        {
+            // The automatic upgrade is pending. Clients retry this error, unlike the error for a feature level that an
+            // operator has to upgrade.
+            return Err(model::Error::unavailable("the cluster is still starting").into());
+        }
+        let (parts, has_inline_data) = (command.assembled_parts(), command.inline_data_bytes() > 0);
+        let depends_on_expiry = level < level::VERSIONS && command.depends_on_expiry();
         let entry =
             state::Entry { index: 0, time, ahead: time.saturating_sub(clock), request, command };
         let entry = EncodedEntry(Bytes::from(entry.encode(level)?));
-        let (answer, answered) = oneshot::channel();
-        let pending = Pending { entry, time, level, depends_on_expiry, has_content, parts, answer };
-        hand_over(self.0.id, &self.0.proposals, pending, answered).await
+        let (reply_to, receiver) = oneshot::channel();
+        let pending = PendingCommand {
+            entry,
+            time,
+            level,
+            depends_on_expiry,
+            has_inline_data,
+            parts,
+            reply_to,
+        };
+        submit(self.inner.id, &self.inner.proposals, pending, receiver).await
     }
 
-    /// Waits for an answer of consensus until it comes, or this node's disk hangs and others can
-    /// lead. Then they are to be asked, because this replica may not answer for long.
-    async fn unless_others_lead<T>(
+    /// Waits for Raft's result, but fails with `NotLeader` if this node's disk hangs and other nodes can lead. The
+    /// caller must then ask those nodes, because this replica may not respond for a long time.
+    async fn await_unless_disk_hangs<T>(
         &self,
         proposed: bool,
-        answer: impl Future<Output = Result<T, Refusal>>,
-    ) -> Result<T, Refusal> {
+        result: impl Future<Output = Result<T, RequestError>>,
+    ) -> Result<T, RequestError> {
         tokio::select! {
             biased;
-            answer = answer => answer,
-            () = self.0.standing.hang().left_to_others() => {
-                Err(Refusal::NotLeader { leader: None, proposed })
+            result = result => result,
+            () = self.inner.admission.hang_detector().wait_until_yielding() => {
+                Err(RequestError::NotLeader { leader: None, proposed })
             }
         }
     }
 
-    /// A view that has in it everything acknowledged before the call.
-    pub async fn read(&self) -> Result<Box<dyn Read>, Refusal> {
-        if self.leads_alone() {
-            return Ok(self.0.replica.store.snapshot());
+    /// Confirms leadership and returns a linearizable view, which includes everything acknowledged before the call.
+    pub async fn linearizable_view(&self) -> Result<Box<dyn Read>, RequestError> {
+        if self.is_sole_leader() {
+            return Ok(self.inner.replica.store.snapshot());
         }
-        self.check_leads()?;
-        self.unless_others_lead(false, self.confirm_lead()).await?;
-        Ok(self.0.replica.store.snapshot())
+        self.check_is_leader()?;
+        self.await_unless_disk_hangs(false, self.confirm_leadership()).await?;
+        Ok(self.inner.replica.store.snapshot())
     }
 
     /// Returns once a quorum has confirmed that this replica leads.
-    async fn confirm_lead(&self) -> Result<(), Refusal> {
-        let (answer, answered) = oneshot::channel();
-        self.0.readers.send(answer).map_err(|_| stopped())?;
-        match timeout(DEADLINE, answered).await {
+    async fn confirm_leadership(&self) -> Result<(), RequestError> {
+        let (reply_to, receiver) = oneshot::channel();
+        self.inner.readers.send(reply_to).map_err(|_| stopping_error())?;
+        match timeout(DEADLINE, receiver).await {
             Ok(Ok(result)) => result,
-            Ok(Err(_)) => Err(stopped()),
+            Ok(Err(_)) => Err(stopping_error()),
             Err(_) => Err(Error::unavailable(format!(
-                "partition {}: no quorum of its replicas answered in time",
-                self.0.id
+                "partition {}: a quorum of its replicas did not respond in time",
+                self.inner.id
             ))
             .into()),
         }
     }
 
     /// A view of this replica alone, which may be behind.
-    pub fn local(&self) -> Box<dyn Read> {
-        self.0.replica.store.snapshot()
+    pub fn local_view(&self) -> Box<dyn Read> {
+        self.inner.replica.store.snapshot()
     }
 
-    /// Refuses on a replica that does not lead, and says where the leader is thought to be.
-    pub fn check_leads(&self) -> Result<(), Refusal> {
-        if self.leads() {
+    /// Fails on a replica that does not lead, with the presumed leader's address.
+    pub fn check_is_leader(&self) -> Result<(), RequestError> {
+        if self.is_leader() {
             return Ok(());
         }
-        Err(Refusal::NotLeader { leader: self.leader_address(), proposed: false })
+        Err(RequestError::NotLeader { leader: self.leader_address(), proposed: false })
     }
 
-    /// Whether this replica is the only voter and has applied whatever was acknowledged before it
-    /// began to lead and to run: then nobody else can have acknowledged anything, and it answers
-    /// only for what it has applied. A second voter shows here before anything can be committed
-    /// with it.
-    fn leads_alone(&self) -> bool {
-        let metrics = self.0.replica.raft.metrics();
+    /// Whether reads need no read-index round: this replica is the only voter, and has applied everything
+    /// acknowledged before its start and its term. No other node can then have acknowledged anything, and this one
+    /// acknowledges only applied commands. A second voter is visible here before it can help commit anything.
+    fn is_sole_leader(&self) -> bool {
+        let metrics = self.inner.replica.raft.metrics();
         let metrics = metrics.borrow();
         let voters = metrics.membership_config.membership().get_joint_config();
-        let alone = matches!(&voters[..], [only] if only.len() == 1 && only.contains(&self.0.node));
-        // After a restart it leads on in the same term, with entries that are not applied yet.
+        let is_sole_voter =
+            matches!(&voters[..], [only] if only.len() == 1 && only.contains(&self.inner.node));
+        // After a restart, a sole voter may still lead in the same term, with entries that are not applied yet.
         let caught_up = metrics.last_applied.is_some_and(|applied| {
             applied.leader_id.get_term() == metrics.current_term
-                && applied.index >= self.0.replica.opened_at
+                && applied.index >= self.inner.replica.opened_at
         });
-        alone && caught_up && metrics.state == ServerState::Leader && metrics.running_state.is_ok()
+        is_sole_voter
+            && caught_up
+            && metrics.state == ServerState::Leader
+            && metrics.running_state.is_ok()
     }
 
-    /// Whether this is the node with `id`.
-    pub fn is_on(&self, id: u64) -> bool {
-        self.0.node == id
+    /// Whether this replica is on the node with `id`.
+    pub fn is_on_node(&self, id: u64) -> bool {
+        self.inner.node == id
     }
 
-    /// Makes workers take turns.
-    pub async fn turn(&self) -> tokio::sync::MutexGuard<'_, Turn> {
-        self.0.turn.lock().await
+    /// Acquires the lock that serializes this partition's workers.
+    pub async fn lock_cursors(&self) -> tokio::sync::MutexGuard<'_, WorkerCursors> {
+        self.inner.cursors.lock().await
     }
 }
 
-fn stopped() -> Refusal {
-    Error::unavailable("this metadata server is stopping").into()
+fn stopping_error() -> RequestError {
+    Error::unavailable("this metadata node is stopping").into()
 }
 
-pub fn unknown(why: &str) -> Refusal {
-    Error::indeterminate(format!("{why}; the change may or may not come to be")).into()
+pub fn unknown_outcome(why: &str) -> RequestError {
+    Error::indeterminate(format!("{why}; the change may or may not have been applied")).into()
 }
 
-/// Lets all readers that wait share one read-index round.
+/// Serves all waiting readers with one shared read-index round.
 async fn confirm_reads(
     raft: Raft,
-    mut waiting: mpsc::UnboundedReceiver<oneshot::Sender<Result<(), Refusal>>>,
+    mut requests: mpsc::UnboundedReceiver<oneshot::Sender<Result<(), RequestError>>>,
 ) {
-    while let Some(first) = waiting.recv().await {
+    while let Some(first) = requests.recv().await {
         let mut readers = vec![first];
-        while let Ok(reader) = waiting.try_recv() {
+        while let Ok(reader) = requests.try_recv() {
             readers.push(reader);
         }
-        // A leader deposed before its first entry was committed may wait for it in vain.
+        // A leader that is deposed before its first entry is committed could wait for that commit forever.
         let result = match timeout(DEADLINE, raft.ensure_linearizable()).await {
-            Ok(confirmed) => confirmed.map(|_: Option<LogId>| ()).map_err(refuse_read),
-            Err(_) => Err(Error::unavailable("no quorum of the replicas answered in time").into()),
+            Ok(confirmed) => confirmed.map(|_: Option<LogId>| ()).map_err(read_error),
+            Err(_) => {
+                Err(Error::unavailable("a quorum of the replicas did not respond in time").into())
+            }
         };
         for reader in readers {
             let _ = reader.send(result.clone());
@@ -392,10 +420,10 @@ async fn confirm_reads(
     }
 }
 
-fn refuse_read(error: RaftError<u64, CheckIsLeaderError<u64, openraft::BasicNode>>) -> Refusal {
+fn read_error(error: RaftError<u64, CheckIsLeaderError<u64, openraft::BasicNode>>) -> RequestError {
     match error {
         RaftError::APIError(CheckIsLeaderError::ForwardToLeader(forward)) => {
-            Refusal::NotLeader { leader: forward.leader_node.map(|n| n.addr), proposed: false }
+            RequestError::NotLeader { leader: forward.leader_node.map(|n| n.addr), proposed: false }
         }
         RaftError::APIError(CheckIsLeaderError::QuorumNotEnough(error)) => {
             Error::unavailable(error.to_string()).into()
@@ -409,28 +437,40 @@ fn refuse_read(error: RaftError<u64, CheckIsLeaderError<u64, openraft::BasicNode
     }
 }
 
-/// Queues a command and waits for its answer, both within one [`DEADLINE`]. A command that is still
-/// queued then never enters the log: the bound on the age of small contents relies on that.
-async fn hand_over(
+/// Queues a command and waits for its result, both within one [`DEADLINE`]. A command that is still queued at the
+/// deadline never enters the log; the age limit for inline data relies on that.
+async fn submit(
     id: PartitionId,
-    entrance: &Entrance,
-    pending: Pending,
-    answered: oneshot::Receiver<Result<state::Reply, Refusal>>,
-) -> Result<state::Answer, Refusal> {
+    sender: &LaneSender,
+    pending: PendingCommand,
+    receiver: oneshot::Receiver<Result<state::Reply, RequestError>>,
+) -> Result<state::CommandResponse, RequestError> {
     let deadline = Instant::now() + DEADLINE;
-    match entrance.send(pending, DEADLINE).await {
+    match sender.send(pending, DEADLINE).await {
         Ok(()) => {}
-        Err(SendTimeoutError::Closed(_)) => return Err(stopped()),
+        Err(SendTimeoutError::Closed(_)) => return Err(stopping_error()),
         Err(SendTimeoutError::Timeout(_)) => {
-            let message =
-                format!("partition {id}: too many commands wait for a quorum of its replicas");
+            let message = format!(
+                "partition {id}: too many commands are waiting for a quorum of its replicas"
+            );
             return Err(Error::unavailable(message).into());
         }
     }
-    match timeout_at(deadline, answered).await {
+    match timeout_at(deadline, receiver).await {
         Ok(Ok(reply)) => Ok(reply??),
-        Ok(Err(_)) => Err(unknown("the partition stopped before it answered")),
-        Err(_) => Err(unknown("no quorum of the partition's replicas answered in time")),
+        Ok(Err(_)) => Err(unknown_outcome("the partition stopped before it responded")),
+        Err(_) => {
+            Err(unknown_outcome("a quorum of the partition's replicas did not respond in time"))
+        }
+    }
+}
+
+/// Converts a group's Raft membership.
+fn peer_set_of(membership: &Membership) -> PeerSet {
+    PeerSet {
+        since: membership.log_id().map_or((0, 0), |id| (id.leader_id.get_term(), id.index)),
+        voter_sets: membership.membership().get_joint_config().clone(),
+        nodes: membership.nodes().map(|(id, node)| (*id, node.addr.clone())).collect(),
     }
 }
 
@@ -439,33 +479,34 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn the_wait_for_room_in_the_queue_counts_against_the_deadline() {
+    async fn waiting_for_queue_capacity_counts_against_the_deadline() {
         let command = || {
-            let (answer, answered) = oneshot::channel();
-            let (entry, depends_on_expiry, has_content) = (EncodedEntry(Bytes::new()), false, true);
+            let (reply_to, receiver) = oneshot::channel();
+            let (entry, depends_on_expiry, has_inline_data) =
+                (EncodedEntry(Bytes::new()), false, true);
             (
-                Pending {
+                PendingCommand {
                     entry,
                     time: 0,
                     level: 0,
                     depends_on_expiry,
-                    has_content,
+                    has_inline_data,
                     parts: 0,
-                    answer,
+                    reply_to,
                 },
-                answered,
+                receiver,
             )
         };
-        let (entrance, mut lanes) = Lanes::new();
-        while entrance.send(command().0, DEADLINE).await.is_ok() {}
-        let (start, (pending, answered)) = (Instant::now(), command());
+        let (sender, mut lanes) = CommandLanes::new();
+        while sender.send(command().0, DEADLINE).await.is_ok() {}
+        let (start, (pending, receiver)) = (Instant::now(), command());
         let (outcome, _) =
-            tokio::join!(hand_over(PartitionId(1), &entrance, pending, answered), async {
+            tokio::join!(submit(PartitionId(1), &sender, pending, receiver), async {
                 tokio::time::sleep(DEADLINE / 2).await;
                 lanes.take(1)
             });
         assert!(outcome.is_err());
-        assert_eq!((start.elapsed(), lanes.waiting()), (DEADLINE, 1));
+        assert_eq!((start.elapsed(), lanes.queued()), (DEADLINE, 1));
         assert!(lanes.take(1).is_empty());
     }
 }

@@ -2,137 +2,138 @@
 
 mod lanes;
 
-pub use lanes::{Entrance, Lanes};
+pub use lanes::{CommandLanes, LaneSender};
 
-use crate::{
-    partition::{DEADLINE, Refusal, unknown},
-    raft::{Batch, EncodedEntry, MESSAGE_BYTES, Raft, Replies, sequence},
-    standing::Standing,
+use super::{
+    partition::{DEADLINE, RequestError, unknown_outcome},
+    raft::{BatchReplies, CommandBatch, EncodedEntry, Raft, sequence},
 };
+use crate::peers::{admission_state::AdmissionState, connections::MESSAGE_BYTES};
+use kvstore::Store;
 use model::Error;
 use openraft::error::{ClientWriteError, ForwardToLeader};
 use std::{sync::Arc, time::Duration};
-use store::Store;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, oneshot},
     time::{Instant, timeout},
 };
 
-/// Batches a partition has under way: the next one travels while the one before it is synced.
-/// A single voter sends nothing, so it has one under way and the next grows meanwhile.
+/// Maximum batches in flight per partition: the next batch is sent while the previous one is synced. A single voter has
+/// no followers to send to, so it keeps one batch in flight while the next one grows.
 const BATCHES_AHEAD: u32 = 2;
 
-/// Bytes of a batch of a single voter. Others keep to [`MESSAGE_BYTES`].
-const ALONE_BYTES: usize = 512 * 1024;
+/// Maximum batch size of a single voter. Larger groups use [`MESSAGE_BYTES`].
+const SOLO_BATCH_BYTES: usize = 512 * 1024;
 
-/// How long after a batch a single voter waits for the next commands of its callers. A batch costs
-/// as much processor time as several commands.
+/// How long a single voter waits after a batch for its callers' next commands. A batch costs as much CPU time as
+/// several commands.
 const LINGER: Duration = Duration::from_millis(2);
 
-/// With fewer callers at once, nothing is waited for.
+/// With fewer concurrent callers, a batch does not linger.
 const LINGER_CALLERS: usize = 3;
 
 /// A command that waits to be put into the log.
-pub struct Pending {
-    /// As the log keeps it.
+pub struct PendingCommand {
+    /// The command, encoded for the log.
     pub entry: EncodedEntry,
-    /// The time that it carries.
+    /// The log time that the command carries.
     pub time: u64,
     /// The feature level at which it was encoded.
     pub level: u32,
-    /// Whether it does something else where an object has expired.
+    /// Whether its effect depends on an object's expiry.
     pub depends_on_expiry: bool,
-    /// Whether it carries a small content.
-    pub has_content: bool,
-    /// The parts that it makes a version of.
+    /// Whether it carries inline data.
+    pub has_inline_data: bool,
+    /// The number of multipart upload parts that the command assembles.
     pub parts: u64,
-    /// Takes its answer.
-    pub answer: oneshot::Sender<Result<state::Reply, Refusal>>,
+    /// Receives its result.
+    pub reply_to: oneshot::Sender<Result<state::Reply, RequestError>>,
 }
 
-/// Gathers what waits into batches and puts them into the log. Everything that arrives while a
-/// batch is synced shares the next sync.
+/// Collects waiting commands into batches, and appends them to the log. All commands that arrive during one sync share
+/// the next sync.
 pub async fn propose_batches(
     raft: Raft,
     store: Arc<dyn Store>,
-    standing: Arc<Standing>,
-    mut lanes: Lanes,
+    admission: Arc<AdmissionState>,
+    mut lanes: CommandLanes,
 ) {
     // The latest time that a command carried.
     let mut log_time = 0;
-    let ahead = Arc::new(Semaphore::new(BATCHES_AHEAD as usize));
-    let mut answered = 0;
+    let in_flight = Arc::new(Semaphore::new(BATCHES_AHEAD as usize));
+    let mut last_batch_len = 0;
     loop {
-        let alone = raft.metrics().borrow().membership_config.voter_ids().count() == 1;
+        let is_sole_voter = raft.metrics().borrow().membership_config.voter_ids().count() == 1;
         let (permits, bytes) =
-            if alone { (BATCHES_AHEAD, ALONE_BYTES) } else { (1, MESSAGE_BYTES) };
-        let Ok(permit) = ahead.clone().acquire_many_owned(permits).await else { return };
-        let callers = answered + lanes.waiting();
-        let expected = if alone && callers >= LINGER_CALLERS { callers } else { 1 };
+            if is_sole_voter { (BATCHES_AHEAD, SOLO_BATCH_BYTES) } else { (1, MESSAGE_BYTES) };
+        let Ok(permit) = in_flight.clone().acquire_many_owned(permits).await else { return };
+        let callers = last_batch_len + lanes.queued();
+        let expected = if is_sole_voter && callers >= LINGER_CALLERS { callers } else { 1 };
         if !lanes.gather(expected, Instant::now() + LINGER).await {
             return;
         }
         let mut batch = lanes.take(bytes);
-        answered = batch.len();
+        last_batch_len = batch.len();
         if batch.is_empty() {
             continue;
         }
         log_time = batch.iter().map(|pending| pending.time).fold(log_time, u64::max);
-        let clock = standing.now();
+        let clock = admission.now();
         if log_time > clock
             && batch.iter().any(|pending| pending.depends_on_expiry)
-            && let Err(refusal) = spare_unexpired(&raft, &*store, clock, &mut batch).await
+            && let Err(error) = spare_unexpired(&raft, &*store, clock, &mut batch).await
         {
             for pending in batch {
-                let _ = pending.answer.send(Err(refusal.clone()));
+                let _ = pending.reply_to.send(Err(error.clone()));
             }
             continue;
         }
-        write(&raft, batch, permit).await;
+        write_batch(&raft, batch, permit).await;
     }
 }
 
-/// Hands a batch to consensus. A task gives its answers, and holds the permit until then.
-async fn write(raft: &Raft, batch: Vec<Pending>, permit: OwnedSemaphorePermit) {
-    let (entries, answers): (Vec<_>, Vec<_>) =
-        batch.into_iter().map(|p| (p.entry, p.answer)).unzip();
-    // The library keeps the order in which batches are handed over.
-    match raft.client_write_ff(Batch(entries)).await {
-        Ok(answered) => {
+/// Submits a batch to Raft. A task delivers the results, and holds the permit until then.
+async fn write_batch(raft: &Raft, batch: Vec<PendingCommand>, permit: OwnedSemaphorePermit) {
+    let (entries, senders): (Vec<_>, Vec<_>) =
+        batch.into_iter().map(|p| (p.entry, p.reply_to)).unzip();
+    // Openraft preserves the order in which batches are submitted.
+    match raft.client_write_ff(CommandBatch(entries)).await {
+        Ok(response) => {
             tokio::spawn(async move {
-                // The library never answers for an entry that a snapshot from another
-                // leader has covered; others must not wait for that.
-                let result = timeout(DEADLINE, answered).await;
+                // Openraft never responds for an entry that another leader's snapshot has replaced. Later batches must
+                // not wait for it.
+                let result = timeout(DEADLINE, response).await;
                 drop(permit);
                 let Ok(result) = result else { return };
-                give_answers(result.map(|r| r.map(|w| w.data)).ok(), answers);
+                send_replies(result.map(|r| r.map(|w| w.data)).ok(), senders);
             });
         }
         Err(fatal) => {
             let error = Error::unavailable(format!("the partition has stopped: {fatal}"));
-            for answer in answers {
-                let _ = answer.send(Err(error.clone().into()));
+            for reply_to in senders {
+                let _ = reply_to.send(Err(error.clone().into()));
             }
         }
     }
 }
 
-/// Changes the commands of a batch so that none takes an object for expired that is not by the
-/// clock. Each command is checked against the state that it will meet.
+/// Rewrites a batch so that no command treats an object as expired before the clock has reached its
+/// expiry. Each command is checked against the state that it will be applied to.
 async fn spare_unexpired(
     raft: &Raft,
     store: &dyn Store,
     clock: u64,
-    batch: &mut [Pending],
-) -> Result<(), Refusal> {
-    // Once this is answered, all that was put into the log before is applied here.
-    let Ok(Ok(settled)) = timeout(DEADLINE, raft.client_write(Batch(Vec::new()))).await else {
-        return Err(Refusal::NotLeader { leader: None, proposed: false });
+    batch: &mut [PendingCommand],
+) -> Result<(), RequestError> {
+    // Once this returns, all earlier log entries are applied locally.
+    let Ok(Ok(barrier)) = timeout(DEADLINE, raft.client_write(CommandBatch(Vec::new()))).await
+    else {
+        return Err(RequestError::NotLeader { leader: None, proposed: false });
     };
-    let index = settled.log_id.index + 1;
+    let index = barrier.log_id.index + 1;
     let failed = |fatal: state::Fatal| Error::internal(fatal.to_string());
     let view = store.snapshot();
-    let mut state = state::Batch::new(&*view);
+    let mut state = state::EntryBatch::new(&*view);
     for (ordinal, pending) in batch.iter_mut().enumerate() {
         let entry = state::Entry::decode(sequence(index, ordinal), &pending.entry.0);
         let mut entry = entry.map_err(failed)?;
@@ -145,16 +146,16 @@ async fn spare_unexpired(
     Ok(())
 }
 
-type Written = Result<Replies, ClientWriteError<u64, openraft::BasicNode>>;
+type WriteResult = Result<BatchReplies, ClientWriteError<u64, openraft::BasicNode>>;
 
-fn give_answers(
-    result: Option<Written>,
-    answers: Vec<oneshot::Sender<Result<state::Reply, Refusal>>>,
+fn send_replies(
+    result: Option<WriteResult>,
+    senders: Vec<oneshot::Sender<Result<state::Reply, RequestError>>>,
 ) {
     match result {
         Some(Ok(replies)) => {
-            for (answer, reply) in answers.into_iter().zip(replies.0) {
-                let _ = answer.send(Ok(reply));
+            for (reply_to, reply) in senders.into_iter().zip(replies.0) {
+                let _ = reply_to.send(Ok(reply));
             }
         }
         Some(Err(error)) => {
@@ -164,14 +165,15 @@ fn give_answers(
                 }
                 ClientWriteError::ChangeMembershipError(_) => None,
             };
-            for answer in answers {
+            for reply_to in senders {
                 let leader = leader.clone();
-                let _ = answer.send(Err(Refusal::NotLeader { leader, proposed: true }));
+                let _ = reply_to.send(Err(RequestError::NotLeader { leader, proposed: true }));
             }
         }
         None => {
-            for answer in answers {
-                let _ = answer.send(Err(unknown("the partition stopped before it answered")));
+            for reply_to in senders {
+                let _ = reply_to
+                    .send(Err(unknown_outcome("the partition stopped before it responded")));
             }
         }
     }

@@ -1,57 +1,42 @@
-//! The small contents and packs of one partition.
+//! The packer's access to the small objects and packs of one partition.
 
-use super::{Placing, Purpose, Redundancy};
+use super::{BlobPlacer, BlobPurpose, PackRedundancy};
 use crate::{
-    node::Node,
-    partition::{Partition, Refusal},
-    service::prepare::references,
-    worker::deletion::SHORT_GRACE,
+    consensus::partition::RequestError,
+    node::{chunk_rpc::volume_refs, packer::PartitionHandle},
+    worker::{PartitionLeader, deletion::SHORT_GRACE},
 };
+use kvstore::Read;
 use model::{
-    BlobId, ContainerId, Error, ErrorKind, Extent, ObjectName, PartitionId, Policy, PolicyName,
-    SmallPlace, Version,
+    BlobId, ChunkName, ContainerId, Error, ErrorKind, Extent, ObjectName, PartitionId, Policy,
+    PolicyName, SmallPlace, Version, VolumeId, level,
 };
 use proto::v1;
 use state::{
-    Answer, Command, Failure, Move, StorePack, Unpack,
-    read::{self, SmallContent, SmallCounters, SmallSource, StoredPack, WaitingContent},
+    Command, CommandResponse, Failure, PackMove, StorePack, Unpack,
+    read::{self, SmallCounters, SmallObjectInfo, SmallSource, StoredPack, UnpackedObject},
 };
-use store::Read;
 use tokio::sync::watch;
 
-/// The packer's access to one partition. Cheap to clone.
-///
-/// Reads see this node's replica, which may be behind. That is safe, because a command moves a content
-/// only from the place at which it was read.
-#[derive(Clone)]
-pub struct Door {
-    node: Node,
-    partition: Partition,
-}
-
-impl Door {
-    pub(super) fn new(node: &Node, partition: &Partition) -> Self {
-        Self { node: node.clone(), partition: partition.clone() }
-    }
-
+impl PartitionHandle {
     /// The partition.
     pub fn id(&self) -> PartitionId {
         self.partition.id()
     }
 
-    /// Whether this node leads the partition, and its level has small contents.
-    pub fn is_open(&self) -> bool {
-        self.partition.leads() && self.partition.level() >= state::SMALL_LEVEL
+    /// Whether packing is possible: this node leads the partition, and its feature level supports small objects.
+    pub fn can_pack(&self) -> bool {
+        self.partition.is_leader() && self.partition.feature_level() >= level::SMALL_OBJECTS
     }
 
-    /// Runs the packer's worker for ever, unless an operator has paused it.
-    pub async fn employ<W: work::Work>(&self, new: impl FnMut() -> W) {
-        self.node.clone().employ(model::Worker::Packs, || true, new).await;
+    /// Runs the packer's worker, except while an operator has paused it. Never returns.
+    pub async fn run_worker<W: work::BackgroundTask>(&self, new: impl FnMut() -> W) {
+        self.node.clone().run_worker(model::Worker::Packs, || true, new).await;
     }
 
-    /// Changes whenever commands were applied.
+    /// A watch on the applied log index.
     pub fn applied(&self) -> watch::Receiver<u64> {
-        self.partition.applied()
+        self.partition.watch_applied()
     }
 
     /// The log time, in microseconds since 1970.
@@ -59,57 +44,60 @@ impl Door {
         self.partition.time(self.node.now())
     }
 
-    /// The counters of small contents and packs.
+    /// The counters of small objects and packs.
     pub fn counters(&self) -> Result<SmallCounters, Error> {
         Ok(self.read(read::status)?.small)
     }
 
-    /// A page of waiting contents, as [`read::waiting`].
-    pub fn waiting(
+    /// A page of the small objects that are not packed yet.
+    pub fn unpacked_objects(
         &self,
         after: u64,
         limit: usize,
         max_bytes: u64,
-    ) -> Result<Vec<WaitingContent>, Error> {
-        self.read(|view| read::waiting(view, after, limit, max_bytes))
+    ) -> Result<Vec<UnpackedObject>, Error> {
+        self.read(|view| read::unpacked_objects(view, after, limit, max_bytes))
     }
 
-    /// The contents with these numbers that still wait.
-    pub fn waiting_among(&self, numbers: &[u64]) -> Result<Vec<WaitingContent>, Error> {
+    /// Those of the small objects with these sequence numbers that are not packed yet.
+    pub fn unpacked_among(&self, numbers: &[u64]) -> Result<Vec<UnpackedObject>, Error> {
         self.read(|view| {
-            numbers.iter().filter_map(|it| read::waiting_content(view, *it).transpose()).collect()
+            numbers
+                .iter()
+                .filter_map(|number| read::unpacked_object(view, *number).transpose())
+                .collect()
         })
     }
 
-    /// The content of a version, if the version exists and its content is small.
-    pub fn content(
+    /// The small object of a version, if the version exists and is small.
+    pub fn small_object(
         &self,
         container: &ContainerId,
         object: &ObjectName,
         version: Version,
-    ) -> Result<Option<SmallContent>, Error> {
-        match self.read(|view| read::small_content(view, container, object, Some(version))) {
+    ) -> Result<Option<SmallObjectInfo>, Error> {
+        match self.read(|view| read::small_object(view, container, object, Some(version))) {
             Err(error) if error.kind == ErrorKind::NotFound => Ok(None),
-            found => found,
+            result => result,
         }
     }
 
-    /// The bytes or the chunks at a place, as [`read::small_source`].
+    /// The inline data or the pack's chunks at a small object's location, as [`read::small_source`].
     pub fn source(&self, place: SmallPlace) -> Result<Option<SmallSource>, Error> {
         self.read(|view| read::small_source(view, place))
     }
 
-    /// A page of packs that may be worth emptying, as [`read::worn_packs`].
-    pub fn worn_packs(
+    /// A page of fragmented packs that may be worth compacting, as [`read::fragmented_packs`].
+    pub fn fragmented_packs(
         &self,
         after: Option<BlobId>,
         limit: usize,
     ) -> Result<Vec<StoredPack>, Error> {
-        // After a restore a content may be in another pack than its head says.
+        // After a restore, an object may be in a different pack than its version record says.
         if self.partition.recovery().is_some() {
             return Ok(Vec::new());
         }
-        self.read(|view| read::worn_packs(view, after, limit))
+        self.read(|view| read::fragmented_packs(view, after, limit))
     }
 
     /// A pack, unless it is gone.
@@ -117,76 +105,92 @@ impl Door {
         self.read(|view| read::find_pack(view, id))
     }
 
-    /// The contents that are in use in a pack, by rising offset.
-    pub fn pack_contents(&self, id: &BlobId) -> Result<Vec<SmallContent>, Error> {
-        self.read(|view| read::pack_contents(view, id, state::MAX_PACK_CONTENTS as usize))
+    /// The live objects of a pack, by ascending offset.
+    pub fn pack_objects(&self, id: &BlobId) -> Result<Vec<SmallObjectInfo>, Error> {
+        self.read(|view| read::pack_objects(view, id, state::MAX_PACK_CONTENTS as usize))
     }
 
     /// The addresses of the volumes of an extent.
     pub fn volumes(&self, extent: &Extent) -> Result<Vec<v1::VolumeRef>, Error> {
-        let map = self.node.0.registry.map()?;
-        references(&map, extent.chunks().map(|(volume, _)| volume))
+        let map = self.node.registry.map()?;
+        volume_refs(&map, extent.chunks().map(|(volume, _)| volume))
     }
 
-    /// The present definition of a policy.
+    /// Verifies chunks that a read found missing or damaged, and queues the lost ones for repair.
+    pub async fn report_damage(&self, chunks: &[(ChunkName, VolumeId)]) -> Result<(), Error> {
+        let leader = PartitionLeader { node: self.node.clone(), partition: self.partition.clone() };
+        Box::pin(leader.confirm_damage(chunks)).await.map(drop)
+    }
+
+    /// The current definition of a policy.
     pub fn policy(&self, name: &PolicyName) -> Result<Policy, Error> {
-        self.node.0.registry.map()?.policy(name).cloned()
+        self.node.registry.map()?.policy(name).cloned()
     }
 
-    /// Whether the volumes are too full for the default policy, or for a method in the class of a policy.
-    pub fn lacks_room(&self, policy: &PolicyName, method: model::Method) -> bool {
-        self.node.volumes_are_full() || self.node.lacks_room_for(policy, method)
+    /// Whether the volumes are too full for the default policy, or for `method` within the volume class of `policy`.
+    pub fn lacks_space(&self, policy: &PolicyName, method: model::Method) -> bool {
+        self.node.volumes_are_full() || self.node.lacks_space_for(policy, method)
     }
 
     /// The redundancy of a pack's weakest metachunk.
-    pub fn redundancy_of(&self, pack: &Extent) -> Result<Redundancy, Error> {
-        Ok(Redundancy::of(&self.node.0.registry.map()?.volumes, pack))
+    pub fn redundancy_of(&self, pack: &Extent) -> Result<PackRedundancy, Error> {
+        Ok(PackRedundancy::of(&self.node.registry.map()?.volumes, pack))
     }
 
     /// The redundancy that a pack would get now.
-    pub fn redundancy_for(&self, policy: &Policy) -> Result<Redundancy, Error> {
-        Ok(Redundancy::offered(&*self.node.0.registry.map()?, policy))
+    pub fn redundancy_for(&self, policy: &Policy) -> Result<PackRedundancy, Error> {
+        Ok(PackRedundancy::for_new_pack(&*self.node.registry.map()?, policy))
     }
 
     /// Begins a blob of a policy.
     ///
     /// # Errors
-    /// The volumes could not take it, or the partition could not store it. Packing makes room, so it
-    /// goes on while the metadata disk is below its reserve.
-    pub async fn begin(&self, policy: Policy, purpose: Purpose) -> Result<Placing, Error> {
-        self.node.0.standing.check_log()?;
-        // The volumes' reserve may be on this node's disk, which must still take the commands.
-        let of_reserve = match purpose {
-            Purpose::MakeRoom { bytes } => {
+    /// The volumes or the partition cannot store it. Packing frees space, so it continues while the metadata
+    /// disk is below its reserve.
+    pub async fn begin_blob(
+        &self,
+        policy: Policy,
+        purpose: BlobPurpose,
+    ) -> Result<BlobPlacer, Error> {
+        self.node.admission.check_log()?;
+        // The volumes' reserve may be on this node's disk, which still needs space for the commands.
+        let bytes_from_reserve = match purpose {
+            BlobPurpose::FreeSpace { bytes } => {
                 bytes * policy.method.width() as u64 / policy.method.data() as u64
             }
-            Purpose::Unpack | Purpose::Pack => 0,
+            BlobPurpose::Unpack | BlobPurpose::Pack => 0,
         };
-        self.node.0.room.check_after(of_reserve).await?;
-        let view = self.partition.read().await.map_err(|it| self.refused(it))?;
-        let log_time = read::status(&*view).map_err(unreadable)?.log_time;
-        Placing::new(&self.node, policy, purpose, log_time.max(self.now()))
+        self.node.space.check_after(bytes_from_reserve).await?;
+        let view =
+            self.partition.linearizable_view().await.map_err(|error| self.convert_error(error))?;
+        let log_time = read::status(&*view).map_err(to_error)?.log_time;
+        BlobPlacer::new(&self.node, policy, purpose, log_time.max(self.now()))
     }
 
-    /// Moves contents into a pack whose chunks are durable, and answers how many were still in their
-    /// places. `content_bytes` counts all contents of the pack. The pack is stored once one was moved.
+    /// Moves objects into a pack whose chunks are durable, and returns how many were still at their old location.
+    /// `data_bytes` is the total size of the pack's objects. The pack is recorded once any object was moved.
     ///
     /// # Errors
-    /// After any error the pack may be stored, now or later.
+    /// After any error the pack may still be recorded, now or later.
     pub async fn store_pack(
         &self,
         extent: &Extent,
-        content_bytes: u64,
-        moves: &[Move],
+        data_bytes: u64,
+        moves: &[PackMove],
     ) -> Result<usize, Error> {
         let mut moved = 0;
-        for piece in
-            StorePack::split(extent, content_bytes, moves.iter().cloned(), self.grace(extent.blob))
-        {
-            match self.propose(Command::StorePack(Box::new(piece))).await {
-                Ok(Answer::Moved { contents, .. }) => moved += contents as usize,
+        for command in StorePack::split(
+            extent,
+            data_bytes,
+            moves.iter().cloned(),
+            self.pack_grace_micros(extent.blob),
+        ) {
+            match self.propose(Command::StorePack(Box::new(command))).await {
+                Ok(CommandResponse::Moved { contents, .. }) => moved += contents as usize,
                 Ok(_) => {
-                    return Err(Error::internal("StorePack got the answer of another command"));
+                    return Err(Error::internal(
+                        "StorePack returned the result of another command",
+                    ));
                 }
                 Err(error) if error.kind == ErrorKind::Conflict => {}
                 Err(error) => return Err(error),
@@ -195,56 +199,59 @@ impl Door {
         Ok(moved)
     }
 
-    /// Makes durable chunks those of a content, and answers whether it was still in its place.
+    /// Points a small object at its own durable chunks. Returns whether it was still at its old location.
     ///
     /// # Errors
-    /// After any error the version may name the chunks, now or later.
+    /// After any error the version may still reference the chunks, now or later.
     pub async fn store_unpacked(
         &self,
-        content: &SmallContent,
+        small_object: &SmallObjectInfo,
         extent: Extent,
     ) -> Result<bool, Error> {
-        let (from, delete_grace) = (content.at.clone(), self.grace(extent.blob));
+        let (from, delete_grace) = (small_object.at.clone(), self.pack_grace_micros(extent.blob));
         let unpack = Unpack { from, extent, delete_grace, reserved: None };
         match self.propose(Command::Unpack(Box::new(unpack))).await {
             Err(error) if error.kind == ErrorKind::Conflict => Ok(false),
-            answer => answer.map(|_| true),
+            response => response.map(|_| true),
         }
     }
 
-    /// Tells all policies whose last pack failed in this partition, with the reasons. The node takes no
-    /// small contents of them until a later call leaves them out.
+    /// Sets the policies whose last pack failed in this partition, with the reasons. The node accepts no
+    /// inline data for them until a later call omits them.
     pub fn set_failures(&self, failures: Vec<(PolicyName, String)>) {
-        self.node.0.packs.failures.lock().insert(self.id(), failures);
+        self.node.packs.failures.lock().insert(self.id(), failures);
     }
 
-    /// How long the packs stay whose contents move into a blob.
-    fn grace(&self, into: BlobId) -> u64 {
-        let grace = self.node.0.config.bounded_pack_grace();
+    /// How long to keep the old packs whose objects move into the blob `into`, in microseconds.
+    fn pack_grace_micros(&self, into: BlobId) -> u64 {
+        let grace = self.node.config.bounded_pack_grace();
         (if into.makes_room() { grace.min(SHORT_GRACE) } else { grace }).as_micros() as u64
     }
 
     fn read<T>(&self, read: impl FnOnce(&dyn Read) -> Result<T, Failure>) -> Result<T, Error> {
-        read(&*self.partition.local()).map_err(unreadable)
+        read(&*self.partition.local_view()).map_err(to_error)
     }
 
-    async fn propose(&self, command: Command) -> Result<Answer, Error> {
-        self.partition.propose(self.node.now(), None, command).await.map_err(|it| self.refused(it))
+    async fn propose(&self, command: Command) -> Result<CommandResponse, Error> {
+        self.partition
+            .propose(self.node.now(), None, command)
+            .await
+            .map_err(|error| self.convert_error(error))
     }
 
-    fn refused(&self, refusal: Refusal) -> Error {
-        let deposed = format!("this node does not lead partition {} any more", self.id());
-        match refusal {
-            Refusal::Failed(error) => error,
-            Refusal::NotLeader { proposed: true, .. } => Error::indeterminate(deposed),
-            Refusal::NotLeader { proposed: false, .. } => Error::unavailable(deposed),
+    fn convert_error(&self, request_error: RequestError) -> Error {
+        let deposed = format!("this node no longer leads partition {}", self.id());
+        match request_error {
+            RequestError::Failed(error) => error,
+            RequestError::NotLeader { proposed: true, .. } => Error::indeterminate(deposed),
+            RequestError::NotLeader { proposed: false, .. } => Error::unavailable(deposed),
         }
     }
 }
 
-fn unreadable(failure: Failure) -> Error {
+fn to_error(failure: Failure) -> Error {
     match failure {
-        Failure::Refused(error) => error,
+        Failure::Rejected(error) => error,
         Failure::Fatal(fatal) => Error::internal(fatal.to_string()),
     }
 }

@@ -1,10 +1,9 @@
-//! Names and volumes for a blob that the packer writes.
+//! Chooses the id and the volumes of a blob that the packer writes.
 
-use super::full::is_full;
 use crate::{
     Services,
-    node::Node,
-    service::prepare::{all_volumes, placement_to, references},
+    node::{Node, chunk_rpc::volume_refs, packer::full::is_full},
+    service::objects::prepare::{all_volumes, placement_to_proto},
 };
 use model::{BlobId, ClusterMap, Error, Policy, Slot, VolumeId, WriteId};
 use proto::v1;
@@ -12,51 +11,53 @@ use std::sync::Arc;
 
 /// The kind of blob that the packer writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Purpose {
-    /// The chunks of one content.
+pub enum BlobPurpose {
+    /// The chunks of one object.
     Unpack,
     /// A pack.
     Pack,
-    /// A pack that replaces sparse ones in a full store. Full volumes take it into their reserve, and
-    /// the old packs go within seconds.
-    MakeRoom {
-        /// Its expected length.
+    /// A pack that replaces fragmented packs when the cluster is full. Full volumes write it into their reserve, and
+    /// the old packs are deleted within seconds.
+    FreeSpace {
+        /// The pack's expected length.
         bytes: u64,
     },
 }
 
 /// Places the metachunks of one blob.
-pub struct Placing {
+pub struct BlobPlacer {
     services: Services,
     policy: Policy,
-    purpose: Purpose,
+    purpose: BlobPurpose,
     write: WriteId,
-    /// For the blob's id.
+    /// The random part of the blob's id.
     random: [u8; 14],
 }
 
-impl Placing {
-    /// Fails if the volumes cannot take a metachunk of the policy now.
+impl BlobPlacer {
+    /// Fails if the volumes cannot store a metachunk of the policy now.
     pub(super) fn new(
         node: &Node,
         policy: Policy,
-        purpose: Purpose,
+        purpose: BlobPurpose,
         log_time: u64,
     ) -> Result<Self, Error> {
-        let (services, seams) = (Services(node.clone()), &node.0.seams);
-        let write =
-            WriteId::new(node.mint_time(log_time)? / 1000, u16::from_le_bytes(seams.bytes()));
-        let placing = Self { services, policy, purpose, write, random: seams.bytes() };
-        placing.services.place(&*placing.map()?, &placing.policy, &[])?;
-        Ok(placing)
+        let (services, seams) = (Services { node: node.clone() }, &node.seams);
+        let write = WriteId::new(
+            node.mint_time(log_time)? / 1000,
+            u16::from_le_bytes(seams.random_bytes()),
+        );
+        let placer = Self { services, policy, purpose, write, random: seams.random_bytes() };
+        placer.services.place(&*placer.map()?, &placer.policy, &[])?;
+        Ok(placer)
     }
 
     fn map(&self) -> Result<Arc<ClusterMap>, Error> {
-        let mut map = self.services.0.0.registry.map()?;
-        if let Purpose::MakeRoom { .. } = self.purpose {
-            let reserve = self.services.0.0.config.reserve_bytes;
+        let mut map = self.services.node.registry.map()?;
+        if let BlobPurpose::FreeSpace { .. } = self.purpose {
+            let reserve = self.services.node.config.reserve_bytes;
             let volumes = Arc::make_mut(&mut map).volumes.iter_mut();
-            volumes.filter(|it| is_full(it, reserve)).for_each(|it| it.score = 1);
+            volumes.filter(|volume| is_full(volume, reserve)).for_each(|volume| volume.score = 1);
         }
         Ok(map)
     }
@@ -64,9 +65,9 @@ impl Placing {
     fn blob(&self, slot: Slot) -> BlobId {
         let blob = BlobId::new(slot, self.random);
         match self.purpose {
-            Purpose::Unpack => blob,
-            Purpose::Pack => blob.for_pack(false),
-            Purpose::MakeRoom { .. } => blob.for_pack(true),
+            BlobPurpose::Unpack => blob,
+            BlobPurpose::Pack => blob.for_pack(false),
+            BlobPurpose::FreeSpace { .. } => blob.for_pack(true),
         }
     }
 
@@ -85,8 +86,11 @@ impl Placing {
             blob: self.blob(slot).0.to_vec(),
             write: self.write.0,
             policy: Some(self.policy.clone().into()),
-            volumes: references(&map, placements.iter().flat_map(all_volumes))?,
-            placements: placements.into_iter().map(|it| placement_to(it, width)).collect(),
+            volumes: volume_refs(&map, placements.iter().flat_map(all_volumes))?,
+            placements: placements
+                .into_iter()
+                .map(|placement| placement_to_proto(placement, width))
+                .collect(),
             ..Default::default()
         })
     }

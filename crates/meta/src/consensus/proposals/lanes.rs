@@ -1,84 +1,87 @@
-//! The commands that wait for the log, in two lanes: those with a small content, and all others.
+//! Two queues of commands waiting for the log: those with inline data, and all others.
 //!
-//! Each lane gets half of a batch if it needs it. So megabytes of contents do not hold up the commit
-//! of a large upload, nor the command that takes contents into a pack.
+//! Each lane gets half of a batch if it needs it. Megabytes of inline data thus delay neither the commit
+//! of a large upload nor the command that stores a pack.
 
-use super::{ALONE_BYTES, Pending};
-use crate::raft::MAX_BATCH;
+use super::{PendingCommand, SOLO_BATCH_BYTES};
+use crate::consensus::raft::MAX_BATCH;
 use std::{collections::VecDeque, time::Duration};
 use tokio::{
     sync::mpsc::{self, error::SendTimeoutError},
     time::{Instant, timeout_at},
 };
 
-/// Commands that wait in a lane; more wait at the sender.
-const QUEUE: usize = 4 * MAX_BATCH;
+/// Capacity of a lane. When it is full, senders wait.
+const LANE_CAPACITY: usize = 4 * MAX_BATCH;
 
-/// Parts that the completions of one batch read at most, so that it is applied before callers give up.
-const BATCH_PARTS: u64 = 50_000;
+/// Maximum multipart upload parts that the completions in one batch read, so that it is applied before its callers time
+/// out.
+const MAX_BATCH_PARTS: u64 = 50_000;
 
-/// The entrance of both lanes.
-pub struct Entrance([mpsc::Sender<Pending>; 2]);
+/// The sending side of both lanes.
+pub struct LaneSender([mpsc::Sender<PendingCommand>; 2]);
 
-impl Entrance {
-    /// Queues a command in its lane, and waits for room there within `patience`.
+impl LaneSender {
+    /// Queues a command in its lane, waiting at most `max_wait` for capacity.
     pub async fn send(
         &self,
-        pending: Pending,
-        patience: Duration,
-    ) -> Result<(), SendTimeoutError<Pending>> {
-        self.0[usize::from(pending.has_content)].send_timeout(pending, patience).await
+        pending: PendingCommand,
+        max_wait: Duration,
+    ) -> Result<(), SendTimeoutError<PendingCommand>> {
+        self.0[usize::from(pending.has_inline_data)].send_timeout(pending, max_wait).await
     }
 }
 
-struct Lane {
-    /// The first commands, taken from the channel already.
-    front: VecDeque<Pending>,
-    channel: mpsc::Receiver<Pending>,
+struct CommandLane {
+    /// The first commands, already taken from the channel.
+    front: VecDeque<PendingCommand>,
+    channel: mpsc::Receiver<PendingCommand>,
 }
 
-impl Lane {
-    /// The first command that a caller still waits for. The others need not enter the log.
-    fn pop(&mut self) -> Option<Pending> {
+impl CommandLane {
+    /// Takes the first command whose caller is still waiting. Abandoned commands are dropped.
+    fn pop(&mut self) -> Option<PendingCommand> {
         std::iter::from_fn(|| self.front.pop_front().or_else(|| self.channel.try_recv().ok()))
-            .find(|pending| !pending.answer.is_closed())
+            .find(|pending| !pending.reply_to.is_closed())
     }
 }
 
-/// The exit of both lanes.
-pub struct Lanes {
-    lanes: [Lane; 2],
+/// The receiving side of both lanes.
+pub struct CommandLanes {
+    lanes: [CommandLane; 2],
     /// The lane that began the last batch. They take turns, since one command can fill a batch.
     first: usize,
 }
 
-impl Lanes {
+impl CommandLanes {
     /// Empty lanes.
-    pub fn new() -> (Entrance, Self) {
-        let ((plain, one), (contents, other)) = (mpsc::channel(QUEUE), mpsc::channel(QUEUE));
-        let lanes = [one, other].map(|channel| Lane { front: VecDeque::new(), channel });
-        (Entrance([plain, contents]), Self { lanes, first: 0 })
+    pub fn new() -> (LaneSender, Self) {
+        let ((plain, plain_receiver), (inline, inline_receiver)) =
+            (mpsc::channel(LANE_CAPACITY), mpsc::channel(LANE_CAPACITY));
+        let lanes = [plain_receiver, inline_receiver]
+            .map(|channel| CommandLane { front: VecDeque::new(), channel });
+        (LaneSender([plain, inline]), Self { lanes, first: 0 })
     }
 
-    /// The number of commands that wait.
-    pub fn waiting(&self) -> usize {
+    /// The number of queued commands.
+    pub fn queued(&self) -> usize {
         self.lanes.iter().map(|lane| lane.front.len() + lane.channel.len()).sum()
     }
 
-    /// Waits for a command, and until a deadline for `expected` commands or a full batch. False once
-    /// the entrance is dropped.
+    /// Waits for a command, and then until `deadline` for `expected` commands or a full batch. Returns false once the
+    /// sender is dropped.
     pub async fn gather(&mut self, expected: usize, deadline: Instant) -> bool {
-        if self.waiting() == 0 && self.receive().await.is_none() {
+        if self.queued() == 0 && self.receive().await.is_none() {
             return false;
         }
-        if self.waiting() >= expected || deadline <= Instant::now() {
+        if self.queued() >= expected || deadline <= Instant::now() {
             return true;
         }
         let more = async {
             let fronts = self.lanes.iter().flat_map(|lane| &lane.front);
             let mut bytes: usize = fronts.map(|pending| pending.entry.0.len()).sum();
-            while self.waiting() < expected.min(MAX_BATCH)
-                && bytes < ALONE_BYTES
+            while self.queued() < expected.min(MAX_BATCH)
+                && bytes < SOLO_BATCH_BYTES
                 && let Some(received) = self.receive().await
             {
                 bytes += received;
@@ -88,30 +91,30 @@ impl Lanes {
         true
     }
 
-    /// Moves one command to the front of its lane, and returns its bytes.
+    /// Moves one command from a channel to its lane's `front` queue, and returns the command's size.
     async fn receive(&mut self) -> Option<usize> {
-        let [plain, contents] = &mut self.lanes;
+        let [plain, inline] = &mut self.lanes;
         let pending = tokio::select! {
             biased;
             pending = plain.channel.recv() => pending?,
-            pending = contents.channel.recv() => pending?,
+            pending = inline.channel.recv() => pending?,
         };
         let bytes = pending.entry.0.len();
-        self.lanes[usize::from(pending.has_content)].front.push_back(pending);
+        self.lanes[usize::from(pending.has_inline_data)].front.push_back(pending);
         Some(bytes)
     }
 
     /// Takes a batch of at most `max_bytes`, or one larger command.
-    pub fn take(&mut self, max_bytes: usize) -> Vec<Pending> {
+    pub fn take(&mut self, max_bytes: usize) -> Vec<PendingCommand> {
         self.first = 1 - self.first;
         let (mut batch, mut bytes, mut parts) = (Vec::new(), [0, 0], 0);
-        let mut open = vec![self.first, 1 - self.first];
+        let mut open_lanes = vec![self.first, 1 - self.first];
         while batch.len() < MAX_BATCH
-            && let Some(lane) = open.iter().copied().min_by_key(|lane| bytes[*lane])
+            && let Some(lane) = open_lanes.iter().copied().min_by_key(|lane| bytes[*lane])
         {
-            let fits = |next: &Pending| {
+            let fits = |next: &PendingCommand| {
                 bytes[0] + bytes[1] + next.entry.0.len() <= max_bytes
-                    && parts + next.parts <= BATCH_PARTS
+                    && parts + next.parts <= MAX_BATCH_PARTS
             };
             match self.lanes[lane].pop() {
                 Some(next) if batch.is_empty() || fits(&next) => {
@@ -123,7 +126,7 @@ impl Lanes {
                 Some(next) => self.lanes[lane].front.push_front(next),
                 None => {}
             }
-            open.retain(|other| *other != lane);
+            open_lanes.retain(|other| *other != lane);
         }
         batch
     }
@@ -132,29 +135,36 @@ impl Lanes {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::raft::EncodedEntry;
+    use crate::consensus::raft::EncodedEntry;
 
     /// Queues a command. Its caller waits until the result is dropped.
-    async fn send(entrance: &Entrance, bytes: usize, has_content: bool) -> impl Sized + use<> {
-        let (answer, answered) = tokio::sync::oneshot::channel();
+    async fn send(sender: &LaneSender, bytes: usize, has_inline_data: bool) -> impl Sized + use<> {
+        let (reply_to, receiver) = tokio::sync::oneshot::channel();
         let (entry, depends_on_expiry) = (EncodedEntry(vec![0; bytes].into()), false);
-        let pending =
-            Pending { entry, time: 0, level: 0, depends_on_expiry, has_content, parts: 0, answer };
-        assert!(entrance.send(pending, Duration::from_secs(1)).await.is_ok());
-        answered
+        let pending = PendingCommand {
+            entry,
+            time: 0,
+            level: 0,
+            depends_on_expiry,
+            has_inline_data,
+            parts: 0,
+            reply_to,
+        };
+        assert!(sender.send(pending, Duration::from_secs(1)).await.is_ok());
+        receiver
     }
 
-    fn take(lanes: &mut Lanes) -> Vec<usize> {
+    fn take(lanes: &mut CommandLanes) -> Vec<usize> {
         lanes.take(100).iter().map(|pending| pending.entry.0.len()).collect()
     }
 
     #[tokio::test]
-    async fn commands_pass_contents_and_no_lane_starves() {
-        let (entrance, mut lanes) = Lanes::new();
+    async fn plain_commands_overtake_inline_data_and_no_lane_starves() {
+        let (sender, mut lanes) = CommandLanes::new();
         let mut callers = Vec::new();
-        drop(send(&entrance, 9, false).await);
+        drop(send(&sender, 9, false).await);
         for bytes in [40, 41, 42, 43, 44, 1, 2, 150, 151] {
-            callers.push(send(&entrance, bytes, (40..50).contains(&bytes)).await);
+            callers.push(send(&sender, bytes, (40..50).contains(&bytes)).await);
         }
         for batch in [&[40, 1, 2, 41][..], &[150], &[42, 43], &[151], &[44], &[]] {
             assert_eq!(take(&mut lanes), batch);
@@ -163,17 +173,17 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_batch_waits_only_for_expected_commands_and_only_until_its_deadline() {
-        let (entrance, mut lanes) = Lanes::new();
+        let (sender, mut lanes) = CommandLanes::new();
         let start = Instant::now();
         let deadline = start + Duration::from_secs(1);
-        let _first = send(&entrance, 1, false).await;
+        let _first = send(&sender, 1, false).await;
         assert!(lanes.gather(1, deadline).await);
-        let _second = tokio::join!(lanes.gather(2, deadline), send(&entrance, 2, true));
+        let _second = tokio::join!(lanes.gather(2, deadline), send(&sender, 2, true));
         assert_eq!(Instant::now(), start);
         assert!(lanes.gather(3, deadline).await);
         assert!(Instant::now() >= deadline);
         assert_eq!(take(&mut lanes), [2, 1]);
-        drop(entrance);
+        drop(sender);
         assert!(!lanes.gather(1, deadline).await);
     }
 }

@@ -1,6 +1,7 @@
 //! One partition's log, kept in the log shared by the process.
 
-use super::{Batch, EncodedEntry, LogId, MESSAGE_BYTES, StorageError, TypeConfig};
+use super::{CommandBatch, EncodedEntry, LogId, StorageError, TypeConfig};
+use crate::peers::connections::MESSAGE_BYTES;
 use bytes::Bytes;
 use openraft::{
     AnyError, Entry, EntryPayload, LogState, RaftLogReader, StorageIOError, Vote,
@@ -13,7 +14,7 @@ use wal::Wal;
 const VOTE: u8 = 0;
 
 /// The register that holds the last entry known to be committed. Register 1 of the directory's group
-/// is in use ([`crate::standing`]).
+/// is in use ([`crate::peers::admission_state`]).
 const COMMITTED: u8 = 2;
 
 /// A partition's view of the shared log.
@@ -30,29 +31,29 @@ impl LogStore {
         Self { node, group, wal }
     }
 
-    /// The node that has it.
+    /// The node that stores this log.
     pub fn node(&self) -> u64 {
         self.node
     }
 
-    /// The last index that was cut off, if any was.
+    /// The last purged index, if any.
     pub fn purged(&self) -> Option<u64> {
         self.wal.purged(self.group).map(|(index, _)| index)
     }
 
-    /// The last index that it has, or was cut off.
-    pub fn end(&self) -> Option<u64> {
+    /// The last index, whether present or purged.
+    pub fn last_index(&self) -> Option<u64> {
         self.wal.bounds(self.group).map(|(_, last)| last).max(self.purged())
     }
 
-    /// Whether the log has this very entry.
-    pub async fn has(&self, id: LogId) -> Result<bool, StorageError> {
-        let found = self.read(id.index..=id.index, usize::MAX).await?;
-        Ok(found.first().is_some_and(|entry| entry.log_id == id))
+    /// Whether the log has an entry with exactly this id.
+    pub async fn has_entry(&self, id: LogId) -> Result<bool, StorageError> {
+        let entries = self.read(id.index..=id.index, usize::MAX).await?;
+        Ok(entries.first().is_some_and(|entry| entry.log_id == id))
     }
 
     /// Removes the entries from an index on.
-    pub async fn forget_from(&self, index: u64) -> Result<(), StorageError> {
+    pub async fn truncate_from(&self, index: u64) -> Result<(), StorageError> {
         self.wal.truncate(self.group, index).await.map_err(write_failed)
     }
 
@@ -97,29 +98,28 @@ fn decode<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> Result<T, StorageErro
 
 /// As [`decode`], but the commands of the entry share its bytes.
 fn decode_entry(bytes: &Bytes) -> Result<Entry<TypeConfig>, StorageError> {
-    /// The number of `EntryPayload::Normal`.
+    /// The variant index of `EntryPayload::Normal`.
     const NORMAL: u32 = 1;
     let Ok(((log_id, NORMAL), batch)) = postcard::take_from_bytes::<(LogId, u32)>(bytes) else {
         return decode(bytes);
     };
     let commands: Vec<&[u8]> = postcard::from_bytes(batch).map_err(read_failed)?;
     let commands = commands.into_iter().map(|command| EncodedEntry(bytes.slice_ref(command)));
-    Ok(Entry { log_id, payload: EntryPayload::Normal(Batch(commands.collect())) })
+    Ok(Entry { log_id, payload: EntryPayload::Normal(CommandBatch(commands.collect())) })
 }
 
 fn encode(value: &impl serde::Serialize) -> Result<Bytes, StorageError> {
     super::encode(value).map_err(write_failed)
 }
 
-/// A vote as a replica of `node` starts with it: one that led does not lead any more.
+/// The vote with which a replica of `node` restarts: a former leader gives up its leadership.
 ///
-/// The library would let it lead on in its term. But which entries were committed it has
-/// forgotten, and nothing new of its term would tell: it would answer reads from a state that
-/// lacks what it had acknowledged. A new term begins with an entry of its own, whose commit says
-/// that of all before it. Nobody else has this vote, so nobody misses the word.
-fn without_leading(vote: Vote<u64>, node: u64) -> Vote<u64> {
-    let led = vote.leader_id().voted_for() == Some(node);
-    Vote { committed: vote.committed && !led, ..vote }
+/// Openraft would let the leader continue in its term. But the leader has forgotten which entries were committed, and
+/// no new entry would establish that, so it could serve reads that miss acknowledged writes. A new term begins with a
+/// blank entry, whose commit implies that of all earlier ones. The change affects no other node.
+fn without_leadership(vote: Vote<u64>, node: u64) -> Vote<u64> {
+    let was_leader = vote.leader_id().voted_for() == Some(node);
+    Vote { committed: vote.committed && !was_leader, ..vote }
 }
 
 impl RaftLogReader<TypeConfig> for LogStore {
@@ -168,23 +168,23 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn read_vote(&mut self) -> Result<Option<Vote<u64>>, StorageError> {
         let vote = self.wal.get(self.group, VOTE).map(|bytes| decode(&bytes)).transpose()?;
-        Ok(vote.map(|vote| without_leading(vote, self.node)))
+        Ok(vote.map(|vote| without_leadership(vote, self.node)))
     }
 
-    /// Costs no sync of its own. If a crash loses it, the next leader tells what is committed.
+    /// Needs no sync of its own. If a crash loses the value, the next leader reports what is committed.
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
         let Some(committed) = committed else { return Ok(()) };
         let encoded = encode(&committed)?;
         self.wal.put_later(self.group, COMMITTED, encoded).await.map_err(write_failed)
     }
 
-    /// A replica that starts applies the log up to here, a few entries at a time. Everything behind
-    /// it is read into memory at once when a leader says that it is committed.
+    /// A starting replica applies the log up to here, a few entries at a time. All later entries are read
+    /// into memory together when a leader reports them committed.
     async fn read_committed(&mut self) -> Result<Option<LogId>, StorageError> {
         let saved = self.wal.get(self.group, COMMITTED).map(|bytes| decode(&bytes)).transpose()?;
         match saved {
-            Some(committed) if self.has(committed).await? => Ok(Some(committed)),
-            // An entry that was cut off has been applied.
+            Some(committed) if self.has_entry(committed).await? => Ok(Some(committed)),
+            // A purged entry has been applied.
             _ => Ok(None),
         }
     }
@@ -200,7 +200,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     {
         let entries = entries
             .into_iter()
-            .map(|entry| Ok(wal::Entry { index: entry.log_id.index, payload: encode(&entry)? }))
+            .map(|entry| Ok(wal::LogEntry { index: entry.log_id.index, payload: encode(&entry)? }))
             .collect::<Result<Vec<_>, StorageError>>()?;
         let done = Box::new(|result: Result<(), wal::Error>| {
             callback.log_io_completed(result.map_err(io::Error::other));
@@ -209,7 +209,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn truncate(&mut self, log_id: LogId) -> Result<(), StorageError> {
-        self.forget_from(log_id.index).await
+        self.truncate_from(log_id.index).await
     }
 
     async fn purge(&mut self, log_id: LogId) -> Result<(), StorageError> {
@@ -225,18 +225,21 @@ mod tests {
     #[test]
     fn commands_are_read_from_the_log_without_a_copy() {
         let log_id = LogId::new(openraft::CommittedLeaderId::new(300, 7), 1000);
-        let payload = EntryPayload::Normal(Batch(vec![EncodedEntry(vec![5; 200].into()); 2]));
+        let payload =
+            EntryPayload::Normal(CommandBatch(vec![EncodedEntry(vec![5; 200].into()); 2]));
         let bytes = encode(&Entry::<TypeConfig> { log_id, payload }).unwrap();
         let entry = decode_entry(&bytes).unwrap();
         assert_eq!(postcard::to_stdvec(&entry).unwrap(), bytes);
-        let EntryPayload::Normal(batch) = entry.payload else { panic!("it has no commands") };
+        let EntryPayload::Normal(batch) = entry.payload else {
+            panic!("the entry has no commands")
+        };
         assert!(batch.0.iter().all(|command| bytes.as_ptr_range().contains(&command.0.as_ptr())));
     }
 
     #[test]
-    fn a_replica_that_led_starts_without_leading_and_keeps_its_vote_for_others() {
-        let led = Vote::new_committed(7, 3);
-        assert_eq!(without_leading(led, 3), Vote::new(7, 3));
-        assert_eq!(without_leading(led, 4), led);
+    fn a_former_leader_restarts_as_a_follower_and_keeps_its_vote() {
+        let leader_vote = Vote::new_committed(7, 3);
+        assert_eq!(without_leadership(leader_vote, 3), Vote::new(7, 3));
+        assert_eq!(without_leadership(leader_vote, 4), leader_vote);
     }
 }

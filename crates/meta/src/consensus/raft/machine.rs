@@ -1,29 +1,29 @@
-//! The state machine as consensus drives it: commands go through [`state::apply`] into the
-//! partition's store, together with the applied index.
+//! The state machine that Raft drives. Commands pass through [`state::apply`] into the partition's store, together with
+//! the applied index.
 
 use super::{
-    LogId, LogStore, Membership, Replies, SnapshotDir, SnapshotFile, StorageError, TypeConfig,
+    BatchReplies, LogId, LogStore, Membership, SnapshotDir, SnapshotFile, StorageError, TypeConfig,
     sequence,
-    snapshot::{self, Format, Meta},
+    snapshot::{self, Meta, SnapshotFormat},
 };
-use crate::reached::Reached;
+use crate::storage::applied_state::AppliedState;
 use disk::Disk;
+use kvstore::{Change, Store, SyncNeed};
 use model::PartitionId;
 use openraft::{
     AnyError, Entry, EntryPayload, RaftLogReader, RaftSnapshotBuilder, Snapshot, SnapshotMeta,
     StorageIOError, storage::RaftStateMachine,
 };
 use std::{io, sync::Arc};
-use store::{Change, Store, SyncNeed};
 use tokio::{sync::watch, task::JoinHandle};
 
-/// Key of the last applied log id. Keys that begin with a zero byte are the driver's own.
+/// Key of the last applied log id. Keys that begin with a zero byte belong to this Raft driver, not to [`state`].
 const APPLIED_KEY: &[u8] = &[0, 1];
 /// Key of the last applied membership.
 const MEMBERSHIP_KEY: &[u8] = &[0, 2];
 
 /// One partition's state machine.
-pub struct Machine {
+pub struct StateMachine {
     partition: PartitionId,
     disk: Arc<dyn Disk>,
     store: Arc<dyn Store>,
@@ -31,19 +31,19 @@ pub struct Machine {
     log: LogStore,
     applied: Option<LogId>,
     membership: Membership,
-    /// Tells workers and readers that something was applied.
+    /// Notifies workers and readers of the applied index.
     changed: watch::Sender<u64>,
-    reached: Arc<Reached>,
-    /// The last sync that the store asked for.
+    applied_state: Arc<AppliedState>,
+    /// The last sync that the store requested.
     syncing: Option<JoinHandle<()>>,
 }
 
-impl Machine {
-    /// The state machine over a store; if the store is behind where the log is cut, it is made
-    /// anew from the newest snapshot.
+impl StateMachine {
+    /// Opens the state machine over a store. A store that is behind the log's purge point is rebuilt from
+    /// the newest snapshot.
     ///
     /// # Errors
-    /// The store cannot be read, is ahead of the log, or is behind it and no snapshot is whole.
+    /// The store is unreadable, is ahead of the log, or is behind it with no intact snapshot.
     pub fn open(
         partition: PartitionId,
         disk: Arc<dyn Disk>,
@@ -51,10 +51,10 @@ impl Machine {
         snapshots: SnapshotDir,
         log: LogStore,
         changed: watch::Sender<u64>,
-        reached: Arc<Reached>,
+        applied_state: Arc<AppliedState>,
     ) -> io::Result<Self> {
         let purged = log.purged();
-        let mut machine = Self {
+        let mut state_machine = Self {
             partition,
             disk,
             store,
@@ -63,32 +63,34 @@ impl Machine {
             applied: None,
             membership: Membership::default(),
             changed,
-            reached,
+            applied_state,
             syncing: None,
         };
-        machine.load()?;
-        if machine.applied.is_none() {
-            // Any content was left by a restore that did not end.
-            machine.store.clear().map_err(io::Error::other)?;
+        state_machine.load()?;
+        if state_machine.applied.is_none() {
+            // Any data was left by an interrupted snapshot install.
+            state_machine.store.clear().map_err(io::Error::other)?;
         }
-        let applied = machine.applied.map(|id| id.index);
-        let behind = purged.is_some() && applied < purged;
-        if behind {
+        let applied = state_machine.applied.map(|id| id.index);
+        let is_behind_purge = purged.is_some() && applied < purged;
+        if is_behind_purge {
             tracing::warn!(
                 %partition, ?applied, ?purged,
-                "the state store is older than the log: it is rebuilt from a snapshot"
+                "the state store is older than the log: rebuilding it from a snapshot"
             );
-            machine.rebuild(purged)?;
+            state_machine.rebuild(purged)?;
         }
-        let (applied, end) = (machine.applied.map(|id| id.index), machine.log.end());
-        // Nothing is applied before it is synced in the log, but for a snapshot that was received
-        // of another member, and that the log has not heard of.
-        let received = machine.membership.voter_ids().any(|id| id != machine.log.node())
-            && machine.snapshots.newest_index()? >= applied;
-        if applied > end && !received {
+        let (applied, end) =
+            (state_machine.applied.map(|id| id.index), state_machine.log.last_index());
+        // Entries are synced to the log before they are applied. The exception is a snapshot received
+        // from another member, which the log does not reflect yet.
+        let is_from_snapshot =
+            state_machine.membership.voter_ids().any(|id| id != state_machine.log.node())
+                && state_machine.snapshots.newest_index()? >= applied;
+        if applied > end && !is_from_snapshot {
             let number = |index: Option<u64>| index.map_or("none".to_owned(), |i| i.to_string());
             let (applied, end) = (number(applied), number(end));
-            let (ahead, part) = match behind {
+            let (source_name, paths_to_remove) = match is_behind_purge {
                 true => (
                     "newest snapshot",
                     format!(
@@ -101,27 +103,28 @@ impl Machine {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidData,
                 format!(
-                    "partition {partition}: its {ahead} has applied entry {applied}, and the last \
-                     entry of its log is {end}: the directory `log` is an older copy, or the end \
-                     of the log is lost. If the whole data directory is a copy that was made while \
-                     the node ran, remove {part} from it: the node then comes back with what the \
-                     log has. Otherwise put the newest log back, or leave this node off"
+                    "partition {partition}: its {source_name} has applied entry {applied}, but the \
+                     last entry of its log is {end}: the directory `log` is an older copy, or \
+                     the end of the log is lost. If the whole data directory was copied while \
+                     the node was running, remove {paths_to_remove} from it; the node then starts with \
+                     the contents of the log. Otherwise restore the newest log, or do not \
+                     start this node"
                 ),
             ));
         }
-        Ok(machine)
+        Ok(state_machine)
     }
 
     fn rebuild(&mut self, purged: Option<u64>) -> io::Result<()> {
-        let found = self.snapshots.newest()?;
-        let newest = found.filter(|(meta, _)| meta.last_log_id.map(|id| id.index) >= purged);
+        let snapshot = self.snapshots.newest()?;
+        let newest = snapshot.filter(|(meta, _)| meta.last_log_id.map(|id| id.index) >= purged);
         let Some((meta, file)) = newest else {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidData,
                 format!(
-                    "partition {}: the state store is older than the log and no whole snapshot \
-                     covers the gap: put the newest snapshots back if there is a copy of them, \
-                     or leave this node off",
+                    "partition {}: the state store is older than the log, and no intact \
+                     snapshot covers the gap: restore the newest snapshots if you have a \
+                     copy, or do not start this node",
                     self.partition
                 ),
             ));
@@ -129,17 +132,17 @@ impl Machine {
         self.install(&meta, &file)
     }
 
-    /// Brings the store up to the newest snapshot, which the library takes for applied.
+    /// Brings the store up to the newest snapshot, which openraft assumes to be applied.
     ///
-    /// A loss of power may leave the store behind a snapshot that was taken of it, because the
-    /// snapshot is synced and the store is not: then the log has what is missing. Where neither
-    /// store nor log reach it, it was received, and a crash came before it was installed: that
-    /// is done now, because no leader would send it again.
+    /// A power loss may leave the store behind its own snapshot, because the snapshot is synced and the store is not.
+    /// The log then has the missing entries. If neither the store nor the log reaches the snapshot, it was received
+    /// from a leader, and the node crashed before installing it. It is installed now, because no leader would send it
+    /// again.
     ///
     /// # Errors
     /// The log, the snapshot or the store cannot be used.
-    pub async fn reach_snapshot(&mut self) -> io::Result<()> {
-        self.replay_alone().await?;
+    pub async fn catch_up_to_snapshot(&mut self) -> io::Result<()> {
+        self.replay_as_sole_voter().await?;
         let log = self.log.clone();
         let applied = self.applied.map(|id| id.index);
         if self.snapshots.newest_index()? <= applied {
@@ -149,23 +152,23 @@ impl Machine {
         let Some(last) = meta.last_log_id.filter(|last| Some(last.index) > applied) else {
             return Ok(());
         };
-        if log.has(last).await.map_err(io::Error::other)? {
+        if log.has_entry(last).await.map_err(io::Error::other)? {
             return self.replay(&log, last.index).await;
         }
         tracing::warn!(
             partition = %self.partition, ?applied, snapshot = last.index,
-            "a snapshot was received and not installed: it is installed now"
+            "installing a snapshot that was received before the last stop"
         );
         // Entries at the end of the log were never committed if they contradict the snapshot, and
         // are in the snapshot if they do not.
-        let behind = applied.map_or(0, |applied| applied + 1);
-        log.forget_from(behind).await.map_err(io::Error::other)?;
+        let first_unapplied = applied.map_or(0, |applied| applied + 1);
+        log.truncate_from(first_unapplied).await.map_err(io::Error::other)?;
         self.install(&meta, &file)
     }
 
-    /// Applies the log of a replica that is the only voter: all of it is committed. The library would
-    /// read all of it into memory at once, which may be hundreds of megabytes.
-    async fn replay_alone(&mut self) -> io::Result<()> {
+    /// Applies the log for as long as this replica is the only voter, in which case every entry is committed. Openraft
+    /// would read the whole log into memory, which may be hundreds of megabytes.
+    async fn replay_as_sole_voter(&mut self) -> io::Result<()> {
         loop {
             let next = self.applied.map_or(0, |applied| applied.index + 1);
             let entries = self.log.clone().limited_get_log_entries(next, u64::MAX).await;
@@ -187,11 +190,11 @@ impl Machine {
         }
     }
 
-    /// The last entry of the log, and the changes that the entries behind the store would make, committed or
-    /// not. The store is left as it is.
-    pub async fn rest_of_log(&self) -> io::Result<(Option<LogId>, Vec<Change>)> {
+    /// Returns the last log entry, and the changes that the unapplied entries would make, whether committed or not. The
+    /// store is not modified.
+    pub async fn unapplied_changes(&self) -> io::Result<(Option<LogId>, Vec<Change>)> {
         let (view, mut last) = (self.store.snapshot(), self.applied);
-        let mut batch = state::Batch::new(&*view);
+        let mut batch = state::EntryBatch::new(&*view);
         loop {
             let next = last.map_or(0, |last| last.index + 1);
             let entries = self.log.clone().limited_get_log_entries(next, u64::MAX).await;
@@ -208,15 +211,15 @@ impl Machine {
         }
     }
 
-    /// Applies what the log has up to an index that is known to be committed.
+    /// Applies the log up to an index that is known to be committed.
     async fn replay(&mut self, log: &LogStore, upto: u64) -> io::Result<()> {
         let mut next = self.applied.map_or(0, |applied| applied.index + 1);
         while next <= upto {
             let entries = log.clone().limited_get_log_entries(next, upto + 1).await;
             let entries = entries.map_err(io::Error::other)?;
             if entries.first().map(|entry| entry.log_id.index) != Some(next) {
-                let gone = format!("partition {}: log entry {next} is missing", self.partition);
-                return Err(io::Error::new(io::ErrorKind::InvalidData, gone));
+                let message = format!("partition {}: log entry {next} is missing", self.partition);
+                return Err(io::Error::new(io::ErrorKind::InvalidData, message));
             }
             for entry in entries {
                 next = entry.log_id.index + 1;
@@ -228,8 +231,8 @@ impl Machine {
     }
 
     fn install(&mut self, meta: &Meta, file: &SnapshotFile) -> io::Result<()> {
-        let own = own_records(meta.last_log_id, &meta.last_membership)?;
-        snapshot::restore(file, &*self.store, own)?;
+        let driver_records = raft_records(meta.last_log_id, &meta.last_membership)?;
+        snapshot::restore(file, &*self.store, driver_records)?;
         self.load()
     }
 
@@ -246,16 +249,16 @@ impl Machine {
             .map_err(io::Error::other)?
             .unwrap_or_default();
         let status = state::read::status(&*view).map_err(io::Error::other)?;
-        self.reached.state(&status);
+        self.applied_state.update(&status);
         self.changed.send_replace(self.applied.map_or(0, |id| id.index));
         Ok(())
     }
 
-    /// Syncs the store beside the next entries, if it asks for that. Waits if the disk does not keep
-    /// up: otherwise a write would block this thread.
-    async fn sync_if_wanted(&mut self) {
+    /// Syncs the store in the background, if it needs that. Waits if the disk does not keep up, because a write would
+    /// otherwise block this thread.
+    async fn sync_if_needed(&mut self) {
         let is_overdue = self.store.sync_need() == SyncNeed::Overdue;
-        if let Some(syncing) = self.syncing.take_if(|it| is_overdue || it.is_finished()) {
+        if let Some(syncing) = self.syncing.take_if(|task| is_overdue || task.is_finished()) {
             let _ = syncing.await;
         }
         if self.syncing.is_some() || self.store.sync_need() == SyncNeed::None {
@@ -264,14 +267,14 @@ impl Machine {
         let (partition, disk, store) = (self.partition, self.disk.clone(), self.store.clone());
         self.syncing = Some(tokio::spawn(async move {
             if let Err(error) = disk::offload(&*disk, move || store.sync()).await {
-                tracing::error!(%partition, %error, "a state store is not synced");
+                tracing::error!(%partition, %error, "cannot sync a state store");
             }
         }));
     }
 
     /// Applies one log entry: every command of its batch, in a single write with the new
     /// applied index, so that a crash leaves all of it or nothing.
-    fn apply_entry(&mut self, entry: Entry<TypeConfig>) -> io::Result<Replies> {
+    fn apply_entry(&mut self, entry: Entry<TypeConfig>) -> io::Result<BatchReplies> {
         let mut replies = Vec::new();
         let mut changes: Vec<Change> = Vec::new();
         let mut status = None;
@@ -282,27 +285,27 @@ impl Machine {
             }
             EntryPayload::Normal(batch) => {
                 let view = self.store.snapshot();
-                let mut batch_state = state::Batch::new(&*view);
+                let mut batch_state = state::EntryBatch::new(&*view);
                 replies = apply_all(&mut batch_state, entry.log_id.index, batch)?;
-                let reached = state::read::status(batch_state.view());
-                status = Some(reached.map_err(io::Error::other)?);
+                let applied_state = state::read::status(batch_state.view());
+                status = Some(applied_state.map_err(io::Error::other)?);
                 changes = batch_state.into_changes().map_err(io::Error::other)?;
             }
         }
-        changes.extend(own_records(Some(entry.log_id), &self.membership)?);
+        changes.extend(raft_records(Some(entry.log_id), &self.membership)?);
         self.store.write(changes).map_err(io::Error::other)?;
         self.applied = Some(entry.log_id);
         if let Some(status) = status {
-            self.reached.state(&status);
+            self.applied_state.update(&status);
         }
-        Ok(Replies(replies))
+        Ok(BatchReplies(replies))
     }
 }
 
 fn apply_all(
-    state: &mut state::Batch,
+    state: &mut state::EntryBatch,
     index: u64,
-    commands: super::Batch,
+    commands: super::CommandBatch,
 ) -> io::Result<Vec<state::Reply>> {
     let apply = |(ordinal, encoded): (usize, super::EncodedEntry)| {
         let command =
@@ -312,7 +315,13 @@ fn apply_all(
     commands.0.into_iter().enumerate().map(apply).collect()
 }
 
-pub(super) fn own_records(
+/// The sequence number up to which a view has applied all commands. `None` while a snapshot is being installed.
+pub fn applied_sequence(view: &dyn kvstore::Read) -> Option<u64> {
+    let applied: LogId = postcard::from_bytes(&view.get(APPLIED_KEY).ok()??).ok()?;
+    Some(sequence(applied.index, super::MAX_BATCH - 1))
+}
+
+pub(super) fn raft_records(
     applied: Option<LogId>,
     membership: &Membership,
 ) -> io::Result<Vec<Change>> {
@@ -325,14 +334,14 @@ pub(super) fn own_records(
     Ok(records)
 }
 
-impl RaftStateMachine<TypeConfig> for Machine {
-    type SnapshotBuilder = Builder;
+impl RaftStateMachine<TypeConfig> for StateMachine {
+    type SnapshotBuilder = SnapshotWriter;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, Membership), StorageError> {
         Ok((self.applied, self.membership.clone()))
     }
 
-    async fn apply<I>(&mut self, entries: I) -> Result<Vec<Replies>, StorageError>
+    async fn apply<I>(&mut self, entries: I) -> Result<Vec<BatchReplies>, StorageError>
     where
         I: IntoIterator<Item = Entry<TypeConfig>> + Send,
         I::IntoIter: Send,
@@ -341,22 +350,22 @@ impl RaftStateMachine<TypeConfig> for Machine {
         for entry in entries {
             let log_id = entry.log_id;
             let applied = self.apply_entry(entry).map_err(|error| {
-                tracing::error!(partition = %self.partition, %log_id, %error, "cannot apply");
+                tracing::error!(partition = %self.partition, %log_id, %error, "cannot apply a log entry");
                 StorageError::from(StorageIOError::apply(log_id, AnyError::new(&error)))
             })?;
             replies.push(applied);
-            self.sync_if_wanted().await;
+            self.sync_if_needed().await;
         }
         self.changed.send_replace(self.applied.map_or(0, |id| id.index));
         Ok(replies)
     }
 
-    async fn get_snapshot_builder(&mut self) -> Builder {
+    async fn get_snapshot_builder(&mut self) -> SnapshotWriter {
         let last_log_id = self.applied;
-        Builder {
+        SnapshotWriter {
             disk: self.disk.clone(),
             snapshots: self.snapshots.clone(),
-            format: Format::at_level(self.reached.level()),
+            format: SnapshotFormat::at_level(self.applied_state.level()),
             view: Some(self.store.snapshot()),
             meta: SnapshotMeta {
                 last_log_id,
@@ -367,12 +376,12 @@ impl RaftStateMachine<TypeConfig> for Machine {
     }
 
     async fn begin_receiving_snapshot(&mut self) -> Result<Box<SnapshotFile>, StorageError> {
-        let received = self.snapshots.receive();
-        Ok(Box::new(received.map_err(|e| StorageIOError::write_snapshot(None, AnyError::new(&e)))?))
+        let file = self.snapshots.receive();
+        Ok(Box::new(file.map_err(|e| StorageIOError::write_snapshot(None, AnyError::new(&e)))?))
     }
 
-    /// The file was checked and kept before the library heard of it, because the library cuts the
-    /// log without waiting for this.
+    /// The file was verified and stored before it was passed to openraft, which purges the log without
+    /// waiting for this call.
     async fn install_snapshot(
         &mut self,
         meta: &Meta,
@@ -380,7 +389,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
     ) -> Result<(), StorageError> {
         let (store, last) = (self.store.clone(), (meta.last_log_id, meta.last_membership.clone()));
         let restored = disk::offload(&*self.disk, move || {
-            snapshot::restore(&file, &*store, own_records(last.0, &last.1)?)
+            snapshot::restore(&file, &*store, raft_records(last.0, &last.1)?)
         })
         .await;
         restored.and_then(|()| self.load()).map_err(|error| {
@@ -399,29 +408,29 @@ impl RaftStateMachine<TypeConfig> for Machine {
                 Ok(Some(Snapshot { meta, snapshot: Box::new(file) }))
             }
             None if purged.is_none() => Ok(None),
-            // The log is cut behind a snapshot that is damaged or gone. Without a snapshot that
-            // reaches the log, the library would end this replica, or never bring a follower up to
+            // The log was purged up to a snapshot that is damaged or gone. Without a snapshot that
+            // reaches the log, openraft would stop this replica or never bring a follower up to
             // date. The store has everything for a new one.
             _ => Ok(Some(self.get_snapshot_builder().await.build_snapshot().await?)),
         }
     }
 }
 
-/// Writes one snapshot, beside the state machine.
-pub struct Builder {
+/// Writes one snapshot, concurrently with the state machine.
+pub struct SnapshotWriter {
     disk: Arc<dyn Disk>,
     snapshots: SnapshotDir,
-    format: Format,
-    view: Option<Box<dyn store::Read>>,
+    format: SnapshotFormat,
+    view: Option<Box<dyn kvstore::Read>>,
     meta: Meta,
 }
 
-impl RaftSnapshotBuilder<TypeConfig> for Builder {
+impl RaftSnapshotBuilder<TypeConfig> for SnapshotWriter {
     async fn build_snapshot(&mut self) -> Result<Snapshot<TypeConfig>, StorageError> {
         let (snapshots, meta, format) = (self.snapshots.clone(), self.meta.clone(), self.format);
         let Some(view) = self.view.take() else {
-            let twice = io::Error::other("a snapshot builder builds once");
-            return Err(StorageIOError::write_snapshot(None, AnyError::new(&twice)).into());
+            let error = io::Error::other("a snapshot builder can be used only once");
+            return Err(StorageIOError::write_snapshot(None, AnyError::new(&error)).into());
         };
         let written =
             disk::offload(&*self.disk, move || snapshots.write(format, &meta, &*view)).await;

@@ -1,51 +1,47 @@
-//! Consensus. Everything that knows the consensus library is in this module, so that its next
-//! version is a contained change; the rest of the crate sees [`crate::partition::Partition`].
+//! The openraft integration: log, state machine, snapshots and network. The rest of the crate uses
+//! [`crate::consensus::partition::Partition`], so that an upgrade of openraft is a contained change.
 
 mod log;
 mod machine;
 mod network;
-mod plant;
+mod restore;
 mod runtime;
 mod snapshot;
 
 pub use log::LogStore;
-pub use machine::Machine;
-pub use network::Network;
-pub use plant::plant;
+pub use machine::{StateMachine, applied_sequence};
+pub use network::NetworkFactory;
+pub use restore::create_group;
 pub use runtime::with_seed;
-pub use snapshot::{EachPair, Encoder, Format, SnapshotDir, SnapshotFile, fill, scan_at};
+pub use snapshot::{
+    EachPair, SnapshotDir, SnapshotEncoder, SnapshotFile, SnapshotFormat, fill_store, scan_at,
+};
 
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 openraft::declare_raft_types!(
-    /// The types consensus is over: batches of commands in, their answers out.
+    /// The types of the Raft groups: batches of commands in, their results out.
     pub TypeConfig:
-        D = Batch,
-        R = Replies,
+        D = CommandBatch,
+        R = BatchReplies,
         NodeId = u64,
         Node = openraft::BasicNode,
         Entry = openraft::Entry<TypeConfig>,
         SnapshotData = SnapshotFile,
-        AsyncRuntime = runtime::Runtime,
+        AsyncRuntime = runtime::SeededRuntime,
 );
 
-/// One partition's consensus.
+/// One partition's Raft instance.
 pub type Raft = openraft::Raft<TypeConfig>;
-/// A place in the log.
+/// A position in the log.
 pub type LogId = openraft::LogId<u64>;
-/// Who is a member, and since when.
+/// A group's members, and the log entry that set them.
 pub type Membership = openraft::StoredMembership<u64, openraft::BasicNode>;
 /// A failure of the log or the state store.
 pub type StorageError = openraft::StorageError<u64>;
 
-/// Bytes of log entries in one message to a follower, unless a single entry has more. The large
-/// messages of all partitions to one node have no more together. Heartbeats queue behind them, and
-/// must be answered within their interval: these bytes take a third of it at 20 Mbit/s.
-/// The price is that a node gets no more than this for each round trip and sync.
-pub const MESSAGE_BYTES: usize = 256 * 1024;
-
-/// Most commands in one batch: their numbers within it must fit in [`ORDINAL_BITS`].
+/// Maximum commands per batch: their ordinals must fit in [`ORDINAL_BITS`].
 pub const MAX_BATCH: usize = 1 << ORDINAL_BITS;
 
 /// A command's sequence number is the log index of its batch, followed by this many bits for
@@ -57,11 +53,10 @@ pub fn sequence(log_index: u64, ordinal: usize) -> u64 {
     (log_index << ORDINAL_BITS) | (ordinal as u64 & (MAX_BATCH as u64 - 1))
 }
 
-/// Commands that share a log entry, and so a sync. The library writes one entry at a time and
-/// waits for its sync; batching above it is what lets a partition take more than one command
-/// per sync.
+/// Commands that share a log entry, and therefore a sync. Openraft writes one entry at a time and waits for its sync,
+/// so only batching lets a partition commit more than one command per sync.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Batch(
+pub struct CommandBatch(
     /// Encoded [`state::Entry`]s, in order.
     pub Vec<EncodedEntry>,
 );
@@ -69,7 +64,9 @@ pub struct Batch(
 /// The bytes of the commands of a log entry.
 fn command_bytes(entry: &openraft::Entry<TypeConfig>) -> usize {
     match &entry.payload {
-        openraft::EntryPayload::Normal(batch) => batch.0.iter().map(|it| it.0.len()).sum(),
+        openraft::EntryPayload::Normal(batch) => {
+            batch.0.iter().map(|command| command.0.len()).sum()
+        }
         _ => 0,
     }
 }
@@ -84,7 +81,7 @@ fn encode(value: &impl Serialize) -> postcard::Result<Bytes> {
 #[derive(Clone)]
 pub struct EncodedEntry(pub Bytes);
 
-/// Shows the length alone: the bytes may be a user's content.
+/// Shows only the length, because the bytes may be a user's data.
 impl std::fmt::Debug for EncodedEntry {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "EncodedEntry({} bytes)", self.0.len())
@@ -104,6 +101,6 @@ impl<'de> Deserialize<'de> for EncodedEntry {
     }
 }
 
-/// The answers to a batch, in its order.
+/// The results of a batch, in its order.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Replies(pub Vec<state::Reply>);
+pub struct BatchReplies(pub Vec<state::Reply>);

@@ -1,9 +1,12 @@
-//! Consensus messages to other nodes, over the `Peer` service.
+//! Sends Raft messages to other nodes, over the `Peer` service.
 
 mod transfer;
 
 use super::{SnapshotFile, TypeConfig, command_bytes, encode};
-use crate::{peers::Peers, standing::Standing};
+use crate::peers::{
+    admission_state::AdmissionState,
+    connections::{PeerChannel, PeerConnections},
+};
 use bytes::Bytes;
 use model::PartitionId;
 use openraft::{
@@ -18,12 +21,12 @@ use openraft::{
 use proto::v1;
 use serde::{Serialize, de::DeserializeOwned};
 use std::{future::Future, sync::Arc, time::Duration};
-use transfer::{Request, Response, Transfer, up_to};
+use transfer::{LargeTransfer, Request, Response, limit_success_to};
 
-/// Log entries with more bytes travel as a [`Transfer`].
+/// Log entries with more bytes are sent as a [`LargeTransfer`].
 const LARGE_BYTES: usize = 16 * 1024;
 
-/// How long a [`Transfer`] may take once it has set out.
+/// Timeout for a [`LargeTransfer`], from when it starts sending.
 const TRANSFER_DEADLINE: Duration = Duration::from_secs(3);
 
 /// Bytes of a snapshot in one message.
@@ -32,53 +35,57 @@ const PART_BYTES: usize = 256 * 1024;
 /// Parts of a snapshot read ahead of the network.
 const PARTS_AHEAD: usize = 4;
 
-/// How long the receiver may take for a part of a snapshot.
-const PART_PATIENCE: Duration = Duration::from_secs(30);
+/// Timeout for the receiver to accept one part of a snapshot.
+const PART_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Behind the last part the receiver reads the whole file again. The connection's pings tell if it is gone.
+/// After the last part the receiver rereads the whole file. The connection's pings detect a dead receiver.
 const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(24 * 3600);
 
 type Rpc<T> = Result<T, RPCError<u64, BasicNode, RaftError<u64>>>;
 
 /// Makes connections for one partition.
 #[derive(Clone)]
-pub struct Network {
+pub struct NetworkFactory {
     partition: PartitionId,
-    peers: Arc<Peers>,
-    standing: Arc<Standing>,
+    peers: Arc<PeerConnections>,
+    admission: Arc<AdmissionState>,
 }
 
-impl Network {
-    /// Messages of `partition` go through `peers`, once this node's standing allows it.
-    pub fn new(partition: PartitionId, peers: Arc<Peers>, standing: Arc<Standing>) -> Self {
-        Self { partition, peers, standing }
+impl NetworkFactory {
+    /// Sends the messages of `partition` through `peers`, once this node is admitted.
+    pub fn new(
+        partition: PartitionId,
+        peers: Arc<PeerConnections>,
+        admission: Arc<AdmissionState>,
+    ) -> Self {
+        Self { partition, peers, admission }
     }
 }
 
-impl RaftNetworkFactory<TypeConfig> for Network {
-    type Network = Replication;
+impl RaftNetworkFactory<TypeConfig> for NetworkFactory {
+    type Network = ReplicationClient;
 
-    async fn new_client(&mut self, target: u64, node: &BasicNode) -> Replication {
-        let connection = Connection {
+    async fn new_client(&mut self, target: u64, node: &BasicNode) -> ReplicationClient {
+        let connection = RaftConnection {
             partition: self.partition,
             target,
             address: node.addr.clone(),
             peers: self.peers.clone(),
-            standing: self.standing.clone(),
+            admission: self.admission.clone(),
         };
-        Replication { connection, transfer: None }
+        ReplicationClient { connection, transfer: None }
     }
 }
 
-/// A connection, and the large message that is under way on it.
-pub struct Replication {
-    connection: Connection,
-    transfer: Option<Transfer>,
+/// A connection, and the large message in flight on it.
+pub struct ReplicationClient {
+    connection: RaftConnection,
+    transfer: Option<LargeTransfer>,
 }
 
-impl Replication {
-    /// Sends many bytes of entries, or goes on waiting for them. Until they have arrived the follower
-    /// gets heartbeats, so that it does not call an election.
+impl ReplicationClient {
+    /// Starts sending a large message of entries, or keeps waiting for it. Meanwhile the follower gets heartbeats, so
+    /// that it does not start an election.
     async fn transfer(
         &mut self,
         request: Request,
@@ -86,57 +93,60 @@ impl Replication {
         option: &RPCOption,
     ) -> Rpc<Response> {
         let heartbeat = Request { entries: Vec::new(), ..request };
-        self.transfer.take_if(|transfer| !transfer.serves(&request));
+        self.transfer.take_if(|transfer| !transfer.is_prefix_of(&request));
         let connection = self.connection.clone();
         let send = move |request: Request| async move {
-            let _turn = connection.peers.reserve(&connection.address, bytes).await;
+            let _guard = connection.peers.reserve(&connection.address, bytes).await;
             let option = RPCOption::new(TRANSFER_DEADLINE);
             let sent =
                 tokio::time::timeout(TRANSFER_DEADLINE, connection.append(&request, &option));
-            sent.await.map_err(|late| Unreachable::new(&late))?
+            sent.await.map_err(|timed_out| Unreachable::new(&timed_out))?
         };
-        let transfer = self.transfer.get_or_insert_with(|| Transfer::begin(request, send));
-        // The library takes no partial success before the first entry: its own deadline ends that wait.
-        let patience = heartbeat.prev_log_id.map_or(Duration::MAX, |_| option.hard_ttl() / 3);
-        if let Some(answer) = transfer.answer(patience).await {
+        let transfer = self.transfer.get_or_insert_with(|| LargeTransfer::begin(request, send));
+        // Openraft accepts no partial success before the log's first entry. In that case this waits until openraft's
+        // own deadline.
+        let max_wait = heartbeat.prev_log_id.map_or(Duration::MAX, |_| option.hard_ttl() / 3);
+        if let Some(response) = transfer.response(max_wait).await {
             self.transfer = None;
-            // The follower may have caught up since, and the library panics on a conflict with an
-            // entry that it knows to match. The heartbeat asks again.
-            if !matches!(answer, Ok(Response::Conflict)) {
-                return answer;
+            // The follower may have caught up since, and openraft panics on a conflict with an entry that it knows to
+            // match. The heartbeat checks again.
+            if !matches!(response, Ok(Response::Conflict)) {
+                return response;
             }
         }
-        Ok(up_to(heartbeat.prev_log_id, self.connection.append(&heartbeat, option).await?))
+        Ok(limit_success_to(
+            heartbeat.prev_log_id,
+            self.connection.append(&heartbeat, option).await?,
+        ))
     }
 }
 
-/// One partition's way to one other node.
+/// One partition's connection to one other node.
 #[derive(Clone)]
-struct Connection {
+struct RaftConnection {
     partition: PartitionId,
     target: u64,
     address: String,
-    peers: Arc<Peers>,
-    standing: Arc<Standing>,
+    peers: Arc<PeerConnections>,
+    admission: Arc<AdmissionState>,
 }
 
-/// What a server answers: the library's own result.
-type Answer<T> = Result<T, RaftError<u64>>;
+/// A peer's response: openraft's own result type.
+type RaftResult<T> = Result<T, RaftError<u64>>;
 
-impl Connection {
+impl RaftConnection {
     fn message(&self, payload: Bytes) -> v1::RaftMessage {
-        let sender = Some(self.standing.sender());
+        let sender = Some(self.admission.sender());
         v1::RaftMessage { partition: self.partition.0, target: self.target, payload, sender }
     }
 
-    fn peer(&self) -> Result<crate::peers::PeerChannel, model::Error> {
-        self.peers.get(&self.standing.address(self.target, &self.address))
+    fn peer(&self) -> Result<PeerChannel, model::Error> {
+        self.peers.get(&self.admission.address(self.target, &self.address))
     }
 
-    /// Until its peers have admitted it, a node says nothing to them: neither as a candidate,
-    /// nor as the leader that it may have been.
+    /// Until it is admitted, a node sends nothing, neither as a candidate nor as a former leader.
     fn check_admitted(&self) -> Result<(), Unreachable> {
-        if self.standing.admitted() {
+        if self.admission.is_admitted() {
             return Ok(());
         }
         Err(Unreachable::new(&AnyError::error("this node's peers have not admitted it yet")))
@@ -147,13 +157,13 @@ impl Connection {
             .await
     }
 
-    /// Sends a request in the library's own encoding and decodes the answer.
+    /// Sends a request in openraft's own encoding, and decodes the response.
     async fn call<Q: Serialize, A: DeserializeOwned>(
         &self,
         request: &Q,
         option: &RPCOption,
         send: impl AsyncFnOnce(
-            crate::peers::PeerChannel,
+            PeerChannel,
             tonic::Request<v1::RaftMessage>,
         ) -> Result<tonic::Response<v1::RaftMessage>, tonic::Status>,
     ) -> Rpc<A> {
@@ -162,22 +172,26 @@ impl Connection {
         let mut message = tonic::Request::new(self.message(payload));
         message.set_timeout(option.hard_ttl());
         let peer = self.peer().map_err(|e| Unreachable::new(&e))?;
+        let address = || self.admission.address(self.target, &self.address);
+        self.peers.outages.record_send(self.target, address);
         let sent = send(peer, message).await;
         let response = sent.map_err(|status| {
-            self.standing.was_refused(&status);
+            self.peers.outages.record_failure(self.target, status.message());
+            self.admission.note_rejection(&status);
             Unreachable::new(&AnyError::error(&status))
         })?;
+        self.peers.outages.record_response(self.target, address);
         let response = response.into_inner();
-        self.standing.heard(response.sender.as_ref()).map_err(|e| Unreachable::new(&e))?;
-        let answer: Answer<A> =
+        self.admission.accept_sender(response.sender.as_ref()).map_err(|e| Unreachable::new(&e))?;
+        let result: RaftResult<A> =
             postcard::from_bytes(&response.payload).map_err(|e| NetworkError::new(&e))?;
-        answer.map_err(|error| RPCError::RemoteError(RemoteError::new(self.target, error)))
+        result.map_err(|error| RPCError::RemoteError(RemoteError::new(self.target, error)))
     }
 }
 
-/// The outcome of a call that sends log entries to a follower. If it takes too long, the library is
-/// told to send fewer entries. Left to itself, it would send all of them again, and again too late.
-async fn or_smaller<T>(
+/// Awaits a call that sends log entries to a follower. If it takes too long, openraft is asked to send fewer entries.
+/// Otherwise it would resend all of them, and time out again.
+async fn or_request_fewer_entries<T>(
     entries: usize,
     option: &RPCOption,
     call: impl Future<Output = Rpc<T>>,
@@ -185,23 +199,23 @@ async fn or_smaller<T>(
     if entries < 2 {
         return call.await;
     }
-    let answered = tokio::time::timeout(option.soft_ttl(), call).await;
-    answered.unwrap_or_else(|_| Err(PayloadTooLarge::new_entries_hint(entries as u64 / 2).into()))
+    let outcome = tokio::time::timeout(option.soft_ttl(), call).await;
+    outcome.unwrap_or_else(|_| Err(PayloadTooLarge::new_entries_hint(entries as u64 / 2).into()))
 }
 
-/// A failed call makes the library back off before it tries the node again.
+/// A failed call makes openraft back off before it retries the node.
 fn unreachable<E: From<Unreachable>>(status: &tonic::Status) -> E {
     Unreachable::new(&AnyError::error(status)).into()
 }
 
-impl RaftNetwork<TypeConfig> for Replication {
+impl RaftNetwork<TypeConfig> for ReplicationClient {
     async fn append_entries(&mut self, request: Request, option: RPCOption) -> Rpc<Response> {
         let bytes = request.entries.iter().map(command_bytes).sum();
         if bytes > LARGE_BYTES {
             return self.transfer(request, bytes, &option).await;
         }
         let call = self.connection.append(&request, &option);
-        or_smaller(request.entries.len(), &option, call).await
+        or_request_fewer_entries(request.entries.len(), &option, call).await
     }
 
     async fn vote(
@@ -231,7 +245,7 @@ impl RaftNetwork<TypeConfig> for Replication {
             target: connection.target,
             header,
             data: Bytes::new(),
-            sender: Some(connection.standing.sender()),
+            sender: Some(connection.admission.sender()),
         };
         let file = (*snapshot.snapshot).clone();
         let mut reading = std::pin::pin!(send_parts(first, *snapshot.snapshot, send));
@@ -242,43 +256,43 @@ impl RaftNetwork<TypeConfig> for Replication {
         let (mut call, mut cancel) =
             (std::pin::pin!(peer.install_snapshot(request)), std::pin::pin!(cancel));
         let mut is_sent = false;
-        let answered = loop {
+        let outcome = loop {
             tokio::select! {
                 biased;
                 closed = &mut cancel => return Err(closed.into()),
-                answered = &mut call => break answered,
+                outcome = &mut call => break outcome,
                 sent = &mut reading, if !is_sent => match sent {
                     true => is_sent = true,
-                    false => return Err(Unreachable::new(&AnyError::error("the snapshot was not sent")).into()),
+                    false => return Err(Unreachable::new(&AnyError::error("cannot send the snapshot")).into()),
                 },
             }
         };
-        // Refused after all of it was sent, it may be damaged.
-        if answered.is_err() && is_sent {
-            file.doubt();
+        // A snapshot that is rejected after a complete transfer may be damaged.
+        if outcome.is_err() && is_sent {
+            file.require_verification();
         }
-        let response = answered.map_err(|s| unreachable::<StreamingError<_, _>>(&s))?.into_inner();
-        let known = connection.standing.heard(response.sender.as_ref());
-        known.map_err(|e| StreamingError::Unreachable(Unreachable::new(&e)))?;
-        let answer: Result<SnapshotResponse<u64>, Fatal<u64>> =
+        let response = outcome.map_err(|s| unreachable::<StreamingError<_, _>>(&s))?.into_inner();
+        let accepted = connection.admission.accept_sender(response.sender.as_ref());
+        accepted.map_err(|e| StreamingError::Unreachable(Unreachable::new(&e)))?;
+        let result: Result<SnapshotResponse<u64>, Fatal<u64>> =
             postcard::from_bytes(&response.payload)
                 .map_err(|e| StreamingError::Network(NetworkError::new(&e)))?;
-        answer.map_err(|fatal| {
+        result.map_err(|fatal| {
             StreamingError::RemoteError(RemoteError::new(connection.target, fatal))
         })
     }
 }
 
-/// Reads a snapshot file into messages, behind the first one. Whether all of it was sent.
+/// Sends `first`, and then the snapshot file in parts. Returns whether all of it was sent.
 async fn send_parts(
     first: v1::SnapshotPart,
     file: SnapshotFile,
-    to: tokio::sync::mpsc::Sender<v1::SnapshotPart>,
+    sender: tokio::sync::mpsc::Sender<v1::SnapshotPart>,
 ) -> bool {
     let (partition, target) = (first.partition, first.target);
     let mut part = first;
     let mut offset = 0;
-    while to.send_timeout(part, PART_PATIENCE).await.is_ok() {
+    while sender.send_timeout(part, PART_TIMEOUT).await.is_ok() {
         match file.read(offset, PART_BYTES).await {
             Ok(data) if data.is_empty() => return true,
             Ok(data) => {
@@ -286,7 +300,7 @@ async fn send_parts(
                 part = v1::SnapshotPart { partition, target, data, ..Default::default() };
             }
             Err(error) => {
-                tracing::error!(%error, "a snapshot cannot be read");
+                tracing::error!(%error, "cannot read a snapshot");
                 return false;
             }
         }
@@ -303,16 +317,16 @@ mod tests {
         let option = RPCOption::new(Duration::from_millis(300));
         let never = || std::future::pending::<Rpc<()>>();
         for (entries, fewer) in [(64, 32), (3, 1), (2, 1)] {
-            let error = or_smaller(entries, &option, never()).await.unwrap_err();
+            let error = or_request_fewer_entries(entries, &option, never()).await.unwrap_err();
             let RPCError::PayloadTooLarge(hint) = error else { panic!("{error:?}") };
             assert_eq!(hint.entries_hint(), fewer);
         }
-        or_smaller(64, &option, async { Ok(()) }).await.unwrap();
-        // A single entry, and a heartbeat, have all the time that the library gives.
-        let patience = Duration::from_millis(299);
+        or_request_fewer_entries(64, &option, async { Ok(()) }).await.unwrap();
+        // A single entry or a heartbeat gets openraft's full timeout.
+        let max_wait = Duration::from_millis(299);
         for entries in [0, 1] {
-            let call = or_smaller(entries, &option, never());
-            tokio::time::timeout(patience, call).await.unwrap_err();
+            let call = or_request_fewer_entries(entries, &option, never());
+            tokio::time::timeout(max_wait, call).await.unwrap_err();
         }
     }
 }

@@ -1,20 +1,21 @@
-//! Makes a group of one out of a state that no log has led to.
+//! Creates a single-member Raft group from a state that has no log, for a restore.
 
 use super::{
     LogId, LogStore, Membership, SnapshotDir,
-    machine::own_records,
-    snapshot::{Format, Meta},
+    machine::raft_records,
+    snapshot::{Meta, SnapshotFormat},
 };
+use kvstore::Store;
+use model::level;
 use openraft::{BasicNode, CommittedLeaderId, Vote, storage::RaftLogStorage};
 use std::{collections::BTreeMap, io};
-use store::Store;
 
-/// Any term does: no node of the old cluster is a member.
+/// Any term works, because no node of the old cluster is a member.
 const TERM: u64 = 1;
 
-/// Writes two snapshots of the store, and a log that is cut behind them at `index`. The vote is of the same
-/// term: the library never commits an entry of an earlier one than its snapshot has.
-pub async fn plant(
+/// Writes two snapshots of the store, and a log that is purged up to `index`. The vote has the same term:
+/// openraft never commits an entry with an earlier term than its snapshot.
+pub async fn create_group(
     node: &model::Node,
     index: u64,
     store: &dyn Store,
@@ -26,10 +27,10 @@ pub async fn plant(
     let nodes = BTreeMap::from([(id, BasicNode::new(&node.address))]);
     let last_membership =
         Membership::new(Some(last), openraft::Membership::new(vec![[id].into()], nodes));
-    let own = own_records(Some(last), &last_membership)?;
-    store.write(own).and_then(|()| store.sync()).map_err(io::Error::other)?;
+    let driver_records = raft_records(Some(last), &last_membership)?;
+    store.write(driver_records).and_then(|()| store.sync()).map_err(io::Error::other)?;
     let meta = Meta { last_log_id: Some(last), last_membership, snapshot_id: last.to_string() };
-    snapshots.write(Format::at_level(state::FEATURE_LEVEL), &meta, &*store.snapshot())?;
+    snapshots.write(SnapshotFormat::at_level(level::HIGHEST), &meta, &*store.snapshot())?;
     snapshots.copy_newest()?;
     log.purge(last).await.map_err(io::Error::other)?;
     log.save_vote(&Vote::new(TERM, id)).await.map_err(io::Error::other)

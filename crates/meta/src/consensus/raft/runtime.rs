@@ -1,8 +1,7 @@
-//! The runtime that consensus runs on: tokio, with randomness from outside.
+//! The async runtime for openraft: tokio, with injected randomness.
 //!
-//! The library draws each replica's election time-out from its runtime's generator, once, when
-//! the replica is opened. It comes from [`crate::Seams`] like all randomness of a node, so that
-//! a simulation can repeat it.
+//! Openraft draws each replica's election timeout from its runtime's generator, once, when the replica is opened. The
+//! seed comes from [`crate::Seams`], like all randomness of a node, so that a simulation can reproduce it.
 
 use openraft::{AsyncRuntime, OptionalSend, TokioRuntime};
 use rand_core::{RngCore, impls};
@@ -17,20 +16,20 @@ pub async fn with_seed<T>(seed: u64, opening: impl Future<Output = T>) -> T {
     SEED.scope(seed, opening).await
 }
 
-/// Tokio, but for its generator.
+/// Tokio's runtime with a seeded generator.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Runtime;
+pub struct SeededRuntime;
 
 type Tokio = TokioRuntime;
 
-impl AsyncRuntime for Runtime {
+impl AsyncRuntime for SeededRuntime {
     type JoinError = <Tokio as AsyncRuntime>::JoinError;
     type JoinHandle<T: OptionalSend + 'static> = <Tokio as AsyncRuntime>::JoinHandle<T>;
     type Sleep = <Tokio as AsyncRuntime>::Sleep;
     type Instant = <Tokio as AsyncRuntime>::Instant;
     type TimeoutError = <Tokio as AsyncRuntime>::TimeoutError;
     type Timeout<R, T: Future<Output = R> + OptionalSend> = <Tokio as AsyncRuntime>::Timeout<R, T>;
-    type ThreadLocalRng = Generator;
+    type ThreadLocalRng = SeededGenerator;
     type OneshotSender<T: OptionalSend> = <Tokio as AsyncRuntime>::OneshotSender<T>;
     type OneshotReceiver<T: OptionalSend> = <Tokio as AsyncRuntime>::OneshotReceiver<T>;
     type OneshotReceiverError = <Tokio as AsyncRuntime>::OneshotReceiverError;
@@ -69,10 +68,10 @@ impl AsyncRuntime for Runtime {
         Tokio::is_panic(join_error)
     }
 
-    /// The library asks for it in [`with_seed`] only; elsewhere it would get the same numbers
-    /// again, which spreads elections less and harms nothing.
-    fn thread_rng() -> Generator {
-        Generator(SEED.try_with(|seed| *seed).unwrap_or_default())
+    /// Openraft calls this only within [`with_seed`]. Elsewhere it would get the same numbers every time, which would
+    /// only spread elections less.
+    fn thread_rng() -> SeededGenerator {
+        SeededGenerator(SEED.try_with(|seed| *seed).unwrap_or_default())
     }
 
     fn oneshot<T>() -> (Self::OneshotSender<T>, Self::OneshotReceiver<T>)
@@ -83,10 +82,10 @@ impl AsyncRuntime for Runtime {
     }
 }
 
-/// SplitMix64 (Steele, Lea, Flood 2014): a few numbers of a seed.
-pub struct Generator(u64);
+/// SplitMix64 (Steele, Lea, Flood 2014): derives a few numbers from a seed.
+pub struct SeededGenerator(u64);
 
-impl RngCore for Generator {
+impl RngCore for SeededGenerator {
     fn next_u32(&mut self) -> u32 {
         (self.next_u64() >> 32) as u32
     }
@@ -113,15 +112,16 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn election_time_outs_are_those_of_the_seed() {
+    async fn election_timeouts_follow_from_the_seed() {
         let config = openraft::Config::default();
         let mut drawn = std::collections::BTreeSet::new();
         for seed in 0..50 {
-            let draw = || with_seed(seed, async { config.new_rand_election_timeout::<Runtime>() });
+            let draw =
+                || with_seed(seed, async { config.new_rand_election_timeout::<SeededRuntime>() });
             let first = draw().await;
             assert_eq!(first, draw().await);
             drawn.insert(first);
         }
-        assert!(drawn.len() > 30, "they are spread: {drawn:?}");
+        assert!(drawn.len() > 30, "the timeouts are spread: {drawn:?}");
     }
 }

@@ -1,9 +1,9 @@
-//! Snapshots of a partition as files: written, read back and checked before anything rests on
-//! them.
+//! A partition's snapshot files. Each is read back and verified before anything depends on it.
 
 use bytes::Bytes;
-use disk::{Disk, File, Mode};
+use disk::{Disk, File, OpenMode};
 use format::{damaged, scan};
+use kvstore::{Change, Read, Store};
 use openraft::SnapshotMeta;
 use parking_lot::Mutex;
 use std::{
@@ -14,30 +14,29 @@ use std::{
         atomic::{AtomicU64, Ordering},
     },
 };
-use store::{Change, Read, Store};
 
 mod format;
 #[cfg(test)]
 mod tests;
 
-pub use format::{EachPair, Encoder, Format, scan_at};
+pub use format::{EachPair, SnapshotEncoder, SnapshotFormat, scan_at};
 
 /// Bytes of a snapshot that are copied at a time.
 const COPY_BYTES: usize = 256 * 1024;
 
-/// Snapshots kept of each partition. Two, because a group of one has nothing else behind its
-/// log: the log is only cut behind the older one.
-const KEPT: usize = 2;
+/// Snapshots kept per partition. Two, because a single-member group has no other copy: the log is purged
+/// only up to the older one.
+const RETAINED: usize = 2;
 
-/// Snapshots of a partition that are received at a time: that of a leader, and that of the one
-/// before which has not noticed yet.
-const RECEIVED: usize = 2;
+/// Maximum concurrent incoming snapshots per partition: one from the leader, and one from a deposed leader
+/// that has not noticed yet.
+const MAX_INCOMING: usize = 2;
 
-/// What the library says of a snapshot.
+/// Openraft's snapshot metadata.
 pub type Meta = SnapshotMeta<u64, openraft::BasicNode>;
 
-/// The snapshot that was verified last, and its description.
-type Verified = Arc<Mutex<Option<(PathBuf, Meta)>>>;
+/// The path and metadata of the snapshot that was verified last.
+type LastVerified = Arc<Mutex<Option<(PathBuf, Meta)>>>;
 
 /// A snapshot file, being received or complete.
 #[derive(Clone)]
@@ -45,20 +44,20 @@ pub struct SnapshotFile {
     disk: Arc<dyn Disk>,
     path: PathBuf,
     file: Arc<dyn File>,
-    verified: Verified,
-    /// Of one that is not kept: removes it.
-    _temporary: Option<Arc<Temporary>>,
+    verified: LastVerified,
+    /// For a temporary file: deletes it on drop.
+    _temporary: Option<Arc<TemporaryFile>>,
 }
 
-/// A file that goes with its last handle, unless it was renamed meanwhile.
-struct Temporary {
+/// Deletes a file when its last handle is dropped, unless it was renamed.
+struct TemporaryFile {
     disk: Arc<dyn Disk>,
     path: PathBuf,
 }
 
-impl Drop for Temporary {
+impl Drop for TemporaryFile {
     fn drop(&mut self) {
-        // Whatever stays is removed at the next start.
+        // A file that remains is removed at the next start.
         let _ = self.disk.remove_file(&self.path);
     }
 }
@@ -70,7 +69,7 @@ impl std::fmt::Debug for SnapshotFile {
 }
 
 impl SnapshotFile {
-    /// Where it is.
+    /// The file's path.
     #[cfg(test)]
     pub fn path(&self) -> &std::path::Path {
         &self.path
@@ -89,15 +88,15 @@ impl SnapshotFile {
     }
 
     /// Forgets that the newest snapshot was verified: it is verified again before its next use.
-    pub fn doubt(&self) {
+    pub fn require_verification(&self) {
         *self.verified.lock() = None;
     }
 
-    /// Checks a file that was received, and makes it one of the snapshots kept.
-    pub async fn keep(self, dir: &SnapshotDir, meta: &Meta) -> io::Result<Self> {
+    /// Verifies a received file, and adds it to the retained snapshots.
+    pub async fn verify_and_retain(self, dir: &SnapshotDir, meta: &Meta) -> io::Result<Self> {
         let (dir, meta) = (dir.clone(), meta.clone());
         let disk = self.disk.clone();
-        disk::offload(&*disk, move || dir.keep(self, &meta)).await
+        disk::offload(&*disk, move || dir.verify_and_retain(self, &meta)).await
     }
 
     /// Writes bytes that came from another node.
@@ -112,18 +111,17 @@ impl SnapshotFile {
 pub struct SnapshotDir {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
-    /// Counts temporary files: two senders at once must not get the same one.
+    /// Numbers the temporary files, so that concurrent senders get different ones.
     temporaries: Arc<AtomicU64>,
-    /// Held while a snapshot gets its name and older ones go.
-    keeping: Arc<Mutex<()>>,
-    /// Spares reading the whole file each time: the library asks for a snapshot whenever it tries to
-    /// reach a follower that needs one, and applies no entries until it has it.
-    verified: Verified,
+    /// Held while a snapshot is renamed and older ones are deleted.
+    rename_lock: Arc<Mutex<()>>,
+    /// Avoids rereading the whole file. Openraft requests a snapshot on every attempt to reach a follower that needs
+    /// one, and applies no entries until the request returns.
+    verified: LastVerified,
 }
 
 impl SnapshotDir {
-    /// The directory of a partition's snapshots, created if it is missing; leftovers of
-    /// snapshots that were not finished are removed.
+    /// Opens a partition's snapshot directory, creating it if necessary. Removes unfinished snapshots.
     pub fn open(disk: Arc<dyn Disk>, dir: PathBuf) -> io::Result<Self> {
         disk.create_dir_all(&dir)?;
         for entry in disk.read_dir(&dir)? {
@@ -132,7 +130,7 @@ impl SnapshotDir {
             }
         }
         let (temporaries, keeping, verified) = Default::default();
-        Ok(Self { disk, dir, temporaries, keeping, verified })
+        Ok(Self { disk, dir, temporaries, rename_lock: keeping, verified })
     }
 
     /// Names of the complete snapshots, oldest first: they carry the log index in fixed width.
@@ -141,21 +139,21 @@ impl SnapshotDir {
         Ok(entries.into_iter().map(|e| e.name).filter(|n| n.ends_with(".snapshot")).collect())
     }
 
-    /// The log index up to which the log may be cut: that of the oldest snapshot kept, if there
-    /// are as many as there should be.
-    pub fn cut(&self) -> io::Result<Option<u64>> {
+    /// The index up to which the log may be purged: that of the oldest snapshot, once there are enough snapshots.
+    pub fn purge_limit(&self) -> io::Result<Option<u64>> {
         let names = self.names()?;
-        let oldest = names.first().filter(|_| names.len() >= KEPT);
+        let oldest = names.first().filter(|_| names.len() >= RETAINED);
         Ok(oldest.and_then(|name| index_in(name)))
     }
 
-    /// A file to receive a snapshot into.
+    /// Creates a file to receive a snapshot into.
     ///
     /// # Errors
-    /// [`RECEIVED`] are being received already, or the disk's.
+    /// [`MAX_INCOMING`] snapshots are already being received, or the disk fails.
     pub fn receive(&self) -> io::Result<SnapshotFile> {
         let entries = self.disk.read_dir(&self.dir)?;
-        if entries.iter().filter(|entry| entry.name.starts_with("received")).count() >= RECEIVED {
+        if entries.iter().filter(|entry| entry.name.starts_with("received")).count() >= MAX_INCOMING
+        {
             return Err(io::Error::other("other snapshots are being received"));
         }
         self.temporary("received")
@@ -164,28 +162,32 @@ impl SnapshotDir {
     fn temporary(&self, kind: &str) -> io::Result<SnapshotFile> {
         let number = self.temporaries.fetch_add(1, Ordering::Relaxed);
         let path = self.dir.join(format!("{kind}-{number}.tmp"));
-        let file = self.disk.open(&path, Mode::CreateNew)?;
-        let temporary = Temporary { disk: self.disk.clone(), path: path.clone() };
+        let file = self.disk.open(&path, OpenMode::CreateNew)?;
+        let temporary = TemporaryFile { disk: self.disk.clone(), path: path.clone() };
         let _temporary = Some(Arc::new(temporary));
         let (disk, verified) = (self.disk.clone(), self.verified.clone());
         Ok(SnapshotFile { disk, path, file, verified, _temporary })
     }
 
-    /// The log index of the newest snapshot, whole or not.
+    /// The log index of the newest snapshot, intact or not.
     pub fn newest_index(&self) -> io::Result<Option<u64>> {
         let names = self.names()?;
         Ok(names.last().and_then(|name| index_in(name)))
     }
 
-    /// Writes what `view` shows, checks it by reading it back, and keeps it.
-    pub fn write(&self, format: Format, meta: &Meta, view: &dyn Read) -> io::Result<SnapshotFile> {
+    /// Writes a snapshot of `view`, verifies it by reading it back, and retains it.
+    pub fn write(
+        &self,
+        format: SnapshotFormat,
+        meta: &Meta,
+        view: &dyn Read,
+    ) -> io::Result<SnapshotFile> {
         let target = self.temporary("written")?;
         format::write(target.file.clone(), format, meta, view)?;
-        self.keep(target, meta)
+        self.verify_and_retain(target, meta)
     }
 
-    /// Keeps a second file of the newest snapshot in place of the older snapshot. The log can then be
-    /// cut up to the newest.
+    /// Replaces the older snapshot with a copy of the newest. The log can then be purged up to the newest.
     pub fn copy_newest(&self) -> io::Result<()> {
         let Some((meta, newest)) = self.newest()? else { return Ok(()) };
         let copy = self.temporary("written")?;
@@ -195,49 +197,56 @@ impl SnapshotDir {
             copy.file.write_all_at(&[IoSlice::new(&bytes[..read])], offset)?;
         }
         // This name sorts before that of the original.
-        self.keep_as(copy, &meta, "copy.snapshot").map(drop).inspect_err(|_| newest.doubt())
+        self.verify_and_retain_as(copy, &meta, "copy.snapshot")
+            .map(drop)
+            .inspect_err(|_| newest.require_verification())
     }
 
-    /// Checks a file that was received or written, and makes it one of the snapshots kept.
-    pub fn keep(&self, file: SnapshotFile, meta: &Meta) -> io::Result<SnapshotFile> {
-        let kept = self.keep_as(file, meta, "snapshot")?;
-        *self.verified.lock() = Some((kept.path.clone(), meta.clone()));
-        Ok(kept)
+    /// Verifies a received or written file, and adds it to the retained snapshots.
+    pub fn verify_and_retain(&self, file: SnapshotFile, meta: &Meta) -> io::Result<SnapshotFile> {
+        let retained = self.verify_and_retain_as(file, meta, "snapshot")?;
+        *self.verified.lock() = Some((retained.path.clone(), meta.clone()));
+        Ok(retained)
     }
 
-    fn keep_as(&self, file: SnapshotFile, meta: &Meta, ending: &str) -> io::Result<SnapshotFile> {
+    fn verify_and_retain_as(
+        &self,
+        file: SnapshotFile,
+        meta: &Meta,
+        suffix: &str,
+    ) -> io::Result<SnapshotFile> {
         file.file.sync_data()?;
-        // Pages in memory say nothing of the disk. They are clean after the sync, and can be dropped.
+        // Reading cached pages would not verify the disk. They are clean after the sync, and can be dropped.
         if let Err(error) = file.file.start_writeback(0, file.file.len()?) {
-            tracing::debug!(%error, "a snapshot may be verified from memory");
+            tracing::debug!(%error, "cannot drop a snapshot from the page cache; it may be verified from memory");
         }
-        let found = scan(&*file.file, &mut |_, _| Ok(()))?;
-        if found != *meta {
-            return Err(damaged("it does not describe the snapshot it should"));
+        let header = scan(&*file.file, &mut |_, _| Ok(()))?;
+        if header != *meta {
+            return Err(damaged("its header describes another snapshot"));
         }
         let index = meta.last_log_id.map_or(0, |id| id.index);
-        let path = self.dir.join(format!("{index:020}.{ending}"));
-        let _one_at_a_time = self.keeping.lock();
+        let path = self.dir.join(format!("{index:020}.{suffix}"));
+        let _guard = self.rename_lock.lock();
         self.disk.rename(&file.path, &path)?;
         self.disk.sync_dir(&self.dir)?;
         let names = self.names()?;
-        for old in names.iter().rev().skip(KEPT) {
+        for old in names.iter().rev().skip(RETAINED) {
             self.disk.remove_file(&self.dir.join(old))?;
         }
         self.disk.sync_dir(&self.dir)?;
-        // The name of a temporary file is not used again: nothing is there to remove.
+        // The temporary name is never reused, so there is nothing to remove.
         Ok(SnapshotFile { path, _temporary: None, ..file })
     }
 
-    /// The newest snapshot that is whole. A damaged one is reported and set aside: nothing may
-    /// rest on it, above all no cut of the log.
+    /// The newest intact snapshot. A damaged one is logged and set aside: nothing may depend on it, least of
+    /// all a log purge.
     pub fn newest(&self) -> io::Result<Option<(Meta, SnapshotFile)>> {
-        let _none_comes_meanwhile = self.keeping.lock();
+        let _guard = self.rename_lock.lock();
         for name in self.names()?.iter().rev() {
             let path = self.dir.join(name);
-            let file = match self.disk.open(&path, Mode::Read) {
+            let file = match self.disk.open(&path, OpenMode::Read) {
                 Ok(file) => file,
-                // Two newer ones were kept since the names were read.
+                // Two newer snapshots were stored since the names were read.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 Err(error) => return Err(error),
             };
@@ -263,17 +272,21 @@ impl SnapshotDir {
     }
 }
 
-/// Replaces everything in `store` by the content of a snapshot, in batches of bounded size.
-/// The driver's own records (first byte zero) are left out; `last` brings them in the last
-/// batch, so that a store that was not filled to the end has no applied index.
-pub fn restore(file: &SnapshotFile, store: &dyn Store, last: Vec<Change>) -> io::Result<()> {
-    fill(store, last, |each| scan(&*file.file, each).map(drop))
+/// Replaces everything in `store` with a snapshot, in batches of bounded size. The Raft driver's records (first byte
+/// zero) are skipped. `driver_records` replaces them in the final batch, so that a partly filled store has no applied
+/// index.
+pub fn restore(
+    file: &SnapshotFile,
+    store: &dyn Store,
+    driver_records: Vec<Change>,
+) -> io::Result<()> {
+    fill_store(store, driver_records, |each| scan(&*file.file, each).map(drop))
 }
 
-/// The same with the pairs that `read` gives.
-pub fn fill(
+/// As [`restore`], with the pairs that `read` yields.
+pub fn fill_store(
     store: &dyn Store,
-    last: Vec<Change>,
+    driver_records: Vec<Change>,
     read: impl FnOnce(&mut EachPair<'_>) -> io::Result<()>,
 ) -> io::Result<()> {
     store.clear().map_err(io::Error::other)?;
@@ -291,7 +304,7 @@ pub fn fill(
         }
         Ok(())
     })?;
-    batch.extend(last);
+    batch.extend(driver_records);
     store.write(batch).and_then(|()| store.sync()).map_err(io::Error::other)
 }
 

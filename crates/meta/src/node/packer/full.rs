@@ -1,30 +1,33 @@
-//! Telling full volumes from failing ones: errors also bring a score to 0.
+//! Distinguishes full volumes from failing ones. Both have a score of 0.
 
 use model::{Administrative, Liveness, Volume};
 
-/// A volume that has more than this part of its capacity free is not short of room.
-const LOW_PART: u64 = 16;
+/// A volume with more than 1/N of its capacity free is not short of space.
+const LOW_SPACE_DIVISOR: u64 = 16;
 
-/// Whether a volume refuses chunks, and has little room left. `reserve` is the node's, which a server
-/// gives its volumes too.
-pub(super) fn is_full(volume: &Volume, reserve: u64) -> bool {
-    volume.is_full() && volume.trouble.is_none() && is_low(volume, reserve)
+/// Whether a volume rejects chunks and has little free space. `reserve` is the node's `reserve_bytes`, which `cairn
+/// server` also applies to its volumes.
+pub(crate) fn is_full(volume: &Volume, reserve: u64) -> bool {
+    let is_short = volume.vitals.shortage.is_some() || is_low(volume, reserve);
+    volume.is_full() && volume.trouble.is_none() && is_short
 }
 
 fn is_low(volume: &Volume, reserve: u64) -> bool {
-    volume.free < (volume.capacity / LOW_PART).max(reserve.saturating_mul(2))
+    volume.free < (volume.capacity / LOW_SPACE_DIVISOR).max(reserve.saturating_mul(2))
 }
 
-/// Whether fewer than `needed` volumes take chunks, only because some are full. One that is down with
-/// room counts as taking them: the restart of its server must not end the grace of all packs.
-pub(super) fn lack_room(volumes: &[Volume], needed: usize, reserve: u64) -> bool {
-    let may_return = |it: &Volume| {
-        it.liveness == Liveness::Down
-            && it.administrative == Administrative::In
-            && !is_low(it, reserve)
+/// Whether fewer than `needed` volumes accept chunks, only because some are full. A down volume with free
+/// space counts as accepting: a restart of its server must not cut short the grace period of all packs.
+pub(crate) fn lack_space(volumes: &[Volume], needed: usize, reserve: u64) -> bool {
+    let may_return = |volume: &Volume| {
+        volume.liveness == Liveness::Down
+            && volume.administrative == Administrative::In
+            && !is_low(volume, reserve)
     };
-    let take = volumes.iter().filter(|it| it.takes_chunks() || may_return(it)).count();
-    take < needed && take + volumes.iter().filter(|it| is_full(it, reserve)).count() >= needed
+    let writable =
+        volumes.iter().filter(|volume| volume.takes_chunks() || may_return(volume)).count();
+    writable < needed
+        && writable + volumes.iter().filter(|volume| is_full(volume, reserve)).count() >= needed
 }
 
 #[cfg(test)]
@@ -50,18 +53,18 @@ mod tests {
     }
 
     #[test]
-    fn a_volume_that_is_down_with_room_does_not_make_a_store_full() {
+    fn a_down_volume_with_free_space_does_not_make_the_cluster_full() {
         let down = |free| Volume { liveness: Liveness::Down, ..volume(0, free) };
-        let beside = |other| lack_room(&[volume(50, 500), volume(0, 10), other], 2, 1);
-        assert!(!beside(down(500)) && beside(down(10)));
+        let lacks_space_with = |other| lack_space(&[volume(50, 500), volume(0, 10), other], 2, 1);
+        assert!(!lacks_space_with(down(500)) && lacks_space_with(down(10)));
     }
 
     #[test]
-    fn failing_volumes_do_not_make_a_store_full() {
-        let beside_a_sound_one = |other, reserve| lack_room(&[volume(50, 500), other], 2, reserve);
-        assert!(beside_a_sound_one(volume(0, 10), 1));
-        assert!(beside_a_sound_one(volume(0, 200), 200));
-        assert!(!beside_a_sound_one(volume(0, 200), 1));
-        assert!(!beside_a_sound_one(volume(1, 10), 1));
+    fn failing_volumes_do_not_make_the_cluster_full() {
+        let lacks_space_with = |other, reserve| lack_space(&[volume(50, 500), other], 2, reserve);
+        assert!(lacks_space_with(volume(0, 10), 1));
+        assert!(lacks_space_with(volume(0, 200), 200));
+        assert!(!lacks_space_with(volume(0, 200), 1));
+        assert!(!lacks_space_with(volume(1, 10), 1));
     }
 }

@@ -1,11 +1,10 @@
-//! Large messages of log entries, which may take longer than the library waits for an answer.
+//! Large messages of log entries, which may take longer than openraft waits for a response.
 //!
-//! The library gives a message one heartbeat's interval, then drops it and sends it again. Behind a
-//! slow link none would ever arrive. So a large message travels in a task of its own, and the
-//! library's repetitions wait for that task.
+//! Openraft gives a message one heartbeat interval, then drops it and sends it again. Over a slow link none would ever
+//! arrive. So a large message is sent by its own task, and openraft's retries wait for that task.
 
 use super::Rpc;
-use crate::raft::{LogId, TypeConfig};
+use crate::consensus::raft::{LogId, TypeConfig};
 use openraft::{
     Vote,
     error::NetworkError,
@@ -17,15 +16,15 @@ use tokio::{task::JoinHandle, time::timeout};
 pub type Request = AppendEntriesRequest<TypeConfig>;
 pub type Response = AppendEntriesResponse<u64>;
 
-/// A message under way. It is broken off when this is dropped.
-pub struct Transfer {
+/// A message in flight. Dropping this cancels it.
+pub struct LargeTransfer {
     vote: Vote<u64>,
-    before: Option<LogId>,
+    prev_log_id: Option<LogId>,
     last: Option<LogId>,
     task: JoinHandle<Rpc<Response>>,
 }
 
-impl Transfer {
+impl LargeTransfer {
     /// Begins to send a request.
     pub fn begin<F>(request: Request, send: impl FnOnce(Request) -> F) -> Self
     where
@@ -33,31 +32,32 @@ impl Transfer {
     {
         let (vote, before) = (request.vote, request.prev_log_id);
         let last = request.entries.last().map(|entry| entry.log_id);
-        Self { vote, before, last, task: tokio::spawn(send(request)) }
+        Self { vote, prev_log_id: before, last, task: tokio::spawn(send(request)) }
     }
 
-    /// Whether a request begins with the entries that are under way.
-    pub fn serves(&self, request: &Request) -> bool {
-        (self.vote, self.before) == (request.vote, request.prev_log_id)
+    /// Whether a request starts with the entries in flight.
+    pub fn is_prefix_of(&self, request: &Request) -> bool {
+        (self.vote, self.prev_log_id) == (request.vote, request.prev_log_id)
             && request.entries.iter().any(|entry| Some(entry.log_id) == self.last)
     }
 
-    /// The follower's answer, if it comes within `patience`. It is given once.
-    pub async fn answer(&mut self, patience: Duration) -> Option<Rpc<Response>> {
-        let ended = timeout(patience, &mut self.task).await.ok()?;
-        let answer = ended.unwrap_or_else(|error| Err(NetworkError::new(&error).into()));
-        Some(answer.map(|response| up_to(self.last, response)))
+    /// The follower's response, if it arrives within `max_wait`. It is returned only once.
+    pub async fn response(&mut self, max_wait: Duration) -> Option<Rpc<Response>> {
+        let joined = timeout(max_wait, &mut self.task).await.ok()?;
+        let outcome = joined.unwrap_or_else(|error| Err(NetworkError::new(&error).into()));
+        Some(outcome.map(|response| limit_success_to(self.last, response)))
     }
 }
 
-impl Drop for Transfer {
+impl Drop for LargeTransfer {
     fn drop(&mut self) {
         self.task.abort();
     }
 }
 
-/// The response to a message that ended at `last`, for a request that may have more entries.
-pub fn up_to(last: Option<LogId>, response: Response) -> Response {
+/// Turns a success into a partial success up to `last`, because openraft's request may have more entries than the
+/// message that was sent.
+pub fn limit_success_to(last: Option<LogId>, response: Response) -> Response {
     match response {
         Response::Success => Response::PartialSuccess(last),
         other => other,
@@ -84,17 +84,19 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_slow_message_outlasts_repetitions_and_vouches_only_for_its_own_entries() {
-        let mut transfer = Transfer::begin(request(1, 4, 6), async |_| {
+    async fn a_slow_message_survives_retries_and_confirms_only_its_own_entries() {
+        let mut transfer = LargeTransfer::begin(request(1, 4, 6), async |_| {
             tokio::time::sleep(Duration::from_secs(3)).await;
             Ok(Response::Success)
         });
-        assert!(transfer.answer(Duration::from_secs(2)).await.is_none());
-        assert!(transfer.serves(&request(1, 4, 6)) && transfer.serves(&request(1, 4, 9)));
+        assert!(transfer.response(Duration::from_secs(2)).await.is_none());
+        assert!(
+            transfer.is_prefix_of(&request(1, 4, 6)) && transfer.is_prefix_of(&request(1, 4, 9))
+        );
         for other in [request(2, 4, 6), request(1, 3, 6), request(1, 4, 5)] {
-            assert!(!transfer.serves(&other));
+            assert!(!transfer.is_prefix_of(&other));
         }
-        let answer = transfer.answer(Duration::from_secs(2)).await.unwrap().unwrap();
-        assert!(matches!(answer, Response::PartialSuccess(last) if last == Some(id(6))));
+        let outcome = transfer.response(Duration::from_secs(2)).await.unwrap().unwrap();
+        assert!(matches!(outcome, Response::PartialSuccess(last) if last == Some(id(6))));
     }
 }

@@ -1,54 +1,58 @@
-//! Snapshot files on a disk of which each use is seen.
+//! Tests of snapshot files, on a disk that records each operation.
 
 use super::*;
 use disk::OsDisk;
+use kvstore::MemoryStore;
+use model::level;
 use std::ops::Bound::Unbounded;
-use store::MemoryStore;
 
-/// A file that notes what is done with it.
-struct Watched(Arc<dyn File>, Arc<Mutex<Vec<&'static str>>>);
+/// A file that records the operations on it.
+struct RecordingFile {
+    file: Arc<dyn File>,
+    calls: Arc<Mutex<Vec<&'static str>>>,
+}
 
-impl Watched {
-    fn note(&self, what: &'static str) {
-        let mut seen = self.1.lock();
-        if seen.last() != Some(&what) {
-            seen.push(what);
+impl RecordingFile {
+    fn note(&self, operation: &'static str) {
+        let mut calls = self.calls.lock();
+        if calls.last() != Some(&operation) {
+            calls.push(operation);
         }
     }
 }
 
-impl File for Watched {
+impl File for RecordingFile {
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
         self.note("read");
-        self.0.read_at(buf, offset)
+        self.file.read_at(buf, offset)
     }
 
     fn write_all_at(&self, bufs: &[IoSlice<'_>], offset: u64) -> io::Result<()> {
         self.note("write");
-        self.0.write_all_at(bufs, offset)
+        self.file.write_all_at(bufs, offset)
     }
 
     fn sync_data(&self) -> io::Result<()> {
         self.note("sync");
-        self.0.sync_data()
+        self.file.sync_data()
     }
 
     fn start_writeback(&self, offset: u64, len: u64) -> io::Result<()> {
         assert_eq!((offset, len), (0, self.len()?));
         self.note("drop from memory");
-        self.0.start_writeback(offset, len)
+        self.file.start_writeback(offset, len)
     }
 
     fn allocate(&self, len: u64) -> io::Result<()> {
-        self.0.allocate(len)
+        self.file.allocate(len)
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.0.set_len(len)
+        self.file.set_len(len)
     }
 
     fn len(&self) -> io::Result<u64> {
-        self.0.len()
+        self.file.len()
     }
 }
 
@@ -61,7 +65,7 @@ fn with_snapshot() -> (tempfile::TempDir, SnapshotDir, Meta, SnapshotFile) {
     let meta = Meta { last_log_id, last_membership: Default::default(), snapshot_id: "7".into() };
     let store = MemoryStore::default();
     store.write((1..100).map(|n| (vec![n], Some(vec![n; 1000]))).collect()).unwrap();
-    let file = snapshots.write(Format::Plain, &meta, &*store.snapshot()).unwrap();
+    let file = snapshots.write(SnapshotFormat::Plain, &meta, &*store.snapshot()).unwrap();
     (dir, snapshots, meta, file)
 }
 
@@ -69,26 +73,26 @@ fn with_snapshot() -> (tempfile::TempDir, SnapshotDir, Meta, SnapshotFile) {
 fn a_snapshot_is_verified_from_the_disk() {
     let (_dir, snapshots, meta, file) = with_snapshot();
     let received = snapshots.receive().unwrap();
-    let seen = Arc::default();
-    let watched = Watched(received.file.clone(), Arc::clone(&seen));
-    let received = SnapshotFile { file: Arc::new(watched), ..received };
+    let calls = Arc::default();
+    let recording = RecordingFile { file: received.file.clone(), calls: Arc::clone(&calls) };
+    let received = SnapshotFile { file: Arc::new(recording), ..received };
     let bytes = std::fs::read(file.path()).unwrap();
     received.file.write_all_at(&[IoSlice::new(&bytes)], 0).unwrap();
-    snapshots.keep(received, &meta).unwrap();
-    assert_eq!(*seen.lock(), ["write", "sync", "drop from memory", "read"]);
+    snapshots.verify_and_retain(received, &meta).unwrap();
+    assert_eq!(*calls.lock(), ["write", "sync", "drop from memory", "read"]);
 }
 
 #[test]
-fn a_snapshot_is_verified_once_unless_it_is_doubted() {
+fn a_snapshot_is_verified_once_unless_reverification_is_required() {
     let (_dir, snapshots, meta, file) = with_snapshot();
     let mut bytes = std::fs::read(file.path()).unwrap();
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;
     std::fs::write(file.path(), bytes).unwrap();
-    let (found, newest) = snapshots.newest().unwrap().expect("it is not read");
-    assert_eq!(found, meta);
-    newest.doubt();
-    assert!(snapshots.newest().unwrap().is_none(), "it is damaged");
+    let (newest_meta, newest) = snapshots.newest().unwrap().expect("the file is not read again");
+    assert_eq!(newest_meta, meta);
+    newest.require_verification();
+    assert!(snapshots.newest().unwrap().is_none(), "the snapshot is damaged");
 }
 
 #[test]
@@ -96,19 +100,20 @@ fn both_formats_restore_the_same_pairs() {
     let (_dir, snapshots, meta, plain) = with_snapshot();
     let (first, second) = (MemoryStore::default(), MemoryStore::default());
     restore(&plain, &first, Vec::new()).unwrap();
-    let compressed = snapshots.write(Format::Compressed, &meta, &*first.snapshot()).unwrap();
+    let compressed =
+        snapshots.write(SnapshotFormat::Compressed, &meta, &*first.snapshot()).unwrap();
     assert!(compressed.file.len().unwrap() < plain.file.len().unwrap() / 10);
     restore(&compressed, &second, Vec::new()).unwrap();
     let view = second.snapshot();
     let pairs = view.range(Unbounded, Unbounded, false).map(Result::unwrap);
     assert!(pairs.eq((1..100).map(|n| (vec![n], vec![n; 1000]))));
-    assert_eq!(Format::at_level(state::SMALL_LEVEL - 1), Format::Plain);
+    assert_eq!(SnapshotFormat::at_level(level::SMALL_OBJECTS - 1), SnapshotFormat::Plain);
 }
 
 #[test]
-fn a_copy_of_a_damaged_snapshot_allows_no_cut() {
+fn a_copy_of_a_damaged_snapshot_allows_no_log_purge() {
     let (_dir, snapshots, _, file) = with_snapshot();
     file.file.write_all_at(&[IoSlice::new(b"rot")], 5000).unwrap();
     snapshots.copy_newest().expect_err("the copy is verified");
-    assert_eq!(snapshots.cut().unwrap(), None);
+    assert_eq!(snapshots.purge_limit().unwrap(), None);
 }
