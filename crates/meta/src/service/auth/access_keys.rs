@@ -1,88 +1,96 @@
-//! Access keys. A secret is sealed here, so that neither the log nor the state holds it in the clear.
+//! S3 access keys. A secret key is encrypted here, so that neither the log nor the state holds it in plaintext.
 
-use super::{Services, mismatched, read_failed, refuse};
-use crate::partition::Refusal;
-use model::{AccessKey, Error, ErrorKind, Right, Subject, UserName};
+use crate::{
+    consensus::partition::RequestError,
+    service::{Services, error_status, read_failed, unexpected_result},
+};
+use model::{AccessKey, Error, Right, UserName, level};
 use proto::v1;
-use state::{Answer, Command, NamedKey, PutAccessKey, read};
+use state::{AccessKeyRef, Command, CommandResponse, PutAccessKey, read};
 use tonic::{Request, Response, Status};
-use transport::{Admitted, Caller, denied};
+use transport::{AdmittedCall, Caller, denied};
 
 impl Services {
-    /// The message, and the user to whose keys the caller is confined unless it is an operator.
-    async fn key_holder<T>(&self, request: Request<T>) -> Result<(T, Option<UserName>), Refusal> {
+    /// Returns the message, and the user to whose keys the caller is restricted. Operators and daemons are
+    /// unrestricted.
+    async fn authorize_key_request<T>(
+        &self,
+        request: Request<T>,
+    ) -> Result<(T, Option<UserName>), RequestError> {
         let (_, extensions, message) = request.into_parts();
-        let admitted = extensions.get::<Admitted>().ok_or_else(denied)?;
+        let admitted = extensions.get::<AdmittedCall>().ok_or_else(denied)?;
         let claims = match &admitted.caller {
             Caller::Daemon => return Ok((message, None)),
-            Caller::Nobody => return Err(denied().into()),
+            Caller::Anonymous => return Err(denied().into()),
             Caller::User(claims) => claims,
         };
-        // A token outlives a leaked key by minutes. It must not buy an access key that lasts.
-        let view = self.0.directory().read().await?;
-        let user = read::find_user(&*view, &claims.user).map_err(read_failed)?;
-        if user.is_none_or(|(user, _)| user.revision != claims.revision) {
-            let message = "the user was changed or deleted: log in again";
-            return Err(Error::new(ErrorKind::Unauthenticated, Subject::User, message).into());
-        }
-        Ok((message, (!admitted.reaches(Right::Cluster)).then(|| claims.user.clone())))
+        self.confirm_caller(&extensions).await?;
+        Ok((message, (!admitted.has_right(Right::Cluster)).then(|| claims.user.clone())))
     }
 
     async fn create_access_key(
         &self,
         request: Request<v1::CreateAccessKeyRequest>,
-    ) -> Result<v1::AccessKey, Refusal> {
-        let (message, holder) = self.key_holder(request).await?;
-        let (id, user) = (message.id.parse()?, permitted(&message.user, holder)?);
+    ) -> Result<v1::AccessKey, RequestError> {
+        let (message, restricted_to) = self.authorize_key_request(request).await?;
+        let is_own =
+            restricted_to.is_some() && self.node.directory().feature_level() >= level::QUOTAS;
+        let (id, user) = (message.id.parse()?, parse_permitted_user(&message.user, restricted_to)?);
         let (secret, policy) = (message.secret.parse()?, message.policy);
         let master = self.master_key().await?;
-        let secret = master.seal_secret(self.0.0.seams.bytes(), &id, &user, &secret);
-        let new = PutAccessKey::New { id, user, secret, policy: policy.clone() };
-        let command = Command::PutAccessKey(new);
-        match self.propose(self.0.directory(), &message.request_id, command).await? {
-            Answer::AccessKey { created } => {
+        let secret = master.seal_secret(self.node.seams.random_bytes(), &id, &user, &secret);
+        let put = match is_own {
+            true => PutAccessKey::Own { id, user, secret, policy: policy.clone() },
+            false => PutAccessKey::New { id, user, secret, policy: policy.clone() },
+        };
+        let command = Command::PutAccessKey(put);
+        match self.propose(self.node.directory(), &message.request_id, command).await? {
+            CommandResponse::AccessKey { created } => {
                 let (id, user) = (message.id, message.user);
                 Ok(v1::AccessKey { id, user, created, enabled: true, policy })
             }
-            other => Err(mismatched(other)),
+            other => Err(unexpected_result(other)),
         }
     }
 
     async fn update_access_key(
         &self,
         request: Request<v1::UpdateAccessKeyRequest>,
-    ) -> Result<v1::Empty, Refusal> {
-        let (message, of) = self.key_holder(request).await?;
+    ) -> Result<v1::Empty, RequestError> {
+        let (message, restricted_to) = self.authorize_key_request(request).await?;
         let command = Command::PutAccessKey(PutAccessKey::Existing {
-            key: NamedKey { id: message.id.parse()?, of },
+            key: AccessKeyRef { id: message.id.parse()?, acting_user: restricted_to },
             enabled: message.enabled,
             policy: message.policy.map(|policy| policy.text),
         });
-        self.propose(self.0.directory(), &message.request_id, command).await?;
+        self.propose(self.node.directory(), &message.request_id, command).await?;
         Ok(v1::Empty {})
     }
 
     async fn delete_access_key(
         &self,
         request: Request<v1::DeleteAccessKeyRequest>,
-    ) -> Result<v1::Empty, Refusal> {
-        let (message, of) = self.key_holder(request).await?;
-        let command = Command::DeleteAccessKey(NamedKey { id: message.id.parse()?, of });
-        self.propose(self.0.directory(), &message.request_id, command).await?;
+    ) -> Result<v1::Empty, RequestError> {
+        let (message, restricted_to) = self.authorize_key_request(request).await?;
+        let command = Command::DeleteAccessKey(AccessKeyRef {
+            id: message.id.parse()?,
+            acting_user: restricted_to,
+        });
+        self.propose(self.node.directory(), &message.request_id, command).await?;
         Ok(v1::Empty {})
     }
 
     async fn list_access_keys(
         &self,
         request: Request<v1::ListAccessKeysRequest>,
-    ) -> Result<v1::ListAccessKeysResponse, Refusal> {
-        let (message, holder) = self.key_holder(request).await?;
+    ) -> Result<v1::ListAccessKeysResponse, RequestError> {
+        let (message, restricted_to) = self.authorize_key_request(request).await?;
         let user = match &message.user {
-            Some(user) => Some(permitted(user, holder)?),
-            None => holder,
+            Some(user) => Some(parse_permitted_user(user, restricted_to)?),
+            None => restricted_to,
         };
         let after = message.after.map(AccessKey::try_from).transpose()?;
-        let view = self.0.directory().read().await?;
+        let view = self.node.directory().linearizable_view().await?;
         let (keys, truncated) =
             read::list_access_keys(&*view, user.as_ref(), after.as_ref()).map_err(read_failed)?;
         let keys = keys.into_iter().map(Into::into).collect();
@@ -92,21 +100,25 @@ impl Services {
     async fn find_access_key(
         &self,
         request: Request<v1::FindAccessKeyRequest>,
-    ) -> Result<v1::FindAccessKeyResponse, Refusal> {
+    ) -> Result<v1::FindAccessKeyResponse, RequestError> {
         let id = request.into_inner().id.parse()?;
-        let view = self.0.directory().read().await?;
-        let found = read::find_access_key(&*view, &id).map_err(read_failed)?;
-        Ok(found.map_or_else(Default::default, |(key, secret)| v1::FindAccessKeyResponse {
+        let view = self.node.directory().linearizable_view().await?;
+        let access_key = read::find_access_key(&*view, &id).map_err(read_failed)?;
+        Ok(access_key.map_or_else(Default::default, |(key, secret)| v1::FindAccessKeyResponse {
             key: Some(key.into()),
             sealed_secret: secret.0,
         }))
     }
 }
 
-/// The user that a request names, unless the caller is confined to another one.
-fn permitted(named: &str, holder: Option<UserName>) -> Result<UserName, Error> {
-    let user = named.parse()?;
-    if holder.is_some_and(|holder| holder != user) { Err(denied()) } else { Ok(user) }
+/// Parses the user in a request, and rejects it if the caller is restricted to another user.
+fn parse_permitted_user(name: &str, restricted_to: Option<UserName>) -> Result<UserName, Error> {
+    let user = name.parse()?;
+    if restricted_to.is_some_and(|restricted_to| restricted_to != user) {
+        Err(denied())
+    } else {
+        Ok(user)
+    }
 }
 
 macro_rules! calls {
@@ -118,7 +130,7 @@ macro_rules! calls {
                     &self,
                     request: Request<v1::$request>,
                 ) -> Result<Response<v1::$response>, Status> {
-                    Services::$name(self, request).await.map(Response::new).map_err(refuse)
+                    Services::$name(self, request).await.map(Response::new).map_err(error_status)
                 }
             )*
         }

@@ -1,57 +1,57 @@
-//! Leave to read and write chunks, given by those who have checked that the caller may.
+//! Issues capabilities to read and write chunks. The calling handler must have authorized the request.
 
-use super::{Services, prepare::references};
+use crate::{node::chunk_rpc::volume_refs, service::Services};
 use model::{BlobId, ContainerId, Error, ErrorKind, Extent, Subject, VolumeId};
 use proto::v1;
 use std::collections::BTreeSet;
 use transport::{ANY_VOLUME, Verbs, denied};
 
 /// The rights of an uploading client to its chunks.
-const OF_WRITERS: Verbs = Verbs::PUT.and(Verbs::DELETE);
+const WRITER_VERBS: Verbs = Verbs::PUT.and(Verbs::DELETE);
 
-/// The rights of a linking client to the chunks of the link.
-const OF_COPIERS: Verbs = Verbs::COPY.and(Verbs::DELETE);
+/// The rights of a client that makes a server-side copy to the chunks of that copy.
+const COPIER_VERBS: Verbs = Verbs::COPY.and(Verbs::DELETE);
 
 impl Services {
-    /// How long what is given now is good, in seconds.
-    pub(super) fn leave_seconds(&self) -> u32 {
-        let seconds = self.0.0.config.capability_lifetime.as_secs();
+    /// The lifetime of a new capability, in seconds.
+    pub(crate) fn capability_seconds(&self) -> u32 {
+        let seconds = self.node.config.capability_lifetime.as_secs();
         u32::try_from(seconds).unwrap_or(u32::MAX)
     }
 
-    /// Leave to write the chunks of a blob on these volumes.
-    pub(super) fn leave_to_write(
+    /// Capabilities to write the chunks of a blob on these volumes.
+    pub(crate) fn write_capabilities(
         &self,
         blob: &BlobId,
         volumes: impl Iterator<Item = VolumeId>,
     ) -> Vec<v1::Capability> {
-        self.leave(volumes.map(|volume| (*blob, volume)), OF_WRITERS)
+        self.mint_capabilities(volumes.map(|volume| (*blob, volume)), WRITER_VERBS)
     }
 
-    /// Leave to make the chunks of blobs as copies, wherever there is leave to read what is copied.
-    pub(super) fn leave_to_copy(&self, blobs: &[BlobId]) -> Vec<v1::Capability> {
-        self.leave(blobs.iter().map(|blob| (*blob, ANY_VOLUME)), OF_COPIERS)
+    /// Capabilities to create the chunks of these blobs as copies, on any volume where the caller can read the source.
+    pub(crate) fn copy_capabilities(&self, blobs: &[BlobId]) -> Vec<v1::Capability> {
+        self.mint_capabilities(blobs.iter().map(|blob| (*blob, ANY_VOLUME)), COPIER_VERBS)
     }
 
     /// The volumes of some extents, and the capabilities to read their chunks.
-    pub(super) fn access_to<'a>(
+    pub(crate) fn read_access_to<'a>(
         &self,
         extents: impl Iterator<Item = &'a Extent>,
     ) -> Result<(Vec<v1::VolumeRef>, Vec<v1::Capability>), Error> {
         let chunks = extents.flat_map(|e| e.chunks().map(|(volume, _)| (e.blob, volume)));
         let chunks: Vec<_> = chunks.collect();
-        let map = self.0.0.registry.map()?;
-        let volumes = references(&map, chunks.iter().map(|(_, volume)| *volume))?;
-        Ok((volumes, self.leave(chunks.into_iter(), Verbs::GET)))
+        let map = self.node.registry.map()?;
+        let volumes = volume_refs(&map, chunks.iter().map(|(_, volume)| *volume))?;
+        Ok((volumes, self.mint_capabilities(chunks.into_iter(), Verbs::GET)))
     }
 
-    fn leave(
+    fn mint_capabilities(
         &self,
         chunks: impl Iterator<Item = (BlobId, VolumeId)>,
         verbs: Verbs,
     ) -> Vec<v1::Capability> {
-        let key = &self.0.0.keys.capabilities;
-        let expires = self.0.expiry(self.0.0.config.capability_lifetime);
+        let key = &self.node.keys.capabilities;
+        let expires = self.node.expiry(self.node.config.capability_lifetime);
         let chunks: BTreeSet<_> = chunks.collect();
         chunks
             .into_iter()
@@ -65,31 +65,31 @@ impl Services {
 
     /// A proof that a blob was prepared for this container, so that nobody gets capabilities for
     /// the chunks of another user's upload.
-    pub(super) fn vouch(
+    pub(crate) fn upload_proof(
         &self,
         blob: &BlobId,
         container: &ContainerId,
         incarnation: u64,
     ) -> Vec<u8> {
-        self.0.0.keys.capabilities.vouch(blob, container, incarnation).to_vec()
+        self.node.keys.capabilities.vouch(blob, container, incarnation).to_vec()
     }
 
-    /// Refuses a blob that was not prepared for this container, or was committed since: its
-    /// chunks are not its writer's any more.
-    pub(super) fn check_upload(
+    /// Rejects a blob that was not prepared for this container, or is already committed: after the commit, the writer
+    /// may no longer change the chunks.
+    pub(crate) fn check_upload(
         &self,
-        view: &dyn store::Read,
+        view: &dyn kvstore::Read,
         blob: &BlobId,
         container: &model::Container,
-        shown: &[u8],
+        proof: &[u8],
     ) -> Result<(), Error> {
-        let keys = &self.0.0.keys.capabilities;
-        if !keys.vouches(shown, blob, &container.id, container.incarnation) {
+        let keys = &self.node.keys.capabilities;
+        if !keys.vouches(proof, blob, &container.id, container.incarnation) {
             return Err(denied());
         }
         let owner = state::read::blob_owner(view, blob);
         if owner.map_err(|e| Error::internal(e.to_string()))?.is_some() {
-            let why = "the upload was committed already: it cannot be gone on with";
+            let why = "the upload is already committed, and cannot be continued";
             return Err(Error::new(ErrorKind::Conflict, Subject::Object, why));
         }
         Ok(())

@@ -1,8 +1,10 @@
-//! The master key. It is made at its first use and opened only for calls that need it, so a node with
-//! another secret starts and serves everything else.
+//! The master key. It is created on first use, and decrypted only for the calls that need it. So a node with a
+//! different cluster secret still starts, and serves everything else.
 
-use super::{Services, read_failed};
-use crate::partition::Refusal;
+use crate::{
+    consensus::partition::RequestError,
+    service::{Services, read_failed},
+};
 use model::{Error, ErrorKind, Sealed, Subject};
 use proto::v1;
 use state::{Command, PutMasterKey};
@@ -10,69 +12,77 @@ use tonic::Request;
 use transport::SealingKey;
 
 impl Services {
-    pub(super) async fn master_key(&self) -> Result<SealingKey, Refusal> {
-        Ok(self.sealing_key().open_master(&self.seals().await?)?)
+    pub(crate) async fn master_key(&self) -> Result<SealingKey, RequestError> {
+        Ok(self.sealing_key().open_master(&self.sealed_master_keys().await?)?)
     }
 
-    pub(super) async fn get_master_key(
+    pub(crate) async fn get_master_key(
         &self,
         _: Request<v1::Empty>,
-    ) -> Result<v1::MasterKey, Refusal> {
-        Ok(v1::MasterKey { seals: self.seals().await?.into_iter().map(|seal| seal.0).collect() })
+    ) -> Result<v1::MasterKey, RequestError> {
+        Ok(v1::MasterKey {
+            seals: self.sealed_master_keys().await?.into_iter().map(|seal| seal.0).collect(),
+        })
     }
 
-    pub(super) async fn put_master_key(
+    pub(crate) async fn put_master_key(
         &self,
         request: Request<v1::PutMasterKeyRequest>,
-    ) -> Result<v1::Empty, Refusal> {
+    ) -> Result<v1::Empty, RequestError> {
         let message = request.into_inner();
         let sealed = |list: Vec<_>| list.into_iter().map(Sealed).collect();
         let put = PutMasterKey { expected: sealed(message.expected), seals: sealed(message.seals) };
-        self.0.directory().check_leads()?;
+        self.node.directory().check_is_leader()?;
         check_nothing_is_lost(&self.sealing_key(), &put)?;
-        self.propose(self.0.directory(), &message.request_id, Command::PutMasterKey(put)).await?;
+        self.propose(self.node.directory(), &message.request_id, Command::PutMasterKey(put))
+            .await?;
         Ok(v1::Empty {})
     }
 
     fn sealing_key(&self) -> SealingKey {
-        self.0.0.keys.gateway.sealing_key()
+        self.node.keys.gateway.sealing_key()
     }
 
-    /// The seals of the key, which is made if there is none.
-    async fn seals(&self) -> Result<Vec<Sealed>, Refusal> {
-        let seals = self.stored_seals().await?;
+    /// The encrypted copies of the master key. Creates the key if there is none.
+    async fn sealed_master_keys(&self) -> Result<Vec<Sealed>, RequestError> {
+        let seals = self.read_sealed_master_keys().await?;
         if !seals.is_empty() {
             return Ok(seals);
         }
-        let seams = &self.0.0.seams;
-        let seal = self.sealing_key().seal_master(seams.bytes(), &SealingKey::new(seams.bytes()));
+        let seams = &self.node.seams;
+        let seal = self
+            .sealing_key()
+            .seal_master(seams.random_bytes(), &SealingKey::new(seams.random_bytes()));
         let command = Command::PutMasterKey(PutMasterKey { expected: seals, seals: vec![seal] });
-        match self.propose(self.0.directory(), &seams.bytes::<16>(), command).await {
+        match self.propose(self.node.directory(), &seams.random_bytes::<16>(), command).await {
             Ok(_) => {}
-            // Another call made it first.
-            Err(Refusal::Failed(error)) if error.kind == ErrorKind::Conflict => {}
-            Err(refusal) => return Err(refusal),
+            // Another call created it first.
+            Err(RequestError::Failed(error)) if error.kind == ErrorKind::Conflict => {}
+            Err(other) => return Err(other),
         }
-        self.stored_seals().await
+        self.read_sealed_master_keys().await
     }
 
-    async fn stored_seals(&self) -> Result<Vec<Sealed>, Refusal> {
-        let view = self.0.directory().read().await?;
+    async fn read_sealed_master_keys(&self) -> Result<Vec<Sealed>, RequestError> {
+        let view = self.node.directory().linearizable_view().await?;
         state::read::master_key(&*view).map_err(read_failed)
     }
 }
 
-/// Refuses seals that would take the master key from the running cluster.
-fn check_nothing_is_lost(own: &SealingKey, put: &PutMasterKey) -> Result<(), Error> {
-    let message = match (own.open_master(&put.expected), own.open_master(&put.seals)) {
-        (_, Err(_)) => {
-            "the secret of the metadata nodes would not open the master key any more: check the \
-             secret files, and restart every daemon with the new one before you drop the old one"
-        }
-        (Ok(before), Ok(after)) if before != after => {
-            "the secret of the metadata nodes opens the master key, so it is not replaced"
-        }
-        (_, Ok(_)) => return Ok(()),
-    };
+/// Rejects a change that would leave the running cluster without access to its master key.
+fn check_nothing_is_lost(sealing_key: &SealingKey, put: &PutMasterKey) -> Result<(), Error> {
+    let message =
+        match (sealing_key.open_master(&put.expected), sealing_key.open_master(&put.seals)) {
+            (_, Err(_)) => {
+                "the metadata nodes' secret could no longer decrypt the master key: check the \
+             secret files, and restart every daemon with the new secret before you drop the \
+             old one"
+            }
+            (Ok(before), Ok(after)) if before != after => {
+                "the master key is not replaced, because the metadata nodes' secret can still \
+             decrypt it"
+            }
+            (_, Ok(_)) => return Ok(()),
+        };
     Err(Error::new(ErrorKind::Conflict, Subject::Request, message))
 }

@@ -1,39 +1,45 @@
-//! Whether a caller may ask what it asks. What each method needs is in [`proto`]'s table, and was
-//! checked as far as the role goes before the call came here; what is left is the account.
+//! Authorization of requests. The right that each method needs is in [`proto`]'s table, and the gate has already
+//! checked the caller's role against it. This module checks the account and the request's fields.
 
+use super::properties;
 use model::{AccountName, Error, Right, SYSTEM_ACCOUNT};
-use proto::v1;
+use proto::{AccountField, v1};
 use tonic::Request;
-use transport::{Admitted, Caller, denied};
+use transport::{AdmittedCall, Caller, denied};
 
-/// A request that names the account it is about, or is about none.
-pub(super) trait OfAccount {
-    /// Its account. Without one, users of a single account are refused.
-    fn account(&self) -> Option<&str> {
+/// Authorization checks that depend on a request's fields. The request's account comes from [`AccountField`];
+/// without one, users of a single account are rejected.
+pub(crate) trait RequestChecks: AccountField {
+    /// A right that the request needs in addition to its method's.
+    fn extra_right(&self) -> Option<Right> {
         None
     }
 
-    /// What it needs beyond what its method does.
-    fn more(&self) -> Option<Right> {
-        None
+    /// Rejects the settings and properties that a caller with this highest right may not change.
+    fn check(&self, _highest_right: Right) -> Result<(), Error> {
+        Ok(())
     }
 
-    /// Holds it to an account, if it names its subject by an id that does not tell the account.
+    /// Restricts the request to an account, if it refers to its subject by an id that does not reveal the account.
+    /// Returns whether it did.
     fn confine(&mut self, _to: &AccountName) -> bool {
         false
     }
 }
 
-/// `in` names the field that has the account. Of the rights that a request `needs`, the highest is first.
-macro_rules! of_account {
-    ($($request:ident $(in $field:ident)? $(needs $($right:ident if $applies:expr);+)?,)*) => {
-        $(
-            impl OfAccount for v1::$request {
-                fn account(&self) -> Option<&str> {
-                    Some(&self$(.$field.as_ref()?)?.account)
-                }
+proto::impl_for_requests_without_extra_checks!(RequestChecks);
 
-                $(fn more(&self) -> Option<Right> {
+/// Implements the checks of requests whose RPC has the option `extra_checks`. `by` gives the function that checks the
+/// request's properties. `needs` lists additional rights with their conditions, the highest right first.
+macro_rules! extra_checks {
+    ($($request:ident $(by $check:ident)? $(needs $($right:ident if $applies:expr);+)?,)*) => {
+        $(
+            impl RequestChecks for v1::$request {
+                $(fn check(&self, highest_right: Right) -> Result<(), Error> {
+                    properties::$check(self, highest_right)
+                })?
+
+                $(fn extra_right(&self) -> Option<Right> {
                     None$(.or(Some(self).is_some_and($applies).then_some(Right::$right)))+
                 })?
             }
@@ -41,97 +47,44 @@ macro_rules! of_account {
     };
 }
 
-of_account! {
-    CreateAccountRequest,
-    AccountRequest,
-    UpdateAccountRequest,
-    DeleteAccountRequest,
-    ListContainersRequest,
-    FindContainersRequest,
-    CreateContainerRequest,
-    UpdateContainerRequest,
-    DeleteContainerRequest,
-    ListObjectsRequest,
-    PrepareRequest,
-    CommitRequest,
-    AbortRequest,
-    LocateRequest,
-    DeleteObjectRequest,
-    DeleteObjectsRequest,
-    UpdateObjectRequest,
-    ReportDamageRequest,
-    CheckChunksRequest,
-    AccountStepRequest,
-    PurgeContainerRequest,
-    FlushContainerRequest,
-    RefreshContainerRequest,
-    StagePageRequest,
-    ResolveContentRequest,
-    TruncateObjectRequest,
-    DrainObjectRequest,
-    CreateSnapshotRequest,
-    ListSnapshotRequest,
-    ImportVersionRequest,
-    ImportSmallRequest in version,
-    DropImportedRequest,
-    PublishSnapshotRequest,
-    DiscardSnapshotRequest,
-    DeleteEmptyContainerRequest,
-    LockContainerRequest,
-    ClaimBucketRequest,
-    PutDocumentRequest,
-    GetDocumentRequest,
-    ShowJobsRequest,
-    ListEventsRequest,
-    EventsDoneRequest,
-    ListUploadsRequest,
-    StorePartRequest in upload,
-    AbortUploadRequest in upload,
-    ListPartsRequest in upload,
-    LocatePartsRequest in upload,
-    CompleteUploadRequest in upload needs Cluster if |m| m.cause.is_some(),
-    CreateUploadRequest needs Cluster if |m| m.initiator.is_some() || m.protection.iter().any(shares),
-    StoreObjectRequest needs Cluster if |m| m.cause.is_some() || m.protection.iter().any(shares),
-    MakeCurrentRequest,
+extra_checks! {
+    CreateAccountRequest by create_account,
+    UpdateAccountRequest by update_account,
+    CreateContainerRequest by create_container,
+    UpdateContainerRequest by update_container,
+    CreateSnapshotRequest by create_snapshot,
+    LockContainerRequest by lock_container,
+    CompleteUploadRequest needs Cluster if |m| m.cause.is_some(),
+    CreateUploadRequest needs Cluster if |m| m.initiator.is_some() || m.protection.iter().any(grants_rights),
+    StoreObjectRequest needs Cluster if |m| m.cause.is_some() || m.protection.iter().any(grants_rights),
     DescribeObjectRequest needs Cluster if |m| m.grants.is_some(),
     RemoveObjectRequest needs Cluster if |m| m.cause.is_some(); Manage if |m| m.bypass,
     RemoveObjectsRequest needs Cluster if |m| m.cause.is_some(); Manage if |m| m.bypass,
     LockObjectRequest needs Manage if |request| request.bypass || request.hold == Some(false),
 }
 
-/// Whether a protection gives rights to others. An encryption gives none, and links must keep it.
-fn shares(protection: &v1::Protection) -> bool {
+/// Whether the request sets an owner or an ACL. Encryption grants no rights, and a writer's server-side copies must
+/// keep it.
+fn grants_rights(protection: &v1::Protection) -> bool {
     protection.owner.is_some() || protection.grants.is_some()
 }
 
-impl OfAccount for v1::StoreSmallRequest {
-    fn account(&self) -> Option<&str> {
-        self.object.as_ref()?.account()
-    }
-
-    fn more(&self) -> Option<Right> {
-        self.object.as_ref()?.more()
+impl RequestChecks for v1::StoreSmallRequest {
+    fn extra_right(&self) -> Option<Right> {
+        self.object.as_ref()?.extra_right()
     }
 }
 
-impl OfAccount for v1::SetFrozenRequest {
-    fn account(&self) -> Option<&str> {
-        Some(&self.account)
-    }
-
-    /// Jobs take leases and give them back; what is for good, operators decide.
-    fn more(&self) -> Option<Right> {
-        let of_a_job = matches!(self.frozen, Some(v1::set_frozen_request::Frozen::Lease(_)))
+impl RequestChecks for v1::SetFrozenRequest {
+    /// A job may freeze a container with a lease, and release that lease. Only operators freeze and thaw permanently.
+    fn extra_right(&self) -> Option<Right> {
+        let is_from_job = matches!(self.frozen, Some(v1::set_frozen_request::Frozen::Lease(_)))
             || (self.frozen.is_none() && self.job.is_some());
-        (!of_a_job).then_some(Right::Cluster)
+        (!is_from_job).then_some(Right::Cluster)
     }
 }
 
-impl OfAccount for v1::ContainerRequest {
-    fn account(&self) -> Option<&str> {
-        Some(&self.account)
-    }
-
+impl RequestChecks for v1::ContainerRequest {
     fn confine(&mut self, to: &AccountName) -> bool {
         let by_id = !self.id.is_empty() && self.account.is_empty();
         if by_id {
@@ -141,36 +94,43 @@ impl OfAccount for v1::ContainerRequest {
     }
 }
 
-impl OfAccount for v1::ListAccountsRequest {}
-impl OfAccount for v1::ShowClaimRequest {}
-impl OfAccount for v1::ReleaseBucketRequest {}
-impl OfAccount for v1::RecordJobRequest {}
-impl OfAccount for v1::DueJobsRequest {}
-impl OfAccount for v1::ListJobsRequest {}
-
 /// Whether the caller has the cluster's secret, as gateways do.
-pub(super) fn is_daemon<T>(request: &Request<T>) -> bool {
-    request.extensions().get::<Admitted>().is_some_and(|it| matches!(it.caller, Caller::Daemon))
+pub(crate) fn is_daemon<T>(request: &Request<T>) -> bool {
+    request
+        .extensions()
+        .get::<AdmittedCall>()
+        .is_some_and(|admitted| matches!(admitted.caller, Caller::Daemon))
 }
 
-/// The message of a caller who may send it. Nothing is looked up before this: a refusal says
-/// nothing of what exists.
-pub(super) fn admit<T: OfAccount>(request: Request<T>) -> Result<T, Error> {
+/// The highest right of the caller.
+pub(crate) fn highest_right<T>(request: &Request<T>) -> Right {
+    match request.extensions().get::<AdmittedCall>().map(|admitted| &admitted.caller) {
+        Some(Caller::Daemon) => Right::Daemon,
+        Some(Caller::User(claims)) => claims.role.reach(),
+        Some(Caller::Anonymous) | None => Right::Anyone,
+    }
+}
+
+/// Authorizes a request, and returns its message. Nothing is looked up before this, so a denial does not reveal what
+/// exists.
+pub(crate) fn admit<T: RequestChecks>(request: Request<T>) -> Result<T, Error> {
+    let highest_right = highest_right(&request);
     let (_, extensions, mut message) = request.into_parts();
-    let admitted = extensions.get::<Admitted>().ok_or_else(denied)?;
-    if message.more().is_some_and(|right| !admitted.reaches(right)) {
-        return Err(denied());
+    let admitted = extensions.get::<AdmittedCall>().ok_or_else(denied)?;
+    if let Some(right) = message.extra_right() {
+        properties::require(right, highest_right, "this request")?;
     }
-    // The backups there have the users' key hashes and the sealed keys.
-    if message.account() == Some(SYSTEM_ACCOUNT) && !admitted.reaches(Right::Cluster) {
-        return Err(denied());
+    // The backups in the system account contain the users' key hashes and the encrypted S3 keys.
+    if message.account() == Some(SYSTEM_ACCOUNT) {
+        properties::require(Right::Cluster, highest_right, "access to the system account")?;
     }
-    let of_all = admitted.reaches(Right::Accounts);
-    let confined = admitted.confined(|account| message.confine(account));
-    if admitted.right.is_of_account() && !of_all && !confined {
+    let may_access_all_accounts = admitted.has_right(Right::Accounts);
+    let confined = admitted.confine_to_account(|account| message.confine(account));
+    if admitted.right.is_of_account() && !may_access_all_accounts && !confined {
         let account: AccountName = message.account().ok_or_else(denied)?.parse()?;
         admitted.check(&account)?;
     }
+    message.check(highest_right)?;
     Ok(message)
 }
 
@@ -184,7 +144,7 @@ mod tests {
     fn request<T>(caller: Option<Caller>, right: Right, message: T) -> Request<T> {
         let mut request = Request::new(message);
         if let Some(caller) = caller {
-            request.extensions_mut().insert(Admitted { caller, right });
+            request.extensions_mut().insert(AdmittedCall { caller, right });
         }
         request
     }
@@ -195,8 +155,8 @@ mod tests {
     }
 
     #[test]
-    fn a_writer_keeps_an_encryption_but_gives_no_rights() {
-        fn passes(message: impl OfAccount) -> bool {
+    fn a_writer_may_keep_encryption_but_not_grant_rights() {
+        fn passes(message: impl RequestChecks) -> bool {
             admit(request(user("acme:u", Role::Writer), Right::Write, message)).is_ok()
         }
         let store = |protection, cause| v1::StoreObjectRequest {
@@ -205,30 +165,49 @@ mod tests {
             cause,
             ..Default::default()
         };
-        let none = v1::Protection::default;
+        let no_protection = v1::Protection::default;
         assert!(passes(store(
-            v1::Protection { encryption: Some(Default::default()), ..none() },
+            v1::Protection { encryption: Some(Default::default()), ..no_protection() },
             None
         )));
         assert!(!passes(store(
-            v1::Protection { grants: Some(Default::default()), ..none() },
+            v1::Protection { grants: Some(Default::default()), ..no_protection() },
             None
         )));
-        assert!(!passes(store(v1::Protection { owner: Some("other".into()), ..none() }, None)));
-        assert!(!passes(store(none(), Some(Default::default()))));
+        assert!(!passes(store(
+            v1::Protection { owner: Some("other".into()), ..no_protection() },
+            None
+        )));
+        assert!(!passes(store(no_protection(), Some(Default::default()))));
         let small = |object| v1::StoreSmallRequest { object, content: None };
-        assert!(!passes(small(Some(store(none(), Some(Default::default()))))));
+        assert!(!passes(small(Some(store(no_protection(), Some(Default::default()))))));
         for (account, expected) in [(Some("acme"), true), (Some("other"), false), (None, false)] {
-            let object = account
-                .map(|it| v1::StoreObjectRequest { account: it.into(), ..Default::default() });
+            let object = account.map(|account| v1::StoreObjectRequest {
+                account: account.into(),
+                ..Default::default()
+            });
             assert_eq!(passes(small(object)), expected);
-            let version = account
-                .map(|it| v1::ImportVersionRequest { account: it.into(), ..Default::default() });
+            let version = account.map(|account| v1::ImportVersionRequest {
+                account: account.into(),
+                ..Default::default()
+            });
             assert_eq!(passes(v1::ImportSmallRequest { version, content: None }), expected);
-            let upload =
-                account.map(|it| v1::UploadRef { account: it.into(), ..Default::default() });
+            let upload = account
+                .map(|account| v1::UploadRef { account: account.into(), ..Default::default() });
             assert_eq!(passes(v1::StorePartRequest { upload, ..Default::default() }), expected);
         }
+    }
+
+    #[test]
+    fn a_writer_cannot_add_grants_through_a_snapshot() {
+        let properties =
+            vec![v1::Property { key: "swift:x-container-read".into(), value: ".r:*".into() }];
+        let source = Some(v1::Container { properties, ..Default::default() });
+        let create =
+            v1::CreateSnapshotRequest { account: "acme".into(), source, ..Default::default() };
+        let passes =
+            |role| admit(request(user("acme:u", role), Right::Write, create.clone())).is_ok();
+        assert_eq!([Role::Writer, Role::Admin].map(passes), [false, true]);
     }
 
     #[test]
@@ -238,28 +217,29 @@ mod tests {
         let callers =
             [user("root", Role::Reseller), user("root", Role::Operator), Some(Caller::Daemon)];
         assert_eq!(
-            callers.map(|it| admit(request(it, Right::Read, list())).is_ok()),
+            callers.map(|caller| admit(request(caller, Right::Read, list())).is_ok()),
             [false, true, true]
         );
     }
 
     #[test]
-    fn a_request_of_another_account_goes_no_further() {
+    fn a_request_for_another_account_is_denied() {
         let show = || v1::AccountRequest { account: "acme".into() };
         let kind = |caller| admit(request(caller, Right::Read, show())).err().map(|e| e.kind);
         assert_eq!(kind(user("acme:u", Role::Reader)), None);
         assert_eq!(kind(user("root", Role::Reseller)), None);
         assert_eq!(kind(Some(Caller::Daemon)), None);
         assert_eq!(kind(user("other:u", Role::Admin)), Some(ErrorKind::Denied));
-        assert_eq!(kind(Some(Caller::Nobody)), Some(ErrorKind::Denied));
-        assert_eq!(kind(None), Some(ErrorKind::Denied), "nobody looked who it is");
-        // By its id a container is asked for in the caller's own account, whatever it names.
+        assert_eq!(kind(Some(Caller::Anonymous)), Some(ErrorKind::Denied));
+        assert_eq!(kind(None), Some(ErrorKind::Denied), "the caller was not authenticated");
+        // A lookup by container id is restricted to the caller's own account.
         let by_id = || v1::ContainerRequest { id: vec![1; 32], ..Default::default() };
-        let held = admit(request(user("acme:u", Role::Reader), Right::Read, by_id())).unwrap();
-        assert_eq!(held.account, "acme");
-        let free = admit(request(Some(Caller::Daemon), Right::Read, by_id())).unwrap();
-        assert_eq!(free.account, "");
-        // Freezing for good, and thawing what no job froze, is for operators.
+        let restricted =
+            admit(request(user("acme:u", Role::Reader), Right::Read, by_id())).unwrap();
+        assert_eq!(restricted.account, "acme");
+        let unrestricted = admit(request(Some(Caller::Daemon), Right::Read, by_id())).unwrap();
+        assert_eq!(unrestricted.account, "");
+        // Only operators may freeze permanently, or thaw a container that no job froze.
         let freeze =
             |frozen| v1::SetFrozenRequest { account: "acme".into(), frozen, ..Default::default() };
         let forever = || freeze(Some(v1::set_frozen_request::Frozen::Forever(true)));
@@ -270,7 +250,7 @@ mod tests {
         assert!(admit(request(user("root", Role::Operator), Right::Write, forever())).is_ok());
         let leased = freeze(Some(v1::set_frozen_request::Frozen::Lease(Default::default())));
         assert!(admit(request(admin(), Right::Write, leased)).is_ok());
-        // A call about no account that asked for a right over one would be open to all.
+        // A call that specifies no account is denied. Otherwise every user with its account-level right could make it.
         let list =
             request(user("acme:u", Role::Admin), Right::Read, v1::ListAccountsRequest::default());
         assert_eq!(admit(list).unwrap_err().kind, ErrorKind::Denied);

@@ -1,58 +1,63 @@
-//! Tokens that are good once. The directory keeps only their hashes.
+//! Single-use tokens. The directory stores only their hashes.
 
-use super::{Services, mismatched, read_failed};
-use crate::partition::Refusal;
+use crate::{
+    consensus::partition::RequestError,
+    service::{Services, read_failed, unexpected_result},
+};
 use model::{Hash, RequestId, TokenKind};
 use proto::v1;
-use state::{Answer, Command, read};
+use state::{Command, CommandResponse, read};
 
 impl Services {
-    pub(super) async fn put_token(
+    pub(crate) async fn put_token(
         &self,
-        m: v1::CreateTokenRequest,
-    ) -> Result<v1::CreateTokenResponse, Refusal> {
-        let kind = m
+        message: v1::CreateTokenRequest,
+    ) -> Result<v1::CreateTokenResponse, RequestError> {
+        let kind = message
             .user
             .map(|user| user.parse())
             .transpose()?
             .map_or(TokenKind::Machine, TokenKind::Console);
-        let command =
-            Command::PutToken { hash: Hash::try_from(&m.hash[..])?, kind, seconds: m.seconds };
-        self.propose(self.0.directory(), &m.request_id, command).await?;
-        Ok(v1::CreateTokenResponse { public_key: self.0.0.keys.secret.public_key().0.to_vec() })
+        let command = Command::PutToken {
+            hash: Hash::try_from(&message.hash[..])?,
+            kind,
+            seconds: message.seconds,
+        };
+        self.propose(self.node.directory(), &message.request_id, command).await?;
+        Ok(v1::CreateTokenResponse { public_key: self.node.keys.secret.public_key().0.to_vec() })
     }
 
-    pub(super) async fn redeem(
+    pub(crate) async fn redeem(
         &self,
-        m: v1::RedeemTokenRequest,
-    ) -> Result<v1::RedeemTokenResponse, Refusal> {
-        let (directory, hash) = (self.0.directory(), blake3::hash(&m.secret));
-        // A repetition gets the first answer only if it shows the same token.
+        message: v1::RedeemTokenRequest,
+    ) -> Result<v1::RedeemTokenResponse, RequestError> {
+        let (directory, hash) = (self.node.directory(), blake3::hash(&message.secret));
+        // A retry gets the recorded result only if it presents the same token.
         let request = blake3::keyed_hash(
             hash.as_bytes(),
-            &[&[u8::from(m.console)], &m.request_id[..]].concat(),
+            &[&[u8::from(message.console)], &message.request_id[..]].concat(),
         );
         let (request, hash) = (RequestId::try_from(&request.as_bytes()[..16])?, Hash(hash.into()));
-        // Anybody may call, so only a good token reaches the log.
-        let view = directory.read().await?;
+        // This call needs no authentication, so only a valid token may reach the log.
+        let view = directory.linearizable_view().await?;
         if read::recorded_reply(&*view, &request).map_err(read_failed)?.is_none() {
             let kind =
-                read::token(&*view, &hash, directory.time(self.0.now())).map_err(read_failed)?;
-            if m.console == (kind == TokenKind::Machine) {
-                return Err(read::bad_token().into());
+                read::token(&*view, &hash, directory.time(self.node.now())).map_err(read_failed)?;
+            if message.console == (kind == TokenKind::Machine) {
+                return Err(read::invalid_token().into());
             }
         }
         drop(view);
         match self.propose(directory, &request.0, Command::UseToken { hash }).await? {
-            Answer::Token(TokenKind::Console(user)) => {
+            CommandResponse::Token(TokenKind::Console(user)) => {
                 Ok(v1::RedeemTokenResponse { user: user.to_string(), ..Default::default() })
             }
-            Answer::Token(TokenKind::Machine) => Ok(v1::RedeemTokenResponse {
-                secret: self.0.0.keys.secret.reveal(),
-                settings: self.0.0.config.shared_settings.clone(),
+            CommandResponse::Token(TokenKind::Machine) => Ok(v1::RedeemTokenResponse {
+                secret: self.node.keys.secret.reveal(),
+                settings: self.node.config.shared_settings.clone(),
                 user: String::new(),
             }),
-            other => Err(mismatched(other)),
+            other => Err(unexpected_result(other)),
         }
     }
 }

@@ -1,51 +1,66 @@
 //! Users: their records in the directory, and their tokens.
 
-use super::{Services, read_failed, refuse};
-use crate::partition::Refusal;
+use crate::{
+    consensus::partition::RequestError,
+    service::{Services, error_status, read_failed},
+};
 use model::{AccountName, Error, ErrorKind, KeyHash, Subject, UserKey, UserName};
 use proto::{convert::role_from, v1};
 use state::{Command, PutUser};
-use tonic::{Request, Response, Status};
-use transport::Claims;
+use tonic::{Extensions, Request, Response, Status};
+use transport::{AdmittedCall, Caller, Claims};
 
-/// Most users in one page.
+/// Maximum users per page.
 const MAX_PAGE: u32 = 1000;
 
 impl Services {
-    /// A token for who shows the key of a user. Nothing but that pair is ever told apart: not a
-    /// user that does not exist from a key that is wrong.
-    async fn log_in(&self, message: v1::LoginRequest) -> Result<v1::LoginResponse, Refusal> {
-        let refused = || {
+    /// Issues a token to a caller who presents a user's key. An unknown user and a wrong key are indistinguishable.
+    async fn log_in(&self, message: v1::LoginRequest) -> Result<v1::LoginResponse, RequestError> {
+        let rejected = || {
             Error::new(ErrorKind::Unauthenticated, Subject::User, "the user or the key is wrong")
         };
-        // Asked of the leader: a user who was deleted gets no new token anywhere.
-        let view = self.0.directory().read().await?;
-        let key: UserKey = message.key.parse().map_err(|_| refused())?;
+        // Read on the leader, so that a deleted user gets no new token from any node.
+        let view = self.node.directory().linearizable_view().await?;
+        let key: UserKey = message.key.parse().map_err(|_| rejected())?;
         let name = message.user.parse::<UserName>().ok();
-        let found = match &name {
+        let record = match &name {
             Some(name) => state::read::find_user(&*view, name).map_err(read_failed)?,
             None => None,
         };
-        let kept = found.as_ref().map(|(_, kept)| kept);
-        // Names are bounded before they are kept for the length of a try.
-        let shown = name.map(|name| name.to_string()).unwrap_or_default();
-        let good = self.0.0.key_checker.check(&shown, &key, kept).await?;
-        let outcome = if good { "ok" } else { "refused" };
+        let key_hash = record.as_ref().map(|(_, key_hash)| key_hash);
+        // The key checker tracks attempts by user name. An invalid name, whose length is unbounded, is replaced by the
+        // empty string.
+        let user_name = name.map(|name| name.to_string()).unwrap_or_default();
+        let is_valid = self.node.key_checker.check(&user_name, &key, key_hash).await?;
+        let outcome = if is_valid { "ok" } else { "refused" };
         metrics::counter!("cairn_logins_total", "outcome" => outcome).increment(1);
-        let (user, _) = found.filter(|_| good).ok_or_else(refused)?;
-        let lifetime = self.0.0.config.token_lifetime;
+        let (user, _) = record.filter(|_| is_valid).ok_or_else(rejected)?;
+        let lifetime = self.node.config.token_lifetime;
         let claims = Claims {
             user: user.name.clone(),
             role: user.role,
-            expires: self.0.expiry(lifetime),
+            expires: self.node.expiry(lifetime),
             revision: user.revision,
         };
-        let token = self.0.0.keys.tokens.mint(&claims);
+        let token = self.node.keys.tokens.mint(&claims);
         let seconds = u32::try_from(lifetime.as_secs()).unwrap_or(u32::MAX);
         Ok(v1::LoginResponse { token, seconds, user: Some(user.into()) })
     }
 
-    async fn write_user(&self, message: v1::PutUserRequest) -> Result<v1::Empty, Refusal> {
+    /// Rejects a caller whose user was changed or deleted, according to the directory's leader. The gate checks only
+    /// the local replica, which is not enough for calls that grant lasting access.
+    pub(crate) async fn confirm_caller(&self, extensions: &Extensions) -> Result<(), RequestError> {
+        let Some(AdmittedCall { caller: Caller::User(claims), .. }) = extensions.get() else {
+            return Ok(());
+        };
+        let view = self.node.directory().linearizable_view().await?;
+        match state::read::find_user(&*view, &claims.user).map_err(read_failed)? {
+            Some((user, _)) if user.revision == claims.revision => Ok(()),
+            _ => Err(transport::revoked().into()),
+        }
+    }
+
+    async fn write_user(&self, message: v1::PutUserRequest) -> Result<v1::Empty, RequestError> {
         let name: UserName = message.name.parse()?;
         let role = role_from(message.role());
         if let Some(role) = role {
@@ -63,7 +78,7 @@ impl Services {
             None => None,
         };
         let command = Command::PutUser(PutUser { name, role, key, create: message.create });
-        self.propose(self.0.directory(), &message.request_id, command).await?;
+        self.propose(self.node.directory(), &message.request_id, command).await?;
         Ok(v1::Empty {})
     }
 
@@ -72,29 +87,29 @@ impl Services {
         name: &UserName,
         key: &UserKey,
         request_id: &[u8],
-    ) -> Result<KeyHash, Refusal> {
-        // A node that cannot take the command must not stretch the key first.
+    ) -> Result<KeyHash, RequestError> {
+        // A node that cannot accept the command must not spend time stretching the key.
         model::RequestId::try_from(request_id)?;
-        drop(self.0.directory().read().await?);
-        Ok(self.0.0.key_checker.hash(name, key, self.0.0.seams.bytes()).await?)
+        drop(self.node.directory().linearizable_view().await?);
+        Ok(self.node.key_checker.hash(name, key, self.node.seams.random_bytes()).await?)
     }
 
-    async fn find_user(&self, message: v1::UserRequest) -> Result<v1::User, Refusal> {
+    async fn find_user(&self, message: v1::UserRequest) -> Result<v1::User, RequestError> {
         let name: UserName = message.name.parse()?;
-        let view = self.0.directory().read().await?;
-        let found = state::read::find_user(&*view, &name).map_err(read_failed)?;
-        let missing = || Error::not_found(Subject::User, format!("there is no user {name}"));
-        Ok(found.ok_or_else(missing)?.0.into())
+        let view = self.node.directory().linearizable_view().await?;
+        let record = state::read::find_user(&*view, &name).map_err(read_failed)?;
+        let not_found = || Error::not_found(Subject::User, format!("there is no user {name}"));
+        Ok(record.ok_or_else(not_found)?.0.into())
     }
 
     async fn find_users(
         &self,
         message: v1::ListUsersRequest,
-    ) -> Result<v1::ListUsersResponse, Refusal> {
+    ) -> Result<v1::ListUsersResponse, RequestError> {
         let account = message.account.map(|a| a.parse::<AccountName>()).transpose()?;
         let after = message.after.map(|a| a.parse::<UserName>()).transpose()?;
         let limit = if message.limit == 0 { MAX_PAGE } else { message.limit.min(MAX_PAGE) };
-        let view = self.0.directory().read().await?;
+        let view = self.node.directory().linearizable_view().await?;
         let (users, truncated) =
             state::read::list_users(&*view, account.as_ref(), after.as_ref(), limit)
                 .map_err(read_failed)?;
@@ -102,9 +117,9 @@ impl Services {
         Ok(v1::ListUsersResponse { users, truncated })
     }
 
-    async fn remove_user(&self, message: v1::DeleteUserRequest) -> Result<v1::Empty, Refusal> {
+    async fn remove_user(&self, message: v1::DeleteUserRequest) -> Result<v1::Empty, RequestError> {
         let command = Command::DeleteUser { name: message.name.parse()? };
-        self.propose(self.0.directory(), &message.request_id, command).await?;
+        self.propose(self.node.directory(), &message.request_id, command).await?;
         Ok(v1::Empty {})
     }
 }
@@ -115,34 +130,36 @@ impl v1::users_server::Users for Services {
         &self,
         request: Request<v1::LoginRequest>,
     ) -> Result<Response<v1::LoginResponse>, Status> {
-        self.log_in(request.into_inner()).await.map(Response::new).map_err(refuse)
+        self.log_in(request.into_inner()).await.map(Response::new).map_err(error_status)
     }
 
     async fn put_user(
         &self,
         request: Request<v1::PutUserRequest>,
     ) -> Result<Response<v1::Empty>, Status> {
-        self.write_user(request.into_inner()).await.map(Response::new).map_err(refuse)
+        self.confirm_caller(request.extensions()).await.map_err(error_status)?;
+        self.write_user(request.into_inner()).await.map(Response::new).map_err(error_status)
     }
 
     async fn show_user(
         &self,
         request: Request<v1::UserRequest>,
     ) -> Result<Response<v1::User>, Status> {
-        self.find_user(request.into_inner()).await.map(Response::new).map_err(refuse)
+        self.find_user(request.into_inner()).await.map(Response::new).map_err(error_status)
     }
 
     async fn list_users(
         &self,
         request: Request<v1::ListUsersRequest>,
     ) -> Result<Response<v1::ListUsersResponse>, Status> {
-        self.find_users(request.into_inner()).await.map(Response::new).map_err(refuse)
+        self.find_users(request.into_inner()).await.map(Response::new).map_err(error_status)
     }
 
     async fn delete_user(
         &self,
         request: Request<v1::DeleteUserRequest>,
     ) -> Result<Response<v1::Empty>, Status> {
-        self.remove_user(request.into_inner()).await.map(Response::new).map_err(refuse)
+        self.confirm_caller(request.extensions()).await.map_err(error_status)?;
+        self.remove_user(request.into_inner()).await.map(Response::new).map_err(error_status)
     }
 }

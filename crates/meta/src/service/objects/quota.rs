@@ -1,0 +1,126 @@
+//! Quota checks for writes: an early one before the data is sent, and the account's quota at the commit.
+
+use crate::{
+    consensus::partition::{Partition, RequestError, unknown_outcome},
+    service::{Services, auth::rights::RequestChecks, read_failed},
+};
+use kvstore::Read;
+use model::{
+    AccountName, Container, ErrorKind, ObjectName, Quota, Subject, UploadId, Usage, level,
+};
+use proto::v1;
+use state::{Command, CommandResponse, Failure, WithinQuota, read};
+use tonic::Request;
+use transport::{AdmittedCall, Caller};
+
+/// The account whose quota applies to a request. Resellers, operators and daemons are exempt, as in Swift. A gateway
+/// sets a header on the calls that it makes for any other user.
+pub(crate) fn quota_account<T: RequestChecks>(request: &Request<T>) -> Option<AccountName> {
+    let is_subject_to_quota = match &request.extensions().get::<AdmittedCall>()?.caller {
+        Caller::User(claims) if claims.role.is_of_account() => true,
+        _ => request.metadata().contains_key(proto::QUOTA_HEADER),
+    };
+    request.get_ref().account().filter(|_| is_subject_to_quota)?.parse().ok()
+}
+
+impl Services {
+    fn account_and_quota(
+        &self,
+        quota_account: Option<AccountName>,
+    ) -> Result<Option<(AccountName, Quota)>, RequestError> {
+        let Some(account) = quota_account else { return Ok(None) };
+        Ok(self.node.account_quota(&account)?.map(|quota| (account, quota)))
+    }
+
+    /// Proposes a write under the quota of `quota_account`. The state machine rejects a write that exceeds it, so that
+    /// the rejection is recorded, and a late retry is not applied after the caller gave up.
+    pub(crate) async fn propose_write(
+        &self,
+        partition: &Partition,
+        request_id: &[u8],
+        command: Command,
+        quota_account: Option<AccountName>,
+    ) -> Result<CommandResponse, RequestError> {
+        let quota = self
+            .account_and_quota(quota_account)?
+            .filter(|_| partition.feature_level() >= level::QUOTAS);
+        let Some(((account, quota), growth)) = quota.zip(command.growth()) else {
+            return self.propose(partition, request_id, command).await;
+        };
+        partition.check_is_leader()?;
+        let (reservation, elsewhere) =
+            Box::pin(self.node.reserve_quota((&account, quota), partition, growth)).await?;
+        let command = Command::WithinQuota(Box::new(WithinQuota { quota, elsewhere, command }));
+        let (services, partition, request_id) =
+            (self.clone(), partition.clone(), request_id.to_vec());
+        // A caller that disconnects must not release the reservation while its command is in flight.
+        let proposing = tokio::spawn(async move {
+            let _reservation = reservation;
+            services.propose(&partition, &request_id, command).await
+        });
+        proposing.await.map_err(|_| unknown_outcome("the metadata node is stopping"))?
+    }
+
+    /// Rejects an upload whose commit would exceed a quota. `view` is a view of the container's partition.
+    pub(crate) async fn check_quotas(
+        &self,
+        (partition, view): (&Partition, &dyn Read),
+        container: &Container,
+        message: &v1::PrepareRequest,
+        quota_account: Option<AccountName>,
+    ) -> Result<(), RequestError> {
+        // Later calls of an upload do not specify the object that it replaces.
+        let is_first = message.blob.is_empty();
+        let container_quota =
+            Quota::of(&container.properties, Quota::CONTAINER_PROPERTIES).filter(|_| is_first);
+        let account_quota = self.account_and_quota(quota_account.filter(|_| is_first))?;
+        if container.quota.is_none() && container_quota.is_none() && account_quota.is_none() {
+            return Ok(());
+        }
+        let (freed, is_new) =
+            replaced_usage(view, container, message, self.node.now()).map_err(read_failed)?;
+        let added = Usage { bytes: message.size.unwrap_or(0), objects: is_new.into() };
+        super::prepare::check_quota(container, freed, added.bytes)?;
+        let check = |quota: Quota, subject, name: &dyn std::fmt::Display, used: Usage| {
+            let after = used - Usage { bytes: freed, objects: 0 } + added;
+            // An upload of unknown size cannot be assumed to shrink its container.
+            let before = Usage { bytes: message.size.map_or(0, |_| used.bytes), ..used };
+            quota.check((subject, name), before, after)
+        };
+        if let Some(quota) = container_quota {
+            let bytes = container.bytes.saturating_add(container.uploading);
+            let used = Usage { bytes, objects: container.live_objects };
+            check(quota, Subject::Container, &container.name, used)?;
+        }
+        let Some((account, quota)) = account_quota else { return Ok(()) };
+        let check_account = || {
+            let (here, elsewhere) = self.node.account_usage(&account, partition)?;
+            check(quota, Subject::Account, &account, here + elsewhere)
+        };
+        if check_account().is_err() {
+            // A local replica may not have applied an acknowledged deletion yet, so catch up and check again.
+            Box::pin(self.node.catch_up_data(|partition| !partition.is_leader())).await?;
+            check_account()?;
+        }
+        Ok(())
+    }
+}
+
+/// The bytes that an upload replaces, and whether it adds an object.
+fn replaced_usage(
+    view: &dyn Read,
+    container: &Container,
+    message: &v1::PrepareRequest,
+    now: u64,
+) -> Result<(u64, bool), Failure> {
+    if let Some(upload) = &message.part_of {
+        let upload = UploadId::try_from(&upload[..])?;
+        return Ok((read::replaced_part_bytes(view, &upload, message.part_number)?, false));
+    }
+    let Some(name) = &message.object else { return Ok((0, false)) };
+    let name: ObjectName = name.parse()?;
+    let existing = read::show_object(view, &container.id, &name, None);
+    let is_new =
+        matches!(existing, Err(Failure::Rejected(error)) if error.kind == ErrorKind::NotFound);
+    Ok((read::replaced_bytes(view, &container.id, &name, now)?, is_new))
+}
