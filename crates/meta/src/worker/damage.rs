@@ -1,130 +1,138 @@
-//! Queues chunks for repair that are suspected of damage, once their own servers have confirmed it.
+//! Queues damaged chunks for repair, once their chunk servers have confirmed the damage.
 //!
-//! Scrubs tell their finds with heartbeats, until the leader of the chunk's partition has dealt with them.
+//! Readers, repairs, reconciliation and object checks all report here. Chunk servers send the findings of their scrubs
+//! with each heartbeat, until the leader of the chunk's partition has handled them.
 
-use super::{IDLE, Lead, failed};
-use crate::{
-    service::COMMAND_DAMAGES,
-    volumes::{Found, known},
+use super::{IDLE, PartitionLeader, internal_error};
+use crate::node::{
+    chunk_rpc::{VerifyResult, find_volume},
+    worker_state::damage_reports::ReportedChunk,
 };
 use futures::{StreamExt, stream};
-use model::{ChunkName, Error, PartitionId, VolumeId};
-use parking_lot::Mutex;
-use state::{Command, read};
-use std::collections::{BTreeMap, BTreeSet};
-use work::{Meter, Next, Work};
+use model::{Error, VolumeId};
 
-/// Chunks that one partition has verified at once.
-const AT_ONCE: usize = 8;
+use state::{Command, DamagedChunk, read};
+use std::collections::BTreeSet;
+use work::{BackgroundTask, NextStep, WorkMeter};
 
-/// Most chunks that wait in a partition, and most that are noted for a volume. Others are told again.
-const MOST: usize = 1024;
+/// Maximum concurrent verifications per partition.
+const MAX_CONCURRENT: usize = 8;
 
-type Chunk = (ChunkName, VolumeId);
+/// Maximum damaged chunks per command. They fit even with the longest object names.
+const MAX_DAMAGES_PER_COMMAND: usize = 128;
 
-/// The finds of scrubs.
-#[derive(Default)]
-pub(crate) struct Inbox {
-    waiting: Mutex<BTreeMap<PartitionId, BTreeSet<Chunk>>>,
-    noted: Mutex<BTreeMap<VolumeId, BTreeSet<ChunkName>>>,
+/// The metadata side of the scrub: verifies the reported chunks and queues them for repair.
+pub(super) struct DamageWorker {
+    pub(super) leader: PartitionLeader,
 }
 
-impl Inbox {
-    /// Takes in a find, for a partition that this node leads.
-    pub(crate) fn add(&self, partition: PartitionId, chunk: Chunk) {
-        let mut all = self.waiting.lock();
-        let waiting = all.entry(partition).or_default();
-        if waiting.len() < MOST {
-            waiting.insert(chunk);
-        }
-    }
-
-    /// The finds of a volume that were dealt with since its last heartbeat.
-    pub(crate) fn take_noted(&self, volume: VolumeId) -> BTreeSet<ChunkName> {
-        self.noted.lock().remove(&volume).unwrap_or_default()
-    }
-
-    fn note(&self, (chunk, volume): Chunk) {
-        let mut all = self.noted.lock();
-        let noted = all.entry(volume).or_default();
-        if noted.len() < MOST {
-            noted.insert(chunk);
-        }
-    }
-}
-
-/// The metadata's half of the scrub.
-pub(super) struct Confirmation(pub(super) Lead);
-
-impl Work for Confirmation {
-    async fn step(&mut self, _: &Meter) -> Result<Next, Error> {
-        let inbox = &self.0.node.0.board.inbox;
-        let Some(finds) = inbox.waiting.lock().remove(&self.0.partition.id()) else {
+impl BackgroundTask for DamageWorker {
+    async fn step(&mut self, _: &WorkMeter) -> Result<NextStep, Error> {
+        let inbox = &self.leader.node.workers.damage_reports;
+        let Some(reports) = inbox.take_pending(self.leader.partition.id()) else {
             return Ok(IDLE);
         };
-        let finds = Vec::from_iter(finds);
-        let confirmed = self.0.confirm_damage(&finds).await?;
-        finds
+        let reports = Vec::from_iter(reports);
+        let verified_chunks = self.leader.confirm_damage(&reports).await?;
+        reports
             .into_iter()
-            .filter(|it| !confirmed.unknown.contains(it))
-            .for_each(|it| inbox.note(it));
-        Ok(Next::More)
+            .filter(|report| !verified_chunks.unknown.contains(report))
+            .for_each(|report| inbox.mark_handled(report));
+        Ok(NextStep::More)
     }
 }
 
-/// The outcome of a look at suspected chunks.
+/// The result of verifying suspected chunks.
 #[derive(Default)]
-pub(super) struct Confirmed {
-    /// Those that are missing or damaged, and queued now.
-    pub(super) lost: BTreeSet<Chunk>,
-    /// Those whose servers did not say.
-    pub(super) unknown: BTreeSet<Chunk>,
+pub(crate) struct VerifiedChunks {
+    /// Chunks that are missing or damaged.
+    pub(super) lost: BTreeSet<ReportedChunk>,
+    /// Chunks whose servers gave no verdict.
+    pub(super) unknown: BTreeSet<ReportedChunk>,
+    damages: Vec<DamagedChunk>,
+    /// The volumes of the lost chunks that were not in the repair queue before.
+    newly_damaged_volumes: BTreeSet<VolumeId>,
 }
 
-impl Confirmed {
+impl VerifiedChunks {
     /// Whether a chunk is lost, or could not be verified.
-    pub(super) fn has(&self, chunk: &Chunk) -> bool {
+    pub(super) fn is_lost_or_unknown(&self, chunk: &ReportedChunk) -> bool {
         self.lost.contains(chunk) || self.unknown.contains(chunk)
     }
 }
 
-impl Lead {
-    /// Has chunks verified that rows name, and queues those that are missing or damaged.
-    pub(super) async fn confirm_damage(&self, chunks: &[Chunk]) -> Result<Confirmed, Error> {
-        let (mut confirmed, mut named) = (Confirmed::default(), Vec::new());
+impl PartitionLeader {
+    /// Verifies those of `chunks` that are referenced, and queues the missing or damaged ones for repair. Their volumes
+    /// become [suspects](super::suspects).
+    pub(crate) async fn confirm_damage(
+        &self,
+        chunks: &[ReportedChunk],
+    ) -> Result<VerifiedChunks, Error> {
+        let verified_chunks = self.verify_referenced(chunks).await?;
+        // Mark the volumes as suspects first. If the node crashes between the two commands, an examination then finds
+        // the chunks.
+        self.mark_suspects(verified_chunks.newly_damaged_volumes.clone()).await?;
+        self.queue_repairs(&verified_chunks).await?;
+        Ok(verified_chunks)
+    }
+
+    /// Verifies those of `chunks` that a chunk map references.
+    pub(super) async fn verify_referenced(
+        &self,
+        chunks: &[ReportedChunk],
+    ) -> Result<VerifiedChunks, Error> {
+        let (mut verified_chunks, mut referenced) = (VerifiedChunks::default(), Vec::new());
         if chunks.is_empty() {
-            return Ok(confirmed);
+            return Ok(verified_chunks);
         }
-        let (map, view) = (self.node.0.registry.logged()?, self.partition.read().await?);
+        let (map, view) =
+            (self.node.registry.logged_map()?, self.partition.linearizable_view().await?);
         for &(chunk, volume) in chunks {
-            if read::find_chunk(&*view, &chunk).map_err(failed)? == Some(volume)
-                && let Some(owner) = read::blob_owner(&*view, &chunk.blob).map_err(failed)?
+            if read::find_chunk(&*view, &chunk).map_err(internal_error)? == Some(volume)
+                && let Some(owner) =
+                    read::blob_owner(&*view, &chunk.blob).map_err(internal_error)?
             {
-                let (node, on) = (self.node.clone(), known(&map, volume)?.clone());
+                let (node, chunk_volume) = (self.node.clone(), find_volume(&map, volume)?.clone());
                 let damage = owner.damage(volume, &chunk);
-                named.push(async move { (chunk, damage, node.verify_chunk(&on, chunk).await) });
+                let entry = read::queued_repair(&*view, &chunk.blob, chunk.metachunk);
+                let is_new = entry
+                    .map_err(internal_error)?
+                    .is_none_or(|entry| entry.positions >> chunk.position & 1 == 0);
+                referenced.push(async move {
+                    (chunk, damage, is_new, node.verify_chunk(&chunk_volume, chunk).await)
+                });
             }
         }
         drop(view);
-        let mut damages = Vec::new();
-        let mut verified = stream::iter(named).buffered(AT_ONCE);
-        while let Some((chunk, damage, found)) = verified.next().await {
+        let mut verified = stream::iter(referenced).buffered(MAX_CONCURRENT);
+        while let Some((chunk, damage, is_new, result)) = verified.next().await {
             let volume = damage.volume;
-            match found {
-                Found::Whole => {}
-                Found::Lost(reason) => {
-                    tracing::warn!(%chunk, %volume, reason, "damage is confirmed");
-                    confirmed.lost.insert((chunk, volume));
-                    damages.push(damage);
+            match result {
+                VerifyResult::Intact => {}
+                VerifyResult::Lost(reason) => {
+                    if is_new {
+                        tracing::warn!(%chunk, %volume, reason, "a chunk is confirmed missing or damaged");
+                        metrics::counter!("cairn_damaged_chunks_total").increment(1);
+                        verified_chunks.newly_damaged_volumes.insert(volume);
+                    }
+                    verified_chunks.lost.insert((chunk, volume));
+                    verified_chunks.damages.push(damage);
                 }
-                Found::Unknown(_) => _ = confirmed.unknown.insert((chunk, volume)),
+                VerifyResult::Unknown(_) => _ = verified_chunks.unknown.insert((chunk, volume)),
             }
         }
-        metrics::counter!("cairn_damaged_chunks_total").increment(damages.len() as u64);
-        for damages in damages.chunks(COMMAND_DAMAGES) {
+        Ok(verified_chunks)
+    }
+
+    /// Queues the lost chunks for repair.
+    pub(super) async fn queue_repairs(
+        &self,
+        verified_chunks: &VerifiedChunks,
+    ) -> Result<(), Error> {
+        for damages in verified_chunks.damages.chunks(MAX_DAMAGES_PER_COMMAND) {
             self.propose(Command::QueueRepair { damages: damages.to_vec() }).await?;
-            self.node.0.board.counts.note_change(self.partition.id());
+            self.node.workers.census.note_change(self.partition.id());
         }
-        Ok(confirmed)
+        Ok(())
     }
 }

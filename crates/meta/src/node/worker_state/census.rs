@@ -1,0 +1,81 @@
+//! The latest census of each partition that this node leads, and pending requests for a new one.
+
+use model::{BlobId, Census, PartitionId, VolumeId};
+use parking_lot::Mutex;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+use tokio::{sync::Notify, time::Instant};
+
+/// A census that takes at most this long is repeated on every request.
+const CHEAP_DURATION: Duration = Duration::from_secs(10);
+
+/// The inputs of a census. It is out of date once they change.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct CensusInputs {
+    pub(crate) epoch: u64,
+    pub(crate) unavailable_volumes: BTreeSet<VolumeId>,
+    /// The length of the repair queue.
+    pub(crate) queued: u64,
+    /// The counter of [`CensusState::note_change`].
+    pub(crate) changes: u64,
+}
+
+/// A finished census.
+pub(crate) struct CensusResult {
+    pub(crate) census: Census,
+    /// The first few metachunks that cannot be read, as blob and index.
+    pub(crate) lost: BTreeSet<(BlobId, u32)>,
+    pub(crate) inputs: CensusInputs,
+    /// The value of [`PartitionCensus::requests`] when this census began.
+    pub(crate) requests: u64,
+    pub(crate) applied: u64,
+    pub(crate) ended: Instant,
+}
+
+/// The census state of all partitions that a node leads.
+#[derive(Default)]
+pub(crate) struct CensusState {
+    partitions: Mutex<BTreeMap<PartitionId, PartitionCensus>>,
+    pub(crate) requested: Notify,
+}
+
+#[derive(Default, Clone)]
+pub(crate) struct PartitionCensus {
+    pub(crate) last: Option<Arc<CensusResult>>,
+    pub(crate) requests: u64,
+    pub(crate) changes: u64,
+}
+
+impl CensusState {
+    pub(crate) fn get(&self, partition: PartitionId) -> PartitionCensus {
+        self.partitions.lock().get(&partition).cloned().unwrap_or_default()
+    }
+
+    pub(crate) fn edit(&self, partition: PartitionId, edit: impl FnOnce(&mut PartitionCensus)) {
+        edit(self.partitions.lock().entry(partition).or_default());
+    }
+
+    /// The last census of a partition.
+    pub(crate) fn last(&self, partition: PartitionId) -> Option<Arc<CensusResult>> {
+        self.get(partition).last
+    }
+
+    /// Requests a new census. A large partition keeps its last one if it has applied nothing since.
+    pub(crate) fn request(&self, partition: PartitionId, applied: u64) {
+        let is_worth_repeating = |last: &Arc<CensusResult>| {
+            last.applied != applied || Duration::from_micros(last.census.took) <= CHEAP_DURATION
+        };
+        self.edit(partition, |state| {
+            state.requests += u64::from(state.last.as_ref().is_none_or(is_worth_repeating))
+        });
+        self.requested.notify_waiters();
+    }
+
+    /// Records that a chunk was found lost, repaired or moved.
+    pub(crate) fn note_change(&self, partition: PartitionId) {
+        self.edit(partition, |state| state.changes += 1);
+    }
+}

@@ -1,0 +1,147 @@
+//! Examines a partition's chunks on a [suspect](super::suspects) volume, and queues the lost ones for repair.
+//!
+//! An examination checks that the file of every chunk exists. It also reads chunks, for as long as reading keeps
+//! finding damage: one bad sector must not cost days of reading, and a badly corrupted disk must not pass.
+
+use super::{IDLE, PartitionLeader, reconcile::listing::VolumeArea};
+use crate::node::{chunk_rpc::find_volume, worker_state::suspects::VolumeLosses};
+use model::{BlobId, ChunkName, Error, Liveness, VolumeId};
+use std::{collections::BTreeMap, time::Duration};
+use tokio::time::Instant;
+use work::{BackgroundTask, NextStep, WorkMeter};
+
+/// Reading stops when it has found no damage for this long.
+const CLEAN_READ_TIME: Duration = Duration::from_secs(2);
+
+/// Chunks that one step reads.
+const STEP_CHUNKS: usize = 8;
+
+/// The first and the maximum delay after a failed examination.
+const RETRY_DELAYS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(10 * 60));
+
+/// The examination worker. A new leader restarts an unfinished examination.
+pub(super) struct ExaminationWorker {
+    leader: PartitionLeader,
+    current: Option<ExaminationProgress>,
+    /// For each volume whose examination failed: the last delay, and when it ends.
+    backoffs: BTreeMap<VolumeId, (Duration, Instant)>,
+}
+
+struct ExaminationProgress {
+    volume: VolumeId,
+    suspicion: VolumeLosses,
+    has_checked_files: bool,
+    /// The first blob that is not reconciled yet; `None` after the last.
+    cursor: Option<BlobId>,
+    /// Listed chunks that are not read yet.
+    unread: Vec<(ChunkName, VolumeId)>,
+    reading_left: Duration,
+}
+
+impl BackgroundTask for ExaminationWorker {
+    async fn step(&mut self, _: &WorkMeter) -> Result<NextStep, Error> {
+        let Some(mut progress) = self.current.take() else {
+            self.current = self.begin()?;
+            return Ok(if self.current.is_some() { NextStep::More } else { IDLE });
+        };
+        let volume = progress.volume;
+        match progress.advance(&self.leader).await {
+            Ok(false) => self.current = Some(progress),
+            Ok(true) => {
+                self.leader.mark_examined(volume, progress.suspicion).await?;
+                self.backoffs.remove(&volume);
+            }
+            Err(error) => {
+                let (first, longest) = RETRY_DELAYS;
+                let pause =
+                    self.backoffs.get(&volume).map_or(first, |last| (2 * last.0).min(longest));
+                let partition = self.leader.partition.id();
+                tracing::info!(%partition, %volume, %error, ?pause, "cannot examine a volume");
+                self.backoffs.insert(volume, (pause, Instant::now() + pause));
+            }
+        }
+        Ok(NextStep::More)
+    }
+}
+
+impl ExaminationWorker {
+    pub(super) fn new(leader: PartitionLeader) -> Self {
+        Self { leader, current: None, backoffs: BTreeMap::new() }
+    }
+
+    /// Starts with the suspect whose last loss is the oldest, so that a volume that keeps losing chunks delays no
+    /// other.
+    fn begin(&self) -> Result<Option<ExaminationProgress>, Error> {
+        let suspects = self.leader.suspects()?;
+        if suspects.is_empty() {
+            return Ok(None);
+        }
+        let map = self.leader.node.registry.map()?;
+        let ready = suspects.into_iter().filter_map(|(id, suspicion)| {
+            let is_due = self.backoffs.get(&id).is_none_or(|(_, end)| *end <= Instant::now());
+            Some((
+                map.volume(id).filter(|volume| is_due && volume.liveness == Liveness::Up)?,
+                suspicion,
+            ))
+        });
+        Ok(ready.min_by_key(|(_, suspicion)| suspicion.since).map(|(volume, suspicion)| {
+            ExaminationProgress {
+                volume: volume.id,
+                suspicion,
+                has_checked_files: false,
+                cursor: Some(BlobId::NONE),
+                unread: Vec::new(),
+                // Chunks on a remote volume are not read, because the provider bills every byte.
+                reading_left: if volume.is_remote() { Duration::ZERO } else { CLEAN_READ_TIME },
+            }
+        }))
+    }
+}
+
+impl ExaminationProgress {
+    /// Runs one step, and returns whether the examination is complete.
+    async fn advance(&mut self, leader: &PartitionLeader) -> Result<bool, Error> {
+        // One step at a time on a node: all partitions examine the same disk.
+        let _guard = leader.node.workers.examination_lock.lock().await;
+        let map = leader.node.registry.map()?;
+        let volume = find_volume(&map, self.volume)?;
+        if !self.has_checked_files {
+            self.has_checked_files = leader.node.check_files(volume, self.suspicion.since).await?;
+        } else if !self.unread.is_empty() && !self.reading_left.is_zero() {
+            let batch = self.unread.split_off(self.unread.len().saturating_sub(STEP_CHUNKS));
+            let began = Instant::now();
+            self.reading_left = match queue_lost(leader, &batch).await? {
+                0 => self.reading_left.saturating_sub(began.elapsed()),
+                _ => CLEAN_READ_TIME,
+            };
+        } else if let Some(from) = self.cursor
+            && let Some(listing) =
+                leader.list_chunks(&map, [volume].into_iter(), VolumeArea::Chunks, from).await
+        {
+            if listing.volumes.is_empty() {
+                return Err(Error::unavailable("cannot list the chunks of the volume"));
+            }
+            self.unread = listing.chunks.iter().copied().collect();
+            let reconciled = leader.reconcile_listing(listing).await?;
+            self.unread.retain(|(chunk, _)| reconciled.next.is_none_or(|next| chunk.blob < next));
+            queue_lost(leader, &reconciled.unlisted).await?;
+            self.cursor = reconciled.next;
+        } else {
+            return Ok(true);
+        }
+        Ok(false)
+    }
+}
+
+/// Verifies chunks, and returns how many are lost. Their volume is already a suspect.
+async fn queue_lost(
+    leader: &PartitionLeader,
+    chunks: &[(ChunkName, VolumeId)],
+) -> Result<usize, Error> {
+    let verified = leader.verify_referenced(chunks).await?;
+    leader.queue_repairs(&verified).await?;
+    match verified.unknown.first() {
+        Some((chunk, _)) => Err(Error::unavailable(format!("chunk {chunk} cannot be verified"))),
+        None => Ok(verified.lost.len()),
+    }
+}

@@ -1,0 +1,179 @@
+//! Checks that a partition's chunks still exist on volumes that have restarted.
+//!
+//! Files may vanish while their server is off, and after a crash the server does not know which files it had. `cairn
+//! cluster health` waits for this check, for at most [`HEALTH_WAIT`]. The start numbers that were checked are stored as
+//! `settled` in the partition's record of the `scrub` worker.
+
+use super::{
+    IDLE, PartitionLeader, internal_error, reconcile::listing::VolumeArea, waits_for_recovery,
+};
+use crate::node::registry::VolumeStart;
+use futures::future::join_all;
+use model::{Administrative, BlobId, ClusterMap, Error, Liveness, VolumeId, Worker};
+use state::read;
+use std::{collections::BTreeMap, time::Duration};
+use tokio::time::Instant;
+use work::{BackgroundTask, NextStep, WorkMeter};
+
+/// The first and the maximum delay before a failed volume is checked again.
+const RETRY_DELAYS: (Duration, Duration) =
+    (Duration::from_millis(500), Duration::from_secs(10 * 60));
+
+/// How long `cairn cluster health` waits after a volume starts. A pass over a large partition takes hours.
+const HEALTH_WAIT: Duration = Duration::from_secs(5 * 60);
+
+/// The worker that checks restarted volumes. A new leader restarts an unfinished pass.
+pub(super) struct RestartWorker {
+    leader: PartitionLeader,
+    current: Option<RestartPass>,
+    /// For each volume, the start number for which a pass last began.
+    tried: BTreeMap<VolumeId, u64>,
+    idle_since: Instant,
+    pause: Duration,
+}
+
+/// One scan of the partition's blobs, for all volumes that have restarted.
+struct RestartPass {
+    /// The volumes to check. One that fails is dropped from this pass, and waits for the next.
+    volumes: BTreeMap<VolumeId, VolumeStart>,
+    has_checked_files: bool,
+    /// The first blob that is not reconciled yet; `None` after the last.
+    position: Option<BlobId>,
+}
+
+impl BackgroundTask for RestartWorker {
+    async fn step(&mut self, _: &WorkMeter) -> Result<NextStep, Error> {
+        self.begin()?;
+        let Some(mut pass) = self.current.take() else { return Ok(IDLE) };
+        let is_over = pass.advance(&self.leader).await;
+        self.idle_since = Instant::now();
+        if !is_over? {
+            self.current = Some(pass);
+            return Ok(NextStep::More);
+        }
+        if !pass.volumes.is_empty() {
+            let mut record =
+                read::passes(&*self.leader.partition.linearizable_view().await?, Worker::Scrub)
+                    .map_err(internal_error)?;
+            record.settled.extend(pass.volumes.iter().map(|(id, start)| (*id, start.number)));
+            self.leader.save_passes(Worker::Scrub, &mut record).await?;
+        }
+        Ok(IDLE)
+    }
+}
+
+impl RestartWorker {
+    pub(super) fn new(leader: PartitionLeader) -> Self {
+        let (tried, idle_since) = (BTreeMap::new(), Instant::now());
+        Self { leader, current: None, tried, idle_since, pause: RETRY_DELAYS.0 }
+    }
+
+    /// Starts a pass if one is due. Another restart replaces the current pass, which may last longer than
+    /// [`HEALTH_WAIT`].
+    fn begin(&mut self) -> Result<(), Error> {
+        let mut volumes = self.leader.unchecked_starts()?;
+        if volumes.is_empty() {
+            return Ok(());
+        }
+        let map = self.leader.node.registry.map()?;
+        volumes
+            .retain(|id, _| map.volume(*id).is_some_and(|volume| volume.liveness == Liveness::Up));
+        let is_new = volumes.iter().any(|(id, start)| self.tried.get(id) != Some(&start.number));
+        let may_retry = self.current.is_none() && self.idle_since.elapsed() >= self.pause;
+        if is_new || (may_retry && !volumes.is_empty()) {
+            self.pause = if is_new { RETRY_DELAYS.0 } else { (2 * self.pause).min(RETRY_DELAYS.1) };
+            self.tried.extend(volumes.iter().map(|(id, start)| (*id, start.number)));
+            let position = Some(BlobId::NONE);
+            self.current = Some(RestartPass { volumes, has_checked_files: false, position });
+        }
+        Ok(())
+    }
+}
+
+impl PartitionLeader {
+    /// The volume starts that this partition has not checked yet.
+    fn unchecked_starts(&self) -> Result<BTreeMap<VolumeId, VolumeStart>, Error> {
+        let registry = &self.node.registry;
+        let mut volumes = registry.volume_starts()?;
+        if volumes.is_empty() || !self.records_passes() {
+            return Ok(BTreeMap::new());
+        }
+        let map = registry.logged_map()?;
+        let record =
+            read::passes(&*self.partition.local_view(), Worker::Scrub).map_err(internal_error)?;
+        // Remote volumes are skipped: the provider bills for listing, and their chunks do not depend on the chunk
+        // server.
+        let needs_check = |volume: &model::Volume| {
+            volume.administrative != Administrative::Out && !volume.is_remote()
+        };
+        volumes.retain(|id, start| {
+            record.settled.get(id) != Some(&start.number)
+                && map.volume(*id).is_some_and(needs_check)
+        });
+        Ok(volumes)
+    }
+
+    /// The volumes whose check `cairn cluster health` waits for. There are none while the worker is inactive.
+    pub(super) fn awaited_starts(&self) -> Result<Vec<VolumeId>, Error> {
+        let pause = self.node.registry.settings().pause(Worker::Scrub, self.node.time());
+        if pause.is_some() || waits_for_recovery(Worker::Comparison, &self.partition) {
+            return Ok(Vec::new());
+        }
+        let starts = self.unchecked_starts()?.into_iter();
+        Ok(starts
+            .filter(|(_, start)| start.first_seen.elapsed() < HEALTH_WAIT)
+            .map(|(id, _)| id)
+            .collect())
+    }
+}
+
+impl RestartPass {
+    /// Runs one step, and returns whether the pass is complete.
+    async fn advance(&mut self, leader: &PartitionLeader) -> Result<bool, Error> {
+        let map = leader.node.registry.map()?;
+        self.volumes
+            .retain(|id, _| map.volume(*id).is_some_and(|volume| volume.liveness == Liveness::Up));
+        let Some(from) = self.position.filter(|_| !self.volumes.is_empty()) else {
+            return Ok(true);
+        };
+        if !self.has_checked_files {
+            self.check_files(leader, &map).await;
+            return Ok(false);
+        }
+        let volumes: Vec<_> = self.volumes.keys().filter_map(|id| map.volume(*id)).collect();
+        let listed = leader.list_chunks(&map, volumes.into_iter(), VolumeArea::Chunks, from).await;
+        let Some(listing) = listed else { return Ok(true) };
+        self.volumes.retain(|id, _| listing.volumes.contains(id));
+        let reconciled = leader.reconcile_listing(listing).await?;
+        let confirmed = leader.confirm_damage(&reconciled.unlisted).await?;
+        for (_, volume) in &confirmed.unknown {
+            self.volumes.remove(volume);
+        }
+        self.position = reconciled.next;
+        let chunks = reconciled.seen.values().sum::<u64>();
+        let rate = || leader.node.registry.settings().rate(Worker::Comparison);
+        leader.node.workers.rate_limiter(Worker::Comparison, None).acquire(chunks, rate).await;
+        Ok(false)
+    }
+
+    /// Asks the volumes to check their files, because after a clean stop the index still lists files that were removed
+    /// since.
+    async fn check_files(&mut self, leader: &PartitionLeader, map: &ClusterMap) {
+        let mut checks = Vec::new();
+        for (&id, &VolumeStart { first_seen: seen, .. }) in &self.volumes {
+            if let Some(volume) = map.volume(id) {
+                checks.push(async move { (id, leader.node.check_files(volume, seen).await) });
+            }
+        }
+        self.has_checked_files = true;
+        for (volume, response) in join_all(checks).await {
+            match response {
+                Ok(done) => self.has_checked_files &= done,
+                Err(error) => {
+                    tracing::info!(%volume, %error, "a volume cannot check its chunk files");
+                    self.volumes.remove(&volume);
+                }
+            }
+        }
+    }
+}
