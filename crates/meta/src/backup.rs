@@ -1,6 +1,6 @@
 //! Backups of the metadata: one file with a snapshot of every partition.
 //!
-//! | bytes | content |
+//! | bytes | field |
 //! |---|---|
 //! | 8 | `CAIRNBK1` |
 //! | 16 | the cluster's id |
@@ -8,24 +8,26 @@
 //! | any | a snapshot (`CAIRNSP2`) of each data partition, then of the directory |
 //! | 32 | BLAKE3 over the first 40 bytes and the hash that ends each snapshot |
 //!
-//! The directory comes last, so it knows every volume that the others name. A backup holds the hashes of
-//! users' keys, the sealed keys of S3, and small contents that waited for a pack.
+//! The directory comes last, so it lists every volume that the others use. A backup holds the hashes of
+//! users' keys, the encrypted S3 secret keys, and inline data that was not packed yet.
 
 mod live;
 mod offline;
 mod restore;
+mod schedule;
 
 pub use offline::offline;
-pub use restore::{Origin, Restored, restore};
+pub use restore::{RestoreSource, RestoredNode, restore};
+pub use schedule::BackupSchedule;
 
 use crate::{
     Error,
-    raft::{self, EachPair, Encoder, Format},
+    consensus::raft::{self, EachPair, SnapshotEncoder, SnapshotFormat},
 };
-use disk::{Disk, File, Mode};
-use model::{ClusterId, PartitionId};
+use disk::{Disk, File, OpenMode};
+use model::{ClusterId, PartitionId, level};
 use serde::Serialize;
-use state::read::Inventory;
+use state::read::RecordInventory;
 use std::{io, path::Path, sync::Arc};
 
 const MAGIC: &[u8; 8] = b"CAIRNBK1";
@@ -33,18 +35,18 @@ const HEADER_BYTES: usize = 40;
 
 /// The first bytes of a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct Header {
+pub struct BackupHeader {
     /// The cluster.
     pub cluster: ClusterId,
-    /// When it was begun, in microseconds since 1970.
+    /// When the backup started, in microseconds since 1970.
     pub time: u64,
     /// The highest feature level of its partitions.
     pub level: u32,
-    /// Data partitions.
+    /// The number of data partitions.
     pub partitions: u32,
 }
 
-impl Header {
+impl BackupHeader {
     fn encode(&self) -> Vec<u8> {
         let (time, level, partitions) =
             (self.time.to_le_bytes(), self.level.to_le_bytes(), self.partitions.to_le_bytes());
@@ -64,53 +66,53 @@ impl Header {
     }
 
     /// The partitions in the order of the file.
-    fn order(&self) -> impl Iterator<Item = PartitionId> + use<> {
+    fn partitions_in_file_order(&self) -> impl Iterator<Item = PartitionId> + use<> {
         (1..=self.partitions).map(PartitionId).chain([PartitionId::DIRECTORY])
     }
 
-    /// The hash that ends the file, before any snapshot is in it.
+    /// The hasher for the file's final hash, before any snapshot is added.
     fn hasher(&self) -> blake3::Hasher {
         blake3::Hasher::new().update(&self.encode()).clone()
     }
 }
 
-/// A restore gives every partition a new log, so a backup says nothing of the old one.
-fn encoder() -> io::Result<Encoder> {
-    Encoder::new(Format::Compressed, &Default::default())
+/// A restore gives every partition a new log, so a backup omits the old log position and membership.
+fn encoder() -> io::Result<SnapshotEncoder> {
+    SnapshotEncoder::new(SnapshotFormat::Compressed, &Default::default())
 }
 
-/// A backup that was found whole.
+/// A backup that passed verification.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct Checked {
+pub struct VerifiedBackup {
     /// Its header.
     #[serde(flatten)]
-    pub header: Header,
-    /// Containers in it.
+    pub header: BackupHeader,
+    /// The number of containers.
     pub containers: u64,
-    /// Versions of objects, and delete markers.
+    /// The number of versions and delete markers.
     pub versions: u64,
-    /// Bytes of the file.
+    /// The size of the file.
     pub bytes: u64,
 }
 
-/// Reads all of a backup, and compares each partition's records with the hash that it kept of them.
+/// Reads a whole backup, and verifies each partition's records against the partition's stored hash.
 ///
 /// # Errors
-/// The file is no backup, is damaged, or is of a newer release.
-pub fn check(disk: &dyn Disk, path: &Path) -> Result<Checked, Error> {
-    let mut reader = Reader::open(disk, path)?;
+/// The file is not a backup, is damaged, or comes from a newer release.
+pub fn check(disk: &dyn Disk, path: &Path) -> Result<VerifiedBackup, Error> {
+    let mut reader = BackupReader::open(disk, path)?;
     let (mut containers, mut versions) = (0, 0);
-    for partition in reader.header.order() {
-        let mut inventory = Inventory::default();
-        let read = reader.next(&mut |key, value| {
+    for partition in reader.header.partitions_in_file_order() {
+        let mut inventory = RecordInventory::default();
+        let read = reader.read_partition(&mut |key, value| {
             inventory.add(key, value);
             Ok(())
         });
         read.map_err(|error| damaged(path, format_args!("partition {partition}: {error}")))?;
-        if !inventory.is_sound() {
+        if !inventory.is_intact() {
             return Err(damaged(
                 path,
-                format_args!("the records of partition {partition} do not fit its hash"),
+                format_args!("the records of partition {partition} do not match its hash"),
             ));
         }
         (containers, versions) = (containers + inventory.containers, versions + inventory.versions);
@@ -119,48 +121,55 @@ pub fn check(disk: &dyn Disk, path: &Path) -> Result<Checked, Error> {
     let read =
         reader.file.read_at(&mut end, reader.offset).map_err(|error| damaged(path, error))?;
     if end[..read] != *reader.hash.finalize().as_bytes() {
-        return Err(damaged(path, "it does not end with the hash of its parts"));
+        return Err(damaged(path, "its final hash does not match"));
     }
-    Ok(Checked { header: reader.header, containers, versions, bytes: reader.offset + read as u64 })
+    Ok(VerifiedBackup {
+        header: reader.header,
+        containers,
+        versions,
+        bytes: reader.offset + read as u64,
+    })
 }
 
 fn damaged(path: &Path, why: impl std::fmt::Display) -> Error {
     Error::Backup {
         path: path.into(),
-        why: format!("the backup is damaged ({why}): take another one"),
+        why: format!("the backup is damaged ({why}): use another one"),
     }
 }
 
-struct Reader {
+struct BackupReader {
     file: Arc<dyn File>,
-    header: Header,
+    header: BackupHeader,
     offset: u64,
     hash: blake3::Hasher,
 }
 
-impl Reader {
+impl BackupReader {
     fn open(disk: &dyn Disk, path: &Path) -> Result<Self, Error> {
         let io = |source| Error::Io { action: "read", path: path.into(), source };
-        let refused = |why: String| Error::Backup { path: path.into(), why };
-        let (file, mut bytes) = (disk.open(path, Mode::Read).map_err(io)?, [0; HEADER_BYTES]);
+        let rejected = |why: String| Error::Backup { path: path.into(), why };
+        let (file, mut bytes) = (disk.open(path, OpenMode::Read).map_err(io)?, [0; HEADER_BYTES]);
         let read = file.read_at(&mut bytes, 0).map_err(io)?;
-        let header = Header::decode(&bytes[..read]).ok_or_else(|| {
-            refused(
-                "it is no file that `cairn backup` wrote; if it is compressed, unpack it first"
+        let header = BackupHeader::decode(&bytes[..read]).ok_or_else(|| {
+            rejected(
+                "this is not a file written by `cairn backup`; if it is compressed, \
+                 decompress it first"
                     .to_owned(),
             )
         })?;
-        if header.level > state::FEATURE_LEVEL {
-            let (level, known) = (header.level, state::FEATURE_LEVEL);
-            return Err(refused(format!(
-                "it is of level {level}, and this program knows {known}: use the newer release"
+        if header.level > level::HIGHEST {
+            let (level, highest) = (header.level, level::HIGHEST);
+            return Err(rejected(format!(
+                "the backup has feature level {level}, but this program supports only levels \
+                 up to {highest}: use the newer release"
             )));
         }
         Ok(Self { file, header, offset: HEADER_BYTES as u64, hash: header.hasher() })
     }
 
     /// Reads the next partition.
-    fn next(&mut self, each: &mut EachPair<'_>) -> io::Result<()> {
+    fn read_partition(&mut self, each: &mut EachPair<'_>) -> io::Result<()> {
         let (_, hash) = raft::scan_at(&*self.file, &mut self.offset, each)?;
         self.hash.update(hash.as_bytes());
         Ok(())

@@ -1,34 +1,36 @@
-//! The backup of a node that runs.
+//! Online backup of a running node.
 
-use super::{Header, encoder};
+use super::{BackupHeader, encoder};
 use crate::{
-    admission::PAUSE,
+    consensus::{
+        partition::{DEADLINE, Partition},
+        raft::SnapshotEncoder,
+    },
     node::Node,
-    partition::{DEADLINE, Partition},
-    raft::Encoder,
+    startup::admission::RETRY_DELAY,
 };
 use bytes::Bytes;
 use futures::{Stream, StreamExt, stream};
+use kvstore::Read;
 use model::{Error, PartitionId};
 use std::collections::VecDeque;
-use store::Read;
 use tokio::time::Instant;
 
 impl Node {
-    /// The bytes of a backup with everything that was acknowledged before. Writes go on meanwhile. The
-    /// stream ends with an error if a partition has no leader.
+    /// Streams a backup that includes everything acknowledged before the call. Writes continue meanwhile. The
+    /// stream fails if a partition has no leader.
     pub fn backup(&self) -> Result<impl Stream<Item = Result<Bytes, Error>> + Send + use<>, Error> {
-        let map = self.0.registry.logged()?;
-        let header = Header {
+        let map = self.registry.logged_map()?;
+        let header = BackupHeader {
             cluster: map.cluster,
             time: self.time(),
-            level: self.0.partitions.values().map(Partition::level).max().unwrap_or(0),
+            level: self.partitions.values().map(Partition::feature_level).max().unwrap_or(0),
             partitions: map.partitions.len() as u32,
         };
-        let writer = Writer {
+        let writer = BackupWriter {
             node: self.clone(),
-            left: header.order().collect(),
-            at: None,
+            remaining: header.partitions_in_file_order().collect(),
+            current: None,
             hash: Some(header.hasher()),
         };
         let rest = stream::try_unfold(writer, |mut writer| async move {
@@ -38,30 +40,31 @@ impl Node {
     }
 }
 
-struct Writer {
+struct BackupWriter {
     node: Node,
-    left: VecDeque<PartitionId>,
+    remaining: VecDeque<PartitionId>,
     /// The partition that is being written.
-    at: Option<(Encoder, Box<dyn Read>)>,
-    /// `None` once it is written.
+    current: Option<(SnapshotEncoder, Box<dyn Read>)>,
+    /// `None` once the final hash is written.
     hash: Option<blake3::Hasher>,
 }
 
-impl Writer {
+impl BackupWriter {
     async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
         let failed = |error: std::io::Error| Error::internal(format!("the backup failed: {error}"));
         loop {
-            let Some((mut encoder, view)) = self.at.take() else {
-                let Some(id) = self.left.pop_front() else {
+            let Some((mut encoder, view)) = self.current.take() else {
+                let Some(id) = self.remaining.pop_front() else {
                     return Ok(self.hash.take().map(|hash| hash.finalize().as_bytes().to_vec()));
                 };
-                self.at = Some((encoder().map_err(failed)?, view_of(&self.node, id).await?));
+                self.current =
+                    Some((encoder().map_err(failed)?, current_view(&self.node, id).await?));
                 continue;
             };
             let next = move || (encoder.next(&*view), encoder, view);
-            let (bytes, encoder, view) = disk::offload(&*self.node.0.seams.disk, next).await;
+            let (bytes, encoder, view) = disk::offload(&*self.node.seams.disk, next).await;
             if let Some(bytes) = bytes.map_err(failed)? {
-                self.at = Some((encoder, view));
+                self.current = Some((encoder, view));
                 return Ok(Some(bytes));
             }
             self.hash.iter_mut().for_each(|hash| _ = hash.update(encoder.hash().as_bytes()));
@@ -69,16 +72,17 @@ impl Writer {
     }
 }
 
-/// An election is waited for.
-async fn view_of(node: &Node, id: PartitionId) -> Result<Box<dyn Read>, Error> {
+/// Returns an up-to-date view of a partition, waiting for an election if necessary.
+async fn current_view(node: &Node, id: PartitionId) -> Result<Box<dyn Read>, Error> {
     let (partition, started) = (node.partition(id)?, Instant::now());
     while let Err(error) = node.catch_up(partition).await {
         if started.elapsed() >= DEADLINE {
             return Err(Error::unavailable(format!(
-                "the backup is broken off: {error}. If most metadata nodes are lost, use --offline"
+                "the backup was aborted: {error}. If a majority of the metadata nodes is \
+                 lost, use --offline"
             )));
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
-    Ok(partition.local())
+    Ok(partition.local_view())
 }

@@ -1,36 +1,37 @@
-//! The backup of nodes that are stopped: the survivors of a lost majority, or copies of data directories.
+//! Offline backup of stopped nodes: the survivors of a lost majority, or copies of data directories.
 
-use super::{Header, encoder};
+use super::{BackupHeader, encoder};
 use crate::{
     Config, Error, Seams,
-    identity::Identity,
-    node::{PartitionStores, open_log, open_stores},
-    raft::{LogId, LogStore, Machine, SnapshotDir},
+    consensus::raft::{LogId, LogStore, SnapshotDir, StateMachine},
+    node::{open_log, open_stores},
+    seams::PartitionStores,
+    storage::identity::NodeIdentity,
 };
 use boxed::boxed;
+use kvstore::{Change, Read};
 use model::{ClusterId, PartitionId};
 use state::read;
 use std::{io, path::PathBuf, sync::Arc};
-use store::{Change, Read};
 use wal::Wal;
 
-/// Writes a backup to `out`. Each partition is taken from the directory whose log goes furthest, with all
-/// entries in it. The directories are opened as by a start, and can still be started afterwards.
+/// Writes a backup to `out`. Each partition is taken from the directory with the longest log, including all entries of
+/// that log. The directories are opened as at a normal start, and can still be started afterwards.
 ///
 /// # Errors
-/// A directory is in use, damaged, or of another cluster than the first.
+/// A directory is in use, is damaged, or belongs to another cluster than the first.
 #[boxed]
 pub async fn offline(
     configs: &[Config],
     seams: &Seams,
     out: &mut (dyn io::Write + Send),
 ) -> Result<(), Error> {
-    let mut survivors = Vec::<Survivor>::new();
+    let mut survivors = Vec::<StoppedNode>::new();
     for config in configs {
-        let next = Survivor::open(config, seams).await?;
+        let next = StoppedNode::open(config, seams).await?;
         if let Some(first) = survivors.first().filter(|first| first.cluster != next.cluster) {
             let why = format!(
-                "it is of another cluster than {}: leave one of them out",
+                "it belongs to another cluster than {}: omit one of them",
                 first.dir.display()
             );
             return Err(Error::Backup { path: next.dir, why });
@@ -39,25 +40,28 @@ pub async fn offline(
     }
     let Some(first) = survivors.first() else { return Ok(()) };
     let (cluster, partitions) = (first.cluster, first.identity.partitions);
-    let level = survivors.iter().map(|it| it.identity.level).max().unwrap_or(0);
-    let header = Header { cluster, time: (seams.clock)(), level, partitions };
-    let unwritten =
+    let level = survivors.iter().map(|survivor| survivor.identity.level).max().unwrap_or(0);
+    let header = BackupHeader { cluster, time: (seams.clock)(), level, partitions };
+    let write_failed =
         |source| Error::Io { action: "write the backup of", path: first.dir.clone(), source };
     let mut hash = header.hasher();
-    out.write_all(&header.encode()).map_err(unwritten)?;
-    for id in header.order() {
+    out.write_all(&header.encode()).map_err(write_failed)?;
+    for id in header.partitions_in_file_order() {
         let mut replicas = Vec::new();
         for survivor in &survivors {
-            let unread = |source| Error::Io { action: "read", path: survivor.dir.clone(), source };
-            replicas.push(survivor.replica(id, seams).await.map_err(unread)?);
+            let read_failed =
+                |source| Error::Io { action: "read", path: survivor.dir.clone(), source };
+            replicas.push(survivor.replica(id, seams).await.map_err(read_failed)?);
         }
-        let Some(Replica { view, changes, .. }) = replicas.into_iter().max_by_key(|it| it.reach)
+        let Some(OfflineReplica { view, changes, .. }) =
+            replicas.into_iter().max_by_key(|replica| replica.position)
         else {
             continue;
         };
-        let (view, mut encoder) = (state::overlaid(&*view, changes), encoder().map_err(unwritten)?);
-        while let Some(bytes) = encoder.next(&view).map_err(unwritten)? {
-            out.write_all(&bytes).map_err(unwritten)?;
+        let (view, mut encoder) =
+            (state::overlaid(&*view, changes), encoder().map_err(write_failed)?);
+        while let Some(bytes) = encoder.next(&view).map_err(write_failed)? {
+            out.write_all(&bytes).map_err(write_failed)?;
         }
         hash.update(encoder.hash().as_bytes());
     }
@@ -65,30 +69,32 @@ pub async fn offline(
         let path = survivor.dir.join("log");
         survivor.wal.close().await.map_err(|source| Error::Log { path, source: source.into() })?;
     }
-    out.write_all(hash.finalize().as_bytes()).map_err(unwritten)
+    out.write_all(hash.finalize().as_bytes()).map_err(write_failed)
 }
 
-struct Survivor {
+struct StoppedNode {
     dir: PathBuf,
     cluster: ClusterId,
-    identity: Identity,
+    identity: NodeIdentity,
     wal: Wal,
     stores: Arc<dyn PartitionStores>,
 }
 
-struct Replica {
-    /// Its era and its last entry.
-    reach: (u64, Option<LogId>),
+struct OfflineReplica {
+    /// Its generation and its last log entry.
+    position: (u64, Option<LogId>),
     view: Box<dyn Read>,
     changes: Vec<Change>,
 }
 
-impl Survivor {
+impl StoppedNode {
     async fn open(config: &Config, seams: &Seams) -> Result<Self, Error> {
         let dir = config.data_dir.clone();
-        let found = Identity::read(&*seams.disk, &dir)?.and_then(|it| Some((it.cluster?, it)));
-        let Some((cluster, identity)) = found else {
-            let why = "it is not the directory of a member: name the one with `node.json` in it";
+        let membership = NodeIdentity::read(&*seams.disk, &dir)?
+            .and_then(|identity| Some((identity.cluster?, identity)));
+        let Some((cluster, identity)) = membership else {
+            let why = "this is not the data directory of a cluster member: specify the directory that \
+             contains `node.json`";
             return Err(Error::Backup { path: dir, why: why.to_owned() });
         };
         Ok(Self {
@@ -100,18 +106,26 @@ impl Survivor {
         })
     }
 
-    async fn replica(&self, id: PartitionId, seams: &Seams) -> io::Result<Replica> {
+    async fn replica(&self, id: PartitionId, seams: &Seams) -> io::Result<OfflineReplica> {
         let name = format!("p{id}");
         let store = self.stores.partition(&name).map_err(io::Error::other)?;
         let snapshots =
             SnapshotDir::open(seams.disk.clone(), self.dir.join("snapshots").join(name))?;
         let log = LogStore::new(self.identity.id.0, id.0, self.wal.clone());
-        let (changed, reached) = Default::default();
-        let mut machine =
-            Machine::open(id, seams.disk.clone(), store.clone(), snapshots, log, changed, reached)?;
-        machine.reach_snapshot().await?;
-        let ((last, changes), view) = (machine.rest_of_log().await?, store.snapshot());
-        let era = read::recovery(&*view).map_err(io::Error::other)?.map_or(0, |it| it.era);
-        Ok(Replica { reach: (era, last), view, changes })
+        let (changed, applied_state) = Default::default();
+        let mut machine = StateMachine::open(
+            id,
+            seams.disk.clone(),
+            store.clone(),
+            snapshots,
+            log,
+            changed,
+            applied_state,
+        )?;
+        machine.catch_up_to_snapshot().await?;
+        let ((last, changes), view) = (machine.unapplied_changes().await?, store.snapshot());
+        let generation =
+            read::recovery(&*view).map_err(io::Error::other)?.map_or(0, |recovery| recovery.era);
+        Ok(OfflineReplica { position: (generation, last), view, changes })
     }
 }

@@ -1,43 +1,43 @@
-//! Makes a new cluster of one node out of a backup.
+//! Creates a new single-node cluster from a backup.
 //!
-//! The node has a new id, the old cluster's id, and a new era. `node.json` is written last, so a restore that
-//! was broken off is no node.
+//! The node gets a new id, the old cluster's id, and a new generation. `node.json` is written last, so an
+//! interrupted restore does not leave a usable node.
 
-use super::{Checked, Reader, check};
+use super::{BackupReader, VerifiedBackup, check};
 use crate::{
     Config, Error, Seams,
-    identity::Identity,
+    consensus::raft::{self, LogStore, MAX_BATCH, SnapshotDir},
     node::open_log,
-    raft::{self, LogStore, MAX_BATCH, SnapshotDir},
+    storage::identity::NodeIdentity,
 };
 use boxed::boxed;
-use model::{ClusterId, ContainerId, NodeId, PartitionId};
+use kvstore::Store;
+use model::{ClusterId, ContainerId, NodeId, PartitionId, level};
 use serde::Serialize;
-use state::{BeginRecovery, Command, Entry, FEATURE_LEVEL, Failure, InitCluster, read};
+use state::{BeginRecovery, Command, Entry, Failure, InitCluster, read};
 use std::{collections::BTreeMap, path::Path, sync::Arc};
-use store::Store;
 
-/// The clock of this machine may be so many microseconds behind that of the backup.
+/// How far this host's clock may be behind the backup's time, in microseconds.
 const CLOCK_SLACK: u64 = 5_000_000;
 
 /// The source of a restore.
 #[derive(Debug, Clone, Copy)]
-pub enum Origin<'a> {
+pub enum RestoreSource<'a> {
     /// A backup file.
     Backup(&'a Path),
-    /// None: the metadata of this cluster begin empty, and all its chunks are unclaimed.
+    /// No backup: the cluster starts with empty metadata, and all its chunks are unreferenced.
     Nothing(ClusterId),
 }
 
 /// A node that was restored.
 #[derive(Debug, Clone, Serialize)]
-pub struct Restored {
+pub struct RestoredNode {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The new era.
+    /// The cluster's new generation ("era" in JSON).
     pub era: u64,
     /// The backup, if there was one.
-    pub backup: Option<Checked>,
+    pub backup: Option<VerifiedBackup>,
 }
 
 /// Writes the data directory of `config`, which must be empty.
@@ -46,104 +46,112 @@ pub struct Restored {
 /// The directory is not empty, the backup is damaged or of a newer release, or the clock is behind it.
 #[boxed]
 pub async fn restore(
-    origin: Origin<'_>,
+    restore_source: RestoreSource<'_>,
     config: &Config,
     seams: &Seams,
-) -> Result<Restored, Error> {
+) -> Result<RestoredNode, Error> {
     let (disk, dir, now) = (&*seams.disk, &config.data_dir, (seams.clock)());
-    let unwritten = |source| Error::Io { action: "write", path: dir.clone(), source };
-    disk.create_dir_all(dir).map_err(unwritten)?;
+    let write_failed = |source| Error::Io { action: "write", path: dir.clone(), source };
+    disk.create_dir_all(dir).map_err(write_failed)?;
     if disk
         .read_dir(dir)
-        .map_err(unwritten)?
+        .map_err(write_failed)?
         .iter()
-        .any(|it| !["lock", "lost+found", "secret"].contains(&&*it.name))
+        .any(|entry| !["lock", "lost+found", "secret"].contains(&&*entry.name))
     {
-        let why =
-            "it is not empty, and a restore replaces nothing: name a new directory".to_owned();
+        let why = "it is not empty, and a restore never overwrites data: specify a new directory"
+            .to_owned();
         return Err(Error::Identity { path: dir.clone(), why });
     }
-    let (cluster, backup) = match origin {
-        Origin::Backup(path) => checked(path, seams).map(|it| (it.header.cluster, Some(it)))?,
-        Origin::Nothing(cluster) => (cluster, None),
+    let (cluster, backup) = match restore_source {
+        RestoreSource::Backup(path) => verify_backup_and_clock(path, seams)
+            .map(|backup| (backup.header.cluster, Some(backup)))?,
+        RestoreSource::Nothing(cluster) => (cluster, None),
     };
-    let partitions = backup.map_or(config.partitions, |it| it.header.partitions);
+    let partitions = backup.map_or(config.partitions, |backup| backup.header.partitions);
     let node = model::Node {
-        id: NodeId(u64::from_le_bytes(seams.bytes()).max(1)),
+        id: NodeId(u64::from_le_bytes(seams.random_bytes()).max(1)),
         address: config.address.clone(),
     };
-    let (opened, mut stores) = (seams.stores.open(&dir.join("state"))?, BTreeMap::new());
+    let (all_stores, mut stores) = (seams.stores.open(&dir.join("state"))?, BTreeMap::new());
     for id in (0..=partitions).map(PartitionId) {
-        stores.insert(id, opened.partition(&format!("p{id}"))?);
+        stores.insert(id, all_stores.partition(&format!("p{id}"))?);
     }
-    if let Origin::Backup(path) = origin {
-        let mut reader = Reader::open(disk, path)?;
-        for id in reader.header.order() {
-            raft::fill(&*stores[&id], Vec::new(), |each| reader.next(each)).map_err(unwritten)?;
+    if let RestoreSource::Backup(path) = restore_source {
+        let mut reader = BackupReader::open(disk, path)?;
+        for id in reader.header.partitions_in_file_order() {
+            raft::fill_store(&*stores[&id], Vec::new(), |each| reader.read_partition(each))
+                .map_err(write_failed)?;
         }
     }
-    let unfit = |failure: Failure| Error::Identity { path: dir.clone(), why: failure.to_string() };
-    let mut editor = Editor::new(stores, now).map_err(unfit)?;
+    let unusable =
+        |failure: Failure| Error::Identity { path: dir.clone(), why: failure.to_string() };
+    let mut editor = StateEditor::new(stores, now).map_err(unusable)?;
     if backup.is_none() {
         let (policies, default_policy) = (config.all_policies(), config.default_policy.clone());
-        let first = InitCluster {
+        let init = InitCluster {
             cluster,
             nodes: vec![node.clone()],
             partitions,
             policies,
             default_policy,
         };
-        editor.apply(PartitionId::DIRECTORY, Command::InitCluster(first)).map_err(unfit)?;
+        editor.apply(PartitionId::DIRECTORY, Command::InitCluster(init)).map_err(unusable)?;
     }
     let begin = BeginRecovery {
-        era: editor.era,
-        backup: backup.map_or(0, |it| it.header.time),
+        generation: editor.generation,
+        backup_time: backup.map_or(0, |backup| backup.header.time),
         node: node.clone(),
     };
-    editor.begin_recovery(&begin).map_err(unfit)?;
+    editor.begin_recovery(&begin).map_err(unusable)?;
 
     let (wal, index) = (open_log(config, seams).await?, editor.last_index());
     for (id, store) in &editor.stores {
         let snapshots = SnapshotDir::open(seams.disk.clone(), dir.join(format!("snapshots/p{id}")))
-            .map_err(unwritten)?;
+            .map_err(write_failed)?;
         let log = LogStore::new(node.id.0, id.0, wal.clone());
-        raft::plant(&node, index, &**store, &snapshots, log).await.map_err(unwritten)?;
+        raft::create_group(&node, index, &**store, &snapshots, log).await.map_err(write_failed)?;
     }
     wal.close()
         .await
         .map_err(|source| Error::Log { path: dir.join("log"), source: source.into() })?;
-    let mut identity = Identity::new(node.id, partitions);
+    let mut identity = NodeIdentity::new(node.id, partitions);
     identity.cluster = Some(cluster);
     identity.save(disk, dir)?;
-    Ok(Restored { cluster, era: editor.era, backup })
+    Ok(RestoredNode { cluster, era: editor.generation, backup })
 }
 
-fn checked(path: &Path, seams: &Seams) -> Result<Checked, Error> {
+fn verify_backup_and_clock(path: &Path, seams: &Seams) -> Result<VerifiedBackup, Error> {
     let backup = check(&*seams.disk, path)?;
     if (seams.clock)() + CLOCK_SLACK < backup.header.time {
-        let why = "the backup was made later than this machine's clock says it is: set the clock";
+        let why = "the backup is newer than this machine's clock: correct the clock";
         return Err(Error::Backup { path: path.into(), why: why.to_owned() });
     }
     Ok(backup)
 }
 
 /// Applies commands to the stores, in place of a log.
-struct Editor {
+struct StateEditor {
     stores: BTreeMap<PartitionId, Arc<dyn Store>>,
     now: u64,
-    era: u64,
+    generation: u64,
     commands: u64,
 }
 
-impl Editor {
+impl StateEditor {
     fn new(stores: BTreeMap<PartitionId, Arc<dyn Store>>, now: u64) -> Result<Self, Failure> {
-        let before =
-            read::recovery(&*stores[&PartitionId::DIRECTORY].snapshot())?.map_or(0, |it| it.era);
-        Ok(Self { stores, now, era: (now / 1_000_000).max(before + 1), commands: 0 })
+        let previous_generation = read::recovery(&*stores[&PartitionId::DIRECTORY].snapshot())?
+            .map_or(0, |recovery| recovery.era);
+        Ok(Self {
+            stores,
+            now,
+            generation: (now / 1_000_000).max(previous_generation + 1),
+            commands: 0,
+        })
     }
 
     fn last_index(&self) -> u64 {
-        BeginRecovery::first_number(self.era) + self.commands / MAX_BATCH as u64
+        BeginRecovery::first_number(self.generation) + self.commands / MAX_BATCH as u64
     }
 
     fn apply(&mut self, id: PartitionId, command: Command) -> Result<(), Failure> {
@@ -156,25 +164,26 @@ impl Editor {
         Ok(applied.reply.map(drop)?)
     }
 
-    /// The partitions of a backup are of different moments, so every container tells its account anew, and so
-    /// does every one that is listed and gone.
+    /// Raises the feature level and begins the recovery in every partition. The partitions of a backup were captured at
+    /// different times, so it then refreshes each container's entry in its account's listing, including the entries of
+    /// containers that no longer exist.
     fn begin_recovery(&mut self, begin: &BeginRecovery) -> Result<(), Failure> {
         let Some(map) = read::cluster_map(&*self.stores[&PartitionId::DIRECTORY].snapshot())?
         else {
             return Err(model::Error::invalid(
-                "the backup was made before the cluster was founded",
+                "the backup was made before the cluster was bootstrapped",
             )
             .into());
         };
         for id in Vec::from_iter(self.stores.keys().copied()) {
-            self.apply(id, Command::RaiseFeatureLevel { level: FEATURE_LEVEL })?;
+            self.apply(id, Command::RaiseFeatureLevel { level: level::HIGHEST })?;
             self.apply(id, Command::BeginRecovery(begin.clone()))?;
         }
-        for id in map.partitions.iter().map(|it| it.id) {
+        for id in map.partitions.iter().map(|partition| partition.id) {
             let (view, mut after) = (self.stores[&id].snapshot(), None);
             loop {
-                let (found, next) = read::find_containers(&*view, None, after.as_ref())?;
-                for (account, container) in found {
+                let (containers, next) = read::find_containers(&*view, None, after.as_ref())?;
+                for (account, container) in containers {
                     self.apply(id, Command::RefreshContainer { account, container })?;
                 }
                 after = next;

@@ -1,0 +1,112 @@
+//! When the next backup is due, and when the last one was stored.
+//!
+//! A due backup is recorded as the current pass of the `backup` worker in the directory partition, so it survives
+//! restarts and leader changes. The epoch of that pass is 0 unless an operator requested the backup.
+
+use crate::{consensus::partition::RequestError, node::Node};
+use boxed::boxed;
+use model::{
+    BACKUPS_CONTAINER, ContainerId, Error, ErrorKind, ListQuery, Passes, SYSTEM_ACCOUNT, Stage,
+    Subject, Worker, WorkerPass, WorkerReport,
+};
+use state::{AdvanceWorker, Command, Failure, read};
+
+/// How many backups to list. Their names sort by time, and only a few are kept.
+const LIST_LIMIT: u32 = 10;
+
+/// The record of the next backup.
+pub struct BackupSchedule {
+    passes: Passes,
+}
+
+impl BackupSchedule {
+    /// The time at which the backup became due, in microseconds since 1970. `None` if no backup is due.
+    pub fn due_since(&self) -> Option<u64> {
+        Some(self.passes.current.as_ref()?.began)
+    }
+
+    /// Whether an operator requested the backup.
+    pub fn is_requested(&self) -> bool {
+        self.passes.current.as_ref().is_some_and(|pass| pass.epoch > 0)
+    }
+}
+
+impl Node {
+    /// Reads the record of the next backup.
+    pub fn backup_schedule(&self) -> Result<BackupSchedule, Error> {
+        read::passes(&*self.directory().local_view(), Worker::Backup)
+            .map(|passes| BackupSchedule { passes })
+            .map_err(internal_error)
+    }
+
+    /// Records that a backup is due from now on, or that none is. Fails with a conflict if the record has changed
+    /// since `before` was read.
+    #[boxed]
+    pub async fn set_backup_due(&self, before: BackupSchedule, is_due: bool) -> Result<(), Error> {
+        Ok(self.record_due(before, is_due.then_some(0)).await?)
+    }
+
+    /// Records an operator's request for a backup.
+    pub(crate) async fn request_backup(&self) -> Result<(), RequestError> {
+        drop(self.directory().linearizable_view().await?);
+        if self.directory().recovery().is_some() {
+            let why =
+                "no backup can be stored during a recovery: run `cairn recovery finish` first";
+            return Err(Error::new(ErrorKind::Conflict, Subject::Request, why).into());
+        }
+        let epoch = self.registry.logged_map()?.epoch + 1;
+        match self.record_due(self.backup_schedule()?, Some(epoch)).await {
+            Err(RequestError::Failed(error)) if error.kind == ErrorKind::Conflict => {
+                Err(Error::unavailable("the backup schedule was changed concurrently: try again")
+                    .into())
+            }
+            recorded => recorded,
+        }
+    }
+
+    async fn record_due(
+        &self,
+        before: BackupSchedule,
+        epoch: Option<u64>,
+    ) -> Result<(), RequestError> {
+        let current = epoch.map(|epoch| WorkerPass::new(epoch, self.time(), Stage::Walk));
+        let command =
+            AdvanceWorker { worker: Worker::Backup, passes: Passes { current, ..before.passes } };
+        let command = Command::AdvanceWorker(Box::new(command));
+        self.directory().propose(self.now(), None, command).await.map(drop)
+    }
+
+    /// Adds the backup fields to the report of the `backup` worker. Only the directory's leader reliably knows whether
+    /// an operator has requested a backup.
+    pub(crate) fn with_backups(
+        &self,
+        mut reports: Vec<WorkerReport>,
+    ) -> Result<Vec<WorkerReport>, Error> {
+        if let Some(report) = reports.iter_mut().find(|report| report.worker == Worker::Backup) {
+            report.last_backup = self.last_backup()?;
+            report.backup_ordered =
+                self.directory().is_leader() && self.backup_schedule()?.is_requested();
+        }
+        Ok(reports)
+    }
+
+    /// The time of the newest stored backup, in microseconds since 1970. Ignores backups from before a restore,
+    /// whose chunks may be gone.
+    pub fn last_backup(&self) -> Result<Option<u64>, Error> {
+        let id = ContainerId::of(&SYSTEM_ACCOUNT.parse()?, &BACKUPS_CONTAINER.parse()?);
+        let Ok(partition) = self.partition_for_container(&id) else { return Ok(None) };
+        let query = ListQuery { limit: LIST_LIMIT, reverse: true, ..ListQuery::default() };
+        let items = match read::list_objects(&*partition.local_view(), &id, &query) {
+            Ok(page) => page.items,
+            Err(Failure::Rejected(_)) => return Ok(None),
+            Err(failure) => return Err(internal_error(failure)),
+        };
+        let restored_at = self.restored_at()?;
+        let times = items.into_iter().filter_map(|item| Some(item.entry()?.version.0));
+        Ok(times.max().filter(|newest| *newest >= restored_at))
+    }
+}
+
+fn internal_error(failure: Failure) -> Error {
+    Error::internal(failure.to_string())
+}
