@@ -1,4 +1,4 @@
-//! The small contents that a node has taken, and that are not in the log or in a pack yet.
+//! Accounting of inline data that a node has accepted but not yet logged or packed.
 
 use model::Error;
 use parking_lot::Mutex;
@@ -8,51 +8,54 @@ use std::{
 };
 use tokio::time::Instant;
 
-/// Most bytes on their way into the log. Other commands queue behind them.
+/// Maximum bytes of inline data on their way into the log. Other commands queue behind that data.
 pub(crate) const MAX_UNLOGGED_BYTES: u64 = 16 << 20;
 
-/// Most bytes that wait for packs in the partitions that one node leads. Snapshots copy them.
-pub(crate) const MAX_WAITING_BYTES: u64 = 256 << 20;
+/// Maximum unpacked bytes in the partitions that one node leads. Every Raft snapshot contains a copy of this data.
+pub(crate) const MAX_UNPACKED_BYTES: u64 = 256 << 20;
 
-/// A content counts as this many bytes at least.
-const LEAST_BYTES: u64 = 1 << 10;
+/// A smaller object counts as this many bytes.
+const MIN_OBJECT_BYTES: u64 = 1 << 10;
 
-/// How long a sum over the partitions is used again.
-const FRESH: Duration = Duration::from_millis(100);
+/// How long the sum over the partitions is cached.
+const CACHE_LIFETIME: Duration = Duration::from_millis(100);
 
 /// Counts the backlog of one node.
 #[derive(Default)]
-pub(crate) struct Backlog {
+pub(crate) struct InlineBacklog {
     unlogged: AtomicU64,
-    waiting: Mutex<Option<(Instant, u64)>>,
+    unpacked: Mutex<Option<(Instant, u64)>>,
 }
 
-/// A content counts as on its way into the log until this is dropped.
-pub(crate) struct Unlogged<'a> {
-    backlog: &'a Backlog,
+/// Counts an object as on its way into the log until dropped.
+pub(crate) struct BacklogGuard<'a> {
+    backlog: &'a InlineBacklog,
     bytes: u64,
 }
 
-impl Backlog {
-    /// Counts a content of `size` bytes; `None` if too many are on their way.
-    pub(crate) fn enter(&self, size: u64) -> Option<Unlogged<'_>> {
-        let bytes = size.max(LEAST_BYTES);
+impl InlineBacklog {
+    /// Counts an object of `size` bytes; `None` if that exceeds the limit.
+    pub(crate) fn try_reserve(&self, size: u64) -> Option<BacklogGuard<'_>> {
+        let bytes = size.max(MIN_OBJECT_BYTES);
         let before = self.unlogged.fetch_add(bytes, Ordering::Relaxed);
-        let counted = Unlogged { backlog: self, bytes };
-        (before + bytes <= MAX_UNLOGGED_BYTES).then_some(counted)
+        let guard = BacklogGuard { backlog: self, bytes };
+        (before + bytes <= MAX_UNLOGGED_BYTES).then_some(guard)
     }
 
-    /// The bytes that wait for packs, as `count` gave them at most [`FRESH`] ago.
-    pub(crate) fn waiting(&self, count: impl FnOnce() -> Result<u64, Error>) -> Result<u64, Error> {
-        let mut waiting = self.waiting.lock();
-        match *waiting {
-            Some((at, bytes)) if at.elapsed() < FRESH => Ok(bytes),
-            _ => Ok(waiting.insert((Instant::now(), count()?)).1),
+    /// The unpacked bytes, as returned by `count` at most [`CACHE_LIFETIME`] ago.
+    pub(crate) fn unpacked_bytes(
+        &self,
+        count: impl FnOnce() -> Result<u64, Error>,
+    ) -> Result<u64, Error> {
+        let mut cached = self.unpacked.lock();
+        match *cached {
+            Some((at, bytes)) if at.elapsed() < CACHE_LIFETIME => Ok(bytes),
+            _ => Ok(cached.insert((Instant::now(), count()?)).1),
         }
     }
 }
 
-impl Drop for Unlogged<'_> {
+impl Drop for BacklogGuard<'_> {
     fn drop(&mut self) {
         self.backlog.unlogged.fetch_sub(self.bytes, Ordering::Relaxed);
     }
@@ -63,20 +66,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tiny_contents_fill_the_backlog_and_a_refused_one_leaves_no_trace() {
-        let backlog = Backlog::default();
-        let entered: Vec<_> = std::iter::from_fn(|| backlog.enter(0)).collect();
-        assert_eq!(entered.len() as u64, MAX_UNLOGGED_BYTES / LEAST_BYTES);
-        drop(entered);
-        assert!(backlog.enter(MAX_UNLOGGED_BYTES).is_some());
+    fn tiny_objects_fill_the_backlog_and_a_rejected_one_is_not_counted() {
+        let backlog = InlineBacklog::default();
+        let guards: Vec<_> = std::iter::from_fn(|| backlog.try_reserve(0)).collect();
+        assert_eq!(guards.len() as u64, MAX_UNLOGGED_BYTES / MIN_OBJECT_BYTES);
+        drop(guards);
+        assert!(backlog.try_reserve(MAX_UNLOGGED_BYTES).is_some());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn waiting_bytes_are_counted_again_once_the_sum_is_old() {
-        let backlog = Backlog::default();
-        assert_eq!(backlog.waiting(|| Ok(1)), Ok(1));
-        assert_eq!(backlog.waiting(|| Ok(2)), Ok(1));
-        tokio::time::advance(FRESH).await;
-        assert_eq!(backlog.waiting(|| Ok(2)), Ok(2));
+    async fn unpacked_bytes_are_counted_again_once_the_sum_is_old() {
+        let backlog = InlineBacklog::default();
+        assert_eq!(backlog.unpacked_bytes(|| Ok(1)), Ok(1));
+        assert_eq!(backlog.unpacked_bytes(|| Ok(2)), Ok(1));
+        tokio::time::advance(CACHE_LIFETIME).await;
+        assert_eq!(backlog.unpacked_bytes(|| Ok(2)), Ok(2));
     }
 }

@@ -1,34 +1,43 @@
-//! What is asked of chunk servers.
+//! Calls to chunk servers, and the addresses of volumes.
 
-use crate::{node::Node, peers::PeerConnection, service::unknown_volume};
-use model::{ChunkName, ClusterMap, Error, Volume, VolumeId};
+use super::Node;
+use crate::peers::connections::PeerConnection;
+use futures::future::join_all;
+use model::{ChunkName, ClusterMap, Error, ErrorKind, Liveness, Volume, VolumeId};
 use proto::v1::{self, verify_chunk_response::Verdict, volumes_client::VolumesClient};
-use std::time::Duration;
-use tokio::time::timeout;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+use tokio::time::{Instant, timeout};
+use tonic::Code;
 
 /// How long a chunk server may take to verify a chunk, or to list or delete a batch.
-const PATIENCE: Duration = Duration::from_secs(60);
+const CALL_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How much longer than its own deadline the answer to a rebuild may take.
-const ANSWER: Duration = Duration::from_secs(10);
+/// How much longer than its deadline the response to a rebuild may take.
+const RESPONSE_MARGIN: Duration = Duration::from_secs(10);
 
-/// The reason in [`Found::Lost`] for a chunk that is not there.
+/// Timeout for probing a chunk server. Clients wait three seconds for the whole response.
+const PROBE_TIMEOUT: Duration = Duration::from_millis(1500);
+
+/// The reason in [`VerifyResult::Lost`] for a chunk that does not exist.
 pub const MISSING: &str = "missing";
 
-/// What is known of a chunk.
+/// The result of verifying a chunk.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Found {
-    /// Its server read and checked all of it.
-    Whole,
-    /// Its server says that it is missing or damaged.
+pub enum VerifyResult {
+    /// Its server read and verified all of it.
+    Intact,
+    /// Its server reports it as missing or damaged.
     Lost(String),
-    /// Its server did not say.
+    /// Its server gave no verdict.
     Unknown(String),
 }
 
 impl Node {
     /// Makes a call to the server of a volume.
-    pub(crate) async fn ask_volume<T, F>(
+    pub(crate) async fn call_volume<T, F>(
         &self,
         volume: &Volume,
         call: impl FnOnce(VolumesClient<PeerConnection>) -> F,
@@ -36,41 +45,110 @@ impl Node {
     where
         F: Future<Output = Result<tonic::Response<T>, tonic::Status>>,
     {
-        let answer = timeout(PATIENCE, call(self.0.peers.volumes(&volume.address)?)).await;
-        let late = |_| Error::indeterminate(format!("no answer within {PATIENCE:?}"));
-        Ok(answer.map_err(late)?.map_err(|status| proto::from_status(&status))?.into_inner())
+        let response = timeout(CALL_TIMEOUT, call(self.peers.volumes(&volume.address)?)).await;
+        let timed_out = |_| Error::indeterminate(format!("no response within {CALL_TIMEOUT:?}"));
+        Ok(response.map_err(timed_out)?.map_err(|status| proto::from_status(&status))?.into_inner())
     }
 
-    /// What a chunk's own server finds. A server that cannot be asked says nothing of the chunk.
-    pub(crate) async fn verify_chunk(&self, volume: &Volume, chunk: ChunkName) -> Found {
+    /// Asks a chunk's server to verify it. An unreachable server implies nothing about the chunk.
+    pub(crate) async fn verify_chunk(&self, volume: &Volume, chunk: ChunkName) -> VerifyResult {
         let request = v1::VerifyChunkRequest { volume: volume.id.0, chunk: chunk.to_string() };
-        match self.ask_volume(volume, |mut it| async move { it.verify_chunk(request).await }).await
+        match self
+            .call_volume(volume, |mut server| async move { server.verify_chunk(request).await })
+            .await
         {
-            Ok(answer) => match answer.verdict() {
-                Verdict::Whole => Found::Whole,
-                Verdict::Missing => Found::Lost(MISSING.to_owned()),
-                Verdict::Damaged => Found::Lost(answer.reason),
-                Verdict::Unspecified => Found::Unknown("the answer is not understood".into()),
+            Ok(response) => match response.verdict() {
+                Verdict::Whole => VerifyResult::Intact,
+                Verdict::Missing => VerifyResult::Lost(MISSING.to_owned()),
+                Verdict::Damaged => VerifyResult::Lost(response.reason),
+                Verdict::Unspecified => {
+                    VerifyResult::Unknown("the chunk server returned an unknown verdict".into())
+                }
             },
-            Err(error) => Found::Unknown(error.to_string()),
+            Err(error) => VerifyResult::Unknown(error.to_string()),
         }
     }
 
-    /// Has a chunk made anew.
+    /// Whether a chunk is missing, or its footer is unreadable. This check costs the chunk server one short read.
+    pub(crate) async fn looks_lost(&self, volume: &Volume, chunk: ChunkName) -> bool {
+        let request = v1::VerifyChunkRequest { volume: volume.id.0, chunk: chunk.to_string() };
+        self.call_volume(volume, |mut server| async move { server.describe_chunk(request).await })
+            .await
+            .map_or_else(
+                |error| error.kind == ErrorKind::NotFound,
+                |chunk| chunk.written_for.is_none(),
+            )
+    }
+
+    /// Makes a volume's listings reflect its files as of `since` or later. Returns false while the check is running.
+    pub(crate) async fn check_files(&self, volume: &Volume, since: Instant) -> Result<bool, Error> {
+        let max_age_millis = since.elapsed().as_millis() as u64;
+        let request = v1::CheckFilesRequest { volume: volume.id.0, max_age_millis };
+        let response = self.call_volume(volume, |mut server| async move {
+            match server.check_files(request).await {
+                // A chunk server of an older release lacks this call, and lists its index unchecked. Treat that as
+                // done, so that a rolling upgrade is not blocked.
+                Err(status)
+                    if matches!(status.code(), Code::Unimplemented | Code::PermissionDenied) =>
+                {
+                    Ok(tonic::Response::new(v1::CheckFilesResponse { done: true }))
+                }
+                response => response,
+            }
+        });
+        Ok(response.await?.done)
+    }
+
+    /// Probes whether the volumes of all chunk servers work now, because the last heartbeat of a machine that has just
+    /// crashed is still fresh. A volume that fails the probe is unconfirmed until its next heartbeat.
+    pub(crate) async fn probe_volumes(&self) -> Result<(), Error> {
+        let map = self.registry.map()?;
+        let mut servers = BTreeMap::<&str, Vec<&Volume>>::new();
+        for volume in
+            map.volumes.iter().filter(|volume| volume.exists() && volume.liveness == Liveness::Up)
+        {
+            servers.entry(&volume.address).or_default().push(volume);
+        }
+        join_all(servers.values().map(|volumes| self.probe_server(volumes))).await;
+        Ok(())
+    }
+
+    async fn probe_server(&self, volumes: &[&Volume]) {
+        let Some(first) = volumes.first() else { return };
+        let started = Instant::now();
+        let call = self.call_volume(first, |mut server| async move {
+            server.list_volumes(v1::ListVolumesRequest {}).await
+        });
+        // A server that is too busy to respond may have sent a heartbeat meanwhile.
+        let (listed, at) = match timeout(PROBE_TIMEOUT, call).await {
+            Ok(response) => (response.unwrap_or_default().volumes, Instant::now()),
+            Err(_) => (Vec::new(), started),
+        };
+        for volume in volumes {
+            let is_working = listed
+                .iter()
+                .any(|reported| reported.identity == volume.identity && reported.failed.is_empty());
+            self.registry.note_probe(volume.id, (!is_working).then_some(at));
+        }
+    }
+
+    /// Asks the target's server to rebuild a chunk.
     pub(crate) async fn rebuild_chunk(
         &self,
         target: &Volume,
         request: v1::RebuildChunkRequest,
     ) -> Result<v1::RebuildChunkResponse, Error> {
-        let patience = Duration::from_millis(request.deadline) + ANSWER;
-        let mut server = self.0.peers.volumes(&target.address)?;
-        let answer = timeout(patience, server.rebuild_chunk(request)).await;
-        let late = |_| Error::indeterminate("the chunk server took too long to rebuild a chunk");
-        let answer = answer.map_err(late)?.map_err(|status| proto::from_status(&status))?;
-        Ok(answer.into_inner())
+        let max_wait = Duration::from_millis(request.deadline) + RESPONSE_MARGIN;
+        let mut server = self.peers.volumes(&target.address)?;
+        let response = timeout(max_wait, server.rebuild_chunk(request)).await;
+        let timed_out =
+            |_| Error::indeterminate("the chunk server took too long to rebuild a chunk");
+        let response =
+            response.map_err(timed_out)?.map_err(|status| proto::from_status(&status))?;
+        Ok(response.into_inner())
     }
 
-    /// Has chunks of one volume deleted; those that are left, with the reason.
+    /// Deletes chunks of one volume. Returns those that remain, with the reason.
     pub(crate) async fn delete_chunks(
         &self,
         volume: &Volume,
@@ -79,9 +157,9 @@ impl Node {
         let request = v1::DeleteChunksRequest {
             volume: volume.id.0,
             chunks: chunks.iter().map(ToString::to_string).collect(),
-            era: self.0.registry.era()?,
+            era: self.registry.generation()?,
         };
-        self.ask_volume(volume, |mut it| async move { it.delete_chunks(request).await })
+        self.call_volume(volume, |mut server| async move { server.delete_chunks(request).await })
             .await?
             .failures
             .into_iter()
@@ -90,7 +168,61 @@ impl Node {
     }
 }
 
-/// A volume of the map.
-pub(crate) fn known(map: &ClusterMap, id: VolumeId) -> Result<&Volume, Error> {
+/// Looks up a volume in the map.
+pub(crate) fn find_volume(map: &ClusterMap, id: VolumeId) -> Result<&Volume, Error> {
     map.volume(id).ok_or_else(|| unknown_volume(id))
+}
+
+/// The addresses and states of some volumes, without duplicates.
+///
+/// # Errors
+/// *Unavailable* for a volume that is not in the map. Volumes are never removed from it, so the map is outdated: this
+/// node has restarted, and its replica of the directory lags. If the volume were omitted, the caller would consider its
+/// chunks lost.
+pub(crate) fn volume_refs(
+    map: &ClusterMap,
+    volumes: impl Iterator<Item = VolumeId>,
+) -> Result<Vec<v1::VolumeRef>, Error> {
+    let ids: BTreeSet<_> = volumes.collect();
+    let reference = |id| {
+        let volume = map.volume(id).ok_or_else(|| unknown_volume(id))?;
+        Ok(v1::VolumeRef {
+            id: volume.id.0,
+            address: volume.address.clone(),
+            up: volume.liveness == model::Liveness::Up,
+            score: volume.score.into(),
+            remote: volume.is_remote(),
+        })
+    };
+    ids.into_iter().map(reference).collect()
+}
+
+/// The error for a volume that this node's outdated map lacks.
+pub(crate) fn unknown_volume(id: VolumeId) -> Error {
+    Error::unavailable(format!(
+        "this node does not know volume {id} yet: its cluster map is outdated"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_volume_missing_from_the_map_is_an_error() {
+        let map = ClusterMap {
+            classes: Default::default(),
+            epoch: 1,
+            cluster: model::ClusterId([1; 16]),
+            default_policy: "SINGLE".parse().unwrap(),
+            policies: Vec::new(),
+            nodes: Vec::new(),
+            volumes: Vec::new(),
+            partitions: Vec::new(),
+            slots: model::PartitionTable::even(1),
+        };
+        let error = volume_refs(&map, std::iter::once(VolumeId(3))).unwrap_err();
+        assert_eq!(error.kind, ErrorKind::Unavailable);
+        assert!(volume_refs(&map, std::iter::empty()).unwrap().is_empty());
+    }
 }

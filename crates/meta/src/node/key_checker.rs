@@ -1,9 +1,8 @@
-//! Checking the keys of users: what is kept of a key, and at what price it is compared.
+//! Hashing and verification of users' keys.
 //!
-//! A generated key has 256 random bits, so a fast hash of it gives nothing away. A key that a
-//! person chose may be guessed: it is stretched with Argon2id, which costs memory and time at
-//! every try. What a try costs follows from the form of the key that was shown and never from
-//! the user, so that the time of a refusal does not tell which users there are.
+//! A generated key has 256 random bits, so a fast hash is safe. A key chosen by a person can be guessed, so it
+//! is stretched with Argon2id, which costs memory and time on every attempt. The cost depends on the form of
+//! the presented key and never on the user, so the timing of a rejection does not reveal which users exist.
 
 use argon2::{Algorithm, Argon2, Params, Version};
 use model::{Error, ErrorKind, KeyHash, Subject, UserKey, UserName};
@@ -14,30 +13,29 @@ use tokio::{sync::Semaphore, time::Instant};
 const SALT_BYTES: usize = 16;
 const HASH_BYTES: usize = 32;
 
-/// The first byte of a kept hash: a generated key, then salt and keyed BLAKE3.
+/// The first byte of the stored hash of a generated key. Salt and keyed BLAKE3 follow.
 const GENERATED: u8 = 1;
-/// The first byte of a kept hash: Argon2id, then memory, passes and lanes (u32, big-endian), salt
-/// and hash.
+/// The first byte of a stored Argon2id hash. Memory, passes and lanes (u32, big-endian), salt and hash follow.
 const STRETCHED: u8 = 2;
 
 /// OWASP's first choice for Argon2id.
-const COST: Cost = Cost { memory_kib: 19 * 1024, passes: 2, lanes: 1 };
+const COST: ArgonCost = ArgonCost { memory_kib: 19 * 1024, passes: 2, lanes: 1 };
 
-/// Tries that may wait for their turn, all users together.
-const MOST_WAITING: usize = 64;
+/// Maximum number of pending attempts across all users.
+const MAX_PENDING: usize = 64;
 
-/// Tries that may be under way or waiting for one user.
-const MOST_OF_ONE_USER: usize = 4;
+/// Maximum number of running or waiting attempts for one user.
+const MAX_PENDING_PER_USER: usize = 4;
 
-/// How long a key that was found good need not be stretched again.
-const REMEMBERED: Duration = Duration::from_secs(60);
+/// How long a verified key is cached.
+const CACHE_LIFETIME: Duration = Duration::from_secs(60);
 
-/// Keys that are remembered.
-const MOST_REMEMBERED: usize = 1024;
+/// Maximum number of cached keys.
+const MAX_CACHED: usize = 1024;
 
-/// What stretching a key costs.
+/// The Argon2id parameters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Cost {
+struct ArgonCost {
     memory_kib: u32,
     passes: u32,
     lanes: u32,
@@ -45,28 +43,28 @@ struct Cost {
 
 /// Hashes keys and compares them, a bounded number at a time.
 pub(crate) struct KeyChecker {
-    /// Threads that may stretch keys at the same time: most of the machine stays for the rest.
+    /// Limits the threads that stretch keys, so that most of the machine stays available.
     threads: Arc<Semaphore>,
-    /// Tries under way or waiting, by user.
-    tries: Mutex<BTreeMap<String, usize>>,
-    remembered: Mutex<BTreeMap<[u8; HASH_BYTES], Instant>>,
-    /// Keys what is remembered, so that memory holds nothing that is good elsewhere.
+    /// Running or waiting attempts, by user.
+    attempts: Mutex<BTreeMap<String, usize>>,
+    cache: Mutex<BTreeMap<[u8; HASH_BYTES], Instant>>,
+    /// Keys the cache's hashes, so that they are useless outside this process.
     pepper: [u8; 32],
 }
 
 impl KeyChecker {
-    /// With 32 random bytes of its own.
+    /// `pepper` must be random.
     pub(crate) fn new(pepper: [u8; 32]) -> Self {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         Self {
             threads: Arc::new(Semaphore::new((processors / 4).max(1))),
-            tries: Mutex::default(),
-            remembered: Mutex::default(),
+            attempts: Mutex::default(),
+            cache: Mutex::default(),
             pepper,
         }
     }
 
-    /// What is kept of a new key.
+    /// Returns the hash to store for a new key.
     pub(crate) async fn hash(
         &self,
         user: &UserName,
@@ -74,7 +72,7 @@ impl KeyChecker {
         salt: [u8; SALT_BYTES],
     ) -> Result<KeyHash, Error> {
         if key.is_generated() {
-            let hash = fast(&salt, key);
+            let hash = fast_hash(&salt, key);
             return [&[GENERATED][..], &salt, hash.as_bytes()].concat().try_into();
         }
         let hash = self.stretch(user.to_string(), key, salt, COST).await?;
@@ -82,109 +80,109 @@ impl KeyChecker {
         [&[STRETCHED][..], &cost, &salt, hash.as_bytes()].concat().try_into()
     }
 
-    /// Whether a key is the one that is kept; `kept` is nothing where there is no such user.
+    /// Whether a key matches the `stored` hash, which is `None` if the user does not exist.
     ///
     /// # Errors
-    /// *Unavailable* where too many tries wait already.
+    /// *Unavailable* if too many attempts are pending.
     pub(crate) async fn check(
         &self,
         user: &str,
         key: &UserKey,
-        kept: Option<&KeyHash>,
+        stored: Option<&KeyHash>,
     ) -> Result<bool, Error> {
-        let kept = kept.and_then(Kept::parse);
+        let stored = stored.and_then(StoredHash::parse);
         if key.is_generated() {
-            let (salt, expected) = match kept {
-                Some(Kept::Generated { salt, hash }) => (salt, Some(hash)),
+            let (salt, expected) = match stored {
+                Some(StoredHash::Generated { salt, hash }) => (salt, Some(hash)),
                 _ => ([0; SALT_BYTES], None),
             };
-            let hash = fast(&salt, key);
+            let hash = fast_hash(&salt, key);
             // `blake3::Hash` compares in constant time.
             return Ok(expected.is_some_and(|expected| expected == hash));
         }
-        let (cost, salt, expected) = match kept {
-            Some(Kept::Stretched { cost, salt, hash }) => (cost, salt, Some(hash)),
+        let (cost, salt, expected) = match stored {
+            Some(StoredHash::Stretched { cost, salt, hash }) => (cost, salt, Some(hash)),
             _ => (COST, [0; SALT_BYTES], None),
         };
-        let seen = expected.map(|expected| self.mark(key, &expected));
-        if seen.is_some_and(|seen| self.remembers(&seen)) {
+        let cache_key = expected.map(|expected| self.cache_key(key, &expected));
+        if cache_key.is_some_and(|cache_key| self.is_cached(&cache_key)) {
             return Ok(true);
         }
         let hash = self.stretch(user.to_owned(), key, salt, cost).await?;
-        let good = expected.is_some_and(|expected| expected == hash);
-        if let Some(seen) = seen.filter(|_| good) {
-            self.remember(seen);
+        let is_valid = expected.is_some_and(|expected| expected == hash);
+        if let Some(cache_key) = cache_key.filter(|_| is_valid) {
+            self.add_to_cache(cache_key);
         }
-        Ok(good)
+        Ok(is_valid)
     }
 
-    /// Stretches a key on a thread that may be busy for long.
+    /// Stretches a key on a blocking thread.
     async fn stretch(
         &self,
         user: String,
         key: &UserKey,
         salt: [u8; SALT_BYTES],
-        cost: Cost,
+        cost: ArgonCost,
     ) -> Result<blake3::Hash, Error> {
-        let _try = Try::begin(&self.tries, user)?;
-        let busy = |_| Error::internal("keys are checked no more");
-        let permit = self.threads.clone().acquire_owned().await.map_err(busy)?;
+        let _attempt = LoginAttempt::begin(&self.attempts, user)?;
+        let shut_down = |_| Error::internal("the key checker has shut down");
+        let permit = self.threads.clone().acquire_owned().await.map_err(shut_down)?;
         let key = key.clone();
         let stretched = tokio::task::spawn_blocking(move || {
             // Held by the thread: a caller that went away does not free it early.
             let _permit = permit;
             stretch(&key, &salt, cost)
         });
-        stretched.await.map_err(|_| Error::internal("checking a key ended early"))?
+        stretched.await.map_err(|_| Error::internal("the task that checks a key failed"))?
     }
 
-    /// What is remembered of a good key: it is good for this very hash alone.
-    fn mark(&self, key: &UserKey, hash: &blake3::Hash) -> [u8; HASH_BYTES] {
+    /// The cache entry of a verified key. It is valid only for this stored hash.
+    fn cache_key(&self, key: &UserKey, hash: &blake3::Hash) -> [u8; HASH_BYTES] {
         let mut hasher = blake3::Hasher::new_keyed(&self.pepper);
         hasher.update(hash.as_bytes()).update(key.reveal().as_bytes());
         *hasher.finalize().as_bytes()
     }
 
-    fn remembers(&self, mark: &[u8; HASH_BYTES]) -> bool {
-        let remembered = self.remembered.lock();
-        remembered.get(mark).is_some_and(|at| at.elapsed() < REMEMBERED)
+    fn is_cached(&self, cache_key: &[u8; HASH_BYTES]) -> bool {
+        let cache = self.cache.lock();
+        cache.get(cache_key).is_some_and(|at| at.elapsed() < CACHE_LIFETIME)
     }
 
-    fn remember(&self, mark: [u8; HASH_BYTES]) {
-        let mut remembered = self.remembered.lock();
-        if remembered.len() >= MOST_REMEMBERED {
-            remembered.retain(|_, at| at.elapsed() < REMEMBERED);
+    fn add_to_cache(&self, cache_key: [u8; HASH_BYTES]) {
+        let mut cache = self.cache.lock();
+        if cache.len() >= MAX_CACHED {
+            cache.retain(|_, at| at.elapsed() < CACHE_LIFETIME);
         }
-        if remembered.len() < MOST_REMEMBERED {
-            remembered.insert(mark, Instant::now());
+        if cache.len() < MAX_CACHED {
+            cache.insert(cache_key, Instant::now());
         }
     }
 }
 
-/// A try under way, counted until it ends.
-struct Try<'a> {
-    tries: &'a Mutex<BTreeMap<String, usize>>,
+/// Counts an attempt until dropped.
+struct LoginAttempt<'a> {
+    attempts: &'a Mutex<BTreeMap<String, usize>>,
     user: String,
 }
 
-impl<'a> Try<'a> {
-    fn begin(tries: &'a Mutex<BTreeMap<String, usize>>, user: String) -> Result<Self, Error> {
-        let mut counts = tries.lock();
-        let all: usize = counts.values().sum();
-        let of_user = counts.get(&user).copied().unwrap_or(0);
-        if all >= MOST_WAITING || of_user >= MOST_OF_ONE_USER {
+impl<'a> LoginAttempt<'a> {
+    fn begin(attempts: &'a Mutex<BTreeMap<String, usize>>, user: String) -> Result<Self, Error> {
+        let mut counts = attempts.lock();
+        let total: usize = counts.values().sum();
+        let user_attempts = counts.get(&user).copied().unwrap_or(0);
+        if total >= MAX_PENDING || user_attempts >= MAX_PENDING_PER_USER {
             let why = "too many users are logging in; try again in a moment";
             return Err(Error::new(ErrorKind::Unavailable, Subject::User, why));
         }
-        counts.insert(user.clone(), of_user + 1);
+        counts.insert(user.clone(), user_attempts + 1);
         drop(counts);
-        Ok(Self { tries, user })
+        Ok(Self { attempts, user })
     }
 }
 
-impl Drop for Try<'_> {
+impl Drop for LoginAttempt<'_> {
     fn drop(&mut self) {
-        let mut counts = self.tries.lock();
+        let mut counts = self.attempts.lock();
         if let Some(count) = counts.get_mut(&self.user) {
             *count -= 1;
             if *count == 0 {
@@ -194,15 +192,15 @@ impl Drop for Try<'_> {
     }
 }
 
-/// A hash that is kept, taken apart.
-enum Kept {
+/// A parsed stored hash.
+enum StoredHash {
     Generated { salt: [u8; SALT_BYTES], hash: blake3::Hash },
-    Stretched { cost: Cost, salt: [u8; SALT_BYTES], hash: blake3::Hash },
+    Stretched { cost: ArgonCost, salt: [u8; SALT_BYTES], hash: blake3::Hash },
 }
 
-impl Kept {
-    fn parse(kept: &KeyHash) -> Option<Self> {
-        let (form, rest) = kept.as_bytes().split_first()?;
+impl StoredHash {
+    fn parse(stored: &KeyHash) -> Option<Self> {
+        let (form, rest) = stored.as_bytes().split_first()?;
         let (rest, hash) = rest.split_last_chunk::<HASH_BYTES>()?;
         let (rest, salt) = rest.split_last_chunk::<SALT_BYTES>()?;
         let (salt, hash) = (*salt, blake3::Hash::from_bytes(*hash));
@@ -210,7 +208,7 @@ impl Kept {
             (GENERATED, ([], [])) => Some(Self::Generated { salt, hash }),
             (STRETCHED, ([memory_kib, passes, lanes], [])) => {
                 let number = |bytes: &[u8; 4]| u32::from_be_bytes(*bytes);
-                let cost = Cost {
+                let cost = ArgonCost {
                     memory_kib: number(memory_kib),
                     passes: number(passes),
                     lanes: number(lanes),
@@ -222,14 +220,14 @@ impl Kept {
     }
 }
 
-fn fast(salt: &[u8; SALT_BYTES], key: &UserKey) -> blake3::Hash {
+fn fast_hash(salt: &[u8; SALT_BYTES], key: &UserKey) -> blake3::Hash {
     let mut hasher = blake3::Hasher::new_derive_key("cairn hash of a generated key v1");
     hasher.update(salt).update(key.reveal().as_bytes());
     hasher.finalize()
 }
 
-fn stretch(key: &UserKey, salt: &[u8; SALT_BYTES], cost: Cost) -> Result<blake3::Hash, Error> {
-    let failed = |e: argon2::Error| Error::internal(format!("a key cannot be stretched: {e}"));
+fn stretch(key: &UserKey, salt: &[u8; SALT_BYTES], cost: ArgonCost) -> Result<blake3::Hash, Error> {
+    let failed = |e: argon2::Error| Error::internal(format!("cannot hash a key: {e}"));
     let params = Params::new(cost.memory_kib, cost.passes, cost.lanes, Some(HASH_BYTES));
     let argon2 = Argon2::new(Algorithm::Argon2id, Version::V0x13, params.map_err(failed)?);
     let mut hash = [0; HASH_BYTES];
@@ -246,63 +244,65 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_the_key_itself_is_good() {
+    async fn only_the_right_key_matches() {
         let checker = KeyChecker::new([1; 32]);
-        let own: UserKey = "a key of my own".parse().unwrap();
+        let chosen: UserKey = "a key of my own".parse().unwrap();
         let generated = UserKey::generate([5; 32]);
-        for key in [&own, &generated] {
-            let kept = checker.hash(&user(), key, [7; 16]).await.unwrap();
-            let again = checker.hash(&user(), key, [8; 16]).await.unwrap();
-            assert_ne!(kept, again, "the salt is in it");
-            let other_own: UserKey = "a key of my own ".parse().unwrap();
-            for shown in [&own, &generated, &other_own, &UserKey::generate([6; 32])] {
-                let good = checker.check("acme:alice", shown, Some(&kept)).await.unwrap();
-                assert_eq!(good, shown == key);
-                assert!(!checker.check("acme:alice", shown, None).await.unwrap());
+        for key in [&chosen, &generated] {
+            let stored = checker.hash(&user(), key, [7; 16]).await.unwrap();
+            let resalted = checker.hash(&user(), key, [8; 16]).await.unwrap();
+            assert_ne!(stored, resalted, "the hash depends on the salt");
+            let other_chosen: UserKey = "a key of my own ".parse().unwrap();
+            for presented in [&chosen, &generated, &other_chosen, &UserKey::generate([6; 32])] {
+                let is_valid = checker.check("acme:alice", presented, Some(&stored)).await.unwrap();
+                assert_eq!(is_valid, presented == key);
+                assert!(!checker.check("acme:alice", presented, None).await.unwrap());
             }
-            assert!(checker.check("acme:alice", key, Some(&again)).await.unwrap());
+            assert!(checker.check("acme:alice", key, Some(&resalted)).await.unwrap());
         }
     }
 
     #[tokio::test]
-    async fn a_good_key_is_remembered_and_a_wrong_one_is_not() {
+    async fn a_valid_key_is_cached_and_a_wrong_one_is_not() {
         let checker = KeyChecker::new([1; 32]);
         let (key, wrong): (UserKey, UserKey) = ("right".parse().unwrap(), "wrong".parse().unwrap());
-        let kept = checker.hash(&user(), &key, [7; 16]).await.unwrap();
-        assert!(!checker.check("acme:alice", &wrong, Some(&kept)).await.unwrap());
-        assert!(checker.remembered.lock().is_empty());
-        assert!(checker.check("acme:alice", &key, Some(&kept)).await.unwrap());
-        assert_eq!(checker.remembered.lock().len(), 1);
-        // No thread is left: what is remembered needs none.
+        let stored = checker.hash(&user(), &key, [7; 16]).await.unwrap();
+        assert!(!checker.check("acme:alice", &wrong, Some(&stored)).await.unwrap());
+        assert!(checker.cache.lock().is_empty());
+        assert!(checker.check("acme:alice", &key, Some(&stored)).await.unwrap());
+        assert_eq!(checker.cache.lock().len(), 1);
+        // A cached key needs no thread.
         checker.threads.close();
-        assert!(checker.check("acme:alice", &key, Some(&kept)).await.unwrap());
-        assert!(checker.check("acme:alice", &wrong, Some(&kept)).await.is_err());
+        assert!(checker.check("acme:alice", &key, Some(&stored)).await.unwrap());
+        assert!(checker.check("acme:alice", &wrong, Some(&stored)).await.is_err());
         let changed = KeyHash::try_from(vec![0; 61]).unwrap();
         assert!(checker.check("acme:alice", &key, Some(&changed)).await.is_err());
     }
 
     #[tokio::test]
-    async fn nobody_takes_all_the_turns() {
+    async fn pending_attempts_are_limited_per_user_and_in_total() {
         let checker = KeyChecker::new([1; 32]);
-        let one = |user: &str| Try::begin(&checker.tries, user.to_owned());
-        let of_alice: Vec<_> = (0..MOST_OF_ONE_USER).map(|_| one("alice").ok().unwrap()).collect();
-        assert_eq!(one("alice").err().unwrap().kind, ErrorKind::Unavailable);
-        let others = MOST_WAITING - MOST_OF_ONE_USER;
-        let others: Vec<_> = (0..others).map(|n| one(&n.to_string()).ok().unwrap()).collect();
-        assert_eq!(one("bob").err().unwrap().kind, ErrorKind::Unavailable);
-        drop(of_alice);
-        assert!(one("alice").is_ok() && one("bob").is_ok());
+        let begin_attempt = |user: &str| LoginAttempt::begin(&checker.attempts, user.to_owned());
+        let alice_attempts: Vec<_> =
+            (0..MAX_PENDING_PER_USER).map(|_| begin_attempt("alice").ok().unwrap()).collect();
+        assert_eq!(begin_attempt("alice").err().unwrap().kind, ErrorKind::Unavailable);
+        let others = MAX_PENDING - MAX_PENDING_PER_USER;
+        let others: Vec<_> =
+            (0..others).map(|n| begin_attempt(&n.to_string()).ok().unwrap()).collect();
+        assert_eq!(begin_attempt("bob").err().unwrap().kind, ErrorKind::Unavailable);
+        drop(alice_attempts);
+        assert!(begin_attempt("alice").is_ok() && begin_attempt("bob").is_ok());
         drop(others);
-        assert!(checker.tries.lock().is_empty());
+        assert!(checker.attempts.lock().is_empty());
     }
 
     #[test]
-    fn what_is_no_hash_is_no_key() {
+    fn malformed_hashes_are_rejected() {
         for bytes in
             [vec![], vec![GENERATED], vec![GENERATED; 48], vec![STRETCHED; 60], vec![9; 61]]
         {
-            let Ok(kept) = KeyHash::try_from(bytes) else { continue };
-            assert!(Kept::parse(&kept).is_none(), "{:?}", kept.as_bytes());
+            let Ok(stored) = KeyHash::try_from(bytes) else { continue };
+            assert!(StoredHash::parse(&stored).is_none(), "{:?}", stored.as_bytes());
         }
     }
 }

@@ -1,31 +1,47 @@
-//! A metadata node: its replicas, and the state that they share.
+//! A metadata node: its replicas, and the state that its services and workers share.
+//!
+//! `open` and `replica` start it. `registry` has the cluster map, `chunk_rpc` calls chunk servers, and `packer` calls
+//! the packer. The other modules each hold one part of the shared state.
 
+pub(crate) mod backlog;
+pub(crate) mod chunk_rpc;
+pub(crate) mod downloads;
+mod key_checker;
+mod membership;
 mod open;
+pub(crate) mod packer;
+mod policies;
+pub(crate) mod quotas;
+pub(crate) mod registry;
 mod replica;
-mod seams;
 mod time;
+pub(crate) mod watchdog;
+pub(crate) mod worker_state;
 
 pub(crate) use open::{open_log, open_stores};
 pub(crate) use replica::LEASE;
-pub use seams::{Clock, OpenStores, PartitionStores, Random, Seams};
 
 use crate::{
     Config, Error,
-    backlog::Backlog,
-    circle::Circle,
-    identity::Identity,
-    keys::KeyChecker,
-    packs::Packs,
-    partition::Partition,
-    peers::Peers,
-    policies::PoliciesInUse,
-    raft::SnapshotDir,
-    registry::Registry,
-    room::Room,
-    standing::Standing,
-    worker::{Board, repair::Repairs},
+    consensus::{
+        partition::{DEADLINE, Partition},
+        raft::SnapshotDir,
+    },
+    node::{
+        backlog::InlineBacklog,
+        downloads::ActiveDownloads,
+        key_checker::KeyChecker,
+        packer::PackerSlot,
+        policies::PoliciesInUse,
+        quotas::QuotaLedgers,
+        registry::ClusterRegistry,
+        worker_state::{RepairState, WorkerState},
+    },
+    peers::{admission_state::AdmissionState, connections::PeerConnections, peer_set::PeerSet},
+    seams::Seams,
+    storage::{free_space::SpaceMonitor, identity::NodeIdentity},
 };
-use model::{AccountName, ContainerId, NodeId, PartitionId, Slot};
+use model::{AccountName, ContainerId, NodeId, PartitionId, Slot, level};
 use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,
@@ -41,179 +57,224 @@ use wal::Wal;
 
 /// A metadata node. Cheap to clone.
 #[derive(Clone)]
-pub struct Node(pub(crate) Arc<Inner>);
+pub struct Node {
+    pub(crate) inner: Arc<NodeState>,
+}
 
-pub(crate) struct Inner {
+impl std::ops::Deref for Node {
+    type Target = NodeState;
+
+    fn deref(&self) -> &NodeState {
+        &self.inner
+    }
+}
+
+/// The state that all clones of a [`Node`] share. It is public only as the target of `Deref`.
+pub struct NodeState {
     pub(crate) config: Config,
     pub(crate) seams: Seams,
-    pub(crate) identity: Mutex<Identity>,
+    pub(crate) identity: Mutex<NodeIdentity>,
     pub(crate) id: NodeId,
     pub(crate) partitions: BTreeMap<PartitionId, Partition>,
     pub(crate) snapshots: BTreeMap<PartitionId, SnapshotDir>,
-    pub(crate) peers: Arc<Peers>,
-    /// Whether this node may take part, and its memory of its peers.
-    pub(crate) standing: Arc<Standing>,
-    /// The newest circle that a peer told of.
-    pub(crate) heard_circle: Mutex<Circle>,
-    /// Whether a task tells the peers that this node takes part.
-    pub(crate) is_telling: AtomicBool,
-    /// Whether they said that it is no member any more.
+    pub(crate) peers: Arc<PeerConnections>,
+    /// This node's admission state, and its records of its peers.
+    pub(crate) admission: Arc<AdmissionState>,
+    /// The newest membership received from a peer.
+    pub(crate) received_peer_set: Mutex<PeerSet>,
+    /// Whether the task that announces this node to its peers is running.
+    pub(crate) is_announcing: AtomicBool,
+    /// Whether the peers reported that this node is no longer a member.
     pub(crate) is_removed: AtomicBool,
-    pub(crate) registry: Registry,
+    pub(crate) registry: ClusterRegistry,
     pub(crate) keys: Keys,
     pub(crate) key_checker: KeyChecker,
-    pub(crate) packs: Packs,
-    pub(crate) repairs: Repairs,
-    pub(crate) board: Board,
-    pub(crate) backlog: Backlog,
+    pub(crate) packs: PackerSlot,
+    pub(crate) downloads: ActiveDownloads,
+    pub(crate) repairs: RepairState,
+    pub(crate) workers: WorkerState,
+    pub(crate) backlog: InlineBacklog,
     pub(crate) policies: PoliciesInUse,
+    pub(crate) ledgers: QuotaLedgers,
     /// For each partition, a log time before which no job is due.
     pub(crate) first_due: Mutex<BTreeMap<PartitionId, u64>>,
     pub(crate) wal: Wal,
-    pub(crate) room: Arc<Room>,
+    pub(crate) space: Arc<SpaceMonitor>,
     pub(crate) fatal: mpsc::UnboundedSender<Error>,
 }
 
 impl Node {
-    /// Changes the record of the data directory, durably; one change at a time.
-    pub(crate) fn record(&self, change: impl FnOnce(&mut Identity)) -> Result<(), Error> {
-        let mut identity = self.0.identity.lock();
+    /// Updates `node.json` durably, one change at a time.
+    pub(crate) fn update_identity(
+        &self,
+        change: impl FnOnce(&mut NodeIdentity),
+    ) -> Result<(), Error> {
+        let mut identity = self.identity.lock();
         change(&mut identity);
-        identity.save(&*self.0.seams.disk, &self.0.config.data_dir)
+        identity.save(&*self.seams.disk, &self.config.data_dir)
     }
 
-    /// Its id.
+    /// The node's id.
     pub fn id(&self) -> NodeId {
-        self.0.id
+        self.id
     }
 
-    /// The replica of a partition here.
+    /// The local replica of a partition.
     pub(crate) fn partition(&self, id: PartitionId) -> Result<&Partition, model::Error> {
-        self.0.partitions.get(&id).ok_or_else(|| {
+        self.partitions.get(&id).ok_or_else(|| {
             model::Error::not_found(
                 model::Subject::Partition,
-                format!("node {} has no replica of partition {id}", self.0.id),
+                format!("node {} has no replica of partition {id}", self.id),
             )
         })
     }
 
-    /// The directory's replica here.
+    /// The local replica of the directory.
     pub(crate) fn directory(&self) -> &Partition {
-        &self.0.partitions[&PartitionId::DIRECTORY]
+        &self.partitions[&PartitionId::DIRECTORY]
     }
 
-    /// The partition that keeps a slot.
-    pub(crate) fn of_slot(&self, slot: Slot) -> Result<&Partition, model::Error> {
-        self.partition(self.0.registry.logged()?.slots.partition_of(slot))
+    /// The partition that stores a slot.
+    pub(crate) fn partition_for_slot(&self, slot: Slot) -> Result<&Partition, model::Error> {
+        self.partition(self.registry.logged_map()?.slots.partition_of(slot))
     }
 
-    /// The partition that keeps a container.
-    pub(crate) fn of_container(&self, id: &ContainerId) -> Result<&Partition, model::Error> {
-        self.of_slot(id.slot())
+    /// The partition that stores a container.
+    pub(crate) fn partition_for_container(
+        &self,
+        id: &ContainerId,
+    ) -> Result<&Partition, model::Error> {
+        self.partition_for_slot(id.slot())
     }
 
-    /// The partition that keeps an account.
-    pub(crate) fn of_account(&self, name: &AccountName) -> Result<&Partition, model::Error> {
-        self.of_slot(name.slot())
+    /// The partition that stores an account.
+    pub(crate) fn partition_for_account(
+        &self,
+        name: &AccountName,
+    ) -> Result<&Partition, model::Error> {
+        self.partition_for_slot(name.slot())
     }
 
-    /// Lets the replicas of this node be elected and keep their lead, or has them leave it to others.
-    pub(crate) fn lead_or_stand_aside(&self) {
-        for partition in self.0.partitions.values() {
-            let (consensus, leads) = (partition.raft().runtime_config(), !partition.stands_aside());
-            consensus.elect(leads && self.0.standing.admitted());
-            consensus.heartbeat(leads);
+    /// Enables elections and heartbeats on each replica, unless it must yield leadership.
+    pub(crate) fn update_leadership(&self) {
+        for partition in self.partitions.values() {
+            let (consensus, may_lead) =
+                (partition.raft().runtime_config(), !partition.is_yielding());
+            consensus.elect(may_lead && self.admission.is_admitted());
+            consensus.heartbeat(may_lead);
         }
     }
 
     /// Whether this node is the only metadata node, learners included.
     pub fn is_single(&self) -> bool {
-        self.circle().nodes.len() == 1
+        self.peer_set().nodes.len() == 1
     }
 
-    /// Whether this node leads the directory of a cluster that has backups, and is not being recovered.
+    /// Whether this node is responsible for backups: it leads the directory, the feature level supports backups, and no
+    /// recovery is in progress.
     pub fn makes_backups(&self) -> bool {
         let directory = self.directory();
-        directory.leads()
-            && directory.level() >= state::MEMBERS_LEVEL
+        directory.is_leader()
+            && directory.feature_level() >= level::MEMBERS
             && directory.recovery().is_none()
     }
 
     /// The time between a worker's passes.
-    pub fn period(&self, worker: model::Worker) -> Duration {
-        Duration::from_micros(self.0.registry.settings().period_micros(worker))
+    pub fn worker_period(&self, worker: model::Worker) -> Duration {
+        Duration::from_micros(self.registry.settings().period_micros(worker))
     }
 
     /// When the cluster was last restored, in microseconds since 1970; 0 if it never was.
-    pub fn restored(&self) -> Result<u64, model::Error> {
-        Ok(self.0.registry.era()? * 1_000_000)
+    pub fn restored_at(&self) -> Result<u64, model::Error> {
+        Ok(self.registry.generation()? * 1_000_000)
     }
 
-    /// Waits until a replica here has applied everything that was acknowledged before the call.
+    /// Waits until a local replica has applied everything that was acknowledged before the call.
     pub(crate) async fn catch_up(&self, partition: &Partition) -> Result<(), model::Error> {
-        let index = match partition.leads() {
+        let index = match partition.is_leader() {
             true => partition.read_index().await?,
             false => self.read_index_of_leader(partition).await?,
         };
-        let mut applied = partition.applied();
-        match tokio::time::timeout(crate::partition::DEADLINE, applied.wait_for(|it| *it >= index))
-            .await
-        {
+        let mut applied = partition.watch_applied();
+        match tokio::time::timeout(DEADLINE, applied.wait_for(|applied| *applied >= index)).await {
             Ok(Ok(_)) => Ok(()),
             _ => Err(model::Error::unavailable(format!(
-                "node {} lags in partition {}",
-                self.0.id,
+                "node {} is behind in partition {}",
+                self.id,
                 partition.id()
             ))),
         }
     }
 
-    /// Asks the node that is thought to lead a partition.
+    /// The replicas of the partitions that keep accounts and containers.
+    pub(crate) fn data_partitions(&self) -> impl Iterator<Item = &Partition> {
+        self.partitions.values().filter(|partition| partition.id() != PartitionId::DIRECTORY)
+    }
+
+    /// [`Self::catch_up`] for the data partitions that match `is_selected`.
+    pub(crate) async fn catch_up_data(
+        &self,
+        is_selected: fn(&Partition) -> bool,
+    ) -> Result<(), model::Error> {
+        let catch_ups: Vec<_> = self
+            .data_partitions()
+            .filter(|partition| is_selected(partition))
+            .map(|partition| self.catch_up(partition))
+            .collect();
+        // No command was proposed, so the error must not be *indeterminate*.
+        let failed = |error: model::Error| model::Error::unavailable(error.message);
+        futures::future::try_join_all(catch_ups).await.map(drop).map_err(failed)
+    }
+
+    /// Fetches a read index from the presumed leader of a partition.
     pub(crate) async fn read_index_of_leader(
         &self,
         partition: &Partition,
     ) -> Result<u64, model::Error> {
-        let none =
+        let no_leader =
             || model::Error::unavailable(format!("partition {} has no leader", partition.id()));
-        let mut leader = self.0.peers.get(&partition.leader_address().ok_or_else(none)?)?;
-        let answer =
+        let mut leader = self.peers.get(&partition.leader_address().ok_or_else(no_leader)?)?;
+        let response =
             leader.read_index(proto::v1::ReadIndexRequest { partition: partition.id().0 }).await;
-        Ok(answer.map_err(|status| proto::from_status(&status))?.into_inner().index)
+        Ok(response.map_err(|status| proto::from_status(&status))?.into_inner().index)
     }
 
-    /// Whether space is so short that only deletes are taken: on this node's disk, or on volumes.
+    /// Whether writes are rejected for lack of space, on this node's disk or on volumes. A recent rejection
+    /// counts, because the rejected upload has freed its own space.
     pub(crate) fn is_full(&self) -> bool {
-        let full = || self.0.registry.map().is_ok_and(|map| map.is_full());
-        self.0.room.is_low() || full()
+        let full = || self.registry.map().is_ok_and(|map| map.is_full());
+        let space = &self.space;
+        space.is_low() || space.has_rejected_within(self.config.delete_grace) || full()
     }
 
     /// Why this node cannot serve, apart from problems of its partitions.
-    pub(crate) fn trouble(&self) -> Option<String> {
-        if !self.0.standing.admitted() {
+    pub(crate) fn unavailable_reason(&self) -> Option<String> {
+        if !self.admission.is_admitted() {
             return Some("the other metadata nodes have not admitted this one yet".to_owned());
         }
-        if self.0.is_removed.load(Ordering::Acquire) {
-            return Some("this metadata node is no member any more".to_owned());
+        if self.is_removed.load(Ordering::Acquire) {
+            return Some("this metadata node is no longer a member".to_owned());
         }
-        self.0.standing.clock_off().map(|off| off.to_string())
+        self.admission.clock_skew().map(|skew| skew.to_string())
     }
 
     /// Whether this node can serve: the cluster exists and every partition has a leader.
     pub fn ready(&self) -> Result<(), String> {
-        if let Some(why) = self.trouble() {
+        if let Some(why) = self.unavailable_reason() {
             return Err(why);
         }
-        if self.0.standing.hang().is_on() {
-            return Err("its disk hangs: a write to the log does not end".to_owned());
+        if self.admission.hang_detector().is_hung() {
+            return Err("its disk hangs: a write to the log does not complete".to_owned());
         }
-        self.0.registry.logged().map_err(|e| e.message)?;
-        // A leader stays one until it hears of another.
+        self.registry.logged_map().map_err(|e| e.message)?;
+        // A Raft leader keeps its role until it learns of another leader.
         if self.directory().metrics().state.is_leader() && !self.is_in_majority() {
-            return Err("most metadata nodes do not answer it".to_owned());
+            return Err("it cannot reach a majority of the metadata nodes".to_owned());
         }
         let leaderless = |p: &&Partition| p.metrics().current_leader.is_none();
-        match self.0.partitions.values().filter(leaderless).count() {
+        match self.partitions.values().filter(leaderless).count() {
             0 => Ok(()),
+            1 => Err("1 partition has no leader".to_owned()),
             n => Err(format!("{n} partitions have no leader")),
         }
     }

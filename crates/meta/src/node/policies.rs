@@ -1,7 +1,7 @@
-//! Which policies the containers of a partition name. Nothing keeps count of that: the containers are
-//! looked through bit by bit, a few whenever somebody asks for the status of the node, as its own
-//! gauges do every second.
+//! Finds the policies that a partition's containers use. There is no counter for this, so each status
+//! request scans a few more containers. The node's own gauges request the status every second.
 
+use kvstore::Read;
 use model::{ContainerId, PartitionId, PolicyName};
 use parking_lot::Mutex;
 use state::read;
@@ -9,48 +9,53 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     mem::take,
 };
-use store::Read;
 
-/// Containers that one status looks at in each partition, in a fraction of a millisecond. The answer
-/// of a partition with fewer is exact.
-const AT_ONCE: usize = 100;
+/// Containers scanned per status request and partition, which takes a fraction of a millisecond. The result is exact
+/// for a partition with fewer containers.
+const STEP_CONTAINERS: usize = 100;
 
-/// The policies that containers name, by partition.
+/// The policies that containers use, by partition.
 #[derive(Default)]
-pub(crate) struct PoliciesInUse(Mutex<BTreeMap<PartitionId, Round>>);
+pub(crate) struct PoliciesInUse {
+    scans: Mutex<BTreeMap<PartitionId, PolicyScan>>,
+}
 
-/// One look through all containers of a partition.
+/// One scan of all containers of a partition.
 #[derive(Default)]
-struct Round {
-    /// The last container that was looked at.
-    at: Option<ContainerId>,
-    found: BTreeSet<PolicyName>,
-    /// The policies found in the previous round.
-    before: BTreeSet<PolicyName>,
+struct PolicyScan {
+    /// The last container that was scanned.
+    cursor: Option<ContainerId>,
+    current_policies: BTreeSet<PolicyName>,
+    /// The policies found by the previous complete scan.
+    previous_policies: BTreeSet<PolicyName>,
 }
 
 impl PoliciesInUse {
-    /// Looks at the next containers of a partition; the policies that are known to be in use.
-    pub(crate) fn look(
+    /// Scans the next containers of a partition, and returns the policies known to be in use.
+    pub(crate) fn scan(
         &self,
         partition: PartitionId,
         view: &dyn Read,
     ) -> Result<Vec<PolicyName>, state::Failure> {
-        let mut rounds = self.0.lock();
-        let round = rounds.entry(partition).or_default();
-        let (found, next) = read::named_policies(view, round.at.as_ref(), AT_ONCE)?;
-        Ok(round.add(found, next))
+        let mut scans = self.scans.lock();
+        let scan = scans.entry(partition).or_default();
+        let (policies, next) = read::policies_in_use(view, scan.cursor.as_ref(), STEP_CONTAINERS)?;
+        Ok(scan.add(policies, next))
     }
 }
 
-impl Round {
-    fn add(&mut self, found: BTreeSet<PolicyName>, next: Option<ContainerId>) -> Vec<PolicyName> {
-        self.found.extend(found);
-        self.at = next;
-        if self.at.is_none() {
-            self.before = take(&mut self.found);
+impl PolicyScan {
+    fn add(
+        &mut self,
+        policies: BTreeSet<PolicyName>,
+        next: Option<ContainerId>,
+    ) -> Vec<PolicyName> {
+        self.current_policies.extend(policies);
+        self.cursor = next;
+        if self.cursor.is_none() {
+            self.previous_policies = take(&mut self.current_policies);
         }
-        self.found.union(&self.before).cloned().collect()
+        self.current_policies.union(&self.previous_policies).cloned().collect()
     }
 }
 
@@ -59,11 +64,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_policy_is_in_use_until_a_whole_round_has_not_found_it() {
-        let mut round = Round::default();
-        let mut add = |found: &[&str], is_last: bool| {
-            let found = found.iter().map(|name| name.parse().unwrap()).collect();
-            let known = round.add(found, (!is_last).then_some(ContainerId([1; 32])));
+    fn a_policy_is_in_use_until_a_complete_scan_has_not_found_it() {
+        let mut scan = PolicyScan::default();
+        let mut add = |policies: &[&str], is_last: bool| {
+            let policies = policies.iter().map(|name| name.parse().unwrap()).collect();
+            let known = scan.add(policies, (!is_last).then_some(ContainerId([1; 32])));
             known.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
         };
         assert_eq!(add(&["EC63"], false), "EC63");

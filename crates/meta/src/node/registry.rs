@@ -1,77 +1,92 @@
-//! This node's present view of the cluster: the map from its replica of the directory, and the
-//! latest report of every volume, which is not logged.
+//! This node's current view of the cluster: the map from its replica of the directory, and the latest heartbeat of
+//! every volume, which is not logged.
 
 mod slow;
 
 use crate::Config;
+use kvstore::Store;
 use model::{
     Administrative, ClusterMap, Error, Liveness, Members, Subject, VolumeId, VolumeReport,
     WorkerSettings,
 };
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
-use store::Store;
 use tokio::{sync::watch, time::Instant};
 
-/// The latest word of a volume.
+/// A volume's latest heartbeat.
 #[derive(Debug, Clone)]
-struct Heard {
+struct LastHeartbeat {
     at: Instant,
     report: VolumeReport,
 }
 
-/// The cluster map and the volumes' latest reports.
-pub struct Registry {
-    directory: Arc<dyn Store>,
-    applied: watch::Receiver<u64>,
-    silence: Duration,
-    started: Instant,
-    /// Per cent of each volume that uploads leave free.
-    repair_room: u8,
-    slow: Mutex<slow::Slow>,
-    cached: Mutex<Option<(u64, Arc<ClusterMap>)>>,
-    settings: Mutex<Option<(u64, Arc<WorkerSettings>)>>,
-    members: Mutex<Option<(u64, Arc<Members>)>>,
-    current: Mutex<Option<Current>>,
-    heard: Mutex<BTreeMap<VolumeId, Heard>>,
-    /// By the address of a chunk server: why it leaves out volumes that it was given.
-    left_out: Mutex<BTreeMap<String, (Instant, Vec<String>)>>,
+/// The last start of a volume.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct VolumeStart {
+    pub(crate) number: u64,
+    /// When this node first saw the start. All partitions request a file check no older than this time, so they share
+    /// one check.
+    pub(crate) first_seen: Instant,
 }
 
-/// A map with the volumes' reports of a moment.
-struct Current {
+/// The cluster map and the volumes' latest reports.
+pub struct ClusterRegistry {
+    directory: Arc<dyn Store>,
+    applied: watch::Receiver<u64>,
+    heartbeat_timeout: Duration,
+    started: Instant,
+    /// Percentage of each volume that is reserved for repairs.
+    repair_reserve_percent: u8,
+    slow: Mutex<slow::SlowVolumes>,
+    logged_map_cache: Mutex<Option<(u64, Arc<ClusterMap>)>>,
+    settings: Mutex<Option<(u64, Arc<WorkerSettings>)>>,
+    members: Mutex<Option<(u64, Arc<Members>)>>,
+    current: Mutex<Option<MergedMap>>,
+    heartbeats: Mutex<BTreeMap<VolumeId, LastHeartbeat>>,
+    /// The last start of each volume, and the applied index at which the starts were read.
+    starts: Mutex<(Option<u64>, BTreeMap<VolumeId, VolumeStart>)>,
+    /// The volumes that failed their last probe, and when.
+    failed_probes: Mutex<BTreeMap<VolumeId, Instant>>,
+    /// By chunk server address: why it does not serve some of its configured volumes.
+    unserved: Mutex<BTreeMap<String, (Instant, Vec<String>)>>,
+}
+
+/// The map, merged with the volumes' reports at one moment.
+struct MergedMap {
     logged: Arc<ClusterMap>,
     map: Arc<ClusterMap>,
     for_repairs: Arc<ClusterMap>,
     at: Instant,
 }
 
-/// How long a map with the volumes' reports is used again: every upload and every read needs it.
-const CURRENT_FOR: Duration = Duration::from_millis(100);
+/// How long the map with the volumes' reports is cached: every upload and read needs it.
+const CACHE_LIFETIME: Duration = Duration::from_millis(100);
 
-impl Registry {
-    /// Reads the map from the directory's replica here.
+impl ClusterRegistry {
+    /// Reads the map from the local replica of the directory.
     pub fn new(directory: Arc<dyn Store>, applied: watch::Receiver<u64>, config: &Config) -> Self {
         Self {
             directory,
             applied,
-            silence: config.volume_silence,
-            repair_room: config.repair_room,
+            heartbeat_timeout: config.volume_silence,
+            repair_reserve_percent: config.repair_room,
             slow: Mutex::default(),
             settings: Mutex::default(),
             members: Mutex::default(),
             started: Instant::now(),
-            cached: Mutex::default(),
+            logged_map_cache: Mutex::default(),
             current: Mutex::default(),
-            heard: Mutex::default(),
-            left_out: Mutex::default(),
+            heartbeats: Mutex::default(),
+            starts: Mutex::default(),
+            failed_probes: Mutex::default(),
+            unserved: Mutex::default(),
         }
     }
 
-    /// The map as logged, without the volumes' latest reports.
-    pub fn logged(&self) -> Result<Arc<ClusterMap>, Error> {
+    /// The map as recorded in the Raft log, without the volumes' latest reports.
+    pub fn logged_map(&self) -> Result<Arc<ClusterMap>, Error> {
         let applied = *self.applied.borrow();
-        if let Some((at, map)) = &*self.cached.lock()
+        if let Some((at, map)) = &*self.logged_map_cache.lock()
             && *at == applied
         {
             return Ok(map.clone());
@@ -83,11 +98,12 @@ impl Registry {
                 Error::new(
                     model::ErrorKind::Unavailable,
                     Subject::Partition,
-                    "the cluster has not been created yet: its metadata nodes have not all met",
+                    "the cluster has not been bootstrapped yet: its metadata nodes have not \
+                     all reached each other",
                 )
             })?;
         let map = Arc::new(map);
-        *self.cached.lock() = Some((applied, map.clone()));
+        *self.logged_map_cache.lock() = Some((applied, map.clone()));
         Ok(map)
     }
 
@@ -101,7 +117,7 @@ impl Registry {
         cached.insert((applied, Arc::new(settings.unwrap_or_default()))).1.clone()
     }
 
-    /// The metadata nodes that the directory wants; none before there is a cluster.
+    /// The members according to the directory; none before the cluster exists.
     pub fn members(&self) -> Result<Arc<Members>, Error> {
         let (applied, mut cached) = (*self.applied.borrow(), self.members.lock());
         if let Some((_, members)) = cached.as_ref().filter(|(at, _)| *at == applied) {
@@ -112,42 +128,64 @@ impl Registry {
         Ok(cached.insert((applied, Arc::new(members))).1.clone())
     }
 
-    /// The era of the cluster: 0 unless it was restored.
-    pub fn era(&self) -> Result<u64, Error> {
+    /// The last start of each volume.
+    pub(crate) fn volume_starts(&self) -> Result<BTreeMap<VolumeId, VolumeStart>, Error> {
+        let applied = Some(*self.applied.borrow());
+        let mut cached = self.starts.lock();
+        let (read_at, starts) = &mut *cached;
+        if *read_at == applied {
+            return Ok(starts.clone());
+        }
+        let logged = state::read::volume_starts(&*self.directory.snapshot());
+        for (id, number) in logged.map_err(|e| Error::internal(e.to_string()))? {
+            if starts.get(&id).is_none_or(|known| known.number != number) {
+                starts.insert(id, VolumeStart { number, first_seen: Instant::now() });
+            }
+        }
+        *read_at = applied;
+        Ok(starts.clone())
+    }
+
+    /// The cluster's generation: 0 unless it was restored.
+    pub fn generation(&self) -> Result<u64, Error> {
         let recovery = state::read::recovery(&*self.directory.snapshot());
-        Ok(recovery.map_err(|e| Error::internal(e.to_string()))?.map_or(0, |it| it.era))
+        Ok(recovery.map_err(|e| Error::internal(e.to_string()))?.map_or(0, |recovery| recovery.era))
     }
 
     /// The map with the volumes' reports of at most a tenth of a second ago, for placement.
     pub fn map(&self) -> Result<Arc<ClusterMap>, Error> {
-        self.current(|current| &current.map)
+        self.merged_map(|current| &current.map)
     }
 
-    /// The same for repairs and moves, which may use the room that uploads leave.
+    /// Like [`Self::map`], but for repairs and moves, which may use the space reserved for them.
     pub fn map_for_repairs(&self) -> Result<Arc<ClusterMap>, Error> {
-        self.current(|current| &current.for_repairs)
+        self.merged_map(|current| &current.for_repairs)
     }
 
-    fn current(&self, which: fn(&Current) -> &Arc<ClusterMap>) -> Result<Arc<ClusterMap>, Error> {
-        let logged = self.logged()?;
+    fn merged_map(
+        &self,
+        select: fn(&MergedMap) -> &Arc<ClusterMap>,
+    ) -> Result<Arc<ClusterMap>, Error> {
+        let logged = self.logged_map()?;
         let mut current = self.current.lock();
         if let Some(current) = &*current
             && Arc::ptr_eq(&current.logged, &logged)
-            && current.at.elapsed() < CURRENT_FOR
+            && current.at.elapsed() < CACHE_LIFETIME
         {
-            return Ok(which(current).clone());
+            return Ok(select(current).clone());
         }
         let for_repairs = Arc::new(self.with_reports(ClusterMap::clone(&logged)));
-        let map = keep_room(for_repairs.clone(), self.repair_room);
-        Ok(which(current.insert(Current { logged, map, for_repairs, at: Instant::now() })).clone())
+        let map = reserve_repair_space(for_repairs.clone(), self.repair_reserve_percent);
+        Ok(select(current.insert(MergedMap { logged, map, for_repairs, at: Instant::now() }))
+            .clone())
     }
 
     fn with_reports(&self, mut map: ClusterMap) -> ClusterMap {
-        let heard = self.heard.lock();
+        let heartbeats = self.heartbeats.lock();
         for volume in &mut map.volumes {
-            let Some(Heard { at, report }) = heard.get(&volume.id) else {
-                // A node that has just started waits for reports before it calls anyone silent.
-                if self.started.elapsed() > self.silence {
+            let Some(LastHeartbeat { at, report }) = heartbeats.get(&volume.id) else {
+                // A node that has just started waits for heartbeats before it marks a volume down.
+                if self.started.elapsed() > self.heartbeat_timeout {
                     volume.liveness = Liveness::Down;
                 }
                 continue;
@@ -158,10 +196,10 @@ impl Registry {
             volume.trouble = report.failed.clone().or_else(|| report.vitals.trouble.clone());
             volume.vitals = report.vitals.clone();
             // If the server runs without the volume, its last report on the volume is out of date.
-            if at.elapsed() > self.silence && self.leaves_out(&volume.address) {
-                volume.trouble = Some("its server leaves it out".to_owned());
+            if at.elapsed() > self.heartbeat_timeout && self.has_unserved(&volume.address) {
+                volume.trouble = Some("its chunk server is running without it".to_owned());
             }
-            if at.elapsed() > self.silence || report.failed.is_some() {
+            if at.elapsed() > self.heartbeat_timeout || report.failed.is_some() {
                 volume.liveness = Liveness::Down;
             }
         }
@@ -169,80 +207,111 @@ impl Registry {
         map
     }
 
-    /// Takes in what a volume says of itself.
-    pub fn hear(&self, report: VolumeReport) {
-        let (id, failed) = (report.id, report.failed.clone());
-        let before = self.heard.lock().insert(id, Heard { at: Instant::now(), report });
-        let expected = before.is_some_and(|before| {
-            before.report.failed == failed && before.at.elapsed() <= self.silence
+    /// Records a volume's heartbeat.
+    pub fn record_heartbeat(&self, report: VolumeReport) {
+        let (id, failed, is_full) = (report.id, report.failed.clone(), report.score == 0);
+        let previous =
+            self.heartbeats.lock().insert(id, LastHeartbeat { at: Instant::now(), report });
+        let is_unchanged = previous.is_some_and(|previous| {
+            previous.report.failed == failed
+                && (previous.report.score == 0) == is_full
+                && previous.at.elapsed() <= self.heartbeat_timeout
         });
-        if !expected {
+        if !is_unchanged {
             self.current.lock().take();
         }
     }
 
-    /// Takes in why a chunk server leaves out volumes.
-    pub fn hear_left_out(&self, address: &str, reasons: Vec<String>) {
-        let mut left_out = self.left_out.lock();
-        match reasons.is_empty() {
-            true => left_out.remove(address),
-            false => left_out.insert(address.to_owned(), (Instant::now(), reasons)),
+    /// Records the outcome of a probe; `failed` is the time of the failure, if any.
+    pub fn note_probe(&self, id: VolumeId, failed: Option<Instant>) {
+        match failed {
+            Some(at) => self.failed_probes.lock().insert(id, at),
+            None => self.failed_probes.lock().remove(&id),
         };
     }
 
-    /// Whether a chunk server said lately that it leaves out volumes.
-    fn leaves_out(&self, address: &str) -> bool {
-        let left_out = self.left_out.lock();
-        left_out.get(address).is_some_and(|(at, _)| at.elapsed() <= self.silence)
+    /// Whether a volume failed a probe, and has sent no heartbeat since.
+    pub fn is_unconfirmed(&self, id: VolumeId) -> bool {
+        let failed = self.failed_probes.lock().get(&id).copied();
+        failed.is_some_and(|at| {
+            self.heartbeats.lock().get(&id).is_none_or(|heartbeat| heartbeat.at < at)
+        })
     }
 
-    /// Volumes that chunk servers leave out, a sentence each.
-    pub fn left_out(&self) -> Vec<String> {
-        let left_out = self.left_out.lock();
-        let lately = left_out.iter().filter(|(_, (at, _))| at.elapsed() <= self.silence);
-        let sentences = lately.flat_map(|(address, (_, reasons))| {
-            let sentence = move |why| format!("chunk server {address} leaves out a volume: {why}");
+    /// Records why a chunk server does not serve some of its volumes.
+    pub fn record_unserved(&self, address: &str, reasons: Vec<String>) {
+        let mut unserved = self.unserved.lock();
+        match reasons.is_empty() {
+            true => unserved.remove(address),
+            false => unserved.insert(address.to_owned(), (Instant::now(), reasons)),
+        };
+    }
+
+    /// Whether a chunk server recently reported volumes that it does not serve.
+    fn has_unserved(&self, address: &str) -> bool {
+        let unserved = self.unserved.lock();
+        unserved.get(address).is_some_and(|(at, _)| at.elapsed() <= self.heartbeat_timeout)
+    }
+
+    /// The volumes that chunk servers do not serve, one sentence each.
+    pub fn unserved(&self) -> Vec<String> {
+        let unserved = self.unserved.lock();
+        let recent = unserved.iter().filter(|(_, (at, _))| at.elapsed() <= self.heartbeat_timeout);
+        let sentences = recent.flat_map(|(address, (_, reasons))| {
+            let sentence =
+                move |why| format!("chunk server {address} is not serving a volume: {why}");
             reasons.iter().map(sentence)
         });
         sentences.collect()
     }
 
-    /// Whether this node heard of a volume lately. A node that has just started has heard of none,
-    /// even if the log has reports of them.
-    pub fn hears(&self, id: VolumeId) -> bool {
-        self.heard.lock().get(&id).is_some_and(|heard| heard.at.elapsed() <= self.silence)
+    /// Whether this node has a recent heartbeat from a volume. A node that has just started has none, whatever the log
+    /// shows.
+    pub fn has_heartbeat(&self, id: VolumeId) -> bool {
+        self.heartbeats
+            .lock()
+            .get(&id)
+            .is_some_and(|heartbeat| heartbeat.at.elapsed() <= self.heartbeat_timeout)
     }
 
-    /// Volumes that are not out and whose last heartbeat here is too old, or that sent none since
-    /// this node started: the map's state of them is hearsay.
-    pub fn unheard(&self) -> Result<Vec<VolumeId>, Error> {
-        let map = self.logged()?;
-        let wanted = map.volumes.iter().filter(|v| v.administrative != Administrative::Out);
-        Ok(wanted.map(|v| v.id).filter(|id| !self.hears(*id)).collect())
+    /// Volumes that are not out and whose state in the map is unconfirmed: their last heartbeat is too old, or
+    /// they sent none since this node started or since a failed probe.
+    pub fn without_heartbeat(&self) -> Result<Vec<VolumeId>, Error> {
+        let map = self.logged_map()?;
+        let volumes = map.volumes.iter().filter(|v| v.administrative != Administrative::Out);
+        Ok(volumes
+            .map(|v| v.id)
+            .filter(|id| !self.has_heartbeat(*id) || self.is_unconfirmed(*id))
+            .collect())
     }
 
-    /// Whether this node has a good heartbeat of every volume that the directory has as up. That is false for a moment
-    /// after a volume or this node has started, and until the directory has noticed that a volume is down.
-    pub fn hears_all_that_are_up(&self) -> Result<bool, Error> {
-        let (logged, current) = (self.logged()?, self.map()?);
-        let works =
-            |id| self.hears(id) && current.volume(id).is_some_and(|it| it.liveness == Liveness::Up);
-        let wanted = logged.volumes.iter().filter(|it| it.administrative != Administrative::Out);
-        Ok(wanted.filter(|it| it.liveness == Liveness::Up).all(|it| works(it.id)))
+    /// Whether this node has a healthy heartbeat from every volume that the directory lists as up. False briefly
+    /// after a volume or this node starts, and until the directory notices that a volume is down.
+    pub fn has_all_heartbeats(&self) -> Result<bool, Error> {
+        let (logged, current) = (self.logged_map()?, self.map()?);
+        let works = |id| {
+            self.has_heartbeat(id)
+                && current.volume(id).is_some_and(|volume| volume.liveness == Liveness::Up)
+        };
+        let volumes =
+            logged.volumes.iter().filter(|volume| volume.administrative != Administrative::Out);
+        Ok(volumes.filter(|volume| volume.liveness == Liveness::Up).all(|volume| works(volume.id)))
     }
 
-    /// Volumes whose logged liveness is not what this node hears, with what it should be.
-    pub fn disagreements(
+    /// Volumes whose logged liveness contradicts their heartbeats, with the correct liveness.
+    pub fn liveness_changes(
         &self,
         leading_since: Instant,
     ) -> Result<Vec<(VolumeId, Liveness)>, Error> {
-        let map = self.logged()?;
-        let heard = self.heard.lock();
-        let state_of = |id| match heard.get(&id) {
-            Some(Heard { report, .. }) if report.failed.is_some() => Some(Liveness::Down),
-            Some(Heard { at, .. }) if at.elapsed() <= self.silence => Some(Liveness::Up),
-            // A new leader of the directory gives every volume the time to speak.
-            _ if leading_since.elapsed() > self.silence => Some(Liveness::Down),
+        let map = self.logged_map()?;
+        let heartbeats = self.heartbeats.lock();
+        let state_of = |id| match heartbeats.get(&id) {
+            Some(LastHeartbeat { report, .. }) if report.failed.is_some() => Some(Liveness::Down),
+            Some(LastHeartbeat { at, .. }) if at.elapsed() <= self.heartbeat_timeout => {
+                Some(Liveness::Up)
+            }
+            // A new directory leader gives every volume time to send a heartbeat.
+            _ if leading_since.elapsed() > self.heartbeat_timeout => Some(Liveness::Down),
             _ => None,
         };
         let differs = |v: &model::Volume| {
@@ -252,18 +321,23 @@ impl Registry {
     }
 }
 
-/// Closes volumes to uploads that have less than `percent` free. A cluster without more volumes than its
-/// default policy is wide keeps no room: no volume could take another's chunks.
-fn keep_room(mut map: Arc<ClusterMap>, percent: u8) -> Arc<ClusterMap> {
-    let is_tight = |it: &model::Volume| {
-        it.score > 0 && !it.is_remote() && it.free < it.capacity / 100 * u64::from(percent)
+/// Closes volumes with less than `percent` free to uploads. Nothing is reserved unless the cluster has more volumes
+/// than its default policy has chunks per metachunk, because no volume could take over another's chunks.
+fn reserve_repair_space(mut map: Arc<ClusterMap>, percent: u8) -> Arc<ClusterMap> {
+    let is_low_on_space = |volume: &model::Volume| {
+        volume.score > 0
+            && !volume.is_remote()
+            && volume.free < volume.capacity / 100 * u64::from(percent)
     };
     let width = map.policy(&map.default_policy).map_or(1, |policy| policy.method.width());
-    if map.volumes.iter().any(is_tight)
-        && map.pool_of(&map.default_policy).iter().filter(|it| it.exists()).count() > width
+    if map.volumes.iter().any(is_low_on_space)
+        && map.pool_of(&map.default_policy).iter().filter(|volume| volume.exists()).count() > width
     {
         let volumes = Arc::make_mut(&mut map).volumes.iter_mut();
-        volumes.filter(|it| is_tight(it)).for_each(|it| it.score = 0);
+        for volume in volumes.filter(|volume| is_low_on_space(volume)) {
+            volume.score = 0;
+            volume.vitals.shortage = Some(format!("its last {percent} % are reserved for repairs"));
+        }
     }
     map
 }

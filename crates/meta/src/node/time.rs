@@ -1,22 +1,23 @@
-//! A node's clock, the cluster's time, and the expiry of tokens by it.
+//! A node's clock, the cluster time, and the expiry and revocation of tokens.
 
 use super::Node;
+use crate::consensus::raft::applied_sequence;
 use std::{sync::Arc, time::Duration};
-use transport::Gate;
+use transport::{Claims, Gate};
 
 impl Node {
     /// The clock, in microseconds since 1970.
     pub(crate) fn now(&self) -> u64 {
-        (self.0.seams.clock)()
+        (self.seams.clock)()
     }
 
-    /// The cluster's time, in microseconds since 1970: that of the directory's leader. Tokens and
-    /// capabilities expire by it, and daemons with wrong clocks are told it. None until this node
-    /// leads the directory or has heard its leader.
+    /// The cluster time, in microseconds since 1970: the time of the directory's leader. The expiry of tokens and
+    /// capabilities is judged by this time, and daemons with wrong clocks adopt it. `None` until this node leads the
+    /// directory or has received a message from its leader.
     pub fn cluster_time(&self) -> Option<u64> {
-        match self.directory().leads() {
-            true => Some(self.0.standing.time_as_leader()),
-            false => self.0.standing.time_as_follower(),
+        match self.directory().is_leader() {
+            true => Some(self.admission.time_as_leader()),
+            false => self.admission.time_as_follower(),
         }
     }
 
@@ -25,35 +26,50 @@ impl Node {
         self.cluster_time().unwrap_or_else(|| self.now())
     }
 
-    /// When a token or a capability expires that is given now, in seconds since 1970.
+    /// The expiry time of a token or capability issued now, in seconds since 1970.
     pub(crate) fn expiry(&self, lifetime: Duration) -> u64 {
         (self.time() / 1_000_000).saturating_add(lifetime.as_secs())
     }
 
-    /// The gate that tells the callers of this node apart.
+    /// The gate that authenticates this node's callers.
     pub fn gate(&self) -> Gate {
         let node = self.clone();
-        // Before it is admitted, it can tell an operator why only if it takes a token.
-        let time = move || match node.0.standing.admitted() {
+        // A node that is not admitted must still accept tokens, so that an operator can ask for its status.
+        let time = move || match node.admission.is_admitted() {
             true => node.cluster_time(),
             false => Some(node.time()),
         };
-        Gate::new(&self.0.keys, Arc::new(move || Some(time()? / 1_000_000)))
+        let node = self.clone();
+        Gate::new(
+            &self.keys,
+            Arc::new(move || Some(time()? / 1_000_000)),
+            Arc::new(move |claims| node.is_revoked(claims)),
+        )
     }
 
-    /// The time that names are minted from, in a partition with this log time.
+    /// Whether the local replica of the directory shows that a token's user was changed or deleted. No
+    /// call waits for the directory: a replica that is older than the token accepts it.
+    fn is_revoked(&self, claims: &Claims) -> bool {
+        let view = self.directory().local_view();
+        let Ok(user) = state::read::find_user(&*view, &claims.user) else { return false };
+        // A revision is the sequence number of the command that changed the user.
+        user.is_none_or(|(user, _)| user.revision != claims.revision)
+            && applied_sequence(&*view) >= Some(claims.revision)
+    }
+
+    /// The timestamp for new ids in a partition with this log time.
     ///
     /// # Errors
-    /// The clock is not to be gone by.
+    /// This node's clock is skewed.
     pub(crate) fn mint_time(&self, log_time: u64) -> Result<u64, model::Error> {
-        self.0.standing.check_clock()?;
+        self.admission.check_clock()?;
         Ok(log_time.max(self.now()))
     }
 
-    /// A node whose clock is off leaves it to others to lead.
-    pub(crate) fn look_at_clock(&self) {
-        if self.0.standing.look_at_clock().is_some() {
-            self.lead_or_stand_aside();
+    /// Checks for clock skew. A node with a skewed clock yields leadership.
+    pub(crate) fn check_clock_skew(&self) {
+        if self.admission.update_clock_skew().is_some() {
+            self.update_leadership();
         }
     }
 }

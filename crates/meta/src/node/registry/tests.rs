@@ -1,4 +1,4 @@
-use super::{keep_room, slow::Slow};
+use super::{reserve_repair_space, slow::SlowVolumes};
 use model::{
     Administrative, ClusterId, ClusterMap, Liveness, PartitionTable, Policy, Vitals, Volume,
     VolumeId,
@@ -6,7 +6,7 @@ use model::{
 use std::{sync::Arc, time::Duration};
 
 /// Volumes of 1000 bytes, each with its free bytes and its latency in milliseconds.
-fn volumes(of: &[(u64, u64)]) -> Vec<Volume> {
+fn volumes(specs: &[(u64, u64)]) -> Vec<Volume> {
     let volume = |(id, &(free, millis)): (u32, &(u64, u64))| Volume {
         id: VolumeId(id),
         identity: String::new(),
@@ -21,7 +21,7 @@ fn volumes(of: &[(u64, u64)]) -> Vec<Volume> {
         standing: Default::default(),
         vitals: Vitals { latency_micros: millis * 1000, ..Vitals::default() },
     };
-    (1..).zip(of).map(volume).collect()
+    (1..).zip(specs).map(volume).collect()
 }
 
 fn scores(volumes: &[Volume]) -> Vec<u8> {
@@ -29,8 +29,8 @@ fn scores(volumes: &[Volume]) -> Vec<u8> {
 }
 
 #[test]
-fn uploads_leave_room_where_a_volume_could_take_the_chunks_of_another() {
-    let kept = |free: &[u64], percent| {
+fn space_is_reserved_for_repairs_only_with_more_volumes_than_the_policy_needs() {
+    let scores_with_reserve = |free: &[u64], percent| {
         let map = ClusterMap {
             classes: Default::default(),
             epoch: 1,
@@ -42,26 +42,30 @@ fn uploads_leave_room_where_a_volume_could_take_the_chunks_of_another() {
             partitions: Vec::new(),
             slots: PartitionTable::even(1),
         };
-        scores(&keep_room(Arc::new(map), percent).volumes)
+        scores(&reserve_repair_space(Arc::new(map), percent).volumes)
     };
-    assert_eq!(kept(&[49, 50, 900], 5), [0, 50, 50]);
-    assert_eq!(kept(&[49, 50, 900], 0), [50, 50, 50]);
-    assert_eq!(kept(&[49, 49], 5), [50, 50]);
+    assert_eq!(scores_with_reserve(&[49, 50, 900], 5), [0, 50, 50]);
+    assert_eq!(scores_with_reserve(&[49, 50, 900], 0), [50, 50, 50]);
+    assert_eq!(scores_with_reserve(&[49, 49], 5), [50, 50]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_volume_that_lags_for_ten_minutes_gets_hardly_any_chunks() {
-    let mut slow = Slow::default();
-    let mut after = async |minutes: u64, millis: [u64; 4]| {
+    let mut slow = SlowVolumes::default();
+    let mut scores_after = async |minutes: u64, millis: [u64; 4]| {
         tokio::time::advance(Duration::from_secs(60 * minutes)).await;
         let mut volumes = volumes(&millis.map(|millis| (500, millis)));
         slow.mark(&mut volumes);
-        assert!(volumes.iter().all(|it| it.vitals.slow == (it.score == 1)));
+        assert!(volumes.iter().all(|volume| volume.vitals.slow == (volume.score == 1)));
         scores(&volumes)
     };
-    assert_eq!(after(0, [8, 9, 80, 200]).await, [50; 4]);
-    assert_eq!(after(9, [8, 9, 80, 200]).await, [50; 4]);
-    assert_eq!(after(1, [8, 9, 80, 200]).await, [50, 50, 50, 1]);
-    assert_eq!(after(0, [1, 1, 1, 40]).await, [50; 4], "a spinning disk among flash disks");
-    assert_eq!(after(1, [8, 9, 80, 200]).await, [50; 4], "it has to lag for ten minutes again");
+    assert_eq!(scores_after(0, [8, 9, 80, 200]).await, [50; 4]);
+    assert_eq!(scores_after(9, [8, 9, 80, 200]).await, [50; 4]);
+    assert_eq!(scores_after(1, [8, 9, 80, 200]).await, [50, 50, 50, 1]);
+    assert_eq!(scores_after(0, [1, 1, 1, 40]).await, [50; 4], "a spinning disk among flash disks");
+    assert_eq!(
+        scores_after(1, [8, 9, 80, 200]).await,
+        [50; 4],
+        "the volume has to lag for ten minutes again"
+    );
 }

@@ -1,45 +1,59 @@
-//! Chunks that the comparison found and kept: no row names them, and each may be the last of its place.
+//! Unreferenced chunks that reconciliation kept, because each may be the last copy of its position.
 
-use super::Place;
+use super::locks::MetachunkKey;
 use model::{ChunkName, VolumeId};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 
-/// Most metachunks whose spares are remembered. The next pass finds the others again.
-const MOST: usize = 65_536;
+/// Maximum number of metachunks whose last copies are tracked. The next pass finds the others again.
+const MAX_METACHUNKS: usize = 65_536;
 
-/// The spares of each metachunk, and how many were ever found.
+/// The possible last copies of each metachunk, and a count of all that were ever found.
 #[derive(Default)]
-pub struct Spares(Mutex<(BTreeMap<Place, Vec<Spare>>, u64)>);
+pub struct LastCopies {
+    state: Mutex<LastCopyState>,
+}
 
-type Spare = (ChunkName, VolumeId);
+#[derive(Default)]
+struct LastCopyState {
+    by_metachunk: BTreeMap<MetachunkKey, Vec<LastCopy>>,
+    found_count: u64,
+}
 
-impl Spares {
-    /// Remembers a spare.
+type LastCopy = (ChunkName, VolumeId);
+
+impl LastCopies {
+    /// Records a possible last copy.
     pub fn add(&self, chunk: ChunkName, volume: VolumeId) {
-        let (all, found) = &mut *self.0.lock();
-        if all.len() >= MOST {
-            all.pop_first();
+        let LastCopyState { by_metachunk, found_count } = &mut *self.state.lock();
+        if by_metachunk.len() >= MAX_METACHUNKS {
+            by_metachunk.pop_first();
         }
-        let spares = all.entry(Place { blob: chunk.blob, metachunk: chunk.metachunk }).or_default();
-        if !spares.contains(&(chunk, volume)) {
-            spares.push((chunk, volume));
-            *found += 1;
+        let copies = by_metachunk
+            .entry(MetachunkKey { blob: chunk.blob, metachunk: chunk.metachunk })
+            .or_default();
+        if !copies.contains(&(chunk, volume)) {
+            copies.push((chunk, volume));
+            *found_count += 1;
         }
     }
 
-    /// The spares of a metachunk.
-    pub fn of(&self, place: Place) -> Vec<Spare> {
-        self.0.lock().0.get(&place).cloned().unwrap_or_default()
+    /// The possible last copies of a metachunk.
+    pub fn for_metachunk(&self, key: MetachunkKey) -> Vec<LastCopy> {
+        self.state.lock().by_metachunk.get(&key).cloned().unwrap_or_default()
     }
 
-    /// Forgets a spare that turned out to be gone or damaged.
-    pub fn forget(&self, place: Place, spare: Spare) {
-        self.0.lock().0.entry(place).and_modify(|spares| spares.retain(|it| *it != spare));
+    /// Removes a copy that turned out to be missing or damaged.
+    pub fn remove(&self, key: MetachunkKey, copy: LastCopy) {
+        self.state
+            .lock()
+            .by_metachunk
+            .entry(key)
+            .and_modify(|copies| copies.retain(|other| *other != copy));
     }
 
-    /// Grows with every new spare.
-    pub fn found(&self) -> u64 {
-        self.0.lock().1
+    /// The number of copies ever found. It only grows.
+    pub fn found_count(&self) -> u64 {
+        self.state.lock().found_count
     }
 }

@@ -1,70 +1,70 @@
-//! The metachunks that a node's repairs and moves work on. One at a time changes a metachunk: two
-//! could choose the same host.
+//! Locks on the metachunks that are being repaired or moved. Two concurrent changes of one metachunk could choose the
+//! same host.
 
 use model::{BlobId, ChunkName};
 use parking_lot::Mutex;
-use state::read::Repair;
+use state::read::RepairRecord;
 use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 use tokio::sync::Notify;
 
-/// A metachunk.
+/// Identifies a metachunk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
+pub struct MetachunkKey {
     /// The blob of its extent.
     pub blob: BlobId,
-    /// Its number.
+    /// Its index within the extent.
     pub metachunk: u32,
 }
 
-impl Place {
-    /// Of an entry.
-    pub fn of(entry: &Repair) -> Self {
+impl MetachunkKey {
+    /// The metachunk of a repair queue entry.
+    pub fn of(entry: &RepairRecord) -> Self {
         Self { blob: entry.blob, metachunk: entry.metachunk }
     }
 }
 
-/// The metachunks at work, each with the chunk that is announced for it.
+/// The locked metachunks, each with the chunk whose rebuild was announced in the Raft log, if any.
 #[derive(Default)]
-pub struct Claims {
-    held: Mutex<BTreeMap<Place, Option<ChunkName>>>,
+pub struct RepairLocks {
+    held: Mutex<BTreeMap<MetachunkKey, Option<ChunkName>>>,
     released: Notify,
 }
 
-/// The right to change a metachunk, until it is dropped.
-pub struct Claim<'a> {
-    claims: &'a Claims,
-    place: Place,
+/// Exclusive access to a metachunk, released on drop.
+pub struct RepairGuard<'a> {
+    locks: &'a RepairLocks,
+    key: MetachunkKey,
 }
 
-impl Claims {
-    /// Waits until nobody else works on a metachunk.
-    pub async fn claim(&self, place: Place) -> Claim<'_> {
+impl RepairLocks {
+    /// Locks a metachunk, waiting for its current holder.
+    pub async fn lock(&self, key: MetachunkKey) -> RepairGuard<'_> {
         loop {
             let released = self.released.notified();
-            if let Entry::Vacant(free) = self.held.lock().entry(place) {
+            if let Entry::Vacant(free) = self.held.lock().entry(key) {
                 free.insert(None);
-                return Claim { claims: self, place };
+                return RepairGuard { locks: self, key };
             }
             released.await;
         }
     }
 
-    /// The chunks that this node is making. Any other announced chunk is to be given up.
+    /// The chunks that this node is rebuilding. Any other announced chunk must be abandoned.
     pub fn announced(&self) -> BTreeSet<ChunkName> {
         self.held.lock().values().flatten().copied().collect()
     }
 }
 
-impl Claim<'_> {
-    /// Notes the chunk that is about to be announced.
+impl RepairGuard<'_> {
+    /// Records the chunk that is about to be announced.
     pub fn announce(&self, chunk: ChunkName) {
-        self.claims.held.lock().insert(self.place, Some(chunk));
+        self.locks.held.lock().insert(self.key, Some(chunk));
     }
 }
 
-impl Drop for Claim<'_> {
+impl Drop for RepairGuard<'_> {
     fn drop(&mut self) {
-        self.claims.held.lock().remove(&self.place);
-        self.claims.released.notify_waiters();
+        self.locks.held.lock().remove(&self.key);
+        self.locks.released.notify_waiters();
     }
 }

@@ -1,5 +1,5 @@
-//! Which volumes count as lost: those that are out, and those that are down for longer than the
-//! grace period and not paused. A bucket is lost only when it is out.
+//! Decides which volumes count as lost: those that are out, and those that are not paused and have been down for longer
+//! than the grace period. A remote volume is lost only when it is out.
 
 use crate::node::Node;
 use model::{Administrative, ClusterMap, Error, Liveness, VolumeId};
@@ -10,59 +10,58 @@ use std::{
 };
 use tokio::time::Instant;
 
-/// While this share of the volumes is down, not counting those of the machine that misses most,
-/// nothing is rebuilt: the network or the power failed rather than so many disks, and their chunks
-/// are not lost.
+/// Repair pauses while this percentage of the volumes is down, not counting the worst-hit machine. A network or power
+/// failure is then likelier than so many dead disks, and the chunks are not lost.
 const MAX_DOWN_PERCENT: usize = 20;
 
-/// What a node knows of volumes that are down, and since when. A node that starts counts from
-/// its start: it waits longer rather than shorter.
+/// Tracks how long each volume has been down. After a restart the node counts from its own start, so it errs towards
+/// waiting longer.
 #[derive(Debug, Default)]
-pub struct Losses {
+pub struct LossTracker {
     since: Mutex<BTreeMap<VolumeId, Instant>>,
 }
 
-/// The cluster as repair sees it.
+/// The state of the cluster, as far as repair needs it.
 #[derive(Debug, Clone)]
-pub struct Outlook {
+pub struct RepairOutlook {
     /// The map, with the volumes' latest reports.
     pub map: Arc<ClusterMap>,
     /// Volumes whose chunks are lost.
     pub lost: BTreeSet<VolumeId>,
-    /// Why nothing is rebuilt, if nothing is.
+    /// Why repair is paused, if it is.
     pub paused: Option<String>,
 }
 
-impl Losses {
-    /// Looks at the volumes. Those in `before` were lost when last looked at, by whichever node,
-    /// and are so until they are up.
-    pub fn look(&self, node: &Node, before: &[VolumeId]) -> Result<Outlook, Error> {
-        let map = node.0.registry.map_for_repairs()?;
-        let logged = node.0.registry.logged()?;
-        let down = |id| logged.volume(id).is_some_and(|v| v.liveness == Liveness::Down);
+impl LossTracker {
+    /// Assesses the volumes. Those in `already_lost` were declared lost earlier, by any node, and stay lost until they
+    /// are up.
+    pub fn assess(&self, node: &Node, already_lost: &[VolumeId]) -> Result<RepairOutlook, Error> {
+        let map = node.registry.map_for_repairs()?;
+        let logged = node.registry.logged_map()?;
+        let is_down = |id| logged.volume(id).is_some_and(|v| v.liveness == Liveness::Down);
         let mut since = self.since.lock();
-        since.retain(|id, _| down(*id));
-        let (grace, now) = (node.0.config.volume_grace, node.time());
+        since.retain(|id, _| is_down(*id));
+        let (grace, now) = (node.config.volume_grace, node.time());
         let mut lost = BTreeSet::new();
         for volume in &logged.volumes {
             let id = volume.id;
-            let long = down(id) && !volume.is_remote() && {
+            let is_overdue = is_down(id) && !volume.is_remote() && {
                 let at = *since.entry(id).or_insert_with(Instant::now);
-                (at.elapsed() >= grace && !volume.is_paused(now)) || before.contains(&id)
+                (at.elapsed() >= grace && !volume.is_paused(now)) || already_lost.contains(&id)
             };
-            if long || volume.administrative == Administrative::Out {
+            if is_overdue || volume.administrative == Administrative::Out {
                 lost.insert(id);
             }
         }
-        let paused = paused(&logged);
-        Ok(Outlook { map, lost, paused })
+        let paused = pause_reason(&logged);
+        Ok(RepairOutlook { map, lost, paused })
     }
 }
 
-/// Why nothing is to be rebuilt. Volumes that are out do not count: an operator who sets them out
-/// says that they are lost. One failure never pauses, however small the cluster: a machine with all
-/// its volumes, or a single volume where all are in one machine.
-fn paused(map: &ClusterMap) -> Option<String> {
+/// Why repair must pause, if it must. Volumes that are out do not count, because an operator has declared them lost. A
+/// single failure never pauses repair, however small the cluster: one machine with all its volumes, or one volume if
+/// there is only one machine.
+fn pause_reason(map: &ClusterMap) -> Option<String> {
     let counted =
         || map.volumes.iter().filter(|v| v.administrative != Administrative::Out && !v.is_remote());
     let machines: BTreeSet<&str> = counted().map(|v| v.location.host()).collect();
@@ -72,12 +71,13 @@ fn paused(map: &ClusterMap) -> Option<String> {
         let domain = if machines.len() > 1 { location.host() } else { location.as_str() };
         *domains.entry(domain).or_default() += 1;
     }
-    let (down, all) = (domains.values().sum::<usize>(), counted().count());
+    let (down, total) = (domains.values().sum::<usize>(), counted().count());
     let worst = domains.values().max()?;
-    ((down - worst) * 100 >= all * MAX_DOWN_PERCENT).then(|| {
+    ((down - worst) * 100 >= total * MAX_DOWN_PERCENT).then(|| {
         format!(
-            "{down} of {all} volumes are down, as when the network or the power fails: nothing is \
-             rebuilt; bring them back, or set those that are lost out with `cairn volume rebuild`"
+            "repair is paused because {down} of {total} volumes are down, which suggests a \
+             network or power failure. Bring them back, or mark the lost ones out with `cairn \
+             volume rebuild`"
         )
     })
 }
@@ -120,8 +120,9 @@ mod tests {
     }
 
     #[test]
-    fn one_machine_never_pauses_repair_and_many_do() {
-        let of = |down: usize, all: usize| [vec!["----"; down], vec!["++++"; all - down]].concat();
+    fn repair_pauses_only_when_several_machines_fail() {
+        let with_down_machines =
+            |down: usize, total: usize| [vec!["----"; down], vec!["++++"; total - down]].concat();
         let table = [
             ("no volumes", vec![], false),
             ("one of three machines", vec!["--", "++", "++"], false),
@@ -129,19 +130,19 @@ mod tests {
             ("two disks of three machines", vec!["+-", "+-", "++"], false),
             ("two of three machines", vec!["--", "--", "++"], true),
             ("two of four machines with a disk each", vec!["-", "-", "+", "+"], true),
-            ("two of five machines", of(2, 5), true),
+            ("two of five machines", with_down_machines(2, 5), true),
             ("a machine and a disk", vec!["----", "+++-", "++++"], false),
             ("one of four machines, another is out", vec!["xx", "--", "++", "++"], false),
             ("all machines", vec!["--", "--", "--"], true),
             ("two disks of the only machine", vec!["--++++"], false),
             ("half of the disks of the only machine", vec!["---+++"], true),
-            ("two of thirty machines", of(2, 30), false),
-            ("six of thirty machines", of(6, 30), false),
-            ("seven of thirty machines", of(7, 30), true),
+            ("two of thirty machines", with_down_machines(2, 30), false),
+            ("six of thirty machines", with_down_machines(6, 30), false),
+            ("seven of thirty machines", with_down_machines(7, 30), true),
         ];
-        for (what, machines, expected) in table {
-            let paused = paused(&cluster(&machines));
-            assert_eq!(paused.is_some(), expected, "{what}: {paused:?}");
+        for (case, machines, expected) in table {
+            let paused = pause_reason(&cluster(&machines));
+            assert_eq!(paused.is_some(), expected, "{case}: {paused:?}");
         }
     }
 }

@@ -1,52 +1,128 @@
 //! The state that the workers of a node share with each other and with its services.
 
-use super::{census::Counts, damage::Inbox, era::Disobeying};
+pub(crate) mod census;
+pub(crate) mod damage_reports;
+pub(crate) mod last_copies;
+pub(crate) mod locks;
+pub(crate) mod losses;
+pub(crate) mod progress;
+pub(crate) mod scheduler;
+pub(crate) mod suspects;
+pub(crate) mod target_load;
+
+use census::CensusState;
+use damage_reports::DamageInbox;
+use last_copies::LastCopies;
+use locks::RepairLocks;
+use losses::LossTracker;
 use model::{VolumeId, Worker, WorkerReport};
 use parking_lot::Mutex;
-use std::{collections::BTreeMap, sync::Arc};
-use work::{Meter, Pace};
+use progress::RepairProgress;
+use scheduler::RepairScheduler;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+use suspects::SuspectVolumes;
+use target_load::TargetLoad;
+use work::{RateLimiter, WorkMeter};
 
-/// A worker, and the volume if its rate holds for each.
-type Paced = (Worker, Option<VolumeId>);
+/// The key of a rate limiter: a worker, and a volume if the limit applies per volume.
+type RateLimiterKey = (Worker, Option<VolumeId>);
 
 /// The shared state of a node's workers.
 #[derive(Default)]
-pub(crate) struct Board {
-    meters: Mutex<BTreeMap<Worker, Vec<Meter>>>,
-    paces: Mutex<BTreeMap<Paced, Arc<Pace>>>,
-    /// Held during a long read, so that all walks of a node take one core at most.
-    pub(super) long_reads: tokio::sync::Mutex<()>,
-    pub(crate) counts: Counts,
-    pub(crate) inbox: Inbox,
-    /// Held by whoever changes the members.
-    pub(crate) members: tokio::sync::Mutex<()>,
-    pub(crate) disobeying: Mutex<Disobeying>,
+pub(crate) struct WorkerState {
+    meters: Mutex<BTreeMap<Worker, Vec<WorkMeter>>>,
+    rate_limiters: Mutex<BTreeMap<RateLimiterKey, Arc<RateLimiter>>>,
+    /// Held during a long read, so that all scans of a node use at most one core.
+    pub(crate) long_reads: tokio::sync::Mutex<()>,
+    pub(crate) census: CensusState,
+    pub(crate) damage_reports: DamageInbox,
+    pub(crate) suspects: SuspectVolumes,
+    /// Held during a step of an examination, which checks a volume that lost a chunk against the metadata.
+    pub(crate) examination_lock: tokio::sync::Mutex<()>,
+    /// Serializes membership changes.
+    pub(crate) membership_lock: tokio::sync::Mutex<()>,
+    pub(crate) older_generation: Mutex<OtherGeneration>,
 }
 
-impl Board {
-    /// The meter for one more task of a worker.
-    pub(super) fn hire(&self, worker: Worker) -> Meter {
-        let meter = Meter::default();
+impl WorkerState {
+    /// Registers another task of a worker, and returns its meter.
+    pub(crate) fn register(&self, worker: Worker) -> WorkMeter {
+        let meter = WorkMeter::default();
         self.meters.lock().entry(worker).or_default().push(meter.clone());
         meter
     }
 
-    /// The pace of a worker on a volume, or on this node.
-    pub(super) fn pace(&self, worker: Worker, volume: Option<VolumeId>) -> Arc<Pace> {
-        self.paces.lock().entry((worker, volume)).or_default().clone()
+    /// The rate limiter of a worker, for one volume or for the whole node.
+    pub(crate) fn rate_limiter(
+        &self,
+        worker: Worker,
+        volume: Option<VolumeId>,
+    ) -> Arc<RateLimiter> {
+        self.rate_limiters.lock().entry((worker, volume)).or_default().clone()
     }
 
-    /// Each worker, over all its tasks.
+    /// One report per worker, summed over its tasks.
     pub(crate) fn reports(&self) -> Vec<WorkerReport> {
-        let report = |(worker, meters): (&Worker, &Vec<Meter>)| {
-            let readings: Vec<_> = meters.iter().map(Meter::read).collect();
+        let report = |(worker, meters): (&Worker, &Vec<WorkMeter>)| {
+            let readings: Vec<_> = meters.iter().map(WorkMeter::read).collect();
             WorkerReport {
                 worker: *worker,
-                busy: readings.iter().any(|it| it.busy),
-                per_second: readings.iter().map(|it| it.per_second).sum(),
-                trouble: readings.into_iter().find_map(|it| it.trouble),
+                busy: readings.iter().any(|reading| reading.busy),
+                per_second: readings.iter().map(|reading| reading.per_second).sum(),
+                trouble: readings.into_iter().find_map(|reading| reading.error),
+                last_backup: None,
+                backup_ordered: false,
             }
         };
         self.meters.lock().iter().map(report).collect()
+    }
+}
+
+/// Volumes that belong to another generation of the cluster, and the addresses of that generation's nodes.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct OtherGeneration {
+    pub(crate) volumes: BTreeSet<VolumeId>,
+    pub(crate) nodes: BTreeSet<String>,
+}
+
+/// The state that all repairs of a node share.
+pub struct RepairState {
+    /// Tracks which volumes are down, and which count as lost.
+    pub losses: LossTracker,
+    /// Maximum number of concurrent repairs. A partition also schedules at most this many repairs with the same
+    /// tolerance.
+    pub(crate) max_concurrent: usize,
+    /// Orders the repairs of all partitions, lowest tolerance first.
+    pub(crate) scheduler: RepairScheduler,
+    /// The metachunks that are being repaired or moved.
+    pub(crate) locks: RepairLocks,
+    /// Unreferenced chunks that may be the last copies of their positions.
+    pub(crate) last_copies: LastCopies,
+    pub(crate) target_load: TargetLoad,
+    progress: Mutex<BTreeMap<model::PartitionId, Arc<RepairProgress>>>,
+}
+
+impl RepairState {
+    /// Allows `max_concurrent` repairs at a time.
+    pub fn new(max_concurrent: usize) -> Self {
+        let max_concurrent = max_concurrent.max(1);
+        let (losses, locks, last_copies, target_load, progress) = Default::default();
+        Self {
+            losses,
+            max_concurrent,
+            scheduler: RepairScheduler::new(max_concurrent),
+            locks,
+            last_copies,
+            target_load,
+            progress,
+        }
+    }
+
+    /// The progress of a partition.
+    pub fn progress(&self, partition: model::PartitionId) -> Arc<RepairProgress> {
+        self.progress.lock().entry(partition).or_default().clone()
     }
 }

@@ -1,6 +1,6 @@
-//! What the repair of a partition did, for operators.
+//! Repair statistics of a partition, for operators.
 
-use super::{Place, entry::Verdict};
+use super::locks::MetachunkKey;
 use model::BlobId;
 use parking_lot::Mutex;
 use std::{
@@ -10,111 +10,115 @@ use std::{
 };
 use tokio::time::Instant;
 
-/// The rate is that of the last so long.
+/// The period over which the repair rate is averaged.
 const WINDOW: Duration = Duration::from_secs(60);
 
-/// Most events of the window that are kept one by one.
+/// Maximum number of samples kept for the rate.
 const MAX_EVENTS: usize = 4096;
 
-/// Most metachunks that are remembered for being beyond help; counts go no further.
+/// Maximum number of stuck metachunks that are tracked. The reported counts saturate here.
 const MAX_STUCK: usize = 65_536;
 
-/// Counts since this node leads the partition.
+/// Counters since this node became the partition's leader.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Counts {
-    /// Chunks made anew and named.
+pub struct RepairCounters {
+    /// Chunks that were rebuilt and recorded.
     pub repaired: u64,
-    /// Tries that failed.
+    /// Failed attempts.
     pub failed: u64,
-    /// Bytes of the chunks made.
+    /// Bytes of the rebuilt chunks.
     pub bytes: u64,
-    /// Metachunks at work.
+    /// Metachunks being repaired.
     pub active: u64,
-    /// Entries that wait for another try.
+    /// Entries waiting for a retry.
     pub postponed: u64,
-    /// Why nothing is rebuilt.
+    /// Why repair is paused.
     pub paused: Option<String>,
-    /// Why the last try failed.
-    pub trouble: Option<String>,
+    /// Why the last attempt failed.
+    pub last_error: Option<String>,
 }
 
-/// Progress, shared with whoever reports it.
+/// The repair progress of a partition, shared with status reporting.
 #[derive(Debug, Default)]
-pub struct Progress {
-    counts: Mutex<Counts>,
+pub struct RepairProgress {
+    counts: Mutex<RepairCounters>,
     recent: Mutex<VecDeque<(Instant, u64)>>,
-    /// Metachunks that nothing can be done about for now, and why.
-    stuck: Mutex<BTreeMap<Place, Stuck>>,
+    /// Metachunks that cannot be repaired at present, with the reason.
+    stuck: Mutex<BTreeMap<MetachunkKey, StuckReason>>,
 }
 
-/// Why nothing can be done about a metachunk, until a volume comes.
+/// Why a metachunk cannot be repaired until another volume is available.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Stuck {
+enum StuckReason {
     NoTarget,
     TooFewLeft,
 }
 
-impl Progress {
-    /// Changes the counts.
-    pub fn edit(&self, edit: impl FnOnce(&mut Counts)) {
+impl RepairProgress {
+    /// Updates the counters.
+    pub fn edit(&self, edit: impl FnOnce(&mut RepairCounters)) {
         edit(&mut self.counts.lock());
     }
 
-    /// A try ended.
-    pub fn ended(&self, place: Place, verdict: Verdict) {
+    /// Records the outcome of an attempt.
+    pub fn record_attempt(&self, key: MetachunkKey, verdict: RepairVerdict) {
         let stuck = match verdict {
-            Verdict::NoTarget => Some(Stuck::NoTarget),
-            Verdict::TooFewLeft => Some(Stuck::TooFewLeft),
-            Verdict::Done | Verdict::WaitsForVolume | Verdict::Failed => None,
+            RepairVerdict::NoTarget => Some(StuckReason::NoTarget),
+            RepairVerdict::TooFewLeft => Some(StuckReason::TooFewLeft),
+            RepairVerdict::Done | RepairVerdict::WaitsForVolume | RepairVerdict::Failed => None,
         };
-        let mut all = self.stuck.lock();
+        let mut stuck_metachunks = self.stuck.lock();
         match stuck {
-            Some(why) if all.len() < MAX_STUCK || all.contains_key(&place) => {
-                all.insert(place, why);
+            Some(why)
+                if stuck_metachunks.len() < MAX_STUCK || stuck_metachunks.contains_key(&key) =>
+            {
+                stuck_metachunks.insert(key, why);
             }
             Some(_) => {}
             None => {
-                all.remove(&place);
+                stuck_metachunks.remove(&key);
             }
         }
     }
 
-    /// Forgets metachunks that are not queued any more.
-    pub fn retain(&self, queued: &BTreeSet<Place>) {
-        self.stuck.lock().retain(|place, _| queued.contains(place));
+    /// Drops the metachunks that are no longer queued.
+    pub fn retain(&self, queued: &BTreeSet<MetachunkKey>) {
+        self.stuck.lock().retain(|key, _| queued.contains(key));
     }
 
-    /// Forgets everything.
+    /// Resets the counters and the stuck metachunks.
     pub fn clear(&self) {
-        *self.counts.lock() = Counts::default();
+        *self.counts.lock() = RepairCounters::default();
         self.stuck.lock().clear();
     }
 
-    /// How many metachunks no volume can take a chunk of, and of how many too few are left.
-    pub fn stuck(&self) -> (u64, u64) {
-        let all = self.stuck.lock();
-        let no_target = all.values().filter(|why| **why == Stuck::NoTarget).count();
-        (no_target as u64, (all.len() - no_target) as u64)
+    /// The numbers of metachunks without a target volume, and with too few chunks left.
+    pub fn stuck_counts(&self) -> (u64, u64) {
+        let stuck_metachunks = self.stuck.lock();
+        let no_target =
+            stuck_metachunks.values().filter(|why| **why == StuckReason::NoTarget).count();
+        (no_target as u64, (stuck_metachunks.len() - no_target) as u64)
     }
 
-    /// Metachunks with too few chunks left, as blob and number: at most `limit`, behind `after`.
+    /// Lists up to `limit` metachunks with too few chunks left, as blob and index, starting after `after`.
     pub fn unreadable(&self, after: Option<(BlobId, u32)>, limit: usize) -> Vec<(BlobId, u32)> {
-        let after = after.map(|(blob, metachunk)| Place { blob, metachunk });
+        let after = after.map(|(blob, metachunk)| MetachunkKey { blob, metachunk });
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
-        let all = self.stuck.lock();
-        let unreadable =
-            all.range((from, Bound::Unbounded)).filter(|(_, w)| **w == Stuck::TooFewLeft);
-        unreadable.take(limit).map(|(place, _)| (place.blob, place.metachunk)).collect()
+        let stuck_metachunks = self.stuck.lock();
+        let unreadable = stuck_metachunks
+            .range((from, Bound::Unbounded))
+            .filter(|(_, w)| **w == StuckReason::TooFewLeft);
+        unreadable.take(limit).map(|(key, _)| (key.blob, key.metachunk)).collect()
     }
 
-    /// Metachunks of a blob that nothing can be done about.
-    pub fn stuck_of(&self, blob: &BlobId) -> u64 {
-        let place = |metachunk| Place { blob: *blob, metachunk };
-        self.stuck.lock().range(place(0)..=place(u32::MAX)).count() as u64
+    /// The number of stuck metachunks in a blob.
+    pub fn stuck_in_blob(&self, blob: &BlobId) -> u64 {
+        let key = |metachunk| MetachunkKey { blob: *blob, metachunk };
+        self.stuck.lock().range(key(0)..=key(u32::MAX)).count() as u64
     }
 
-    /// A chunk of `bytes` was made and named.
-    pub fn repaired(&self, bytes: u64) {
+    /// Counts a rebuilt chunk of `bytes`.
+    pub fn record_repair(&self, bytes: u64) {
         self.edit(|counts| {
             counts.repaired += 1;
             counts.bytes += bytes;
@@ -126,8 +130,8 @@ impl Progress {
         recent.push_back((Instant::now(), bytes));
     }
 
-    /// The counts, and bytes a second lately.
-    pub fn now(&self) -> (Counts, u64) {
+    /// The counters, and the recent rate in bytes per second.
+    pub fn current(&self) -> (RepairCounters, u64) {
         let mut recent = self.recent.lock();
         while recent.front().is_some_and(|(at, _)| at.elapsed() > WINDOW) {
             recent.pop_front();
@@ -137,4 +141,19 @@ impl Progress {
         let seconds = since.as_secs_f64().max(1.0);
         (self.counts.lock().clone(), (bytes as f64 / seconds) as u64)
     }
+}
+
+/// The outcome of a repair attempt, which decides when to retry. Of two verdicts, the greater one applies.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RepairVerdict {
+    /// The metachunk is intact, or can be scheduled again immediately.
+    Done,
+    /// Retry when a volume returns, is added, or is declared lost.
+    WaitsForVolume,
+    /// Retry after a delay: every writable volume already has a chunk of the metachunk.
+    NoTarget,
+    /// Retry after a delay: too few chunks are readable.
+    TooFewLeft,
+    /// Retry after a delay.
+    Failed,
 }

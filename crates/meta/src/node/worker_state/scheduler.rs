@@ -1,15 +1,15 @@
-//! One line for the repairs and moves of all partitions that a node leads.
+//! A priority queue for the repairs and moves of all partitions that a node leads.
 
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, sync::Arc};
 use tokio::sync::Notify;
 
-/// A place in the line; the lowest goes first.
+/// The priority of a task. The lowest value runs first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Rank {
-    /// A repair: by the losses that its metachunk still survives, then by its age.
+pub enum RepairPriority {
+    /// A repair, ordered by the losses that its metachunk can still survive, then by age.
     Repair {
-        /// The losses.
+        /// The further losses that the metachunk survives.
         survivable: u8,
         /// When it was queued.
         queued: u64,
@@ -18,48 +18,56 @@ pub enum Rank {
     Move,
 }
 
-/// Lets a bounded number of tasks work, by rank.
-pub struct Line(Mutex<State>);
+/// Runs a bounded number of tasks, in order of priority.
+pub struct RepairScheduler {
+    state: Mutex<SchedulerState>,
+}
 
-/// A rank, and the number of an arrival.
-type Ticket = (Rank, u64);
+/// A priority, and an arrival number to break ties.
+type QueueTicket = (RepairPriority, u64);
 
-struct State {
+struct SchedulerState {
     free: usize,
     arrivals: u64,
-    waiting: BTreeMap<Ticket, Arc<Notify>>,
+    waiting: BTreeMap<QueueTicket, Arc<Notify>>,
 }
 
-/// A task's turn, or its place in the line, until it is dropped.
-pub struct Turn<'a> {
-    line: &'a Line,
-    ticket: Ticket,
+/// A task's slot, or its place in the queue. Released on drop.
+pub struct RepairSlot<'a> {
+    scheduler: &'a RepairScheduler,
+    ticket: QueueTicket,
 }
 
-impl Line {
-    /// For so many tasks at once.
-    pub fn new(at_once: usize) -> Self {
-        Self(Mutex::new(State { free: at_once, arrivals: 0, waiting: BTreeMap::new() }))
+impl RepairScheduler {
+    /// Allows `max_concurrent` tasks at a time.
+    pub fn new(max_concurrent: usize) -> Self {
+        Self {
+            state: Mutex::new(SchedulerState {
+                free: max_concurrent,
+                arrivals: 0,
+                waiting: BTreeMap::new(),
+            }),
+        }
     }
 
-    /// Waits for a turn.
-    pub async fn enter(&self, rank: Rank) -> Turn<'_> {
-        let called = Arc::new(Notify::new());
-        let turn = {
-            let mut state = self.0.lock();
+    /// Waits for a slot.
+    pub async fn acquire(&self, priority: RepairPriority) -> RepairSlot<'_> {
+        let wakeup = Arc::new(Notify::new());
+        let slot = {
+            let mut state = self.state.lock();
             state.arrivals += 1;
-            let ticket = (rank, state.arrivals);
-            state.waiting.insert(ticket, called.clone());
-            state.call();
-            Turn { line: self, ticket }
+            let ticket = (priority, state.arrivals);
+            state.waiting.insert(ticket, wakeup.clone());
+            state.wake_next();
+            RepairSlot { scheduler: self, ticket }
         };
-        called.notified().await;
-        turn
+        wakeup.notified().await;
+        slot
     }
 }
 
-impl State {
-    fn call(&mut self) {
+impl SchedulerState {
+    fn wake_next(&mut self) {
         while self.free > 0
             && let Some((_, next)) = self.waiting.pop_first()
         {
@@ -69,12 +77,12 @@ impl State {
     }
 }
 
-impl Drop for Turn<'_> {
+impl Drop for RepairSlot<'_> {
     fn drop(&mut self) {
-        let mut state = self.line.0.lock();
+        let mut state = self.scheduler.state.lock();
         if state.waiting.remove(&self.ticket).is_none() {
             state.free += 1;
-            state.call();
+            state.wake_next();
         }
     }
 }
@@ -85,17 +93,21 @@ mod tests {
     use futures::{FutureExt, future::join_all};
 
     #[tokio::test]
-    async fn the_least_tolerance_goes_first_then_the_oldest_and_moves_last() {
-        let repair = |survivable, queued| Rank::Repair { survivable, queued };
-        let (line, order) = (Line::new(1), Mutex::new(Vec::new()));
-        let first = line.enter(Rank::Move).await;
-        assert!(line.enter(repair(0, 0)).now_or_never().is_none(), "it gives its place up");
-        let ranks = [Rank::Move, repair(2, 1), repair(0, 9), repair(1, 5), repair(0, 3)];
-        let take_turn = async |rank| {
-            let _turn = line.enter(rank).await;
-            order.lock().push(rank);
+    async fn repairs_run_by_tolerance_then_age_and_before_moves() {
+        let repair = |survivable, queued| RepairPriority::Repair { survivable, queued };
+        let (scheduler, order) = (RepairScheduler::new(1), Mutex::new(Vec::new()));
+        let first = scheduler.acquire(RepairPriority::Move).await;
+        assert!(
+            scheduler.acquire(repair(0, 0)).now_or_never().is_none(),
+            "dropping the future leaves the queue"
+        );
+        let priorities =
+            [RepairPriority::Move, repair(2, 1), repair(0, 9), repair(1, 5), repair(0, 3)];
+        let take_turn = async |priority| {
+            let _slot = scheduler.acquire(priority).await;
+            order.lock().push(priority);
         };
-        tokio::join!(biased; join_all(ranks.map(take_turn)), async { drop(first) });
-        assert_eq!(*order.lock(), [4, 2, 3, 1, 0].map(|at| ranks[at]));
+        tokio::join!(biased; join_all(priorities.map(take_turn)), async { drop(first) });
+        assert_eq!(*order.lock(), [4, 2, 3, 1, 0].map(|at| priorities[at]));
     }
 }

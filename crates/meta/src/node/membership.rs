@@ -1,0 +1,71 @@
+//! This node's view of the cluster's metadata nodes.
+
+use super::Node;
+use crate::peers::peer_set::PeerSet;
+use model::ClusterMap;
+use openraft::ServerState;
+use proto::v1;
+use std::{collections::BTreeSet, time::Duration};
+
+/// A node without contact to a quorum or a leader for this long is not part of a majority.
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(5);
+
+impl Node {
+    /// The newest known membership, with each node's last verified address.
+    pub(crate) fn peer_set(&self) -> PeerSet {
+        let (own, received) = (self.directory().peer_set(), self.received_peer_set.lock().clone());
+        let mut peer_set = if received.is_newer_than(&own) { received } else { own };
+        for (id, address) in &mut peer_set.nodes {
+            *address = self.admission.address(*id, address);
+        }
+        peer_set
+    }
+
+    /// The addresses of all metadata nodes, as far as this node knows them.
+    pub fn member_addresses(&self) -> BTreeSet<String> {
+        self.peer_set().nodes.into_values().collect()
+    }
+
+    /// Adopts a peer's membership if it is newer and includes this node.
+    pub(crate) fn adopt_peer_set(&self, peer_set: Option<v1::Circle>) {
+        let (peer_set, mut received) =
+            (peer_set.map(PeerSet::from).unwrap_or_default(), self.received_peer_set.lock());
+        if peer_set.nodes.contains_key(&self.id.0) && peer_set.is_newer_than(&received) {
+            *received = peer_set;
+        }
+    }
+
+    /// Whether this node is the only voter.
+    pub(crate) fn is_sole_voter(&self) -> bool {
+        self.peer_set().voters().into_iter().eq([self.id.0])
+    }
+
+    /// This node's generation (`Era` on the wire), as it is sent to chunk servers.
+    pub(crate) fn generation(&self, map: &ClusterMap) -> Result<v1::Era, model::Error> {
+        Ok(v1::Era {
+            number: self.registry.generation()?,
+            nodes: map
+                .nodes
+                .iter()
+                .map(|node| self.admission.address(node.id.0, &node.address))
+                .collect(),
+            patience_millis: self.config.takeover_after.as_millis() as u64,
+            cluster: map.cluster.0.to_vec(),
+        })
+    }
+
+    /// Whether this node is part of a majority of the directory's group.
+    pub(crate) fn is_in_majority(&self) -> bool {
+        let metrics = self.directory().metrics();
+        let is_recent = |millis: u64| Duration::from_millis(millis) < QUORUM_TIMEOUT;
+        match metrics.state {
+            ServerState::Leader => {
+                self.is_sole_voter() || metrics.millis_since_quorum_ack.is_some_and(is_recent)
+            }
+            ServerState::Follower => {
+                self.admission.is_admitted() && self.directory().leader_silence() < QUORUM_TIMEOUT
+            }
+            _ => false,
+        }
+    }
+}
