@@ -1,131 +1,144 @@
-//! Moves chunks off draining volumes, and rebalances a partition when an operator asks for that.
+//! Moves chunks off draining volumes, spreads metachunks that are concentrated on one host or rack, and rebalances a
+//! partition on request.
 //!
-//! A move is a repair without the queue, behind all repairs. A pass begins with a census, which tells
-//! the bytes on each volume; a new leader counts and begins again, and finds less to do.
+//! A move is a repair that bypasses the queue and has the lowest priority. A pass starts from a census, which provides
+//! the bytes on each volume. A new leader repeats the census and starts again, with less left to do.
 //!
-//! A rebalance walks the partition until a walk over all chunks finds nothing to move. The first walk looks only at a
-//! sample, and each walk drops a move whose metachunk or target has changed since the move was planned.
+//! A rebalance scans the partition until a scan of all chunks finds nothing to move. The first scan considers only a
+//! sample. A planned move is dropped if its metachunk or target has changed since.
 
 use super::{
-    IDLE, Lead, failed,
-    repair::{Making, Outcome, Place, Rank},
+    IDLE, PartitionLeader, internal_error,
+    repair::{RebuildOutcome, RebuildTask},
 };
+use crate::node::worker_state::{locks::MetachunkKey, scheduler::RepairPriority};
 
 use model::{
     Administrative, ClusterMap, Error, Liveness, Metachunk, PassCounts, Stage, VolumeId, Worker,
     WorkerPass,
 };
-use placement::{Balance, Better, Domains};
-use state::read::{self, TableCursor};
+use placement::{FailureDomains, MoveDecision, VolumeBalance};
+use state::read::{self, ChunkMapCursor};
 use std::{collections::VecDeque, time::Duration};
 use tokio::{task::JoinSet, time::Instant};
-use work::{Meter, Next, Work};
+use work::{BackgroundTask, NextStep, WorkMeter};
 
-/// Records and rows that one step looks through.
-const PIECE: usize = 1024;
+/// Records and chunk locations scanned per step.
+const STEP_RECORDS: usize = 1024;
 
-/// Chunks that a partition moves at once.
-const AT_ONCE: usize = 4;
+/// Maximum concurrent moves per partition.
+const MAX_CONCURRENT: usize = 4;
 
-/// The pause after a pass that left chunks on a draining volume: at first, and at most.
-const PAUSES: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(10 * 60));
+/// The first and the maximum delay after a pass that moved nothing.
+const RETRY_DELAYS: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(10 * 60));
 
-/// The most walks of one rebalance. Under writes, each walk may find something to move.
-const MAX_WALKS: u32 = 5;
+/// Maximum scans per rebalance. Under writes, every scan may find something to move.
+const MAX_SCANS: u32 = 5;
 
-pub(super) struct Moves {
-    lead: Lead,
-    walk: Option<Walk>,
-    /// The rebalance under way: its finished walks, and the chunks that they moved.
-    earlier: (u32, u64),
-    /// The last pause after a pass that was stuck, its end, and the epoch of the map then.
-    stuck: Option<(Duration, Instant, u64)>,
+pub(super) struct MoveWorker {
+    leader: PartitionLeader,
+    scan: Option<MoveScan>,
+    /// The finished scans of the current rebalance, and the chunks that they moved.
+    earlier_scans: (u32, u64),
+    /// After a pass that moved nothing: the delay, its end, and the map's epoch at that time.
+    backoff: Option<(Duration, Instant, u64)>,
 }
 
-/// A pass under way.
-struct Walk {
+/// A pass in progress.
+struct MoveScan {
     pass: WorkerPass,
-    /// Present in a rebalance.
-    balance: Option<Balance>,
-    /// `None` behind the last table.
-    cursor: Option<TableCursor>,
-    /// Whether the walk has planned any move.
+    /// Whether an operator requested it.
+    is_rebalance: bool,
+    /// The balance of bytes between the volumes; `None` in a pass that only drains.
+    balance: Option<VolumeBalance>,
+    /// `None` after the last chunk map.
+    cursor: Option<ChunkMapCursor>,
+    /// Whether the scan has planned any move.
     has_planned: bool,
-    ready: VecDeque<Plan>,
+    ready: VecDeque<MovePlan>,
     tasks: JoinSet<(u64, u64)>,
 }
 
 /// The moves of one metachunk, in their order.
-struct Plan {
-    place: Place,
-    /// The volumes that the row had when the moves were chosen.
-    before: Vec<Option<VolumeId>>,
+struct MovePlan {
+    key: MetachunkKey,
+    /// The metachunk's volumes when the moves were planned.
+    old_volumes: Vec<Option<VolumeId>>,
     moves: Vec<(u8, VolumeId)>,
 }
 
-impl Work for Moves {
-    async fn step(&mut self, meter: &Meter) -> Result<Next, Error> {
-        let Some(walk) = &mut self.walk else {
-            self.walk = self.begin()?;
-            return Ok(if self.walk.is_some() { Next::More } else { IDLE });
+impl BackgroundTask for MoveWorker {
+    async fn step(&mut self, meter: &WorkMeter) -> Result<NextStep, Error> {
+        let Some(scan) = &mut self.scan else {
+            self.scan = self.begin()?;
+            return Ok(if self.scan.is_some() { NextStep::More } else { IDLE });
         };
-        while walk.tasks.len() < AT_ONCE
-            && let Some(plan) = walk.ready.pop_front()
+        while scan.tasks.len() < MAX_CONCURRENT
+            && let Some(plan) = scan.ready.pop_front()
         {
-            walk.tasks.spawn(carry_out(self.lead.clone(), plan, meter.clone()));
+            scan.tasks.spawn(execute(self.leader.clone(), plan, meter.clone()));
         }
-        if walk.ready.is_empty()
-            && let Some(cursor) = walk.cursor.clone()
+        if scan.ready.is_empty()
+            && let Some(cursor) = scan.cursor.clone()
         {
-            let partition = self.lead.partition.clone();
-            let page =
-                self.lead.read_long(move || read::tables(&*partition.local(), &cursor, PIECE));
-            walk.plan(&self.lead, page.await?)?;
-        } else if let Some(ended) = walk.tasks.join_next().await {
-            let (moved, stuck) = ended.map_err(|error| Error::internal(error.to_string()))?;
-            walk.pass.counts.moved += moved;
-            walk.pass.counts.stuck += stuck;
+            let partition = self.leader.partition.clone();
+            let page = self.leader.run_long_read(move || {
+                read::chunk_maps(&*partition.local_view(), &cursor, STEP_RECORDS)
+            });
+            scan.plan(&self.leader, page.await?)?;
+        } else if let Some(result) = scan.tasks.join_next().await {
+            let (moved, stuck) = result.map_err(|error| Error::internal(error.to_string()))?;
+            scan.pass.counts.moved += moved;
+            scan.pass.counts.stuck += stuck;
         } else {
             self.finish().await?;
         }
-        Ok(Next::More)
+        Ok(NextStep::More)
     }
 }
 
-impl Moves {
-    pub(super) fn new(lead: Lead) -> Self {
-        Self { lead, walk: None, earlier: (0, 0), stuck: None }
+impl MoveWorker {
+    pub(super) fn new(leader: PartitionLeader) -> Self {
+        Self { leader, scan: None, earlier_scans: (0, 0), backoff: None }
     }
 
-    /// Begins a pass, if a draining volume has chunks or a rebalance is asked for.
-    fn begin(&self) -> Result<Option<Walk>, Error> {
-        let Lead { node, partition } = &self.lead;
-        let map = node.0.registry.map()?;
-        let requested = node.0.registry.settings().of(Worker::Moves).requested;
-        let last = read::passes(&*partition.local(), Worker::Moves).map_err(failed)?.last;
-        // A rebalance would leave out a volume that has just started, and then report that it is done.
-        let rebalances = self.lead.has_upkeep()
-            && last.map_or(0, |last| last.epoch) < requested
-            && node.0.registry.hears_all_that_are_up()?;
+    /// Starts a pass if a draining volume has chunks, metachunks are badly spread, or a rebalance was requested.
+    fn begin(&self) -> Result<Option<MoveScan>, Error> {
+        let PartitionLeader { node, partition } = &self.leader;
+        let map = node.registry.map()?;
+        let requested = node.registry.settings().of(Worker::Moves).requested;
+        let last =
+            read::passes(&*partition.local_view(), Worker::Moves).map_err(internal_error)?.last;
+        // A rebalance would skip a volume that has just started, and then report that it is done.
+        let may_spread = self.leader.records_passes() && node.registry.has_all_heartbeats()?;
+        let rebalances = may_spread && last.map_or(0, |last| last.epoch) < requested;
+        let census_result = node.workers.census.last(partition.id());
+        let spreads = may_spread
+            && census_result.is_some_and(|census| has_crowded_metachunks(&census.census));
         let mut draining = map.volumes.iter().filter(|volume| {
             volume.administrative == Administrative::Draining && volume.liveness == Liveness::Up
         });
-        let rests =
-            self.stuck.is_some_and(|(_, end, epoch)| epoch == map.epoch && Instant::now() < end);
-        if !rebalances && (rests || draining.clone().next().is_none()) {
+        let is_backing_off =
+            self.backoff.is_some_and(|(_, end, epoch)| epoch == map.epoch && Instant::now() < end);
+        if !rebalances && (is_backing_off || (!spreads && draining.clone().next().is_none())) {
             return Ok(None);
         }
-        let Some(counted) = self.lead.current_count()? else { return Ok(None) };
-        let loads = &counted.census.volumes;
-        if !rebalances && !draining.any(|volume| loads.contains_key(&volume.id)) {
+        let Some(census_result) = self.leader.current_census()? else { return Ok(None) };
+        let loads = &census_result.census.volumes;
+        if !rebalances && !spreads && !draining.any(|volume| loads.contains_key(&volume.id)) {
             return Ok(None);
         }
-        let balance = rebalances.then(|| Balance::new(&map.volumes, loads));
-        let is_first = self.earlier.0 == 0;
-        Ok(Some(Walk {
-            pass: WorkerPass::new(map.epoch, self.lead.log_time(), Stage::Walk),
-            balance: if is_first { balance } else { balance.map(Balance::offering_all) },
-            cursor: Some(TableCursor::default()),
+        let balance = (rebalances || spreads).then(|| VolumeBalance::new(&map.volumes, loads));
+        let balance = match (rebalances, self.earlier_scans.0) {
+            (false, _) => balance.map(VolumeBalance::offering_none),
+            (true, 0) => balance,
+            (true, _) => balance.map(VolumeBalance::offering_all),
+        };
+        Ok(Some(MoveScan {
+            pass: WorkerPass::new(map.epoch, self.leader.log_time(), Stage::Walk),
+            is_rebalance: rebalances,
+            balance,
+            cursor: Some(ChunkMapCursor::default()),
             has_planned: false,
             ready: VecDeque::new(),
             tasks: JoinSet::new(),
@@ -133,64 +146,70 @@ impl Moves {
     }
 
     async fn finish(&mut self) -> Result<(), Error> {
-        let Some(Walk { pass, balance, has_planned, .. }) = &self.walk else { return Ok(()) };
-        let Lead { node, partition } = &self.lead;
-        let (walks, moved) = (self.earlier.0 + 1, self.earlier.1 + pass.counts.moved);
-        if balance.is_none() {
-            // A drain answers no request for a rebalance.
+        let Some(MoveScan { pass, is_rebalance, has_planned, .. }) = &self.scan else {
+            return Ok(());
+        };
+        let PartitionLeader { node, partition } = &self.leader;
+        let (scans, moved) = (self.earlier_scans.0 + 1, self.earlier_scans.1 + pass.counts.moved);
+        if !is_rebalance {
+            // This pass was not a rebalance, so it satisfies no rebalance request.
             self.record(pass.clone(), None).await?;
-        } else if (*has_planned || walks == 1) && walks < MAX_WALKS {
-            self.earlier = (walks, moved);
+        } else if (*has_planned || scans == 1) && scans < MAX_SCANS {
+            self.earlier_scans = (scans, moved);
         } else {
             let counts = PassCounts { moved, ..pass.counts };
             self.record(WorkerPass { counts, ..pass.clone() }, Some(pass.epoch)).await?;
-            self.earlier = (0, 0);
+            self.earlier_scans = (0, 0);
         }
-        let (first, longest) = PAUSES;
-        let pause = self.stuck.map_or(first, |(last, ..)| (2 * last).min(longest));
-        self.stuck = (pass.counts.moved == 0).then(|| (pause, Instant::now() + pause, pass.epoch));
-        node.0.board.counts.note_change(partition.id());
-        self.walk = None;
+        let (first, longest) = RETRY_DELAYS;
+        let pause = self.backoff.map_or(first, |(last, ..)| (2 * last).min(longest));
+        self.backoff =
+            (pass.counts.moved == 0).then(|| (pause, Instant::now() + pause, pass.epoch));
+        node.workers.census.note_change(partition.id());
+        self.scan = None;
         Ok(())
     }
 
-    /// Stores a finished pass. It answers the requests for a rebalance up to the epoch `answers`.
-    async fn record(&self, pass: WorkerPass, answers: Option<u64>) -> Result<(), Error> {
-        if !self.lead.has_upkeep() {
+    /// Stores a finished pass. It satisfies the rebalance requests up to the epoch `satisfies`.
+    async fn record(&self, pass: WorkerPass, satisfies: Option<u64>) -> Result<(), Error> {
+        if !self.leader.records_passes() {
             return Ok(());
         }
-        let mut passes =
-            read::passes(&*self.lead.partition.local(), Worker::Moves).map_err(failed)?;
-        let epoch = answers.or(passes.last.map(|last| last.epoch)).unwrap_or(0);
+        let mut passes = read::passes(&*self.leader.partition.local_view(), Worker::Moves)
+            .map_err(internal_error)?;
+        let epoch = satisfies.or(passes.last.map(|last| last.epoch)).unwrap_or(0);
         passes.last = Some(WorkerPass { epoch, ..pass });
-        Ok(self.lead.advance(Worker::Moves, &mut passes).await?)
+        Ok(self.leader.save_passes(Worker::Moves, &mut passes).await?)
     }
 }
 
-impl Walk {
-    /// Chooses the moves of a page of tables.
-    fn plan(&mut self, lead: &Lead, page: read::TablePage) -> Result<(), Error> {
-        let map = lead.node.0.registry.map_for_repairs()?;
-        let domains = Domains::new(&map.volumes);
-        let mut seed = u64::from_le_bytes(lead.node.0.seams.bytes());
+impl MoveScan {
+    /// Plans the moves for a page of chunk maps.
+    fn plan(&mut self, leader: &PartitionLeader, page: read::ChunkMapPage) -> Result<(), Error> {
+        let map = leader.node.registry.map_for_repairs()?;
+        let domains = FailureDomains::new(&map.volumes);
+        let mut seed = u64::from_le_bytes(leader.node.seams.random_bytes());
         for extent in page.extents {
-            for (metachunk, mut row) in (0..).zip(extent.metachunks) {
-                let place = Place { blob: extent.blob, metachunk };
-                let mut plan = Plan { place, before: row.volumes.clone(), moves: Vec::new() };
-                self.pass.counts.chunks += row.volumes.len() as u64;
-                while plan.moves.len() < row.volumes.len() {
+            for (metachunk, mut locations) in (0..).zip(extent.metachunks) {
+                let key = MetachunkKey { blob: extent.blob, metachunk };
+                let mut plan =
+                    MovePlan { key, old_volumes: locations.volumes.clone(), moves: Vec::new() };
+                self.pass.counts.chunks += locations.volumes.len() as u64;
+                while plan.moves.len() < locations.volumes.len() {
                     seed = seed.wrapping_add(1);
-                    let (among, balance) = ((&map.volumes[..], &domains), self.balance.as_mut());
-                    match placement::better(among, extent.method, &row, balance, seed) {
-                        Better::Move(position, to) => {
-                            row.volumes[usize::from(position)] = Some(to);
-                            plan.moves.push((position, to));
+                    let (candidates, balance) =
+                        ((&map.volumes[..], &domains), self.balance.as_mut());
+                    match placement::plan_move(candidates, extent.method, &locations, balance, seed)
+                    {
+                        MoveDecision::Move(position, target) => {
+                            locations.volumes[usize::from(position)] = Some(target);
+                            plan.moves.push((position, target));
                         }
-                        Better::Stuck => {
+                        MoveDecision::Stuck => {
                             self.pass.counts.stuck += 1;
                             break;
                         }
-                        Better::Stay => break,
+                        MoveDecision::Stay => break,
                     }
                 }
                 self.has_planned |= !plan.moves.is_empty();
@@ -202,21 +221,26 @@ impl Walk {
     }
 }
 
-/// Makes the moves of a metachunk. Answers how many were made, and how many failed.
-async fn carry_out(lead: Lead, plan: Plan, meter: Meter) -> (u64, u64) {
-    let Plan { place, mut before, moves } = plan;
-    for (made, &(position, to)) in (0..).zip(&moves) {
-        match move_chunk(&lead, place, &before, (position, to)).await {
-            Ok(Outcome::Named(bytes)) => {
+/// Whether the loss of a host or rack would break metachunks for which better places exist.
+fn has_crowded_metachunks(census: &model::Census) -> bool {
+    census.policies.iter().any(|count| count.crowded > 0)
+}
+
+/// Executes the moves of a metachunk. Returns how many succeeded, and how many failed.
+async fn execute(leader: PartitionLeader, plan: MovePlan, meter: WorkMeter) -> (u64, u64) {
+    let MovePlan { key, mut old_volumes, moves } = plan;
+    for (moved, &(position, target)) in (0..).zip(&moves) {
+        match move_chunk(&leader, key, &old_volumes, (position, target)).await {
+            Ok(RebuildOutcome::Recorded(bytes)) => {
                 metrics::counter!("cairn_chunks_moved_total").increment(1);
                 meter.count(bytes);
-                before[usize::from(position)] = Some(to);
+                old_volumes[usize::from(position)] = Some(target);
             }
-            Ok(Outcome::Stale) => return (made, 0),
+            Ok(RebuildOutcome::Stale) => return (moved, 0),
             Err(error) => {
-                let Place { blob, metachunk } = place;
-                tracing::info!(%blob, metachunk, position, %error, "a chunk is not moved");
-                return (made, moves.len() as u64 - made);
+                let MetachunkKey { blob, metachunk } = key;
+                tracing::info!(%blob, metachunk, position, %error, "cannot move a chunk");
+                return (moved, moves.len() as u64 - moved);
             }
         }
     }
@@ -224,54 +248,58 @@ async fn carry_out(lead: Lead, plan: Plan, meter: Meter) -> (u64, u64) {
 }
 
 async fn move_chunk(
-    lead: &Lead,
-    place: Place,
-    before: &[Option<VolumeId>],
-    (position, to): (u8, VolumeId),
-) -> Result<Outcome, Error> {
-    let node = &lead.node;
+    leader: &PartitionLeader,
+    key: MetachunkKey,
+    old_volumes: &[Option<VolumeId>],
+    (position, target): (u8, VolumeId),
+) -> Result<RebuildOutcome, Error> {
+    let node = &leader.node;
     let pace = async |volume, bytes| {
-        let rate = || node.0.registry.settings().rate(Worker::Moves);
-        node.0.board.pace(Worker::Moves, volume).take(bytes, rate).await;
+        let rate = || node.registry.settings().rate(Worker::Moves);
+        node.workers.rate_limiter(Worker::Moves, volume).acquire(bytes, rate).await;
     };
-    // Paid in advance: a move that waits for its rate must hold no turn and no claim.
-    let Some((_, found)) = row_at(&*lead.partition.local(), place)? else {
-        return Ok(Outcome::Stale);
+    // Wait for the rate limit first, so that the move holds no slot and no lock meanwhile.
+    let Some((_, metachunk_info)) = read_metachunk(&*leader.partition.local_view(), key)? else {
+        return Ok(RebuildOutcome::Stale);
     };
-    let bytes = found.method.chunk_bytes(found.row.length);
-    pace(before[usize::from(position)], bytes).await;
-    pace(Some(to), bytes).await;
+    let bytes = metachunk_info.method.chunk_bytes(metachunk_info.locations.length);
+    pace(old_volumes[usize::from(position)], bytes).await;
+    pace(Some(target), bytes).await;
 
-    let _turn = node.0.repairs.line.enter(Rank::Move).await;
-    let claim = node.0.repairs.claims.claim(place).await;
-    let map = node.0.registry.map_for_repairs()?;
-    let found = row_at(&*lead.partition.read().await?, place)?;
-    let Some((entry, found)) = found.filter(|(_, it)| is_planned(&map, &it.row, before, to)) else {
-        return Ok(Outcome::Stale);
+    let _slot = node.repairs.scheduler.acquire(RepairPriority::Move).await;
+    let guard = node.repairs.locks.lock(key).await;
+    let map = node.registry.map_for_repairs()?;
+    let metachunk_info = read_metachunk(&*leader.partition.linearizable_view().await?, key)?;
+    let Some((entry, metachunk_info)) = metachunk_info.filter(|(_, metachunk_info)| {
+        matches_plan(&map, &metachunk_info.locations, old_volumes, target)
+    }) else {
+        return Ok(RebuildOutcome::Stale);
     };
-    let making = Making { lead, map: &map, entry: &entry, found: &found };
-    let mut from = making.sources(&[]);
-    from.sort_by_key(|(chunk, _)| chunk.position != position);
-    making.make(&claim, &from, (position, to)).await
+    let task = RebuildTask { leader, map: &map, entry: &entry, metachunk: &metachunk_info };
+    let mut sources = task.sources(&[]);
+    sources.sort_by_key(|(chunk, _)| chunk.position != position);
+    task.run(&guard, &sources, (position, target)).await
 }
 
-/// Whether the row and the target are still as the plan saw them.
-fn is_planned(
+/// Whether the chunk locations and the target are unchanged since the plan was made.
+fn matches_plan(
     map: &ClusterMap,
-    row: &Metachunk,
-    before: &[Option<VolumeId>],
-    to: VolumeId,
+    locations: &Metachunk,
+    old_volumes: &[Option<VolumeId>],
+    target: VolumeId,
 ) -> bool {
-    row.volumes == before && map.volume(to).is_some_and(model::Volume::takes_chunks)
+    locations.volumes == old_volumes && map.volume(target).is_some_and(model::Volume::takes_chunks)
 }
 
-fn row_at(
-    view: &dyn store::Read,
-    place: Place,
-) -> Result<Option<(read::Repair, read::RepairRow)>, Error> {
-    let Some(entry) = read::entry_for(view, place.blob, place.metachunk).map_err(failed)? else {
+fn read_metachunk(
+    view: &dyn kvstore::Read,
+    key: MetachunkKey,
+) -> Result<Option<(read::RepairRecord, read::RepairMetachunk)>, Error> {
+    let Some(entry) = read::entry_for(view, key.blob, key.metachunk).map_err(internal_error)?
+    else {
         return Ok(None);
     };
-    let found = read::repair_row(view, &entry).map_err(|fatal| failed(fatal.into()))?;
-    Ok(found.map(|found| (entry, found)))
+    let metachunk_info =
+        read::metachunk_of_repair(view, &entry).map_err(|fatal| internal_error(fatal.into()))?;
+    Ok(metachunk_info.map(|metachunk_info| (entry, metachunk_info)))
 }

@@ -1,31 +1,34 @@
-//! Stops the garbage of a volume that has suspiciously much of it.
+//! A circuit breaker that stops garbage collection on a volume with suspiciously many orphans.
 
 use model::VolumeId;
 use std::collections::BTreeMap;
 
-/// Chunks without a row that a pass of a partition takes from any volume.
-const ALWAYS: u64 = 1000;
+/// The number of orphans that one pass of a partition may always collect from a volume.
+const MIN_ALLOWANCE: u64 = 1000;
 
-/// Beyond these it takes this part of the volume's chunks.
-const PART: u64 = 100;
+/// On a large volume, a pass may instead collect its number of chunks divided by this.
+const ALLOWANCE_DIVISOR: u64 = 100;
 
-/// The chunks that this leader has seen and taken in a pass, by volume.
+/// By volume: the chunks that this leader has seen, and has collected, in the current pass.
 #[derive(Debug, Default)]
-pub(super) struct Brake(BTreeMap<VolumeId, (u64, u64)>);
+pub(super) struct GarbageBreaker {
+    counts: BTreeMap<VolumeId, (u64, u64)>,
+}
 
-impl Brake {
-    pub(super) fn see(&mut self, chunks: &BTreeMap<VolumeId, u64>) {
+impl GarbageBreaker {
+    pub(super) fn add_seen(&mut self, chunks: &BTreeMap<VolumeId, u64>) {
         for (volume, count) in chunks {
-            self.0.entry(*volume).or_default().0 += count;
+            let (seen, _) = self.counts.entry(*volume).or_default();
+            *seen += count;
         }
     }
 
-    /// Whether one more chunk without a row must stay. Otherwise it counts as taken.
-    pub(super) fn holds(&mut self, volume: VolumeId) -> bool {
-        let (seen, taken) = self.0.entry(volume).or_default();
-        let holds = *taken >= ALWAYS.max(*seen / PART);
-        *taken += u64::from(!holds);
-        holds
+    /// Whether the next orphan must be kept. Otherwise it is counted as collected.
+    pub(super) fn blocks(&mut self, volume: VolumeId) -> bool {
+        let (seen, collected) = self.counts.entry(volume).or_default();
+        let is_blocked = *collected >= MIN_ALLOWANCE.max(*seen / ALLOWANCE_DIVISOR);
+        *collected += u64::from(!is_blocked);
+        is_blocked
     }
 }
 
@@ -34,10 +37,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_thousand_chunks_or_a_hundredth_pass() {
-        let mut brake = Brake::default();
-        brake.see(&[(VolumeId(1), 5000), (VolumeId(2), 300_000)].into());
-        let mut passing = |volume| (0..5000).filter(|_| !brake.holds(VolumeId(volume))).count();
-        assert_eq!((passing(1), passing(2)), (1000, 3000));
+    fn breaker_allows_a_thousand_chunks_or_one_percent() {
+        let mut breaker = GarbageBreaker::default();
+        breaker.add_seen(&[(VolumeId(1), 5000), (VolumeId(2), 300_000)].into());
+        let mut collected =
+            |volume| (0..5000).filter(|_| !breaker.blocks(VolumeId(volume))).count();
+        assert_eq!((collected(1), collected(2)), (1000, 3000));
     }
 }

@@ -1,59 +1,61 @@
 //! Lists the next chunks of a partition on the volumes.
 
-use crate::{node::Node, worker::Lead};
+use crate::{node::Node, worker::PartitionLeader};
 use futures::future::join_all;
 use model::{
     BlobId, ChunkName, ClusterMap, Error, Liveness, PartitionId, PartitionTable, Slot, Volume,
 };
 use proto::v1;
-use state::read::Held;
+use state::read::ListedChunks;
 
-/// Names that a volume is asked for at once.
+/// Chunk names per listing request.
 const PAGE: u32 = 1000;
 
-/// The part of a volume that is listed.
+/// Which area of a volume to list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Shelf {
+pub(crate) enum VolumeArea {
     Chunks,
     Trash,
 }
 
-impl Lead {
-    /// The chunks of the partition's next blobs from `from` on, on those of some volumes that answer.
-    /// `None` if the partition has no further blobs.
-    pub(crate) async fn list<'a>(
+impl PartitionLeader {
+    /// Lists the chunks of the partition's next blobs, starting at `from`, on those of `volumes` that respond. Returns
+    /// `None` if the partition has no more blobs.
+    pub(crate) async fn list_chunks<'a>(
         &self,
         map: &ClusterMap,
         volumes: impl Iterator<Item = &'a Volume>,
-        shelf: Shelf,
+        area: VolumeArea,
         from: BlobId,
-    ) -> Option<Held> {
-        let (from, to) = range_of(&map.slots, self.partition.id(), from)?;
+    ) -> Option<ListedChunks> {
+        let (from, to) = next_blob_range(&map.slots, self.partition.id(), from)?;
         let up: Vec<_> = volumes.filter(|volume| volume.liveness == Liveness::Up).collect();
         let lists =
-            join_all(up.iter().map(|volume| whole_blobs(&self.node, volume, shelf, from))).await;
-        let mut held = Held { from, to, volumes: Default::default(), chunks: Default::default() };
+            join_all(up.iter().map(|volume| list_complete_blobs(&self.node, volume, area, from)))
+                .await;
+        let mut listing =
+            ListedChunks { from, to, volumes: Default::default(), chunks: Default::default() };
         let mut chunks = Vec::new();
         for (volume, listed) in up.into_iter().zip(lists) {
             match listed {
                 Ok((names, end)) => {
-                    held.volumes.insert(volume.id);
-                    held.to = held.to.into_iter().chain(end).min();
+                    listing.volumes.insert(volume.id);
+                    listing.to = listing.to.into_iter().chain(end).min();
                     chunks.extend(names.into_iter().map(|name| (name, volume.id)));
                 }
                 Err(error) => {
-                    tracing::debug!(volume = %volume.id, %error, "a volume is not listed")
+                    tracing::debug!(volume = %volume.id, %error, "cannot list the chunks of a volume")
                 }
             }
         }
-        chunks.retain(|(chunk, _)| held.to.is_none_or(|to| chunk.blob < to));
-        held.chunks = chunks.into_iter().collect();
-        Some(held)
+        chunks.retain(|(chunk, _)| listing.to.is_none_or(|to| chunk.blob < to));
+        listing.chunks = chunks.into_iter().collect();
+        Some(listing)
     }
 }
 
-/// The next run of a partition's blobs: its first from `from` on, and the first behind it.
-fn range_of(
+/// The partition's next range of blob ids, starting at `from`: its first id and its exclusive end.
+fn next_blob_range(
     slots: &PartitionTable,
     partition: PartitionId,
     from: BlobId,
@@ -61,16 +63,16 @@ fn range_of(
     let first_of = |(slot, _): &(Slot, PartitionId)| BlobId::new(*slot, [0; 14]);
     let ranges = slots.ranges();
     let ends = ranges.iter().skip(1).map(first_of).map(Some).chain([None]);
-    let mut own = ranges.iter().zip(ends).filter(|((_, owner), _)| *owner == partition);
-    let (range, end) = own.find(|(_, end)| end.is_none_or(|end| from < end))?;
+    let mut own_ranges = ranges.iter().zip(ends).filter(|((_, owner), _)| *owner == partition);
+    let (range, end) = own_ranges.find(|(_, end)| end.is_none_or(|end| from < end))?;
     Some((from.max(first_of(range)), end))
 }
 
-/// A volume's chunks of one blob at least, and the first blob that it may have more of.
-async fn whole_blobs(
+/// Lists a volume's chunks of at least one complete blob. Also returns the first blob whose listing may be incomplete.
+async fn list_complete_blobs(
     node: &Node,
     volume: &Volume,
-    shelf: Shelf,
+    area: VolumeArea,
     from: BlobId,
 ) -> Result<(Vec<ChunkName>, Option<BlobId>), Error> {
     let mut names = Vec::<ChunkName>::new();
@@ -78,10 +80,10 @@ async fn whole_blobs(
         let marker = names.last().map_or(from.to_string(), ToString::to_string);
         let request = v1::ListChunksRequest { volume: volume.id.0, marker, limit: PAGE };
         let page = node
-            .ask_volume(volume, |mut server| async move {
-                match shelf {
-                    Shelf::Chunks => server.list_chunks(request).await,
-                    Shelf::Trash => server.list_trash(request).await,
+            .call_volume(volume, |mut server| async move {
+                match area {
+                    VolumeArea::Chunks => server.list_chunks(request).await,
+                    VolumeArea::Trash => server.list_trash(request).await,
                 }
             })
             .await?;
@@ -105,11 +107,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_partition_walks_through_its_own_slots_only() {
+    fn a_partition_scans_only_its_own_slots() {
         let owners = [(0, 1), (10, 2), (20, 1)].map(|(slot, id)| (Slot(slot), PartitionId(id)));
         let slots = PartitionTable::from_ranges(owners.into()).unwrap();
         let blob = |slot| BlobId::new(Slot(slot), [0; 14]);
-        let range = |id, from| range_of(&slots, PartitionId(id), blob(from));
+        let range = |id, from| next_blob_range(&slots, PartitionId(id), blob(from));
         assert_eq!(range(1, 3), Some((blob(3), Some(blob(10)))));
         assert_eq!(range(1, 10), Some((blob(20), None)));
         assert_eq!(range(2, 0), Some((blob(10), Some(blob(20)))));

@@ -1,63 +1,71 @@
-//! Compares the disks with a partition's metadata: queues missing chunks for repair, and takes garbage away.
+//! Reconciles the volumes with a partition's metadata: queues missing chunks for repair, and collects garbage.
+//! Operators know this worker as `comparison`.
 //!
-//! A pass first reviews the trash of earlier passes and purges it, and then walks through the
-//! partition's blobs. [`state::read::compare`] has the rule; this worker only carries verdicts out.
+//! A pass first reviews and purges the trash of earlier passes, and then scans the partition's blobs.
+//! [`state::read::reconcile_chunks`] decides about each chunk; this worker only acts on the verdicts.
 
-mod brake;
+mod breaker;
 pub(crate) mod listing;
 mod trash;
 
-use super::{IDLE, Lead, failed};
-use brake::Brake;
-use listing::Shelf;
+use super::{IDLE, PartitionLeader, internal_error};
+use breaker::GarbageBreaker;
+use futures::future::join_all;
+use listing::VolumeArea;
 use model::{
     BlobId, ChunkName, ClusterMap, Error, Liveness, Passes, Stage, VolumeId, Worker, WorkerPass,
 };
 use state::{
     Command,
-    read::{self, Held, Verdict},
+    read::{self, ChunkVerdict, ListedChunks},
 };
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 use tokio::time::Instant;
-use work::{Meter, Next, Work};
+use work::{BackgroundTask, NextStep, WorkMeter};
 
-/// The first pass of a partition waits so long at most: an upgrade can be taken back meanwhile.
-const FIRST_PASS: Duration = Duration::from_secs(3600);
+/// Maximum delay of a partition's first pass. An upgrade can be rolled back during that time.
+const FIRST_PASS_DELAY: Duration = Duration::from_secs(3600);
 
-/// The least time between passes for a volume that could not be listed: an older copy, and any other.
-const RETRY: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(6 * 3600));
+/// Minimum time before another pass for a volume that could not be listed. The first delay is for a volume that was
+/// rolled back, and the second for any other.
+const RETRY_DELAYS: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(6 * 3600));
 
-/// Rows that a step reads at least.
-const STEP_ROWS: usize = 4096;
+/// Minimum number of metachunks that a step reads.
+const STEP_METACHUNKS: usize = 4096;
 
-pub(super) struct Comparison {
-    lead: Lead,
-    /// Since when this node leads, or has ended a pass.
+pub(super) struct ReconcileWorker {
+    leader: PartitionLeader,
+    /// When this node became the leader, or finished its last pass.
     idle_since: Instant,
-    brake: Brake,
+    breaker: GarbageBreaker,
+    /// When this leader started the pass, and the volumes that have checked their files since then.
+    checked: (Instant, BTreeSet<VolumeId>),
 }
 
-impl Work for Comparison {
-    async fn step(&mut self, meter: &Meter) -> Result<Next, Error> {
-        let map = self.lead.node.0.registry.map()?;
-        let mut passes =
-            read::passes(&*self.lead.partition.local(), Worker::Comparison).map_err(failed)?;
+impl BackgroundTask for ReconcileWorker {
+    async fn step(&mut self, meter: &WorkMeter) -> Result<NextStep, Error> {
+        let map = self.leader.node.registry.map()?;
+        let mut passes = read::passes(&*self.leader.partition.local_view(), Worker::Comparison)
+            .map_err(internal_error)?;
         let Some(mut pass) = passes.current.clone() else {
-            if !(self.lead.has_upkeep() && self.is_due(&map, &passes)) {
+            if !(self.leader.records_passes() && self.is_due(&map, &passes)) {
                 return Ok(IDLE);
             }
             self.begin(&map, passes).await?;
-            return Ok(Next::More);
+            return Ok(NextStep::More);
         };
-        let before = pass.counts.chunks;
+        let chunks_before = pass.counts.chunks;
         let next = match pass.stage {
             Stage::Review | Stage::Purge => {
-                trash::step(&self.lead, &map, &mut passes, &mut pass).await?
+                trash::step(&self.leader, &map, &mut passes, &mut pass).await?
             }
-            Stage::Walk => self.walk(&map, &mut passes, &mut pass).await?,
+            Stage::Walk => self.reconcile_next_blobs(&map, &mut passes, &mut pass).await?,
         };
-        let chunks = pass.counts.chunks - before;
-        let answered = passes.last.as_ref().map_or(0, |last| last.epoch);
+        let chunks = pass.counts.chunks - chunks_before;
+        let last_epoch = passes.last.as_ref().map_or(0, |last| last.epoch);
         pass.position = next.unwrap_or(BlobId::NONE);
         passes.current = match (next, pass.stage) {
             (Some(_), _) => Some(pass),
@@ -70,59 +78,65 @@ impl Work for Comparison {
                 None
             }
         };
-        self.lead.advance(Worker::Comparison, &mut passes).await?;
+        self.leader.save_passes(Worker::Comparison, &mut passes).await?;
         meter.count(chunks);
-        let node = &self.lead.node;
+        let node = &self.leader.node;
         let rate = || {
-            let settings = node.0.registry.settings();
+            let settings = node.registry.settings();
             let requested = settings.of(Worker::Comparison).requested;
-            // A pass that an operator waits for has no limit.
-            if answered < requested { 0 } else { settings.rate(Worker::Comparison) }
+            // A pass that an operator requested has no rate limit.
+            if last_epoch < requested { 0 } else { settings.rate(Worker::Comparison) }
         };
-        node.0.board.pace(Worker::Comparison, None).take(chunks, rate).await;
-        Ok(Next::More)
+        node.workers.rate_limiter(Worker::Comparison, None).acquire(chunks, rate).await;
+        Ok(NextStep::More)
     }
 }
 
-impl Comparison {
-    pub(super) fn new(lead: Lead) -> Self {
-        Self { lead, idle_since: Instant::now(), brake: Brake::default() }
+impl ReconcileWorker {
+    pub(super) fn new(leader: PartitionLeader) -> Self {
+        let now = Instant::now();
+        Self {
+            leader,
+            idle_since: now,
+            breaker: GarbageBreaker::default(),
+            checked: (now, BTreeSet::new()),
+        }
     }
 
     fn period(&self) -> u64 {
-        self.lead.node.0.registry.settings().period_micros(Worker::Comparison)
+        self.leader.node.registry.settings().period_micros(Worker::Comparison)
     }
 
     fn is_due(&self, map: &ClusterMap, passes: &Passes) -> bool {
         let (last, idle) = (passes.last.as_ref(), self.idle_since.elapsed());
         let epoch = last.map_or(0, |last| last.epoch);
         let is_requested =
-            self.lead.node.0.registry.settings().of(Worker::Comparison).requested > epoch;
+            self.leader.node.registry.settings().of(Worker::Comparison).requested > epoch;
         let needs_pass = |volume: &model::Volume| {
             volume.liveness == Liveness::Up
                 && (volume.standing.garbage_allowed > epoch
                     || passes.doubts(volume)
-                        && (volume.standing.reverted > epoch || idle >= RETRY.0)
-                    || idle >= RETRY.1
+                        && (volume.standing.reverted > epoch || idle >= RETRY_DELAYS.0)
+                    || idle >= RETRY_DELAYS.1
                         && last.is_some_and(|last| last.skipped.contains(&volume.id)))
         };
         let is_time = match last {
-            // Waits for the trash, or passes in quick succession would never purge it.
+            // Wait for the trash to age, or passes in quick succession would never purge it.
             Some(last) => {
-                self.lead.log_time() >= last.began.saturating_add(self.period())
+                self.leader.log_time() >= last.began.saturating_add(self.period())
                     && self.is_trash_old(passes)
             }
-            None => idle >= FIRST_PASS.min(Duration::from_micros(self.period())),
+            None => idle >= FIRST_PASS_DELAY.min(Duration::from_micros(self.period())),
         };
         is_requested || is_time || map.volumes.iter().any(needs_pass)
     }
 
-    /// Whether the trash has waited for slow readers, and for an operator who regrets it.
+    /// Whether the trash has been kept long enough for slow readers, and for an operator to intervene.
     fn is_trash_old(&self, passes: &Passes) -> bool {
-        let config = &self.lead.node.0.config;
-        let regret = config.upload_limit.min(Duration::from_micros(self.period() / 2));
-        let wait = regret.max(config.delete_grace).as_micros() as u64;
-        self.lead.log_time() >= passes.trashed_at.saturating_add(wait)
+        let config = &self.leader.node.config;
+        let undo_window = config.upload_limit.min(Duration::from_micros(self.period() / 2));
+        let wait = undo_window.max(config.delete_grace).as_micros() as u64;
+        self.leader.log_time() >= passes.trashed_at.saturating_add(wait)
     }
 
     fn may_purge(&self, map: &ClusterMap, passes: &Passes) -> bool {
@@ -131,22 +145,24 @@ impl Comparison {
     }
 
     async fn begin(&mut self, map: &ClusterMap, mut passes: Passes) -> Result<(), Error> {
-        let (now, limit) = (self.lead.log_time(), self.lead.node.0.config.upload_limit);
+        let (now, limit) = (self.leader.log_time(), self.leader.node.config.upload_limit);
         let millis = (now / 1000).saturating_sub(limit.as_millis() as u64);
-        self.lead.propose(Command::RaiseFence { millis }).await?;
-        self.brake = Brake::default();
+        self.leader.propose(Command::RaiseFence { millis }).await?;
+        (self.breaker, self.checked) =
+            (GarbageBreaker::default(), (Instant::now(), BTreeSet::new()));
         let stage = if passes.trashed_at == 0 { Stage::Walk } else { Stage::Review };
         let mut pass = WorkerPass::new(map.epoch, now, stage);
-        // A brake that holds goes on doing so until an operator has looked.
+        // A tripped circuit breaker stays tripped until an operator resets it.
         if let Some(last) = &passes.last {
-            let waits = |id: &&VolumeId| {
-                map.volume(**id)
-                    .is_some_and(|it| it.exists() && it.standing.garbage_allowed <= last.epoch)
+            let is_still_held = |id: &&VolumeId| {
+                map.volume(**id).is_some_and(|volume| {
+                    volume.exists() && volume.standing.garbage_allowed <= last.epoch
+                })
             };
-            pass.held.extend(last.held.keys().filter(waits).map(|id| (*id, 0)));
+            pass.held.extend(last.held.keys().filter(is_still_held).map(|id| (*id, 0)));
         }
         passes.current = Some(pass);
-        Ok(self.lead.advance(Worker::Comparison, &mut passes).await?)
+        Ok(self.leader.save_passes(Worker::Comparison, &mut passes).await?)
     }
 
     fn finish(&mut self, map: &ClusterMap, passes: &mut Passes, mut pass: WorkerPass) {
@@ -156,69 +172,102 @@ impl Comparison {
                 passes.settled.insert(volume.id, volume.standing.reverted);
             }
         }
-        let (partition, counts) = (self.lead.partition.id(), pass.counts);
-        tracing::debug!(%partition, ?counts, "disks and metadata are compared");
+        let (partition, counts) = (self.leader.partition.id(), pass.counts);
+        tracing::debug!(%partition, ?counts, "finished reconciling the volumes with the metadata");
         passes.last = Some(pass);
         self.idle_since = Instant::now();
     }
 
-    /// Compares the next blobs, and answers the first one behind them.
-    async fn walk(
+    /// Asks the volumes to check their indexes against their files. Returns whether all have finished. A volume that
+    /// fails counts as skipped.
+    async fn check_files(&mut self, map: &ClusterMap, pass: &mut WorkerPass) -> bool {
+        let (node, (since, checked)) = (&self.leader.node, &mut self.checked);
+        let up =
+            map.volumes.iter().filter(|volume| volume.exists() && volume.liveness == Liveness::Up);
+        let unchecked: Vec<_> = up.filter(|volume| !checked.contains(&volume.id)).collect();
+        let responses =
+            join_all(unchecked.iter().map(|volume| node.check_files(volume, *since))).await;
+        for (volume, response) in unchecked.iter().zip(&responses) {
+            if let Err(error) = response {
+                tracing::info!(volume = %volume.id, %error, "a volume cannot check its chunk files");
+                pass.skipped.insert(volume.id);
+            }
+            checked.extend((!matches!(response, Ok(false))).then_some(volume.id));
+        }
+        unchecked.iter().all(|volume| checked.contains(&volume.id))
+    }
+
+    /// Reconciles the next blobs, and returns the blob at which to continue.
+    async fn reconcile_next_blobs(
         &mut self,
         map: &ClusterMap,
         passes: &mut Passes,
         pass: &mut WorkerPass,
     ) -> Result<Option<BlobId>, Error> {
+        if !self.check_files(map, pass).await {
+            return Ok(Some(pass.position));
+        }
         let volumes = map.volumes.iter().filter(|volume| volume.exists());
-        let listed = self.lead.list(map, volumes.clone(), Shelf::Chunks, pass.position).await;
-        let Some(held) = listed else { return Ok(None) };
-        pass.skipped.extend(volumes.map(|it| it.id).filter(|id| !held.volumes.contains(id)));
-        let found = self.lead.compare(held).await?;
-        pass.counts.chunks += found.seen.values().sum::<u64>();
-        let confirmed = self.lead.confirm_damage(&found.unlisted).await?;
+        let listed =
+            self.leader.list_chunks(map, volumes.clone(), VolumeArea::Chunks, pass.position).await;
+        let Some(listing) = listed else { return Ok(None) };
+        pass.skipped
+            .extend(volumes.map(|volume| volume.id).filter(|id| !listing.volumes.contains(id)));
+        let reconciled = self.leader.reconcile_listing(listing).await?;
+        pass.counts.chunks += reconciled.seen.values().sum::<u64>();
+        let confirmed = self.leader.confirm_damage(&reconciled.unlisted).await?;
         pass.counts.missing += confirmed.lost.len() as u64;
         pass.skipped.extend(confirmed.unknown.iter().map(|(_, volume)| *volume));
 
-        self.brake.see(&found.seen);
-        let answered = passes.last.as_ref().map_or(0, |last| last.epoch);
+        self.breaker.add_seen(&reconciled.seen);
+        let last_epoch = passes.last.as_ref().map_or(0, |last| last.epoch);
         let is_allowed =
-            |id| map.volume(id).is_some_and(|it| it.standing.garbage_allowed > answered);
+            |id| map.volume(id).is_some_and(|volume| volume.standing.garbage_allowed > last_epoch);
         let mut garbage = BTreeMap::<VolumeId, Vec<ChunkName>>::new();
-        for stray in found.strays {
+        for stray in reconciled.strays {
             match stray.verdict {
-                Verdict::Named | Verdict::Pending => {}
-                Verdict::LastCopy => {
+                ChunkVerdict::Referenced | ChunkVerdict::Pending => {}
+                ChunkVerdict::LastCopy => {
                     pass.counts.kept += 1;
-                    self.lead.node.0.repairs.spares.add(stray.chunk, stray.volume);
+                    self.leader.node.repairs.last_copies.add(stray.chunk, stray.volume);
                 }
-                Verdict::Orphan
+                ChunkVerdict::Orphan
                     if !is_allowed(stray.volume)
                         && (pass.held.contains_key(&stray.volume)
-                            || self.brake.holds(stray.volume)) =>
+                            || self.breaker.blocks(stray.volume)) =>
                 {
                     *pass.held.entry(stray.volume).or_default() += 1;
                 }
-                Verdict::Orphan | Verdict::Replaced(..) => {
+                ChunkVerdict::Orphan | ChunkVerdict::Replaced(..) => {
                     garbage.entry(stray.volume).or_default().push(stray.chunk);
                 }
             }
         }
         if !garbage.is_empty() {
-            // Recorded first, so that the next leader does not take this trash for old.
-            passes.trashed_at = self.lead.log_time();
-            self.lead.advance(Worker::Comparison, passes).await?;
-            pass.counts.trashed +=
-                trash::order(&self.lead, map, trash::Order::Trash, garbage, pass).await;
+            // Record the time first, so that a new leader does not mistake this trash for old trash.
+            passes.trashed_at = self.leader.log_time();
+            self.leader.save_passes(Worker::Comparison, passes).await?;
+            pass.counts.trashed += trash::send_trash_requests(
+                &self.leader,
+                map,
+                trash::TrashAction::Trash,
+                garbage,
+                pass,
+            )
+            .await;
         }
-        Ok(found.next)
+        Ok(reconciled.next)
     }
 }
 
-impl Lead {
-    /// Compares listed chunks with a view that is taken now.
-    pub(crate) async fn compare(&self, held: Held) -> Result<read::Comparison, Error> {
-        let view = self.partition.read().await?;
-        let limit = held.chunks.len().max(STEP_ROWS);
-        self.read_long(move || read::compare(&*view, &held, limit)).await
+impl PartitionLeader {
+    /// Compares listed chunks with a fresh view of the metadata.
+    pub(crate) async fn reconcile_listing(
+        &self,
+        listing: ListedChunks,
+    ) -> Result<read::ReconcileResult, Error> {
+        let view = self.partition.linearizable_view().await?;
+        let limit = listing.chunks.len().max(STEP_METACHUNKS);
+        self.run_long_read(move || read::reconcile_chunks(&*view, &listing, limit)).await
     }
 }

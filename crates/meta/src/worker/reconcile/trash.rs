@@ -1,92 +1,98 @@
-//! The second look at the trash, and orders to chunk servers about it.
+//! Reviews the trash before it is purged, and sends trash requests to chunk servers.
 
-use super::listing::Shelf;
+use super::listing::VolumeArea;
 use crate::{
-    volumes::known,
-    worker::{Lead, failed},
+    node::chunk_rpc::find_volume,
+    worker::{PartitionLeader, internal_error},
 };
 use futures::future::join_all;
 use model::{BlobId, ChunkName, ClusterMap, Error, Passes, Stage, VolumeId, WorkerPass};
 use proto::v1;
-use state::read::{self, Verdict};
+use state::read::{self, ChunkVerdict};
 use std::collections::BTreeMap;
 
 /// Chunks in one request to a chunk server.
 const REQUEST_CHUNKS: usize = 1000;
 
-type ByVolume = BTreeMap<VolumeId, Vec<ChunkName>>;
+type ChunksByVolume = BTreeMap<VolumeId, Vec<ChunkName>>;
 
-/// An order about chunks and the trash.
+/// A request that moves chunks into or out of the trash.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Order {
+pub(super) enum TrashAction {
     Trash,
     Return,
     Purge,
 }
 
-/// Reviews or purges the next chunks in the trash, and answers the first blob behind them.
+/// Reviews or purges the next chunks in the trash, and returns the blob at which to continue.
 pub(super) async fn step(
-    lead: &Lead,
+    leader: &PartitionLeader,
     map: &ClusterMap,
     passes: &mut Passes,
     pass: &mut WorkerPass,
 ) -> Result<Option<BlobId>, Error> {
     let volumes = map.volumes.iter().filter(|volume| volume.exists());
-    let Some(held) = lead.list(map, volumes, Shelf::Trash, pass.position).await else {
+    let Some(listing) = leader.list_chunks(map, volumes, VolumeArea::Trash, pass.position).await
+    else {
         return Ok(None);
     };
-    let view = lead.partition.read().await?;
-    let has_repairs = read::status(&*view).map_err(failed)?.repairs > 0;
+    let view = leader.partition.linearizable_view().await?;
+    let has_repairs = read::status(&*view).map_err(internal_error)?.repairs > 0;
     let judge = move |(chunk, volume)| Ok((chunk, volume, read::judge(&*view, chunk, volume)?));
     let judged: Vec<_> =
-        lead.read_long(move || held.chunks.into_iter().map(judge).collect()).await?;
+        leader.run_long_read(move || listing.chunks.into_iter().map(judge).collect()).await?;
 
-    let (mut named, mut garbage, mut replaced) = (ByVolume::new(), ByVolume::new(), Vec::new());
+    let (mut referenced, mut garbage, mut replaced) =
+        (ChunksByVolume::new(), ChunksByVolume::new(), Vec::new());
     for (chunk, volume, verdict) in judged {
         match verdict {
-            Verdict::Named => {
-                tracing::error!(%chunk, %volume, "a named chunk is in the trash: purging stops");
+            ChunkVerdict::Referenced => {
+                tracing::error!(%chunk, %volume, "a referenced chunk is in the trash: restoring it, and stopping the purge");
                 passes.alarms.insert(volume, map.epoch);
-                named.entry(volume).or_default().push(chunk);
+                referenced.entry(volume).or_default().push(chunk);
             }
-            Verdict::Pending => {}
-            // The other chunks of the objects that the brake holds are on any volume.
-            Verdict::Orphan if !pass.held.is_empty() => {}
-            // Restored metadata may name packs that were merged into this one, and are gone.
-            Verdict::Orphan if chunk.blob.is_pack() && has_repairs => {}
-            Verdict::LastCopy => lead.node.0.repairs.spares.add(chunk, volume),
-            Verdict::Replaced(by, on) => replaced.push((chunk, volume, (by, on))),
-            Verdict::Orphan => garbage.entry(volume).or_default().push(chunk),
+            ChunkVerdict::Pending => {}
+            // The circuit breaker has tripped, and the objects that it protects may have chunks on any volume.
+            ChunkVerdict::Orphan if !pass.held.is_empty() => {}
+            // After a restore, the metadata may reference deleted packs whose objects were merged into this pack. Keep
+            // it while repairs are queued.
+            ChunkVerdict::Orphan if chunk.blob.is_pack() && has_repairs => {}
+            ChunkVerdict::LastCopy => leader.node.repairs.last_copies.add(chunk, volume),
+            ChunkVerdict::Replaced(replacement, replacement_volume) => {
+                replaced.push((chunk, volume, (replacement, replacement_volume)))
+            }
+            ChunkVerdict::Orphan => garbage.entry(volume).or_default().push(chunk),
         }
     }
-    if !named.is_empty() {
-        // Recorded first: once the chunks are back, nothing shows that they were there.
-        lead.advance(model::Worker::Comparison, passes).await?;
-        order(lead, map, Order::Return, named, pass).await;
-        return Ok(held.to.filter(|_| pass.stage == Stage::Review));
+    if !referenced.is_empty() {
+        // Record the alarm first: once the chunks are restored, nothing shows that they were in the trash.
+        leader.save_passes(model::Worker::Comparison, passes).await?;
+        send_trash_requests(leader, map, TrashAction::Return, referenced, pass).await;
+        return Ok(listing.to.filter(|_| pass.stage == Stage::Review));
     }
     if pass.stage == Stage::Purge {
-        // The index vouched for a replacement, and the disk may know better.
-        let replacements: Vec<_> = replaced.iter().map(|(.., by)| *by).collect();
-        let doubts = lead.confirm_damage(&replacements).await?;
-        for (chunk, volume, by) in replaced {
-            match doubts.has(&by) {
-                true => lead.node.0.repairs.spares.add(chunk, volume),
+        // So far only the chunk server's index has confirmed each replacement, so verify it on the disk.
+        let replacements: Vec<_> = replaced.iter().map(|(.., replacement)| *replacement).collect();
+        let verified = leader.confirm_damage(&replacements).await?;
+        for (chunk, volume, replacement) in replaced {
+            match verified.is_lost_or_unknown(&replacement) {
+                true => leader.node.repairs.last_copies.add(chunk, volume),
                 false => garbage.entry(volume).or_default().push(chunk),
             }
         }
-        pass.counts.purged += order(lead, map, Order::Purge, garbage, pass).await;
+        pass.counts.purged +=
+            send_trash_requests(leader, map, TrashAction::Purge, garbage, pass).await;
     }
-    Ok(held.to)
+    Ok(listing.to)
 }
 
-/// Sends an order to all volumes at once, and answers the number of chunks that it concerned. A volume
-/// that fails is left to the next pass.
-pub(super) async fn order(
-    lead: &Lead,
+/// Sends a request to all volumes concurrently, and returns the number of chunks affected. A volume that fails is left
+/// to the next pass.
+pub(super) async fn send_trash_requests(
+    leader: &PartitionLeader,
     map: &ClusterMap,
-    order: Order,
-    chunks: ByVolume,
+    order: TrashAction,
+    chunks: ChunksByVolume,
     pass: &mut WorkerPass,
 ) -> u64 {
     let send = async |id: VolumeId, chunks: Vec<ChunkName>| {
@@ -94,26 +100,26 @@ pub(super) async fn order(
         for chunks in chunks.chunks(REQUEST_CHUNKS) {
             let chunks = chunks.iter().map(ToString::to_string).collect();
             let request =
-                v1::TrashRequest { volume: id.0, chunks, era: lead.node.0.registry.era()? };
-            let asking = lead.node.ask_volume(known(map, id)?, |mut server| async move {
+                v1::TrashRequest { volume: id.0, chunks, era: leader.node.registry.generation()? };
+            let call = leader.node.call_volume(find_volume(map, id)?, |mut server| async move {
                 match order {
-                    Order::Trash => server.trash_chunks(request).await,
-                    Order::Return => server.return_chunks(request).await,
-                    Order::Purge => server.purge_trash(request).await,
+                    TrashAction::Trash => server.trash_chunks(request).await,
+                    TrashAction::Return => server.return_chunks(request).await,
+                    TrashAction::Purge => server.purge_trash(request).await,
                 }
             });
-            done += asking.await?.done;
+            done += call.await?.done;
         }
         Ok::<_, Error>(done)
     };
     let volumes: Vec<_> = chunks.keys().copied().collect();
-    let answers = join_all(chunks.into_iter().map(|(id, chunks)| send(id, chunks))).await;
+    let responses = join_all(chunks.into_iter().map(|(id, chunks)| send(id, chunks))).await;
     let mut done = 0;
-    for (volume, answer) in volumes.into_iter().zip(answers) {
-        match answer {
+    for (volume, response) in volumes.into_iter().zip(responses) {
+        match response {
             Ok(count) => done += count,
             Err(error) => {
-                tracing::warn!(%volume, ?order, %error, "an order about the trash failed");
+                tracing::warn!(%volume, ?order, %error, "a trash request to a volume failed");
                 pass.skipped.insert(volume);
             }
         }

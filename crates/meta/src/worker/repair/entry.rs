@@ -1,188 +1,253 @@
 //! The repair of one metachunk.
 
-use super::{Making, Outcome, Place, Progress, Rank, shares::DRAWS, targets::choose};
+use super::{RebuildOutcome, RebuildTask, targets::choose_targets};
 use crate::{
-    volumes::Found,
-    worker::{Lead, losses::Outlook},
+    node::{
+        chunk_rpc::VerifyResult,
+        worker_state::{
+            locks::MetachunkKey,
+            losses::RepairOutlook,
+            progress::{RepairProgress, RepairVerdict},
+            scheduler::RepairPriority,
+            target_load::CANDIDATES,
+        },
+    },
+    worker::PartitionLeader,
 };
+use futures::future::join_all;
 use model::{ChunkName, Error, Liveness, VolumeId, Worker};
 use state::{
-    Command, Whole,
-    read::{self, QueuedRepair, Repair},
+    Command, IntactPositions,
+    read::{self, QueuedRepair, RepairRecord},
 };
 use std::{sync::Arc, time::Duration};
 use tokio::time::timeout;
-use work::Meter;
+use work::WorkMeter;
 
-/// A repair that waits longer for its rate gives up its turn: a weaker metachunk may need it.
-const PACED_TURN: Duration = Duration::from_secs(1);
+/// A repair that waits longer than this for its rate limit releases its slot, which a weaker metachunk may need.
+const RATE_LIMIT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// When to try again: the earlier, the greater.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Verdict {
-    /// It is whole, or is to get in line again at once.
-    Done,
-    /// When a volume comes back, comes new, or is given up for lost.
-    WaitsForVolume,
-    /// After a while: every volume that takes chunks has one of the metachunk already.
-    NoTarget,
-    /// After a while: too few chunks are left to read.
-    TooFewLeft,
-    /// After a while.
-    Failed,
-}
+/// Timeout for checking another chunk of the metachunk. A slow volume must not delay the repair.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How a try ended.
+/// The result of a repair attempt.
 #[derive(Debug)]
-pub struct Ended {
-    /// Of which metachunk.
-    pub place: Place,
-    /// When to try again.
-    pub verdict: Verdict,
+pub struct AttemptResult {
+    /// The metachunk.
+    pub metachunk_key: MetachunkKey,
+    /// When to retry.
+    pub verdict: RepairVerdict,
 }
 
 /// One metachunk, and what is needed to repair it.
-pub struct Entry {
-    pub lead: Lead,
-    pub progress: Arc<Progress>,
-    pub meter: Meter,
-    pub outlook: Outlook,
+pub struct RepairAttempt {
+    pub leader: PartitionLeader,
+    pub progress: Arc<RepairProgress>,
+    pub meter: WorkMeter,
+    pub outlook: RepairOutlook,
     pub queued: QueuedRepair,
 }
 
-/// What is known of the positions of a row.
+/// The condition of a metachunk's positions.
 #[derive(Debug, Default)]
-struct Assessment {
-    /// Nothing is wrong with them.
-    whole: u32,
-    /// To be made anew.
+struct PositionAssessment {
+    /// The intact positions, as a bit mask.
+    intact: u32,
+    /// The positions to rebuild.
     lost: Vec<u8>,
-    /// There is no sound chunk to read at them.
+    /// The positions without a readable chunk.
     damaged: Vec<u8>,
-    /// Their volume is down, and may come back.
-    waiting: bool,
-    /// Their server did not say what it has.
+    /// Whether a position is on a volume that is down and may return.
+    waits_for_volume: bool,
+    /// Whether a chunk server gave no verdict.
     unknown: bool,
 }
 
-impl Assessment {
-    /// When to look again at what is not lost.
-    fn verdict(&self) -> Verdict {
-        match (self.unknown, self.waiting) {
-            (true, _) => Verdict::Failed,
-            (false, true) => Verdict::WaitsForVolume,
-            (false, false) => Verdict::Done,
+impl PositionAssessment {
+    /// When to recheck the positions that are not lost.
+    fn verdict(&self) -> RepairVerdict {
+        match (self.unknown, self.waits_for_volume) {
+            (true, _) => RepairVerdict::Failed,
+            (false, true) => RepairVerdict::WaitsForVolume,
+            (false, false) => RepairVerdict::Done,
         }
     }
 }
 
-impl Entry {
-    /// Waits for its turn, and rebuilds one chunk. The next one competes at the new risk.
-    pub async fn repair(self) -> Ended {
-        let place = Place::of(&self.queued.repair);
-        let verdict = self.try_repair(place).await.unwrap_or_else(|error| {
-            self.fail(&error.to_string());
-            Verdict::Failed
+impl RepairAttempt {
+    /// Waits for a slot, and rebuilds one chunk. If more chunks are lost, the metachunk is scheduled again, at its new
+    /// tolerance.
+    pub async fn repair(self) -> AttemptResult {
+        let metachunk_key = MetachunkKey::of(&self.queued.repair);
+        let verdict = self.try_repair(metachunk_key).await.unwrap_or_else(|error| {
+            self.record_failure(&error.to_string());
+            RepairVerdict::Failed
         });
-        Ended { place, verdict }
+        AttemptResult { metachunk_key, verdict }
     }
 
-    fn fail(&self, why: &str) {
-        let Repair { blob, metachunk, .. } = &self.queued.repair;
-        tracing::info!(partition = %self.lead.partition.id(), %blob, metachunk, why, "not repaired");
+    fn record_failure(&self, why: &str) {
+        let RepairRecord { blob, metachunk, .. } = &self.queued.repair;
+        tracing::info!(partition = %self.leader.partition.id(), %blob, metachunk, why, "cannot repair a metachunk");
         metrics::counter!("cairn_repairs_failed_total").increment(1);
         self.progress.edit(|counts| {
             counts.failed += 1;
-            counts.trouble = Some(why.to_owned());
+            counts.last_error = Some(why.to_owned());
         });
     }
 
-    async fn try_repair(&self, place: Place) -> Result<Verdict, Error> {
-        let (Lead { node, partition }, QueuedRepair { key, repair }) = (&self.lead, &self.queued);
-        let rank = Rank::Repair { survivable: key.survivable, queued: repair.queued };
-        let _turn = node.0.repairs.line.enter(rank).await;
-        let claim = node.0.repairs.claims.claim(place).await;
-        let found = read::repair_row(&*partition.read().await?, repair);
-        let Some(found) = found.map_err(|fatal| Error::internal(fatal.to_string()))? else {
-            self.whole(u32::MAX).await?;
-            return Ok(Verdict::Done);
+    async fn try_repair(&self, metachunk_key: MetachunkKey) -> Result<RepairVerdict, Error> {
+        let (PartitionLeader { node, partition }, QueuedRepair { key, repair }) =
+            (&self.leader, &self.queued);
+        let priority = RepairPriority::Repair { survivable: key.tolerance, queued: repair.queued };
+        let _slot = node.repairs.scheduler.acquire(priority).await;
+        let guard = node.repairs.locks.lock(metachunk_key).await;
+        let metachunk_info =
+            read::metachunk_of_repair(&*partition.linearizable_view().await?, repair);
+        let Some(metachunk_info) =
+            metachunk_info.map_err(|fatal| Error::internal(fatal.to_string()))?
+        else {
+            self.mark_intact(u32::MAX).await?;
+            return Ok(RepairVerdict::Done);
         };
         let map = &*self.outlook.map;
-        let making = Making { lead: &self.lead, map, entry: repair, found: &found };
-        let assessed = self.assess(&making).await;
-        if assessed.whole != 0 {
-            self.whole(assessed.whole).await?;
+        let task =
+            RebuildTask { leader: &self.leader, map, entry: repair, metachunk: &metachunk_info };
+        let assessment = self.assess(&task).await;
+        if assessment.intact != 0 {
+            self.mark_intact(assessment.intact).await?;
         }
-        if assessed.lost.is_empty() {
-            return Ok(assessed.verdict());
+        if assessment.lost.is_empty() {
+            return Ok(assessment.verdict());
         }
-        let mut from = making.sources(&assessed.damaged);
-        self.add_spares(place, &mut from).await;
-        let enough = |position: &u8| {
-            from.len() >= found.method.data() || from.iter().any(|it| it.0.position == *position)
+        let mut source_chunks = task.sources(&assessment.damaged);
+        self.add_last_copies(metachunk_key, &mut source_chunks).await;
+        let has_enough_sources = |position: &u8| {
+            source_chunks.len() >= metachunk_info.method.data()
+                || source_chunks.iter().any(|source| source.0.position == *position)
         };
-        let (can, cannot): (Vec<u8>, Vec<u8>) = assessed.lost.iter().copied().partition(enough);
-        let draw = |_| {
-            let seed = u64::from_le_bytes(node.0.seams.bytes());
-            choose(map, found.method, &found.row, &can, seed).first().copied()
+        let (rebuildable, unrebuildable): (Vec<u8>, Vec<u8>) =
+            assessment.lost.iter().copied().partition(has_enough_sources);
+        let draw_candidate = |_| {
+            let seed = u64::from_le_bytes(node.seams.random_bytes());
+            choose_targets(
+                map,
+                metachunk_info.method,
+                &metachunk_info.locations,
+                &rebuildable,
+                seed,
+            )
+            .first()
+            .copied()
         };
-        let drawn: Vec<_> = (0..DRAWS).filter_map(draw).collect();
-        let Some((position, target)) = node.0.repairs.shares.least(map, &drawn) else {
-            return Ok(assessed.verdict().max(match cannot.is_empty() {
+        let candidates: Vec<_> = (0..CANDIDATES).filter_map(draw_candidate).collect();
+        let Some((position, target)) = node.repairs.target_load.least_loaded(map, &candidates)
+        else {
+            if self.queue_other_lost_chunks(&task, &assessment, 0).await? {
+                return Ok(RepairVerdict::Done);
+            }
+            return Ok(assessment.verdict().max(match unrebuildable.is_empty() {
                 true => {
-                    self.fail("every volume that takes chunks has one of the metachunk already");
-                    Verdict::NoTarget
+                    self.record_failure(
+                        "no target volume: every writable volume already has a chunk of the \
+                     metachunk",
+                    );
+                    RepairVerdict::NoTarget
                 }
                 false => {
-                    self.fail(&format!("only {} chunks are left to read", from.len()));
-                    Verdict::TooFewLeft
+                    self.record_failure(&format!(
+                        "too few chunks are readable: only {}",
+                        source_chunks.len()
+                    ));
+                    RepairVerdict::TooFewLeft
                 }
             }));
         };
-        let bytes = found.method.chunk_bytes(found.row.length);
-        // A metachunk that survives no further loss is worth any load.
-        if from.len() > found.method.data() {
-            let rate = || node.0.registry.settings().rate(Worker::Repair);
-            let pace = node.0.board.pace(Worker::Repair, Some(target));
-            if timeout(PACED_TURN, pace.take(bytes, rate)).await.is_err() {
-                return Ok(Verdict::Done);
+        let bytes = metachunk_info.method.chunk_bytes(metachunk_info.locations.length);
+        // A metachunk that cannot survive another loss is exempt from the rate limit.
+        if source_chunks.len() > metachunk_info.method.data() {
+            let rate = || node.registry.settings().rate(Worker::Repair);
+            let pace = node.workers.rate_limiter(Worker::Repair, Some(target));
+            if timeout(RATE_LIMIT_TIMEOUT, pace.acquire(bytes, rate)).await.is_err() {
+                return Ok(RepairVerdict::Done);
             }
         }
-        node.0.repairs.shares.give(target, bytes);
-        let Outcome::Named(bytes) = making.make(&claim, &from, (position, target)).await? else {
-            // It is looked at again, a little later.
-            return Ok(Verdict::Failed);
+        if self.queue_other_lost_chunks(&task, &assessment, metachunk_info.method.data()).await? {
+            return Ok(RepairVerdict::Done);
+        }
+        node.repairs.target_load.add(target, bytes);
+        let RebuildOutcome::Recorded(bytes) =
+            task.run(&guard, &source_chunks, (position, target)).await?
+        else {
+            // The metachunk has changed. Retry after a delay.
+            return Ok(RepairVerdict::Failed);
         };
         metrics::counter!("cairn_chunks_repaired_total").increment(1);
-        self.progress.repaired(bytes);
+        self.progress.record_repair(bytes);
         self.meter.count(bytes);
-        let (Repair { blob, metachunk, .. }, survivable) = (repair, key.survivable);
-        tracing::info!(%blob, metachunk, position, volume = %target, survivable, "a chunk is repaired");
-        Ok(if assessed.lost.len() > 1 { Verdict::Done } else { assessed.verdict() })
+        let (RepairRecord { blob, metachunk, .. }, tolerance) = (repair, key.tolerance);
+        tracing::info!(%blob, metachunk, position, volume = %target, survivable = tolerance, "repaired a chunk");
+        Ok(if assessment.lost.len() > 1 { RepairVerdict::Done } else { assessment.verdict() })
     }
 
-    /// Adds the spares that are whole, for positions that have no other source.
-    async fn add_spares(&self, place: Place, from: &mut Vec<(ChunkName, VolumeId)>) {
-        let node = &self.lead.node;
-        for spare @ (chunk, volume) in node.0.repairs.spares.of(place) {
-            let up = self.outlook.map.volume(volume).filter(|it| it.liveness == Liveness::Up);
-            let is_needed = from.iter().all(|(other, _)| other.position != chunk.position);
+    /// Checks the metachunk's chunks that are not queued for repair. Returns whether it queued any.
+    ///
+    /// If a chunk is damaged or missing, all the others are read in full. After the loss of a volume, that would double
+    /// the reads of the rebuild. So in that case only the footers are read, except those of the first `sources` chunks,
+    /// which the rebuild verifies itself. Chunks on remote volumes, where reads cost money, are also checked by footer
+    /// only.
+    async fn queue_other_lost_chunks(
+        &self,
+        task: &RebuildTask<'_>,
+        assessment: &PositionAssessment,
+        sources: usize,
+    ) -> Result<bool, Error> {
+        let (node, is_damaged) = (&self.leader.node, !assessment.damaged.is_empty());
+        let is_lost = |(chunk, id): (ChunkName, VolumeId)| async move {
+            let volume = task.map.volume(id)?;
+            let check = async {
+                match is_damaged && !volume.is_remote() {
+                    true => matches!(node.verify_chunk(volume, chunk).await, VerifyResult::Lost(_)),
+                    false => node.looks_lost(volume, chunk).await,
+                }
+            };
+            timeout(CHECK_TIMEOUT, check).await.ok()?.then_some((chunk, id))
+        };
+        let mut others = task.sources(&assessment.damaged);
+        others.drain(..if is_damaged { 0 } else { sources.min(others.len()) });
+        others.retain(|(chunk, _)| self.queued.repair.positions >> chunk.position & 1 == 0);
+        let lost = join_all(others.into_iter().map(is_lost)).await;
+        let lost: Vec<_> = lost.into_iter().flatten().collect();
+        Ok(!self.leader.confirm_damage(&lost).await?.lost.is_empty())
+    }
+
+    /// Adds intact last copies as sources, for positions that have no other source.
+    async fn add_last_copies(
+        &self,
+        metachunk_key: MetachunkKey,
+        source_chunks: &mut Vec<(ChunkName, VolumeId)>,
+    ) {
+        let node = &self.leader.node;
+        for copy @ (chunk, volume) in node.repairs.last_copies.for_metachunk(metachunk_key) {
+            let up =
+                self.outlook.map.volume(volume).filter(|volume| volume.liveness == Liveness::Up);
+            let is_needed = source_chunks.iter().all(|(other, _)| other.position != chunk.position);
             let Some(volume) = up.filter(|_| is_needed) else { continue };
             match node.verify_chunk(volume, chunk).await {
-                Found::Whole => from.push(spare),
-                Found::Lost(_) => node.0.repairs.spares.forget(place, spare),
-                Found::Unknown(_) => {}
+                VerifyResult::Intact => source_chunks.push(copy),
+                VerifyResult::Lost(_) => node.repairs.last_copies.remove(metachunk_key, copy),
+                VerifyResult::Unknown(_) => {}
             }
         }
     }
 
-    /// Finds out what is wrong with the positions of the entry, and those that have no chunk.
-    async fn assess(&self, making: &Making<'_>) -> Assessment {
-        let mut assessed = Assessment::default();
-        for (position, volume) in (0u8..).zip(&making.found.row.volumes) {
+    /// Assesses the queued positions, and those without a chunk.
+    async fn assess(&self, task: &RebuildTask<'_>) -> PositionAssessment {
+        let mut assessment = PositionAssessment::default();
+        for (position, volume) in (0u8..).zip(&task.metachunk.locations.volumes) {
             let queued = self.queued.repair.positions >> position & 1 == 1;
             let Some(volume) = *volume else {
-                assessed.lost.push(position);
+                assessment.lost.push(position);
                 continue;
             };
             if !queued {
@@ -191,35 +256,35 @@ impl Entry {
             let known = self.outlook.map.volume(volume);
             let up = known.filter(|v| v.liveness == Liveness::Up);
             if self.outlook.lost.contains(&volume) {
-                // One that is out and answers is still a source.
-                assessed.lost.push(position);
+                // This position is not marked as damaged: a volume that is out but responds is still a source.
+                assessment.lost.push(position);
                 continue;
             }
             let Some(up) = up else {
-                assessed.waiting = true;
+                assessment.waits_for_volume = true;
                 continue;
             };
-            match self.lead.node.verify_chunk(up, making.name(position)).await {
-                Found::Whole => assessed.whole |= 1 << position,
-                Found::Lost(reason) => {
-                    tracing::debug!(position, %volume, reason, "a chunk is to be made anew");
-                    assessed.lost.push(position);
-                    assessed.damaged.push(position);
+            match self.leader.node.verify_chunk(up, task.chunk_name(position)).await {
+                VerifyResult::Intact => assessment.intact |= 1 << position,
+                VerifyResult::Lost(reason) => {
+                    tracing::debug!(position, %volume, reason, "a chunk must be rebuilt");
+                    assessment.lost.push(position);
+                    assessment.damaged.push(position);
                 }
-                Found::Unknown(reason) => {
-                    tracing::debug!(position, %volume, reason, "a chunk cannot be looked at");
-                    assessed.unknown = true;
+                VerifyResult::Unknown(reason) => {
+                    tracing::debug!(position, %volume, reason, "cannot verify a chunk");
+                    assessment.unknown = true;
                 }
             }
         }
-        assessed
+        assessment
     }
 
-    /// Takes positions that need no repair out of the queue.
-    async fn whole(&self, positions: u32) -> Result<(), Error> {
-        let whole = vec![Whole { key: self.queued.key, positions }];
-        self.lead.propose(Command::RepairsDone { whole }).await?;
-        self.lead.node.0.board.counts.note_change(self.lead.partition.id());
+    /// Removes intact positions from the repair queue.
+    async fn mark_intact(&self, positions: u32) -> Result<(), Error> {
+        let intact = vec![IntactPositions { key: self.queued.key, positions }];
+        self.leader.propose(Command::RepairsDone { whole: intact }).await?;
+        self.leader.node.workers.census.note_change(self.leader.partition.id());
         Ok(())
     }
 }

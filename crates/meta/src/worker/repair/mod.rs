@@ -1,40 +1,23 @@
-//! Empties a partition's repair queue: those at the greatest risk first, several at once.
+//! Processes a partition's repair queue: several metachunks concurrently, those with the lowest tolerance first.
 //!
-//! What is at work is known here and nowhere else, and needs not be kept: every chunk that is to
-//! be made was announced to the partition before, so whoever leads next gives up what it finds
-//! announced, and begins again.
+//! Repairs in progress are tracked only in memory. Each new chunk is announced to the partition before it is written,
+//! so the next leader abandons the announced chunks that it finds, and starts again.
 
-mod claims;
 mod entry;
-mod line;
-mod making;
 mod postponed;
-mod progress;
-mod shares;
-mod spares;
+mod rebuild;
 mod targets;
 
-pub use progress::Progress;
-pub(super) use {
-    claims::Place,
-    line::Rank,
-    making::{Making, Outcome},
-};
+pub(super) use rebuild::{RebuildOutcome, RebuildTask};
 
-use super::{
-    IDLE, Lead, failed,
-    losses::{Losses, Outlook},
-    search,
+use super::{IDLE, PartitionLeader, internal_error, search};
+use crate::{
+    consensus::partition::RequestError,
+    node::worker_state::{locks::MetachunkKey, losses::RepairOutlook, progress::RepairProgress},
 };
-use crate::partition::Refusal;
-use claims::Claims;
-use entry::Ended;
-use line::Line;
+use entry::AttemptResult;
 use model::{Error, Liveness, VolumeId};
-use parking_lot::Mutex;
-use postponed::{Postponed, Start};
-use shares::Shares;
-use spares::Spares;
+use postponed::{AttemptStart, PostponedRepairs};
 use state::{
     Command, RepairKey,
     read::{self, QueuedRepair},
@@ -45,255 +28,225 @@ use std::{
     time::Duration,
 };
 use tokio::{task::JoinSet, time::timeout};
-use work::{Meter, Next, Work};
+use work::{BackgroundTask, NextStep, WorkMeter};
 
-/// How often the queue, and the volumes, are looked at while repairs are under way.
-const EVERY: Duration = Duration::from_secs(1);
+/// Interval between checks of the queue and the volumes while repairs are running.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Entries of the queue read at once, at most.
+/// Maximum queue entries per read.
 const PAGE: usize = 256;
 
-/// Entries looked at in one go for one that can be worked on now.
-const MAX_LOOKED_AT: usize = 8_192;
+/// Maximum entries scanned in one search for a repair that can start.
+const MAX_SCANNED: usize = 8_192;
 
-/// Announced chunks given up in one command.
-const MAX_GIVEN_UP: usize = 1000;
+/// Maximum announced chunks abandoned per command.
+const MAX_ABANDONED: usize = 1000;
 
-/// How long a chunk that was given up may still come to be by a request on its way: its deletion
-/// comes later.
-pub const GIVE_UP_GRACE: Duration = Duration::from_secs(10);
+/// How long a request in flight may still create an abandoned chunk. The chunk is deleted after this time.
+pub const ABANDON_GRACE: Duration = Duration::from_secs(10);
 
-/// What the repairs of a node share.
-pub struct Repairs {
-    /// Volumes that are down.
-    pub losses: Losses,
-    /// How many metachunks are at work at once. A partition has no more of one risk in line.
-    at_once: usize,
-    /// The line of all partitions, by risk.
-    pub(super) line: Line,
-    /// The metachunks at work, by repairs and by moves.
-    pub(super) claims: Claims,
-    /// Chunks that no row names, and that may be the last of their places.
-    pub(super) spares: Spares,
-    shares: Shares,
-    progress: Mutex<BTreeMap<model::PartitionId, Arc<Progress>>>,
-}
-
-impl Repairs {
-    /// With so many metachunks at work at once.
-    pub fn new(at_once: usize) -> Self {
-        let at_once = at_once.max(1);
-        let (losses, claims, spares, shares, progress) = Default::default();
-        Self { losses, at_once, line: Line::new(at_once), claims, spares, shares, progress }
-    }
-
-    /// The progress of a partition.
-    pub fn progress(&self, partition: model::PartitionId) -> Arc<Progress> {
-        self.progress.lock().entry(partition).or_default().clone()
-    }
-}
-
-/// How a look at the queue ended.
-enum Look {
-    /// At the queue's end.
+/// Where a scan of the queue stopped.
+enum ScanEnd {
+    /// At the end of the queue.
     End,
-    /// After so many entries, at this one.
+    /// At this entry, after the maximum number of entries.
     More(RepairKey),
-    /// Behind this entry, because there is no room for more repairs.
+    /// After this entry, because no more repairs can be scheduled.
     Full(Option<RepairKey>),
 }
 
-pub(super) struct Repair {
-    lead: Lead,
-    progress: Arc<Progress>,
-    tasks: JoinSet<Ended>,
-    /// Metachunks at work or in line, with the losses that they survive.
-    active: BTreeMap<Place, (u8, Start)>,
-    postponed: Postponed,
-    /// Where the last look at the queue ended, if that was not its end.
+pub(super) struct RepairWorker {
+    leader: PartitionLeader,
+    progress: Arc<RepairProgress>,
+    tasks: JoinSet<AttemptResult>,
+    /// Metachunks whose repair is running or scheduled, with their tolerance.
+    active: BTreeMap<MetachunkKey, (u8, AttemptStart)>,
+    postponed: PostponedRepairs,
+    /// Where the last scan stopped, unless it reached the end of the queue.
     resume: Option<RepairKey>,
-    /// The entry behind which the next repair waits for room.
+    /// The entry after which the next repair waits for a slot.
     front: Option<RepairKey>,
     up: BTreeSet<VolumeId>,
     lost: BTreeSet<VolumeId>,
-    /// How many spares had been found at the last look.
-    spares: u64,
-    meter: Meter,
+    /// The number of last copies that had been found at the last check.
+    last_copies: u64,
+    meter: WorkMeter,
 }
 
-/// Another node leads, or repairs are paused: they begin anew.
-impl Drop for Repair {
+/// Resets the progress when another node takes over, or repair is paused.
+impl Drop for RepairWorker {
     fn drop(&mut self) {
         self.progress.clear();
     }
 }
 
-impl Work for Repair {
-    async fn step(&mut self, meter: &Meter) -> Result<Next, Error> {
+impl BackgroundTask for RepairWorker {
+    async fn step(&mut self, meter: &WorkMeter) -> Result<NextStep, Error> {
         self.meter = meter.clone();
-        Ok(if self.round().await? { Next::More } else { IDLE })
+        Ok(if self.round().await? { NextStep::More } else { IDLE })
     }
 }
 
-impl Repair {
-    pub(super) fn new(lead: Lead) -> Self {
+impl RepairWorker {
+    pub(super) fn new(leader: PartitionLeader) -> Self {
         Self {
-            progress: lead.node.0.repairs.progress(lead.partition.id()),
-            lead,
+            progress: leader.node.repairs.progress(leader.partition.id()),
+            leader,
             tasks: JoinSet::new(),
             active: BTreeMap::new(),
-            postponed: Postponed::default(),
+            postponed: PostponedRepairs::default(),
             resume: None,
             front: None,
             up: BTreeSet::new(),
             lost: BTreeSet::new(),
-            spares: 0,
-            meter: Meter::default(),
+            last_copies: 0,
+            meter: WorkMeter::default(),
         }
     }
 
-    /// Begins what can be begun, and waits a moment for what ends; true if there is more to do
-    /// at once.
-    async fn round(&mut self) -> Result<bool, Refusal> {
-        let before = read::lost_volumes(&*self.lead.partition.local()).map_err(failed)?;
-        let outlook = self.lead.node.0.repairs.losses.look(&self.lead.node, &before)?;
+    /// Starts the repairs that can start, and waits briefly for results. Returns whether more work is ready.
+    async fn round(&mut self) -> Result<bool, RequestError> {
+        let before =
+            read::lost_volumes(&*self.leader.partition.local_view()).map_err(internal_error)?;
+        let outlook = self.leader.node.repairs.losses.assess(&self.leader.node, &before)?;
         self.note_changes(&outlook);
-        let searching = search::step(&self.lead.node, &self.lead.partition, &outlook).await?;
-        self.give_up_orphans().await?;
+        let searching = search::step(&self.leader.node, &self.leader.partition, &outlook).await?;
+        self.abandon_orphans().await?;
         self.progress.edit(|counts| counts.paused.clone_from(&outlook.paused));
         if outlook.paused.is_none() {
-            self.begin(&outlook)?;
+            self.start_repairs(&outlook)?;
         }
-        // While there is work, what ends makes room for the next at once.
-        let pause = if searching { Duration::ZERO } else { EVERY };
-        let turn = async {
-            while let Some(ended) = self.tasks.join_next().await {
-                self.take(ended)?;
-                if outlook.paused.is_none() && self.lead.partition.leads() {
-                    self.go_on(&outlook)?;
+        // While there is work, each finished repair starts the next one immediately.
+        let pause = if searching { Duration::ZERO } else { CHECK_INTERVAL };
+        let collecting = async {
+            while let Some(result) = self.tasks.join_next().await {
+                self.record_result(result)?;
+                if outlook.paused.is_none() && self.leader.partition.is_leader() {
+                    self.refill(&outlook)?;
                 }
             }
-            Ok::<_, Refusal>(())
+            Ok::<_, RequestError>(())
         };
-        timeout(pause, turn).await.unwrap_or(Ok(()))?;
+        timeout(pause, collecting).await.unwrap_or(Ok(()))?;
         Ok(searching || !self.tasks.is_empty())
     }
 
-    /// Waiting repairs are tried again when a volume comes or is given up, or a spare is found.
-    fn note_changes(&mut self, outlook: &Outlook) {
+    /// Retries the postponed repairs when a volume comes up or is declared lost, or a last copy is found.
+    fn note_changes(&mut self, outlook: &RepairOutlook) {
         let volumes = outlook.map.volumes.iter().filter(|v| v.liveness == Liveness::Up);
         let up: BTreeSet<VolumeId> = volumes.map(|v| v.id).collect();
-        let spares = self.lead.node.0.repairs.spares.found();
-        let has_sources = std::mem::replace(&mut self.spares, spares) != spares;
-        if has_sources || !up.is_subset(&self.up) || !outlook.lost.is_subset(&self.lost) {
+        let last_copies = self.leader.node.repairs.last_copies.found_count();
+        let has_new_sources = std::mem::replace(&mut self.last_copies, last_copies) != last_copies;
+        if has_new_sources || !up.is_subset(&self.up) || !outlook.lost.is_subset(&self.lost) {
             self.postponed.volumes_changed();
         }
         self.up = up;
         self.lost.clone_from(&outlook.lost);
     }
 
-    /// Gives up chunks that were announced and nobody makes: by another leader, or with an
-    /// outcome that was never known.
-    async fn give_up_orphans(&self) -> Result<(), Refusal> {
-        // What this replica has not heard of yet is found the next time.
-        let announced =
-            read::rebuilds(&*self.lead.partition.local(), MAX_GIVEN_UP).map_err(failed)?;
-        let ours = self.lead.node.0.repairs.claims.announced();
+    /// Abandons announced chunks that this node is not rebuilding. They come from another leader, or from an attempt
+    /// with an unknown outcome.
+    async fn abandon_orphans(&self) -> Result<(), RequestError> {
+        // Announcements that this replica has not applied yet are found next time.
+        let announced = read::rebuilds(&*self.leader.partition.local_view(), MAX_ABANDONED)
+            .map_err(internal_error)?;
+        let own_chunks = self.leader.node.repairs.locks.announced();
         let orphans = announced.into_iter().map(|(chunk, _)| chunk);
-        let chunks: Vec<_> = orphans.filter(|chunk| !ours.contains(chunk)).collect();
+        let chunks: Vec<_> = orphans.filter(|chunk| !own_chunks.contains(chunk)).collect();
         if chunks.is_empty() {
             return Ok(());
         }
-        let delete_grace = GIVE_UP_GRACE.as_micros() as u64;
+        let delete_grace = ABANDON_GRACE.as_micros() as u64;
         let command = Command::EndRebuilds { chunks, delete_grace };
-        self.lead.propose(command).await?;
+        self.leader.propose(command).await?;
         Ok(())
     }
 
-    /// Begins as many repairs as there is room for: at the greatest risk first, and of what is
-    /// behind them a part each time, lest many that nothing can be done about hide the rest.
-    fn begin(&mut self, outlook: &Outlook) -> Result<(), Refusal> {
+    /// Starts as many repairs as possible, lowest tolerance first. Each call also scans another part of the rest of the
+    /// queue, so that many stuck entries cannot hide the repairable ones behind them.
+    fn start_repairs(&mut self, outlook: &RepairOutlook) -> Result<(), RequestError> {
         let mut seen = BTreeSet::new();
         self.front = None;
-        match self.look(None, outlook, &mut seen)? {
-            Look::Full(front) => self.front = front,
-            Look::End => {
+        match self.scan(None, outlook, &mut seen)? {
+            ScanEnd::Full(front) => self.front = front,
+            ScanEnd::End => {
                 self.resume = None;
                 self.postponed.retain(&seen);
                 self.progress.retain(&seen);
             }
-            Look::More(end) => {
+            ScanEnd::More(end) => {
                 let from = self.resume.filter(|resume| *resume > end).unwrap_or(end);
-                self.resume = match self.look(Some(from), outlook, &mut seen)? {
-                    Look::More(end) => Some(end),
-                    Look::Full(front) => {
+                self.resume = match self.scan(Some(from), outlook, &mut seen)? {
+                    ScanEnd::More(end) => Some(end),
+                    ScanEnd::Full(front) => {
                         self.front = front;
                         Some(from)
                     }
-                    Look::End => None,
+                    ScanEnd::End => None,
                 };
             }
         }
         Ok(())
     }
 
-    /// Fills the room of a repair that has ended. The queue's start is left to the next round: a look
-    /// there passes the remains of every entry that is done.
-    fn go_on(&mut self, outlook: &Outlook) -> Result<(), Refusal> {
+    /// Refills the slot of a finished repair. The head of the queue is left to the next round, because a scan there
+    /// must step over the tombstones of all finished entries.
+    fn refill(&mut self, outlook: &RepairOutlook) -> Result<(), RequestError> {
         if let Some(front) = self.front
-            && let Look::Full(front) = self.look(Some(front), outlook, &mut BTreeSet::new())?
+            && let ScanEnd::Full(front) = self.scan(Some(front), outlook, &mut BTreeSet::new())?
         {
             self.front = front;
             return Ok(());
         }
-        self.begin(outlook)
+        self.start_repairs(outlook)
     }
 
-    /// Begins repairs of a part of the queue.
-    fn look(
+    /// Scans a part of the queue and starts its repairs.
+    fn scan(
         &mut self,
         mut after: Option<RepairKey>,
-        outlook: &Outlook,
-        seen: &mut BTreeSet<Place>,
-    ) -> Result<Look, Refusal> {
-        let (mut looked_at, at_once) = (0, self.lead.node.0.repairs.at_once);
+        outlook: &RepairOutlook,
+        seen: &mut BTreeSet<MetachunkKey>,
+    ) -> Result<ScanEnd, RequestError> {
+        let (mut scanned, max_concurrent) = (0, self.leader.node.repairs.max_concurrent);
         loop {
-            // Mostly the first entries are those at work, and the next one is all that is needed.
-            let limit = (at_once + 1).max(looked_at).min(PAGE);
+            // Usually the first entries are already running, and only the next one is needed.
+            let limit = (max_concurrent + 1).max(scanned).min(PAGE);
             let page = {
-                let view = self.lead.partition.local();
-                read::repairs(&*view, after, limit).map_err(failed)?
+                let view = self.leader.partition.local_view();
+                read::repairs(&*view, after, limit).map_err(internal_error)?
             };
-            let Some(last) = page.last().map(|queued| queued.key) else { return Ok(Look::End) };
-            looked_at += page.len();
+            let Some(last) = page.last().map(|queued| queued.key) else { return Ok(ScanEnd::End) };
+            scanned += page.len();
             for queued in page {
                 let before = after.replace(queued.key);
-                let place = Place::of(&queued.repair);
-                seen.insert(place);
-                if self.active.contains_key(&place)
-                    || self.postponed.waits(&place, queued.repair.positions)
+                let metachunk_key = MetachunkKey::of(&queued.repair);
+                seen.insert(metachunk_key);
+                if self.active.contains_key(&metachunk_key)
+                    || self.postponed.must_wait(&metachunk_key, queued.repair.positions)
                 {
                     continue;
                 }
-                // Entries of less risk may wait in line for long, and must not keep this one out.
-                let ahead = self.active.values().filter(|it| it.0 <= queued.key.survivable);
-                if ahead.count() >= at_once {
-                    return Ok(Look::Full(before));
+                // Count only repairs that are at least as urgent. Less urgent ones may wait for a slot for a long
+                // time, and must not block this one.
+                let ahead = self.active.values().filter(|active| active.0 <= queued.key.tolerance);
+                if ahead.count() >= max_concurrent {
+                    return Ok(ScanEnd::Full(before));
                 }
                 self.start(queued, outlook);
             }
-            if looked_at >= MAX_LOOKED_AT {
-                return Ok(Look::More(last));
+            if scanned >= MAX_SCANNED {
+                return Ok(ScanEnd::More(last));
             }
         }
     }
 
-    fn start(&mut self, queued: QueuedRepair, outlook: &Outlook) {
+    fn start(&mut self, queued: QueuedRepair, outlook: &RepairOutlook) {
         let start = self.postponed.start(queued.repair.positions);
-        self.active.insert(Place::of(&queued.repair), (queued.key.survivable, start));
-        self.show_activity();
-        let entry = entry::Entry {
-            lead: self.lead.clone(),
+        self.active.insert(MetachunkKey::of(&queued.repair), (queued.key.tolerance, start));
+        self.report_activity();
+        let entry = entry::RepairAttempt {
+            leader: self.leader.clone(),
             progress: self.progress.clone(),
             meter: self.meter.clone(),
             outlook: outlook.clone(),
@@ -302,22 +255,25 @@ impl Repair {
         self.tasks.spawn(entry.repair());
     }
 
-    fn take(&mut self, ended: Result<Ended, tokio::task::JoinError>) -> Result<(), Error> {
-        let ended = ended.map_err(|error| {
-            // A defect: which repair it was is not known, so all are begun again.
+    fn record_result(
+        &mut self,
+        result: Result<AttemptResult, tokio::task::JoinError>,
+    ) -> Result<(), Error> {
+        let result = result.map_err(|error| {
+            // A bug. The failed repair cannot be identified, so restart them all.
             self.tasks = JoinSet::new();
             self.active.clear();
-            Error::internal(format!("a repair ended badly: {error}"))
+            Error::internal(format!("a repair task failed unexpectedly: {error}"))
         })?;
-        if let Some((_, start)) = self.active.remove(&ended.place) {
-            self.progress.ended(ended.place, ended.verdict);
-            self.postponed.note(ended.place, start, ended.verdict);
+        if let Some((_, start)) = self.active.remove(&result.metachunk_key) {
+            self.progress.record_attempt(result.metachunk_key, result.verdict);
+            self.postponed.record(result.metachunk_key, start, result.verdict);
         }
-        self.show_activity();
+        self.report_activity();
         Ok(())
     }
 
-    fn show_activity(&self) {
+    fn report_activity(&self) {
         let (active, postponed) = (self.active.len() as u64, self.postponed.len() as u64);
         self.progress.edit(|counts| {
             counts.active = active;

@@ -1,95 +1,94 @@
-//! Repairs that are not tried for a while.
+//! Backoff for repairs that cannot succeed at present.
 
-use super::{Place, entry::Verdict};
+use crate::node::worker_state::{locks::MetachunkKey, progress::RepairVerdict};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
 use tokio::time::Instant;
 
-/// After the first failure, and at most; each doubles the last.
-const FIRST: Duration = Duration::from_secs(2);
-const LONGEST: Duration = Duration::from_secs(10 * 60);
+/// The delay after the first failure. It doubles with each failure, up to the maximum.
+const FIRST_DELAY: Duration = Duration::from_secs(2);
+const MAX_DELAY: Duration = Duration::from_secs(10 * 60);
 
-/// Most that are remembered. Beyond it the ones whose time comes first are tried again earlier.
-const MOST: usize = 65_536;
+/// Maximum number of postponed repairs. Beyond it, some are retried early.
+const MAX_POSTPONED: usize = 65_536;
 
 #[derive(Debug, Clone, Copy)]
-struct Pause {
-    /// The positions that were tried, as bits.
+struct RetryState {
+    /// The positions of the failed attempt, as a bit mask.
     positions: u32,
     delay: Duration,
-    /// `None` until a volume comes.
+    /// `None` to wait for a change of the volumes.
     until: Option<Instant>,
 }
 
-/// Metachunks that wait, each for its time or for a volume.
+/// Metachunks that wait for a retry time or for a volume.
 #[derive(Debug, Default)]
-pub struct Postponed {
-    pauses: BTreeMap<Place, Pause>,
+pub struct PostponedRepairs {
+    retries: BTreeMap<MetachunkKey, RetryState>,
     /// How often the volumes changed.
     changes: u64,
 }
 
-/// What a try sets out from.
+/// The state at the start of an attempt.
 #[derive(Debug, Clone, Copy)]
-pub struct Start {
-    /// The positions to repair, as bits.
+pub struct AttemptStart {
+    /// The positions to repair, as a bit mask.
     positions: u32,
     changes: u64,
 }
 
-impl Postponed {
-    /// How many wait.
+impl PostponedRepairs {
+    /// The number of postponed repairs.
     pub fn len(&self) -> usize {
-        self.pauses.len()
+        self.retries.len()
     }
 
-    /// A try begins, of positions as bits.
-    pub fn start(&self, positions: u32) -> Start {
-        Start { positions, changes: self.changes }
+    /// Starts an attempt for a bit mask of positions.
+    pub fn start(&self, positions: u32) -> AttemptStart {
+        AttemptStart { positions, changes: self.changes }
     }
 
-    /// Whether a metachunk is to be left alone now: not if positions were lost that the last try
-    /// did not know of.
-    pub fn waits(&self, place: &Place, positions: u32) -> bool {
-        let Some(pause) = self.pauses.get(place) else { return false };
-        positions & !pause.positions == 0 && pause.until.is_none_or(|until| Instant::now() < until)
+    /// Whether a metachunk must still wait. It need not wait if more positions were lost since the last attempt.
+    pub fn must_wait(&self, key: &MetachunkKey, positions: u32) -> bool {
+        let Some(retry) = self.retries.get(key) else { return false };
+        positions & !retry.positions == 0 && retry.until.is_none_or(|until| Instant::now() < until)
     }
 
-    /// A try ended.
-    pub fn note(&mut self, place: Place, start: Start, verdict: Verdict) {
-        let before = self.pauses.remove(&place);
-        let until = match verdict {
-            Verdict::Done => return,
-            // A disk that could not be read may be read again, and one that was full has room.
-            Verdict::Failed | Verdict::NoTarget | Verdict::TooFewLeft => true,
-            // The volume may have come during the try, which did not see it.
+    /// Records the outcome of an attempt.
+    pub fn record(&mut self, key: MetachunkKey, start: AttemptStart, verdict: RepairVerdict) {
+        let before = self.retries.remove(&key);
+        let has_timer = match verdict {
+            RepairVerdict::Done => return,
+            // An unreadable disk may become readable, and a full one may get free space.
+            RepairVerdict::Failed | RepairVerdict::NoTarget | RepairVerdict::TooFewLeft => true,
+            // The volume may have come up during the attempt, which did not see it.
             _ if start.changes != self.changes => true,
-            Verdict::WaitsForVolume => false,
+            RepairVerdict::WaitsForVolume => false,
         };
-        let delay = before.map_or(FIRST, |pause| (pause.delay * 2).min(LONGEST));
-        if self.pauses.len() >= MOST {
-            self.pauses.retain(|_, pause| pause.until.is_none_or(|until| Instant::now() < until));
-            if self.pauses.len() >= MOST {
-                self.pauses.pop_first();
+        let delay = before.map_or(FIRST_DELAY, |retry| (retry.delay * 2).min(MAX_DELAY));
+        if self.retries.len() >= MAX_POSTPONED {
+            self.retries.retain(|_, retry| retry.until.is_none_or(|until| Instant::now() < until));
+            if self.retries.len() >= MAX_POSTPONED {
+                self.retries.pop_first();
             }
         }
-        let until = until.then(|| Instant::now() + delay);
-        self.pauses.insert(place, Pause { positions: start.positions, delay, until });
+        let until = has_timer.then(|| Instant::now() + delay);
+        self.retries.insert(key, RetryState { positions: start.positions, delay, until });
     }
 
-    /// Forgets those that wait for nothing any more.
-    pub fn retain(&mut self, queued: &BTreeSet<Place>) {
-        self.pauses.retain(|place, _| queued.contains(place));
+    /// Drops the metachunks that are no longer queued.
+    pub fn retain(&mut self, queued: &BTreeSet<MetachunkKey>) {
+        self.retries.retain(|key, _| queued.contains(key));
     }
 
-    /// A volume came, or was given up.
+    /// Makes all repairs due, because a volume came up or was declared lost.
     pub fn volumes_changed(&mut self) {
         self.changes += 1;
-        for pause in self.pauses.values_mut() {
-            pause.delay = FIRST;
-            pause.until = Some(Instant::now());
+        for retry in self.retries.values_mut() {
+            retry.delay = FIRST_DELAY;
+            retry.until = Some(Instant::now());
         }
     }
 }
@@ -100,32 +99,32 @@ mod tests {
     use model::BlobId;
 
     #[tokio::test(start_paused = true)]
-    async fn failures_wait_longer_and_longer_and_hopeless_ones_for_a_volume() {
-        let mut postponed = Postponed::default();
-        let place = |n| Place { blob: BlobId([n; 16]), metachunk: 0 };
-        let mut delay = FIRST;
+    async fn failures_back_off_and_blocked_repairs_wait_for_a_volume() {
+        let mut postponed = PostponedRepairs::default();
+        let key = |n| MetachunkKey { blob: BlobId([n; 16]), metachunk: 0 };
+        let mut delay = FIRST_DELAY;
         for _ in 0..12 {
-            postponed.note(place(1), postponed.start(1), Verdict::Failed);
-            assert!(postponed.waits(&place(1), 1));
+            postponed.record(key(1), postponed.start(1), RepairVerdict::Failed);
+            assert!(postponed.must_wait(&key(1), 1));
             tokio::time::advance(delay).await;
-            assert!(!postponed.waits(&place(1), 1));
-            delay = (delay * 2).min(LONGEST);
+            assert!(!postponed.must_wait(&key(1), 1));
+            delay = (delay * 2).min(MAX_DELAY);
         }
-        assert_eq!(delay, LONGEST);
-        postponed.note(place(2), postponed.start(6), Verdict::WaitsForVolume);
-        tokio::time::advance(LONGEST * 2).await;
-        assert!(postponed.waits(&place(2), 6));
-        assert!(postponed.waits(&place(2), 2) && !postponed.waits(&place(2), 7));
+        assert_eq!(delay, MAX_DELAY);
+        postponed.record(key(2), postponed.start(6), RepairVerdict::WaitsForVolume);
+        tokio::time::advance(MAX_DELAY * 2).await;
+        assert!(postponed.must_wait(&key(2), 6));
+        assert!(postponed.must_wait(&key(2), 2) && !postponed.must_wait(&key(2), 7));
         postponed.volumes_changed();
-        assert!(!postponed.waits(&place(2), 6));
-        // A volume that comes during a try was not seen by it.
+        assert!(!postponed.must_wait(&key(2), 6));
+        // An attempt does not see a volume that comes up while it runs.
         let start = postponed.start(6);
         postponed.volumes_changed();
-        postponed.note(place(2), start, Verdict::WaitsForVolume);
-        tokio::time::advance(LONGEST).await;
-        assert!(!postponed.waits(&place(2), 6));
+        postponed.record(key(2), start, RepairVerdict::WaitsForVolume);
+        tokio::time::advance(MAX_DELAY).await;
+        assert!(!postponed.must_wait(&key(2), 6));
         for n in [1, 2] {
-            postponed.note(place(n), postponed.start(6), Verdict::Done);
+            postponed.record(key(n), postponed.start(6), RepairVerdict::Done);
         }
         assert_eq!(postponed.len(), 0);
     }

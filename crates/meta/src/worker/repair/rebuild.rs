@@ -1,115 +1,120 @@
-//! Makes one chunk of a metachunk on a volume, and names it: the core of a repair and of a move.
+//! Rebuilds one chunk of a metachunk on a volume, and records it in the chunk map. Repairs and moves both use this.
 //!
-//! The chunk is announced first. So it is either named or given up, here or by the next leader.
+//! The new chunk's name is committed to the Raft log first (`BeginRebuilds`), so this leader or the next always either
+//! adds the chunk to the chunk map or abandons it, which deletes it.
 
-use super::{GIVE_UP_GRACE, claims::Claim, targets::sources};
-use crate::{volumes::known, worker::Lead};
+use super::{ABANDON_GRACE, targets::sources};
+use crate::{
+    node::{chunk_rpc::find_volume, worker_state::locks::RepairGuard},
+    worker::PartitionLeader,
+};
 use model::{ChunkName, ClusterMap, Error, ErrorKind, VolumeId, WriteId};
 use proto::v1::{self, rebuild_chunk_request::Source};
 use state::{
-    Command, Rebuilding, Swap,
-    read::{Repair, RepairRow},
+    AnnouncedChunk, Command, SwapChunk,
+    read::{RepairMetachunk, RepairRecord},
 };
 use std::time::Duration;
 
-/// How long one chunk may take: 64 MiB from a busy disk, and its turn.
+/// Timeout for one chunk: 64 MiB from a busy disk, plus the wait for that disk.
 const DEADLINE: Duration = Duration::from_secs(120);
 
-/// A metachunk as it was read.
-pub struct Making<'a> {
-    pub lead: &'a Lead,
+/// A metachunk whose chunk is to be rebuilt, as it was read from the metadata.
+pub struct RebuildTask<'a> {
+    pub leader: &'a PartitionLeader,
     pub map: &'a ClusterMap,
-    pub entry: &'a Repair,
-    pub found: &'a RepairRow,
+    pub entry: &'a RepairRecord,
+    pub metachunk: &'a RepairMetachunk,
 }
 
-/// How the making of a chunk ended without an error.
-pub enum Outcome {
-    /// It is named, and has so many bytes.
-    Named(u64),
-    /// The metachunk has changed since it was read, or is gone.
+/// The result of a rebuild that did not fail.
+pub enum RebuildOutcome {
+    /// The chunk is recorded. Holds its size in bytes.
+    Recorded(u64),
+    /// The metachunk was changed or deleted since it was read.
     Stale,
 }
 
-impl Making<'_> {
-    /// The name of the chunk that the row has at a position.
-    pub fn name(&self, position: u8) -> ChunkName {
-        let Repair { blob, metachunk, .. } = *self.entry;
-        ChunkName { blob, metachunk, position, write: self.found.row.write_of(position) }
+impl RebuildTask<'_> {
+    /// The name of the chunk at a position.
+    pub fn chunk_name(&self, position: u8) -> ChunkName {
+        let RepairRecord { blob, metachunk, .. } = *self.entry;
+        ChunkName { blob, metachunk, position, write: self.metachunk.locations.write_of(position) }
     }
 
-    /// The chunks that can be read, best first; none of the positions in `damaged`.
+    /// The readable chunks, best first, except for the positions in `damaged`.
     pub fn sources(&self, damaged: &[u8]) -> Vec<(ChunkName, VolumeId)> {
-        let readable = sources(self.map, &self.found.row, damaged).into_iter();
-        readable.map(|(position, volume)| (self.name(position), volume)).collect()
+        let readable = sources(self.map, &self.metachunk.locations, damaged).into_iter();
+        readable.map(|(position, volume)| (self.chunk_name(position), volume)).collect()
     }
 
-    /// Makes the chunk of a position on a target. Sources that turn out to be damaged are queued.
-    pub async fn make(
+    /// Rebuilds the chunk of a position on a target volume. Sources that turn out to be damaged are queued for repair.
+    pub async fn run(
         &self,
-        claim: &Claim<'_>,
-        from: &[(ChunkName, VolumeId)],
+        guard: &RepairGuard<'_>,
+        source_chunks: &[(ChunkName, VolumeId)],
         (position, target): (u8, VolumeId),
-    ) -> Result<Outcome, Error> {
-        let node = &self.lead.node;
-        let millis = node.mint_time(self.lead.log_time())? / 1000;
-        let write = WriteId::new(millis, u16::from_le_bytes(node.0.seams.bytes()));
-        let chunk = ChunkName { write, ..self.name(position) };
-        claim.announce(chunk);
-        let rebuilds = vec![Rebuilding { chunk, volume: target }];
-        self.lead.propose(Command::BeginRebuilds { rebuilds }).await?;
-        let rebuilt = match self.rebuild(from, chunk, target).await {
+    ) -> Result<RebuildOutcome, Error> {
+        let node = &self.leader.node;
+        let millis = node.mint_time(self.leader.log_time())? / 1000;
+        let write = WriteId::new(millis, u16::from_le_bytes(node.seams.random_bytes()));
+        let chunk = ChunkName { write, ..self.chunk_name(position) };
+        guard.announce(chunk);
+        let rebuilds = vec![AnnouncedChunk { chunk, volume: target }];
+        self.leader.propose(Command::BeginRebuilds { rebuilds }).await?;
+        let rebuilt = match self.rebuild(source_chunks, chunk, target).await {
             Ok(rebuilt) => rebuilt,
             Err(error) => {
-                self.give_up(chunk).await;
+                self.abandon(chunk).await;
                 if error.kind == ErrorKind::Corrupt {
-                    self.lead.confirm_damage(from).await?;
+                    self.leader.confirm_damage(source_chunks).await?;
                 }
                 return Err(error);
             }
         };
-        match self.lead.propose(self.swap(chunk, target)).await.map_err(Error::from) {
+        match self.leader.propose(self.swap_command(chunk, target)).await.map_err(Error::from) {
             Ok(_) => {}
-            // Perhaps it was named: the next look at the announcements finds out.
+            // The chunk may have been recorded. If it was not, the next check of the announced chunks abandons it.
             Err(error) if error.kind == ErrorKind::Indeterminate => return Err(error),
             Err(error) => {
-                self.give_up(chunk).await;
+                self.abandon(chunk).await;
                 let stale = matches!(error.kind, ErrorKind::Conflict | ErrorKind::NotFound);
-                return if stale { Ok(Outcome::Stale) } else { Err(error) };
+                return if stale { Ok(RebuildOutcome::Stale) } else { Err(error) };
             }
         }
-        node.0.board.counts.note_change(self.lead.partition.id());
-        let is_lost = |it: &(ChunkName, VolumeId)| rebuilt.lost.contains(&it.0.position.into());
-        let lost: Vec<_> = from.iter().copied().filter(is_lost).collect();
-        self.lead.confirm_damage(&lost).await?;
-        Ok(Outcome::Named(rebuilt.bytes))
+        node.workers.census.note_change(self.leader.partition.id());
+        let is_lost =
+            |source: &(ChunkName, VolumeId)| rebuilt.lost.contains(&source.0.position.into());
+        let lost: Vec<_> = source_chunks.iter().copied().filter(is_lost).collect();
+        self.leader.confirm_damage(&lost).await?;
+        Ok(RebuildOutcome::Recorded(rebuilt.bytes))
     }
 
-    fn swap(&self, chunk: ChunkName, volume: VolumeId) -> Command {
-        let Repair { container, object, version, .. } = self.entry.clone();
+    fn swap_command(&self, chunk: ChunkName, volume: VolumeId) -> Command {
+        let RepairRecord { container, object, version, .. } = self.entry.clone();
         let ChunkName { blob, metachunk, position, write } = chunk;
-        let old = self.found.row.volumes.get(usize::from(position)).copied().flatten();
-        Command::Swap(Swap {
+        let old = self.metachunk.locations.volumes.get(usize::from(position)).copied().flatten();
+        Command::Swap(SwapChunk {
             container,
             object,
             version,
             blob,
             metachunk,
             position,
-            old: old.map(|volume| (volume, self.found.row.write_of(position))),
+            old: old.map(|volume| (volume, self.metachunk.locations.write_of(position))),
             volume,
             write,
-            delete_grace: self.lead.node.0.config.delete_grace.as_micros() as u64,
+            delete_grace: self.leader.node.config.delete_grace.as_micros() as u64,
         })
     }
 
     async fn rebuild(
         &self,
-        from: &[(ChunkName, VolumeId)],
+        source_chunks: &[(ChunkName, VolumeId)],
         chunk: ChunkName,
         target: VolumeId,
     ) -> Result<v1::RebuildChunkResponse, Error> {
-        let sources = from.iter().filter_map(|(name, volume)| {
+        let sources = source_chunks.iter().filter_map(|(name, volume)| {
             let address = self.map.volume(*volume)?.address.clone();
             let (position, write) = (name.position.into(), name.write.0);
             Some(Source { position, write, volume: volume.0, address })
@@ -117,21 +122,21 @@ impl Making<'_> {
         let request = v1::RebuildChunkRequest {
             volume: target.0,
             chunk: chunk.to_string(),
-            origin: self.found.origin.0.to_vec(),
-            method: self.found.method.to_string(),
-            length: self.found.row.length,
+            origin: self.metachunk.origin.0.to_vec(),
+            method: self.metachunk.method.to_string(),
+            length: self.metachunk.locations.length,
             sources: sources.collect(),
             deadline: DEADLINE.as_millis() as u64,
-            era: self.lead.node.0.registry.era()?,
+            era: self.leader.node.registry.generation()?,
         };
-        self.lead.node.rebuild_chunk(known(self.map, target)?, request).await
+        self.leader.node.rebuild_chunk(find_volume(self.map, target)?, request).await
     }
 
-    async fn give_up(&self, chunk: ChunkName) {
-        let delete_grace = GIVE_UP_GRACE.as_micros() as u64;
+    async fn abandon(&self, chunk: ChunkName) {
+        let delete_grace = ABANDON_GRACE.as_micros() as u64;
         let command = Command::EndRebuilds { chunks: vec![chunk], delete_grace };
-        if let Err(refusal) = self.lead.propose(command).await {
-            tracing::debug!(%chunk, ?refusal, "a chunk that was given up is forgotten later");
+        if let Err(error) = self.leader.propose(command).await {
+            tracing::debug!(%chunk, ?error, "cannot abandon a chunk now; retrying later");
         }
     }
 }

@@ -1,21 +1,20 @@
-//! Where chunks are made anew, and from what.
+//! Chooses the target volumes and the source chunks of a rebuild.
 
 use model::{ClusterMap, Liveness, Metachunk, Method, VolumeId};
 
-/// Volumes for the chunks of `positions` that are lost, in their order; fewer than there are
-/// positions if fewer volumes can take one. Volumes that have a chunk of another position are
-/// passed over, also those whose chunk is lost; the volume of a lost chunk itself may take it
-/// again if it works.
-pub fn choose(
+/// Chooses volumes for the lost `positions`, in their order. Returns fewer if there are not enough volumes. A volume
+/// with a chunk of another position is excluded, even if that chunk is lost. The volume of the lost chunk itself is
+/// eligible if it works.
+pub fn choose_targets(
     map: &ClusterMap,
     method: Method,
-    row: &Metachunk,
+    metachunk: &Metachunk,
     positions: &[u8],
     seed: u64,
 ) -> Vec<(u8, VolumeId)> {
-    let (mut chosen, class) = (Vec::<(u8, VolumeId)>::new(), map.class_of_row(&row.volumes));
+    let (mut chosen, class) = (Vec::<(u8, VolumeId)>::new(), map.class_of_row(&metachunk.volumes));
     for position in positions {
-        let others = (0u8..).zip(&row.volumes).filter(|(p, _)| p != position);
+        let others = (0u8..).zip(&metachunk.volumes).filter(|(p, _)| p != position);
         let (mut keep, mut avoid) = (Vec::new(), Vec::new());
         for (other, volume) in others {
             let Some(volume) = *volume else { continue };
@@ -26,18 +25,21 @@ pub fn choose(
         }
         keep.extend(chosen.iter().map(|(_, volume)| *volume));
         let seed = seed.wrapping_add(u64::from(*position));
-        let pool = map.volumes.iter().filter(|it| it.class() == class || keep.contains(&it.id));
-        let found = placement::replacements(pool, method, &keep, &avoid, 1, seed);
-        chosen.extend(found.first().map(|volume| (*position, *volume)));
+        let pool = map
+            .volumes
+            .iter()
+            .filter(|volume| volume.class() == class || keep.contains(&volume.id));
+        let replacements = placement::replacements(pool, method, &keep, &avoid, 1, seed);
+        chosen.extend(replacements.first().map(|volume| (*position, *volume)));
     }
     chosen
 }
 
-/// Positions whose chunks can be read, best first: volumes that are up, by score. Those in
-/// `damaged` have no sound chunk.
-pub fn sources(map: &ClusterMap, row: &Metachunk, damaged: &[u8]) -> Vec<(u8, VolumeId)> {
+/// The positions with readable chunks, best first: those on volumes that are up, by score. The positions in `damaged`
+/// are excluded.
+pub fn sources(map: &ClusterMap, metachunk: &Metachunk, damaged: &[u8]) -> Vec<(u8, VolumeId)> {
     let mut sources: Vec<_> = (0u8..)
-        .zip(&row.volumes)
+        .zip(&metachunk.volumes)
         .filter(|(position, _)| !damaged.contains(position))
         .filter_map(|(position, volume)| {
             let volume = map.volume((*volume)?)?;
