@@ -1,68 +1,71 @@
-//! Removes versions whose time has come.
+//! Removes expired versions.
 //!
-//! What is due is found in an index by time, in passes: each goes on where the round before it
-//! stopped, so that what must wait (frozen containers have it so) keeps nothing behind it waiting.
-//! The command looks at each version again.
+//! The worker scans an index by expiry time, in passes. Each step continues where the last one stopped, so versions
+//! that must wait, such as those in frozen containers, do not block later ones. The command checks each version again.
 
-use super::{IDLE, Lead};
+use super::{IDLE, PartitionLeader};
 use crate::{
+    consensus::partition::{Partition, RequestError},
     node::Node,
-    partition::{Partition, Refusal},
 };
 use model::{ContainerId, Error, ObjectName, Subject, Version};
-use state::{Answer, Command, Expire, MAX_EXPIRED, read::ExpiryCursor};
+use state::{Command, CommandResponse, Expire, MAX_EXPIRED, read::ExpiryCursor};
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
-use work::{Meter, Next, Work};
+use work::{BackgroundTask, NextStep, WorkMeter};
 
-/// How often all that is due is looked at again, what had to wait among it.
-const PASS: Duration = Duration::from_secs(10);
+/// Interval at which the scan restarts, and so revisits the versions that had to wait.
+const PASS_INTERVAL: Duration = Duration::from_secs(10);
 
-/// How far the worker is in what is due.
-struct Pass {
+/// The position of a scan.
+struct ExpiryPass {
     began: Instant,
-    /// Where it goes on; at the start if there is none.
-    at: Option<ExpiryCursor>,
+    /// Where the scan continues; `None` at the start.
+    cursor: Option<ExpiryCursor>,
 }
 
-impl Pass {
+impl ExpiryPass {
     fn new() -> Self {
-        Self { began: Instant::now(), at: None }
+        Self { began: Instant::now(), cursor: None }
     }
 }
 
-pub(crate) struct Expiry {
-    lead: Lead,
-    pass: Pass,
+pub(crate) struct ExpiryWorker {
+    leader: PartitionLeader,
+    pass: ExpiryPass,
 }
 
-impl Expiry {
-    pub(crate) fn new(lead: Lead) -> Self {
-        Self { lead, pass: Pass::new() }
+impl ExpiryWorker {
+    pub(crate) fn new(leader: PartitionLeader) -> Self {
+        Self { leader, pass: ExpiryPass::new() }
     }
 }
 
-impl Work for Expiry {
-    async fn step(&mut self, _: &Meter) -> Result<Next, Error> {
-        let more = round(&self.lead.node, &self.lead.partition, &mut self.pass).await;
+impl BackgroundTask for ExpiryWorker {
+    async fn step(&mut self, _: &WorkMeter) -> Result<NextStep, Error> {
+        let more =
+            expire_next_page(&self.leader.node, &self.leader.partition, &mut self.pass).await;
         if matches!(more, Ok(true)) {
-            return Ok(Next::More);
+            return Ok(NextStep::More);
         }
-        if more.is_err() || self.pass.began.elapsed() >= PASS {
-            self.pass = Pass::new();
+        if more.is_err() || self.pass.began.elapsed() >= PASS_INTERVAL {
+            self.pass = ExpiryPass::new();
         }
         Ok(more.map(|_| IDLE)?)
     }
 }
 
-/// One look at the index, and a command for each container of what it found; false at the end of
-/// what is due.
-async fn round(node: &Node, partition: &Partition, pass: &mut Pass) -> Result<bool, Refusal> {
+/// Reads one page of the index, and proposes one command per container. Returns false when no more versions are due.
+async fn expire_next_page(
+    node: &Node,
+    partition: &Partition,
+    pass: &mut ExpiryPass,
+) -> Result<bool, RequestError> {
     let page = {
-        let view = partition.local();
+        let view = partition.local_view();
         let clock = node.now();
         let log_time = partition.time(clock);
-        state::read::expired(&*view, pass.at.as_ref(), clock, log_time, MAX_EXPIRED)
+        state::read::expired(&*view, pass.cursor.as_ref(), clock, log_time, MAX_EXPIRED)
             .map_err(|e| Error::internal(e.to_string()))?
     };
     let mut due: BTreeMap<ContainerId, Vec<(ObjectName, Version)>> = BTreeMap::new();
@@ -72,31 +75,34 @@ async fn round(node: &Node, partition: &Partition, pass: &mut Pass) -> Result<bo
     let commands = due.into_iter().map(|(id, versions)| expire(node, partition, id, versions));
     let complete = futures::future::try_join_all(commands).await?;
     if !complete.into_iter().all(|complete| complete) {
-        // What a command had no room for is still there.
+        // The versions that did not fit into a command are still in the index.
         return Ok(true);
     }
-    pass.at = page.upto.or(pass.at.take());
+    pass.cursor = page.upto.or(pass.cursor.take());
     Ok(page.more)
 }
 
-/// Removes versions of one container; false if there was no room for all in the command.
+/// Removes versions of one container. Returns false if not all fit into the command.
 async fn expire(
     node: &Node,
     partition: &Partition,
     container: ContainerId,
     versions: Vec<(ObjectName, Version)>,
-) -> Result<bool, Refusal> {
+) -> Result<bool, RequestError> {
     let count = versions.len();
-    let delete_grace = node.0.config.delete_grace.as_micros() as u64;
+    let delete_grace = node.config.delete_grace.as_micros() as u64;
     let command = Command::Expire(Expire { container, versions, delete_grace });
     match partition.propose(node.now(), None, command).await {
-        Ok(Answer::Expired { versions, looked_at }) => {
+        Ok(CommandResponse::Expired { versions, looked_at }) => {
             metrics::counter!("cairn_expired_versions_total").increment(versions.into());
             Ok(looked_at as usize == count)
         }
-        Ok(other) => Err(Error::internal(format!("versions expired as {other:?}")).into()),
-        // Frozen or gone meanwhile.
-        Err(Refusal::Failed(error)) if error.subject == Subject::Container => Ok(true),
-        Err(refusal) => Err(refusal),
+        Ok(other) => {
+            Err(Error::internal(format!("unexpected result of expiring versions: {other:?}"))
+                .into())
+        }
+        // The container was frozen or deleted meanwhile.
+        Err(RequestError::Failed(error)) if error.subject == Subject::Container => Ok(true),
+        Err(other_error) => Err(other_error),
     }
 }

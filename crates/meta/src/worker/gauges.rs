@@ -1,59 +1,82 @@
-//! Shows the state of the cluster in the metrics, as this node sees it.
+//! Publishes this node's view of the cluster as metrics.
 //!
-//! Gauges that follow from the map are the same on every node. Gauges of partitions are set by
-//! their leaders and are 0 elsewhere, so that the sum over all nodes is right.
+//! Gauges derived from the map are the same on every node. A partition's gauges are set by its leader and are 0
+//! elsewhere, so that the sum over all nodes is correct.
 
-use crate::{node::Node, status::known_problems};
+use super::status::known_problems;
+use crate::node::Node;
 use diagnosis::{Kind, WaitingStatus};
 use metrics::{describe_gauge, gauge};
 use model::{Administrative, Error, Liveness};
 use std::time::Duration;
 
 /// How often the gauges are set.
-const EVERY: Duration = Duration::from_secs(1);
+const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 
 pub async fn run(node: Node) {
     describe();
     loop {
-        if let Err(error) = show(&node) {
-            tracing::debug!(%error, "the state of the cluster is not known");
+        if let Err(error) = publish(&node) {
+            tracing::debug!(%error, "cannot update the cluster metrics");
         }
-        tokio::time::sleep(EVERY).await;
+        tokio::time::sleep(UPDATE_INTERVAL).await;
     }
 }
 
 fn describe() {
-    describe_gauge!("cairn_problems", "Problems of the cluster that this node knows of, by kind");
-    describe_gauge!("cairn_volumes", "Volumes by state: up, down, unheard (up before), out");
+    describe_gauge!("cairn_problems", "Cluster problems known to this node, by kind");
+    describe_gauge!(
+        "cairn_volumes",
+        "Volumes by state: up, down, out, or unheard (listed as up, but without a recent \
+     heartbeat)"
+    );
     describe_gauge!("cairn_free_bytes", "Free bytes of all volumes that are not out");
-    describe_gauge!("cairn_capacity_bytes", "Bytes of all volumes that are not out");
-    describe_gauge!("cairn_partitions_leaderless", "Partitions that have no leader for this node");
-    describe_gauge!("cairn_repairs_waiting", "Metachunks that wait for repair, at leaders");
-    describe_gauge!("cairn_repairs_unreadable", "Metachunks with too few chunks left, at leaders");
-    describe_gauge!("cairn_small_waiting", "Small contents that wait for a pack, at leaders");
-    describe_gauge!("cairn_small_waiting_bytes", "Bytes that wait for a pack, at leaders");
-    describe_gauge!("cairn_small_oldest_seconds", "The longest wait for a pack, at leaders");
-    describe_gauge!("cairn_meta_free_bytes", "Free bytes of the disk of the data directory");
+    describe_gauge!("cairn_capacity_bytes", "Capacity in bytes of all volumes that are not out");
+    describe_gauge!(
+        "cairn_partitions_leaderless",
+        "Partitions for which this node knows no leader"
+    );
+    describe_gauge!(
+        "cairn_repairs_waiting",
+        "Metachunks queued for repair, in the partitions that this node leads"
+    );
+    describe_gauge!(
+        "cairn_repairs_unreadable",
+        "Metachunks with too few chunks left to read, in the partitions that this node leads"
+    );
+    describe_gauge!(
+        "cairn_small_waiting",
+        "Small objects not packed yet, in the partitions that this node leads"
+    );
+    describe_gauge!(
+        "cairn_small_waiting_bytes",
+        "Bytes of small objects not packed yet, in the partitions that this node leads"
+    );
+    describe_gauge!(
+        "cairn_small_oldest_seconds",
+        "Age of the oldest small object not packed yet, in the partitions that this node leads"
+    );
+    describe_gauge!("cairn_meta_free_bytes", "Free bytes on the disk of the metadata directory");
 }
 
-fn show(node: &Node) -> Result<(), Error> {
+fn publish(node: &Node) -> Result<(), Error> {
     let status = node.status()?;
     if let Some(disk) = status.disk {
         gauge!("cairn_meta_free_bytes").set(disk.free as f64);
     }
     let leaderless = status.replicas.iter().filter(|r| r.leader.is_none()).count();
     gauge!("cairn_partitions_leaderless").set(leaderless as f64);
-    let led = || status.replicas.iter().filter_map(|r| Some((r, r.repairs.as_ref()?)));
-    let waiting: u64 = led().map(|(replica, _)| replica.repairs_queued).sum();
+    let led_replicas = || status.replicas.iter().filter_map(|r| Some((r, r.repairs.as_ref()?)));
+    let waiting: u64 = led_replicas().map(|(replica, _)| replica.repairs_queued).sum();
     gauge!("cairn_repairs_waiting").set(waiting as f64);
-    let unreadable: u64 = led().map(|(_, repairs)| repairs.unreadable).sum();
+    let unreadable: u64 = led_replicas().map(|(_, repairs)| repairs.unreadable).sum();
     gauge!("cairn_repairs_unreadable").set(unreadable as f64);
-    let small = WaitingStatus::sum(led().map(|(replica, _)| replica));
+    let small = WaitingStatus::sum(led_replicas().map(|(replica, _)| replica));
     gauge!("cairn_small_waiting").set(small.contents as f64);
     gauge!("cairn_small_waiting_bytes").set(small.bytes as f64);
     gauge!("cairn_small_oldest_seconds").set(small.oldest_seconds as f64);
 
-    let map = node.0.registry.map()?;
+    let map = node.registry.map()?;
     let state = |volume: &model::Volume| match (volume.administrative, volume.liveness) {
         (Administrative::Out, _) => "out",
         (_, Liveness::Down) => "down",
@@ -64,9 +87,9 @@ fn show(node: &Node) -> Result<(), Error> {
         let count = map.volumes.iter().filter(|v| v.exists() && state(v) == name).count();
         gauge!("cairn_volumes", "state" => name).set(count as f64);
     }
-    let used = || map.volumes.iter().filter(|v| v.administrative != Administrative::Out);
-    gauge!("cairn_free_bytes").set(used().map(|v| v.free as f64).sum::<f64>());
-    gauge!("cairn_capacity_bytes").set(used().map(|v| v.capacity as f64).sum::<f64>());
+    let volumes_in_use = || map.volumes.iter().filter(|v| v.administrative != Administrative::Out);
+    gauge!("cairn_free_bytes").set(volumes_in_use().map(|v| v.free as f64).sum::<f64>());
+    gauge!("cairn_capacity_bytes").set(volumes_in_use().map(|v| v.capacity as f64).sum::<f64>());
 
     let problems = known_problems(&status, &map);
     for kind in Kind::ALL {

@@ -1,104 +1,66 @@
-//! Asks silent volumes whom they obey.
+//! Asks the servers of unresponsive volumes which generation of the cluster they belong to.
 //!
-//! A restored node offers its era to them, so nobody edits the settings of chunk servers. A node of an earlier
-//! era learns from them that it is out of date. It believes only the majority of its own volumes: one server
-//! that was cut off and went over must not end a living cluster.
+//! A restored node offers the servers its generation, so their settings need no change. A node of an older generation
+//! learns from the responses that it is superseded. It stops only if a majority of its volumes say so: one server that
+//! was cut off and switched over must not stop a working cluster.
 
-use crate::{Error, node::Node};
+use crate::{
+    Error,
+    node::{Node, worker_state::OtherGeneration},
+};
 use futures::future::join_all;
 use model::{ClusterMap, VolumeId};
-use openraft::ServerState;
+
 use proto::v1;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 use tokio::time::{sleep, timeout};
 
-const ASK_EVERY: Duration = Duration::from_secs(2);
-
-/// A node that has not heard a quorum or a leader for so long is not part of a majority.
-const QUORUM_SILENCE: Duration = Duration::from_secs(5);
-
-/// The volumes that obey an earlier era, and that era's nodes.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Disobeying {
-    pub(crate) volumes: BTreeSet<VolumeId>,
-    pub(crate) nodes: BTreeSet<String>,
-}
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(super) async fn run(node: Node) {
     loop {
-        if let Ok(map) = node.0.registry.logged()
-            && let Ok(era) = node.era(&map)
+        if let Ok(map) = node.registry.logged_map()
+            && let Ok(generation) = node.generation(&map)
         {
-            ask_silent(&node, &map, era).await;
+            poll_silent_volumes(&node, &map, generation).await;
         }
-        sleep(ASK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
-async fn ask_silent(node: &Node, map: &ClusterMap, era: v1::Era) {
-    let all = map.volumes.iter().filter(|it| it.exists());
+async fn poll_silent_volumes(node: &Node, map: &ClusterMap, generation: v1::Era) {
+    let volumes_in_map = map.volumes.iter().filter(|volume| volume.exists());
     let mut silent = BTreeMap::<&str, Vec<VolumeId>>::new();
-    for volume in all.clone().filter(|it| !node.0.registry.hears(it.id)) {
+    for volume in volumes_in_map.clone().filter(|volume| !node.registry.has_heartbeat(volume.id)) {
         silent.entry(&volume.address).or_default().push(volume.id);
     }
-    let half = all.count() / 2;
-    if era.number == 0 && silent.values().map(Vec::len).sum::<usize>() <= half {
+    let half = volumes_in_map.count() / 2;
+    if generation.number == 0 && silent.values().map(Vec::len).sum::<usize>() <= half {
         return;
     }
-    let answers = join_all(silent.keys().map(|address| offer(node, address, era.clone()))).await;
-    let (mut earlier, mut later) = (Disobeying::default(), Disobeying::default());
-    for (volumes, theirs) in silent.into_values().zip(answers) {
-        let Some(theirs) = theirs.filter(|it| it.cluster == era.cluster && it.number != era.number)
-        else {
+    let responses =
+        join_all(silent.keys().map(|address| offer_generation(node, address, generation.clone())))
+            .await;
+    let (mut older, mut newer) = (OtherGeneration::default(), OtherGeneration::default());
+    for (volumes, server_generation) in silent.into_values().zip(responses) {
+        let Some(server_generation) = server_generation.filter(|other| {
+            other.cluster == generation.cluster && other.number != generation.number
+        }) else {
             continue;
         };
-        let side = if theirs.number < era.number { &mut earlier } else { &mut later };
-        side.volumes.extend(volumes);
-        side.nodes.extend(theirs.nodes);
+        let group =
+            if server_generation.number < generation.number { &mut older } else { &mut newer };
+        group.volumes.extend(volumes);
+        group.nodes.extend(server_generation.nodes);
     }
-    *node.0.board.disobeying.lock() = earlier;
-    if later.volumes.len() > half {
-        let (path, nodes) =
-            (node.0.config.data_dir.clone(), Vec::from_iter(later.nodes).join(", "));
-        let _ = node.0.fatal.send(Error::Superseded { path, nodes });
+    *node.workers.older_generation.lock() = older;
+    if newer.volumes.len() > half {
+        let (path, nodes) = (node.config.data_dir.clone(), Vec::from_iter(newer.nodes).join(", "));
+        let _ = node.fatal.send(Error::Superseded { path, nodes });
     }
 }
 
-async fn offer(node: &Node, address: &str, era: v1::Era) -> Option<v1::Era> {
-    let mut server = node.0.peers.volumes(address).ok()?;
-    Some(timeout(ASK_EVERY, server.follow(era)).await.ok()?.ok()?.into_inner())
-}
-
-impl Node {
-    /// This node's era, as chunk servers are told it.
-    pub(crate) fn era(&self, map: &ClusterMap) -> Result<v1::Era, model::Error> {
-        Ok(v1::Era {
-            number: self.0.registry.era()?,
-            nodes: map
-                .nodes
-                .iter()
-                .map(|it| self.0.standing.address(it.id.0, &it.address))
-                .collect(),
-            patience_millis: self.0.config.takeover_after.as_millis() as u64,
-            cluster: map.cluster.0.to_vec(),
-        })
-    }
-
-    /// Whether this node is part of a majority of the directory's group.
-    pub(crate) fn is_in_majority(&self) -> bool {
-        let metrics = self.directory().metrics();
-        let is_heard = |millis: u64| Duration::from_millis(millis) < QUORUM_SILENCE;
-        match metrics.state {
-            ServerState::Leader => {
-                self.is_alone() || metrics.millis_since_quorum_ack.is_some_and(is_heard)
-            }
-            ServerState::Follower => {
-                self.0.standing.admitted() && self.directory().silence() < QUORUM_SILENCE
-            }
-            _ => false,
-        }
-    }
+async fn offer_generation(node: &Node, address: &str, generation: v1::Era) -> Option<v1::Era> {
+    let mut server = node.peers.volumes(address).ok()?;
+    Some(timeout(POLL_INTERVAL, server.follow(generation)).await.ok()?.ok()?.into_inner())
 }

@@ -1,25 +1,57 @@
-//! Shows the numbers of `cairn cluster health` in the metrics. They are the same on every node.
+//! Publishes the figures of `cairn cluster health` as metrics. All nodes publish the same values, except that each
+//! counts only the problems that it has seen itself.
 
+use super::status::known_problems;
 use crate::node::Node;
-use diagnosis::{Finding, Health};
+use diagnosis::{Finding, Health, Warning};
 use metrics::{describe_gauge, gauge};
-use model::PolicyName;
+use model::{Error, PolicyName};
+use state::read;
 use std::{collections::BTreeMap, time::Duration};
+use tokio::time::Instant;
 
-/// How often the other nodes are asked.
-const EVERY: Duration = Duration::from_secs(5);
+/// Interval between surveys of the other nodes.
+const SURVEY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Interval between checks of the local repair queues. A change there triggers a survey immediately.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 pub async fn run(node: Node) {
     describe();
     let mut policies = BTreeMap::new();
+    let (mut surveyed, mut queues) = (Instant::now(), queue_tolerances(&node));
     loop {
-        tokio::time::sleep(EVERY).await;
-        let health = node.survey().await.map(|survey| survey.health());
-        let health = health
-            .inspect_err(|error| tracing::debug!(%error, "the health of the cluster is not known"));
-        show_policies(health.as_ref().ok(), &mut policies);
-        health.iter().for_each(show_upkeep);
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        let previous_queues = std::mem::replace(&mut queues, queue_tolerances(&node));
+        if previous_queues == queues && surveyed.elapsed() < SURVEY_INTERVAL {
+            continue;
+        }
+        surveyed = Instant::now();
+        let assessed = assess(&node)
+            .await
+            .inspect_err(|error| tracing::debug!(%error, "cannot update the health metrics"));
+        publish_policies(assessed.as_ref().ok().map(|(health, _)| health), &mut policies);
+        assessed
+            .iter()
+            .for_each(|(health, warnings)| publish_workers_and_findings(health, warnings));
     }
+}
+
+/// For each partition, the tolerance of the weakest metachunk in its repair queue.
+fn queue_tolerances(node: &Node) -> Vec<Option<i32>> {
+    let partitions = node.partitions.values();
+    partitions
+        .map(|partition| read::least_tolerance(&*partition.local_view()).ok().flatten())
+        .collect()
+}
+
+/// Assesses the cluster's health. Each node includes only the problems that it knows itself.
+async fn assess(node: &Node) -> Result<(Health, Vec<Warning>), Error> {
+    let mut survey = node.survey().await?;
+    survey.problems = known_problems(&node.status()?, &survey.map);
+    let health = survey.health();
+    let warnings = survey.warnings(&health);
+    Ok((health, warnings))
 }
 
 fn describe() {
@@ -27,33 +59,45 @@ fn describe() {
         "cairn_survives",
         "Further volume losses that every object of a policy survives"
     );
-    describe_gauge!("cairn_survives_at_best", "The same while the policy's objects are whole");
-    describe_gauge!("cairn_proof_age_seconds", "Age of the oldest census, comparison and scrub");
-    describe_gauge!("cairn_worker_period_seconds", "The time between the passes of a worker");
-    describe_gauge!("cairn_worker_late", "Whether a worker's pass takes longer than its period");
+    describe_gauge!(
+        "cairn_survives_at_best",
+        "Volume losses that the objects of a policy survive when all their chunks are intact"
+    );
+    describe_gauge!(
+        "cairn_proof_age_seconds",
+        "Age of the oldest census, reconciliation (comparison), scrub and backup"
+    );
+    describe_gauge!(
+        "cairn_worker_period_seconds",
+        "Configured interval between the passes of a worker"
+    );
+    describe_gauge!("cairn_worker_late", "1 if a worker's pass takes longer than its period");
     describe_gauge!("cairn_findings", "Findings of `cairn cluster health`, by kind");
 }
 
-/// `policies` has the values of the last time. They become NaN without objects, or without a survey.
-fn show_policies(health: Option<&Health>, policies: &mut BTreeMap<PolicyName, (f64, f64)>) {
+/// Publishes the current and the best possible tolerance of each policy. `policies` holds the previous values. A
+/// policy's values become NaN if it has no objects, or the survey failed.
+fn publish_policies(health: Option<&Health>, policies: &mut BTreeMap<PolicyName, (f64, f64)>) {
     policies.values_mut().for_each(|values| *values = (f64::NAN, f64::NAN));
-    // A policy that was redefined has several rows. The weakest one counts.
-    for row in health.into_iter().flat_map(Health::proved) {
-        let (now, best) = policies.entry(row.policy.clone()).or_insert((f64::NAN, f64::NAN));
-        if now.is_nan() || f64::from(row.now.losses) < *now {
-            (*now, *best) = (row.now.losses.into(), row.at_best.into());
+    // A policy that was redefined has one entry per definition. The weakest one counts.
+    for entry in health.into_iter().flat_map(Health::proved) {
+        let (tolerance, best_tolerance) =
+            policies.entry(entry.policy.clone()).or_insert((f64::NAN, f64::NAN));
+        if tolerance.is_nan() || f64::from(entry.now.losses) < *tolerance {
+            (*tolerance, *best_tolerance) = (entry.now.losses.into(), entry.at_best.into());
         }
     }
-    for (policy, (now, best)) in policies {
-        gauge!("cairn_survives", "policy" => policy.to_string()).set(*now);
-        gauge!("cairn_survives_at_best", "policy" => policy.to_string()).set(*best);
+    for (policy, (tolerance, best_tolerance)) in policies {
+        gauge!("cairn_survives", "policy" => policy.to_string()).set(*tolerance);
+        gauge!("cairn_survives_at_best", "policy" => policy.to_string()).set(*best_tolerance);
     }
 }
 
-fn show_upkeep(health: &Health) {
+/// `worker.proof` is the time of a worker's last complete pass. `cairn_findings` counts warnings too.
+fn publish_workers_and_findings(health: &Health, warnings: &[Warning]) {
     for worker in &health.workers {
         let (Some(period), name) = (worker.period_seconds, worker.worker.name()) else { continue };
-        if worker.worker.has_passes() {
+        if worker.worker.can_run() {
             let age = worker
                 .proof
                 .map_or(f64::NAN, |since| health.time.saturating_sub(since) as f64 / 1e6);
@@ -62,8 +106,9 @@ fn show_upkeep(health: &Health) {
             gauge!("cairn_worker_late", "kind" => name).set(u8::from(worker.late));
         }
     }
-    for kind in Finding::KINDS {
-        let count = health.findings.iter().filter(|finding| finding.kind() == *kind).count();
+    let kinds = health.findings.iter().map(Finding::kind).chain(warnings.iter().map(Warning::kind));
+    for kind in Finding::KINDS.iter().chain(Warning::KINDS) {
+        let count = kinds.clone().filter(|other| other == kind).count();
         gauge!("cairn_findings", "kind" => *kind).set(count as f64);
     }
 }

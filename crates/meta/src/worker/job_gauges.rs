@@ -1,4 +1,4 @@
-//! Shows the jobs of gateways in the metrics, for the partitions that this node leads.
+//! Publishes the gateways' jobs as metrics, for the partitions that this node leads.
 
 use crate::node::Node;
 use metrics::{describe_gauge, gauge};
@@ -6,34 +6,44 @@ use model::JobKind;
 use state::{Failure, read};
 use std::time::Duration;
 
-/// How often the gauges are set. Each time all jobs are read.
-const EVERY: Duration = Duration::from_secs(15);
+/// Interval between updates. Each update reads all jobs.
+const UPDATE_INTERVAL: Duration = Duration::from_secs(15);
 
-/// Jobs that are read before other tasks get their turn.
+/// Jobs read before yielding to other tasks.
 const PAGE: usize = 256;
 
 pub async fn run(node: Node) {
-    describe_gauge!("cairn_events_waiting", "Notifications that wait for delivery, at leaders");
-    describe_gauge!("cairn_events_dropped", "Notifications dropped from full queues, at leaders");
-    describe_gauge!("cairn_lifecycle_failed", "Failed actions of the last passes, at leaders");
+    describe_gauge!(
+        "cairn_events_waiting",
+        "Notifications waiting for delivery, in the partitions that this node leads"
+    );
+    describe_gauge!(
+        "cairn_events_dropped",
+        "Notifications dropped from full queues, in the partitions that this node leads"
+    );
+    describe_gauge!(
+        "cairn_lifecycle_failed",
+        "Failed actions of the last lifecycle passes, in the partitions that this node leads"
+    );
     describe_gauge!(
         "cairn_lifecycle_overdue_seconds",
-        "Longest time that a lifecycle pass has been waiting for a gateway, at leaders"
+        "Longest time that a lifecycle pass has been waiting for a gateway, in the \
+         partitions that this node leads"
     );
     loop {
-        if let Err(error) = show(&node).await {
+        if let Err(error) = publish(&node).await {
             tracing::warn!(%error, "reading the jobs for the metrics failed");
         }
-        tokio::time::sleep(EVERY).await;
+        tokio::time::sleep(UPDATE_INTERVAL).await;
     }
 }
 
-async fn show(node: &Node) -> Result<(), Failure> {
+async fn publish(node: &Node) -> Result<(), Failure> {
     let (mut waiting, mut dropped, mut failed, mut overdue) = (0.0, 0.0, 0.0, 0);
-    for partition in node.0.partitions.values().filter(|partition| partition.leads()) {
+    for partition in node.partitions.values().filter(|partition| partition.is_leader()) {
         let (now, mut after) = (partition.time(node.now()), None);
         loop {
-            let jobs = read::jobs(&*partition.local(), after, PAGE)?;
+            let jobs = read::jobs(&*partition.local_view(), after, PAGE)?;
             let Some(last) = jobs.last() else { break };
             after = Some(last.place());
             for job in jobs {

@@ -1,37 +1,47 @@
-//! Writes into the directory which volumes answer, when that changes.
+//! Records in the directory when a volume goes down or comes up.
 
-use super::Lead;
+use super::PartitionLeader;
+use futures::future::join_all;
 use model::Error;
 use state::Command;
 use std::time::Duration;
 use tokio::time::Instant;
-use work::{Meter, Next, Work};
+use work::{BackgroundTask, NextStep, WorkMeter};
 
-/// How often the volumes' last words are looked at.
-const EVERY: Duration = Duration::from_millis(500);
+/// Interval between checks of the heartbeats.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-pub(super) struct Liveness {
-    lead: Lead,
+pub(super) struct LivenessWorker {
+    leader: PartitionLeader,
     leading_since: Instant,
 }
 
-impl Liveness {
-    pub(super) fn new(lead: Lead) -> Self {
-        Self { lead, leading_since: Instant::now() }
+impl LivenessWorker {
+    pub(super) fn new(leader: PartitionLeader) -> Self {
+        Self { leader, leading_since: Instant::now() }
     }
 }
 
-impl Work for Liveness {
-    async fn step(&mut self, _: &Meter) -> Result<Next, Error> {
-        for (volume, liveness) in self.lead.node.0.registry.disagreements(self.leading_since)? {
+impl BackgroundTask for LivenessWorker {
+    async fn step(&mut self, _: &WorkMeter) -> Result<NextStep, Error> {
+        let leader = &self.leader;
+        let changes = leader.node.registry.liveness_changes(self.leading_since)?;
+        // Propose all changes together, for one log sync. Proposed one by one on a slow disk, the last would be
+        // outdated.
+        let proposals = changes.into_iter().map(|(volume, liveness)| {
             match liveness {
                 model::Liveness::Down => {
-                    tracing::warn!(%volume, "a volume does not answer: it is down");
+                    tracing::warn!(%volume, "a volume stopped responding and is marked down");
                 }
-                model::Liveness::Up => tracing::info!(%volume, "a volume answers again: it is up"),
+                model::Liveness::Up => {
+                    tracing::info!(%volume, "a volume responds again and is marked up")
+                }
             }
-            self.lead.propose(Command::SetLiveness { volume, liveness }).await?;
+            leader.propose(Command::SetLiveness { volume, liveness })
+        });
+        for outcome in join_all(proposals).await {
+            outcome?;
         }
-        Ok(Next::Wait(EVERY))
+        Ok(NextStep::Wait(CHECK_INTERVAL))
     }
 }

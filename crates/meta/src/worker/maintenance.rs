@@ -1,122 +1,130 @@
-//! Keeps the house: looks at the room on the disk, syncs the state stores, takes snapshots and
-//! cuts the log behind them.
+//! Local maintenance: measures free space, syncs the state stores, takes snapshots and purges the log. Operators know
+//! this worker as `keeper`.
 
-use crate::{node::Node, partition::Partition, room::LAST_BYTES};
+use crate::{consensus::partition::Partition, node::Node, storage::free_space::MIN_FREE_BYTES};
 use std::time::Duration;
 
-/// How often the room on the disk is looked at.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// Interval between measurements of free space.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// State stores are synced, and snapshots considered, every so many looks. After a crash,
-/// the log of that time is replayed.
-const LOOKS_PER_ROUND: u32 = 10;
+/// State stores are synced, and snapshots considered, once in this many checks. After a crash, the log of that period
+/// is replayed.
+const CHECKS_PER_ROUND: u32 = 10;
 
 pub async fn run(node: Node) {
-    for look in 0u32.. {
-        tokio::time::sleep(LOOK_EVERY).await;
-        if let Err(error) = node.0.room.look().await {
-            tracing::warn!(%error, "the free space of the disk is not known");
+    let mut synced = 0;
+    for check in 0u32.. {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        let log_index_sum: u64 = node
+            .partitions
+            .values()
+            .filter_map(|partition| partition.metrics().last_log_index)
+            .sum();
+        node.space.maintain_ballast(log_index_sum != synced).await;
+        if let Err(error) = node.space.measure().await {
+            tracing::warn!(%error, "cannot measure the free space of the metadata disk");
         }
-        node.0.standing.keep_to(&node.circle());
-        node.look_at_clock();
-        record_level(&node);
-        if let Err(error) = node.0.standing.write_down().await {
-            tracing::warn!(%error, "what peers said is not written down");
+        node.admission.set_peers(&node.peer_set());
+        node.check_clock_skew();
+        record_feature_level(&node);
+        if let Err(error) = node.admission.save().await {
+            tracing::warn!(%error, "cannot save the boot records of the peers");
         }
-        // The first is soon after the start: the log of a process that dies again and again is
-        // cut too, and each of its starts replays less.
-        if look.is_multiple_of(LOOKS_PER_ROUND) {
+        // The first round comes soon after the start. So a process that crashes repeatedly still purges its log, and
+        // replays less at each start.
+        if check.is_multiple_of(CHECKS_PER_ROUND) {
+            synced = log_index_sum;
             sync_stores(&node).await;
-            for partition in node.0.partitions.values() {
-                keep_log_short(&node, partition).await;
+            for partition in node.partitions.values() {
+                snapshot_and_purge(&node, partition).await;
             }
         }
     }
 }
 
-/// Notes a raise in the record of the data directory, which older programs read before they change
-/// anything. Until then they stop only when they meet the raise in the log.
-fn record_level(node: &Node) {
-    let level = node.0.partitions.values().map(Partition::level).max().unwrap_or(0);
-    let recorded = node.0.identity.lock().level;
+/// Records a new feature level in `node.json`, which older releases read before they change anything. Until it is
+/// recorded, an older release stops only when it reaches the upgrade in the log.
+fn record_feature_level(node: &Node) {
+    let level = node.partitions.values().map(Partition::feature_level).max().unwrap_or(0);
+    let recorded = node.identity.lock().level;
     if level > recorded
-        && let Err(error) = node.record(|identity| identity.raise(level))
+        && let Err(error) = node.update_identity(|identity| identity.upgrade_to(level))
     {
-        tracing::warn!(%error, level, "the level is not recorded in the data directory");
+        tracing::warn!(%error, level, "cannot record the feature level in the data directory");
     }
 }
 
 async fn sync_stores(node: &Node) {
-    for partition in node.0.partitions.values() {
+    for partition in node.partitions.values() {
         let store = partition.store().clone();
-        // A store that cannot be synced is found out at the next start; the log has it all.
-        let synced = disk::offload(&*node.0.seams.disk, move || store.sync()).await;
+        // Not fatal: the log has everything, and the next start detects a store that is behind.
+        let synced = disk::offload(&*node.seams.disk, move || store.sync()).await;
         if let Err(error) = synced {
-            tracing::error!(partition = %partition.id(), %error, "a state store is not synced");
+            tracing::error!(partition = %partition.id(), %error, "cannot sync a state store");
         }
     }
 }
 
-/// Takes a snapshot once as much log as the state is large (or the configured minimum) has been
-/// written since the last one, so that snapshots cost a bounded share of all writing.
-pub(crate) async fn keep_log_short(node: &Node, partition: &Partition) {
+/// Takes a snapshot once the log since the last one exceeds both the size of the state and the configured minimum, so
+/// that snapshots are a bounded share of all writes. Then purges the log.
+pub(crate) async fn snapshot_and_purge(node: &Node, partition: &Partition) {
     let id = partition.id();
     let last = partition.metrics().snapshot.map_or(0, |log_id| log_id.index);
-    let written = node.0.wal.bytes_after(id.0, last);
-    // Under steady writes a snapshot is due each time. The log is cut all the same, behind the
-    // snapshots that exist.
-    if written > node.0.config.snapshot_log_bytes.max(partition.store().size()) {
+    let written = node.wal.bytes_after(id.0, last);
+    // Under steady writes a snapshot is due every time. The log is still purged, up to the existing snapshots.
+    if written > node.config.snapshot_log_bytes.max(partition.store().size()) {
         take_snapshot(node, partition).await;
     }
-    cut_log(node, partition).await;
+    purge_log(node, partition).await;
 }
 
-/// Asks consensus for a snapshot, if the disk has room for it. Whether it was asked for.
+/// Triggers a snapshot if the disk has space for it. Returns whether it did.
 pub(super) async fn take_snapshot(node: &Node, partition: &Partition) -> bool {
     let id = partition.id();
-    // One that does not fit would be the end of the replica, and again after a restart.
-    let room = node.0.room.look().await.ok().map(|room| room.free);
-    let needed = room_for_snapshot(node, partition);
-    if room.is_some_and(|free| free < needed) {
+    // A snapshot that does not fit would stop the replica, and would do so again after every restart.
+    let space = node.space.measure().await.ok().map(|space| space.usable);
+    let needed = space_for_snapshot(node, partition);
+    if space.is_some_and(|free| free < needed) {
         tracing::warn!(
-            partition = %id, room, needed,
-            "no snapshot is taken, and the log grows: the disk has no room for a snapshot"
+            partition = %id, space, needed,
+            "not enough free space for a snapshot, so the log keeps growing: free some space \
+             on the metadata disk"
         );
         return false;
     }
     tracing::info!(partition = %id, "taking a snapshot");
-    let asked = partition.raft().trigger().snapshot().await;
-    asked
-        .inspect_err(|error| tracing::warn!(partition = %id, %error, "no snapshot was taken"))
+    let triggered = partition.raft().trigger().snapshot().await;
+    triggered
+        .inspect_err(|error| tracing::warn!(partition = %id, %error, "cannot take a snapshot"))
         .is_ok()
 }
 
-/// Cuts the log behind the older of two snapshots.
-pub(super) async fn cut_log(node: &Node, partition: &Partition) {
+/// Purges the log up to the older of the two snapshots.
+pub(super) async fn purge_log(node: &Node, partition: &Partition) {
     let id = partition.id();
-    let cut = match node.0.snapshots.get(&id).map(|dir| dir.cut()) {
-        Some(Ok(Some(cut))) => cut,
+    let purge_limit = match node.snapshots.get(&id).map(|dir| dir.purge_limit()) {
+        Some(Ok(Some(purge_limit))) => purge_limit,
         Some(Err(error)) => {
-            tracing::warn!(partition = %id, %error, "the snapshots cannot be listed");
+            tracing::warn!(partition = %id, %error, "cannot list the snapshots");
             return;
         }
         _ => return,
     };
-    let purged = node.0.wal.purged(id.0).map_or(0, |(index, _)| index);
-    if cut > purged
-        && let Err(error) = partition.raft().trigger().purge_log(cut).await
+    let purged = node.wal.purged(id.0).map_or(0, |(index, _)| index);
+    if purge_limit > purged
+        && let Err(error) = partition.raft().trigger().purge_log(purge_limit).await
     {
-        tracing::warn!(partition = %id, %error, "the log was not cut");
+        tracing::warn!(partition = %id, %error, "cannot purge the log");
     }
 }
 
-/// Free bytes that a snapshot of a partition asks for. It may take some of the reserve where that
-/// has room for snapshots of all partitions at once: while only deletes are taken, the log must
-/// still be cut behind them, or they would never make room.
-fn room_for_snapshot(node: &Node, partition: &Partition) -> u64 {
-    // Tables are compressed, and snapshots of lower feature levels are not.
-    let snapshot = |partition: &Partition| 2 * partition.store().size();
-    let all: u64 = node.0.partitions.values().map(snapshot).sum();
-    let above_reserve = node.0.config.reserve_bytes.saturating_add(snapshot(partition));
-    above_reserve.min(LAST_BYTES + all)
+/// The free bytes that a snapshot of a partition requires. A snapshot may use the reserve if the reserve can hold
+/// snapshots of all partitions together: while only deletes are accepted, the log must still be purged, or the deletes
+/// would never free any space.
+fn space_for_snapshot(node: &Node, partition: &Partition) -> u64 {
+    // Allow twice the store's size: the store's tables are compressed, and snapshots of lower feature levels are not.
+    let snapshot_bytes = |partition: &Partition| 2 * partition.store().size();
+    let all_snapshots: u64 = node.partitions.values().map(snapshot_bytes).sum();
+    let above_reserve = node.config.reserve_bytes.saturating_add(snapshot_bytes(partition));
+    above_reserve.min(MIN_FREE_BYTES + all_snapshots)
 }

@@ -1,83 +1,84 @@
-//! Work in the background. Each worker takes bounded steps in the runner of the crate [`work`], and
-//! continues where it stopped after a restart. Most act only for partitions that this node leads; the
-//! keeper's loops work on every node.
+//! Background work, and the status reports on it.
+//!
+//! Each worker runs in bounded steps, driven by the crate [`work`], and resumes after a restart. Most act only on the
+//! partitions that this node leads. The maintenance loops run on every node.
 
-mod board;
-pub(crate) mod census;
-pub(crate) mod compare;
+mod census;
 pub(crate) mod damage;
 pub(crate) mod deletion;
-mod era;
+mod examination;
 pub(crate) mod expiry;
 mod gauges;
+mod generation;
 mod health_gauges;
+pub(crate) mod idle_compaction;
 mod job_gauges;
-pub(crate) mod keeper;
 mod liveness;
-mod losses;
+pub(crate) mod maintenance;
 mod members;
 mod moves;
 mod outbox;
 mod parts;
+pub(crate) mod reconcile;
 mod recovery;
 mod removal;
-pub(crate) mod repair;
-pub(crate) mod rest;
+mod repair;
+mod restarts;
 mod search;
-
-pub(crate) use board::Board;
+pub(crate) mod status;
+mod survey;
+mod suspects;
 
 use crate::{
-    hang,
-    node::Node,
-    partition::{Partition, Refusal},
+    consensus::partition::{Partition, RequestError},
+    node::{Node, watchdog},
 };
-use model::{Error, PartitionId, Passes, Worker};
-use state::{AdvanceWorker, Command, UPKEEP_LEVEL};
+use model::{Error, PartitionId, Passes, Worker, level};
+use state::{AdvanceWorker, Command};
 use std::{future::Future, time::Duration};
 use tokio::task::JoinSet;
-use work::{Meter, Next, Work};
+use work::{BackgroundTask, NextStep, WorkMeter};
 
-/// The answer of a worker without work: it looks again in a second.
-const IDLE: Next = Next::Wait(Duration::from_secs(1));
+/// The result of a step that found no work: check again in a second.
+const IDLE: NextStep = NextStep::Wait(Duration::from_secs(1));
 
-/// A partition at the node that leads it.
+/// A partition, together with the node that leads it.
 #[derive(Clone)]
-pub(crate) struct Lead {
+pub(crate) struct PartitionLeader {
     pub(crate) node: Node,
     pub(crate) partition: Partition,
 }
 
-impl Lead {
-    async fn propose(&self, command: Command) -> Result<state::Answer, Refusal> {
+impl PartitionLeader {
+    async fn propose(&self, command: Command) -> Result<state::CommandResponse, RequestError> {
         self.partition.propose(self.node.now(), None, command).await
     }
 
-    /// The log time now, in microseconds.
+    /// The current log time, in microseconds.
     fn log_time(&self) -> u64 {
         self.partition.time(self.node.now())
     }
 
-    /// Whether the level allows workers to record their passes.
-    fn has_upkeep(&self) -> bool {
-        self.partition.level() >= UPKEEP_LEVEL
+    /// Whether the feature level allows workers to record their passes.
+    fn records_passes(&self) -> bool {
+        self.partition.feature_level() >= level::MAINTENANCE
     }
 
     /// Writes the record of a worker's passes, unless another leader has written it since it was read.
-    async fn advance(&self, worker: Worker, passes: &mut Passes) -> Result<(), Refusal> {
+    async fn save_passes(&self, worker: Worker, passes: &mut Passes) -> Result<(), RequestError> {
         let command = AdvanceWorker { worker, passes: passes.clone() };
         self.propose(Command::AdvanceWorker(Box::new(command))).await?;
         passes.steps += 1;
         Ok(())
     }
 
-    /// Runs a long read on a thread that may block. A node runs one at a time.
-    async fn read_long<T: Send + 'static>(
+    /// Runs a long read on a blocking thread. A node runs one such read at a time.
+    async fn run_long_read<T: Send + 'static>(
         &self,
         read: impl FnOnce() -> Result<T, state::Failure> + Send + 'static,
     ) -> Result<T, Error> {
-        let _turn = self.node.0.board.long_reads.lock().await;
-        disk::offload(&*self.node.0.seams.disk, read).await.map_err(failed)
+        let _guard = self.node.workers.long_reads.lock().await;
+        disk::offload(&*self.node.seams.disk, read).await.map_err(internal_error)
     }
 }
 
@@ -89,96 +90,144 @@ impl Node {
         tasks.shutdown().await;
     }
 
-    /// Not generic, or every worker would be compiled in the caller's crate.
+    /// This is not generic, or every worker would be compiled in the caller's crate.
     #[inline(never)]
     fn start_workers(&self) -> JoinSet<()> {
-        let mut crew = Crew { node: self.clone(), tasks: JoinSet::new() };
-        crew.everywhere(keeper::run);
-        crew.everywhere(rest::run);
-        crew.everywhere(hang::run);
-        crew.everywhere(era::run);
-        crew.everywhere(members::succession::run);
-        crew.everywhere(gauges::run);
-        crew.everywhere(job_gauges::run);
-        crew.everywhere(health_gauges::run);
-        crew.at_leader(Worker::Liveness, self.directory(), liveness::Liveness::new);
-        crew.at_leader(Worker::Removal, self.directory(), removal::Removal);
-        crew.at_leader(Worker::Members, self.directory(), members::Goal);
-        for partition in self.0.partitions.values() {
-            crew.at_leader(Worker::Outbox, partition, outbox::Outbox::new);
-            crew.at_leader(Worker::Deletions, partition, deletion::Deletions);
-            crew.at_leader(Worker::Members, partition, members::Group);
+        let mut workers = WorkerTasks { node: self.clone(), tasks: JoinSet::new() };
+        workers.spawn_loop(maintenance::run);
+        workers.spawn_loop(idle_compaction::run);
+        workers.spawn_loop(watchdog::run);
+        workers.spawn_loop(generation::run);
+        workers.spawn_loop(members::succession::run);
+        workers.spawn_loop(gauges::run);
+        workers.spawn_loop(job_gauges::run);
+        workers.spawn_loop(health_gauges::run);
+        workers.spawn_on_leader(Worker::Liveness, self.directory(), liveness::LivenessWorker::new);
+        workers.spawn_on_leader(Worker::Removal, self.directory(), |leader| {
+            removal::RemovalWorker { leader }
+        });
+        workers.spawn_on_leader(Worker::Members, self.directory(), |leader| members::GoalWorker {
+            leader,
+        });
+        for partition in self.partitions.values() {
+            workers.spawn_on_leader(Worker::Outbox, partition, outbox::OutboxWorker::new);
+            workers.spawn_on_leader(Worker::Deletions, partition, |leader| {
+                deletion::DeletionWorker { leader }
+            });
+            workers.spawn_on_leader(Worker::Members, partition, |leader| members::GroupWorker {
+                leader,
+            });
             if partition.id() != PartitionId::DIRECTORY {
-                crew.at_leader(Worker::Expiry, partition, expiry::Expiry::new);
-                crew.at_leader(Worker::Parts, partition, parts::Parts::new);
-                crew.at_leader(Worker::Repair, partition, repair::Repair::new);
-                crew.at_leader(Worker::Moves, partition, moves::Moves::new);
-                crew.at_leader(Worker::Census, partition, census::Walk::new);
-                crew.at_leader(Worker::Comparison, partition, compare::Comparison::new);
-                crew.at_leader(Worker::Scrub, partition, damage::Confirmation);
-                crew.at_leader(Worker::Recovery, partition, recovery::Adopter::new);
+                workers.spawn_on_leader(Worker::Expiry, partition, expiry::ExpiryWorker::new);
+                workers.spawn_on_leader(Worker::Parts, partition, parts::PartsWorker::new);
+                workers.spawn_on_leader(Worker::Repair, partition, repair::RepairWorker::new);
+                workers.spawn_on_leader(Worker::Moves, partition, moves::MoveWorker::new);
+                workers.spawn_on_leader(Worker::Census, partition, census::CensusWorker::new);
+                workers.spawn_on_leader(
+                    Worker::Comparison,
+                    partition,
+                    reconcile::ReconcileWorker::new,
+                );
+                workers.spawn_examination(partition);
+                workers.spawn_restart_check(partition);
+                workers.spawn_on_leader(Worker::Scrub, partition, |leader| damage::DamageWorker {
+                    leader,
+                });
+                workers.spawn_on_leader(Worker::Recovery, partition, recovery::RecoveryWorker::new);
             }
         }
-        crew.tasks
+        workers.tasks
     }
 
-    /// Runs a worker for ever: while `on_duty` holds and no operator has paused it.
-    pub async fn employ<W: Work>(
+    /// Runs a worker whenever `is_active` returns true and no operator has paused it. Never returns.
+    pub async fn run_worker<W: BackgroundTask>(
         self,
         worker: Worker,
-        on_duty: impl Fn() -> bool,
+        is_active: impl Fn() -> bool,
         new: impl FnMut() -> W,
     ) {
-        let meter = self.0.board.hire(worker);
-        let is_paused = || self.0.registry.settings().pause(worker, self.time()).is_some();
-        work::run(worker, meter, || on_duty() && !is_paused(), new).await;
+        let meter = self.workers.register(worker);
+        let is_paused = || self.registry.settings().pause(worker, self.time()).is_some();
+        work::run(worker, meter, || is_active() && !is_paused(), new).await;
     }
 }
 
-/// After a restore these workers would go by old knowledge.
+/// Whether a worker must wait for a recovery, because it would act on outdated metadata.
 fn waits_for_recovery(worker: Worker, partition: &Partition) -> bool {
     use Worker::{Comparison, Deletions, Expiry, Moves, Removal, Repair};
     match worker {
         Comparison | Deletions | Expiry | Moves | Removal => partition.recovery().is_some(),
-        Repair => partition.recovery().is_some_and(|it| it.pass.is_none()),
+        Repair => partition.recovery().is_some_and(|recovery| recovery.pass.is_none()),
         _ => false,
     }
 }
 
 /// The tasks of a node's workers.
-struct Crew {
+struct WorkerTasks {
     node: Node,
     tasks: JoinSet<()>,
 }
 
-impl Crew {
-    fn at_leader<W: Work + 'static>(&mut self, worker: Worker, of: &Partition, new: fn(Lead) -> W) {
-        let (lead, of) = (Lead { node: self.node.clone(), partition: of.clone() }, of.clone());
-        let on_duty = move || of.leads() && !waits_for_recovery(worker, &of);
-        let work = self.node.clone().employ(worker, on_duty, move || new(lead.clone()));
+impl WorkerTasks {
+    fn spawn_on_leader<W: BackgroundTask + 'static>(
+        &mut self,
+        worker: Worker,
+        partition: &Partition,
+        new: fn(PartitionLeader) -> W,
+    ) {
+        let (leader, partition) = (
+            PartitionLeader { node: self.node.clone(), partition: partition.clone() },
+            partition.clone(),
+        );
+        let is_active = move || partition.is_leader() && !waits_for_recovery(worker, &partition);
+        let work = self.node.clone().run_worker(worker, is_active, move || new(leader.clone()));
         self.tasks.spawn(work);
     }
 
-    fn everywhere<F: Future<Output = ()> + Send + 'static>(&mut self, run: fn(Node) -> F) {
+    /// Examinations are part of reconciliation. They delete nothing, so they continue during a recovery, as repairs do.
+    fn spawn_examination(&mut self, partition: &Partition) {
+        let (leader, partition) = (
+            PartitionLeader { node: self.node.clone(), partition: partition.clone() },
+            partition.clone(),
+        );
+        let is_active =
+            move || partition.is_leader() && !waits_for_recovery(Worker::Repair, &partition);
+        let new = move || examination::ExaminationWorker::new(leader.clone());
+        self.tasks.spawn(self.node.clone().run_worker(Worker::Comparison, is_active, new));
+    }
+
+    /// The check of restarted volumes pauses with the scrub, as it does on the chunk servers.
+    fn spawn_restart_check(&mut self, partition: &Partition) {
+        let (leader, partition) = (
+            PartitionLeader { node: self.node.clone(), partition: partition.clone() },
+            partition.clone(),
+        );
+        let is_active =
+            move || partition.is_leader() && !waits_for_recovery(Worker::Comparison, &partition);
+        let new = move || restarts::RestartWorker::new(leader.clone());
+        self.tasks.spawn(self.node.clone().run_worker(Worker::Scrub, is_active, new));
+    }
+
+    fn spawn_loop<F: Future<Output = ()> + Send + 'static>(&mut self, run: fn(Node) -> F) {
         let node = self.node.clone();
-        let new = move || Loop { node: node.clone(), run };
-        self.tasks.spawn(self.node.clone().employ(Worker::Keeper, || true, new));
+        let new = move || MaintenanceLoop { node: node.clone(), run };
+        self.tasks.spawn(self.node.clone().run_worker(Worker::Keeper, || true, new));
     }
 }
 
-/// A loop of the keeper. It is never paused, so it needs no steps.
-struct Loop<F> {
+/// A maintenance loop. It is never paused, so it needs no steps.
+struct MaintenanceLoop<F> {
     node: Node,
     run: fn(Node) -> F,
 }
 
-impl<F: Future<Output = ()> + Send> Work for Loop<F> {
-    async fn step(&mut self, _: &Meter) -> Result<Next, Error> {
+impl<F: Future<Output = ()> + Send> BackgroundTask for MaintenanceLoop<F> {
+    async fn step(&mut self, _: &WorkMeter) -> Result<NextStep, Error> {
         (self.run)(self.node.clone()).await;
         Ok(IDLE)
     }
 }
 
-fn failed(failure: state::Failure) -> Error {
+fn internal_error(failure: state::Failure) -> Error {
     Error::internal(failure.to_string())
 }

@@ -1,9 +1,9 @@
-//! Tells accounts what their containers hold.
+//! Delivers the counters of containers to their accounts, which may be in other partitions.
 
-use super::Lead;
+use super::PartitionLeader;
 use crate::{
+    consensus::partition::{Partition, RequestError},
     node::Node,
-    partition::{Partition, Refusal},
 };
 use model::{Error, PartitionId};
 use proto::v1::{self, update_account_states_request as message};
@@ -13,45 +13,47 @@ use std::{
     time::Duration,
 };
 use tokio::sync::watch;
-use work::{Meter, Next, Work};
+use work::{BackgroundTask, NextStep, WorkMeter};
 
-/// States delivered in one command: as many as fit in it if all names are as long as they may be.
+/// Container states per command. They fit even with the longest names.
 const BATCH: usize = 400;
 
-/// How long the other node may take to answer.
-const ANSWER: Duration = Duration::from_secs(5);
+/// Timeout for a delivery to another node.
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long changes of counters gather before they are delivered: many changes of one container
-/// are then one message.
-const GATHER: Duration = Duration::from_millis(300);
+/// How long changes accumulate before delivery, so that many changes of one container become one message.
+const BATCH_DELAY: Duration = Duration::from_millis(300);
 
-/// How long the creation or deletion of a container waits for its account to know.
-const WAIT: Duration = Duration::from_secs(1);
+/// How long the creation or deletion of a container waits for its account to be updated.
+const SYNC_WAIT: Duration = Duration::from_secs(1);
 
-pub(super) struct Outbox {
-    lead: Lead,
+pub(super) struct OutboxWorker {
+    leader: PartitionLeader,
     applied: watch::Receiver<u64>,
     /// Whether the outbox was found empty, and nothing was applied since.
     is_empty: bool,
 }
 
-impl Outbox {
-    pub(super) fn new(lead: Lead) -> Self {
-        Self { applied: lead.partition.applied(), lead, is_empty: false }
+impl OutboxWorker {
+    pub(super) fn new(leader: PartitionLeader) -> Self {
+        Self { applied: leader.partition.watch_applied(), leader, is_empty: false }
     }
 }
 
-impl Work for Outbox {
-    async fn step(&mut self, _: &Meter) -> Result<Next, Error> {
+impl BackgroundTask for OutboxWorker {
+    async fn step(&mut self, _: &WorkMeter) -> Result<NextStep, Error> {
         if self.is_empty {
-            self.applied.changed().await.map_err(|_| Error::unavailable("the replica stopped"))?;
+            self.applied
+                .changed()
+                .await
+                .map_err(|_| Error::unavailable("the replica has stopped"))?;
             self.is_empty = false;
-            return Ok(Next::Wait(GATHER));
+            return Ok(NextStep::Wait(BATCH_DELAY));
         }
         self.applied.mark_unchanged();
-        let delivered = self.lead.node.deliver(&self.lead.partition).await?;
+        let delivered = self.leader.node.deliver(&self.leader.partition).await?;
         self.is_empty = !delivered;
-        Ok(if delivered { Next::More } else { Next::Wait(Duration::ZERO) })
+        Ok(if delivered { NextStep::More } else { NextStep::Wait(Duration::ZERO) })
     }
 }
 
@@ -60,29 +62,29 @@ impl Node {
     /// is delivered in the background.
     pub(crate) async fn deliver_outbox(&self, partition: PartitionId) {
         let Ok(partition) = self.partition(partition) else { return };
-        let all = async { while let Ok(true) = self.deliver(partition).await {} };
-        let _ = tokio::time::timeout(WAIT, all).await;
+        let deliver_all = async { while let Ok(true) = self.deliver(partition).await {} };
+        let _ = tokio::time::timeout(SYNC_WAIT, deliver_all).await;
     }
 
-    /// Delivers what is there; false if that was nothing. A destination that cannot be reached
-    /// does not keep the others from being told.
-    async fn deliver(&self, partition: &Partition) -> Result<bool, Refusal> {
-        let mut turn = partition.turn().await;
-        let table = self.0.registry.logged()?.slots.clone();
-        let (mut after, mut any, mut refused) = (turn.outbox, false, None);
-        // An account takes states in their order only: one that missed some is told no later ones.
+    /// Delivers the pending states, and returns whether there were any. An unreachable destination does not block the
+    /// others.
+    async fn deliver(&self, partition: &Partition) -> Result<bool, RequestError> {
+        let mut cursors = partition.lock_cursors().await;
+        let slots = self.registry.logged_map()?.slots.clone();
+        let (mut after, mut any_delivered, mut failure) = (cursors.outbox, false, None);
+        // An account must receive states in order, so a destination that missed some gets no later ones.
         let mut missed = BTreeSet::new();
         loop {
             let batch = {
-                let view = partition.local();
-                if read::status(&*view).map_err(failed)?.outbox == 0 {
+                let view = partition.local_view();
+                if read::status(&*view).map_err(internal_error)?.outbox == 0 {
                     break;
                 }
-                read::outbox(&*view, after, BATCH).map_err(failed)?
+                read::outbox(&*view, after, BATCH).map_err(internal_error)?
             };
             let mut destinations: BTreeMap<PartitionId, Vec<DatedState>> = BTreeMap::new();
             for dated in batch.states {
-                let destination = table.partition_of(dated.state.account.slot());
+                let destination = slots.partition_of(dated.state.account.slot());
                 destinations.entry(destination).or_default().push(dated);
             }
             let mut indexes = Vec::new();
@@ -90,58 +92,58 @@ impl Node {
                 if missed.contains(&destination) {
                     continue;
                 }
-                let told = states.iter().map(|s| s.state.index).collect::<Vec<_>>();
-                match self.tell(partition.id(), destination, states).await {
-                    Ok(()) => indexes.extend(told),
-                    Err(refusal) => {
+                let sent = states.iter().map(|s| s.state.index).collect::<Vec<_>>();
+                match self.send_states(partition.id(), destination, states).await {
+                    Ok(()) => indexes.extend(sent),
+                    Err(error) => {
                         missed.insert(destination);
-                        refused = Some(refusal);
+                        failure = Some(error);
                     }
                 }
             }
             if !indexes.is_empty() {
-                any = true;
+                any_delivered = true;
                 let delivered = Command::OutboxDelivered { indexes };
                 partition.propose(self.now(), None, delivered).await?;
             }
             after = batch.upto;
-            if refused.is_none() {
-                turn.outbox = after;
+            if failure.is_none() {
+                cursors.outbox = after;
             }
             if !batch.more {
                 break;
             }
         }
-        refused.map_or(Ok(any), Err)
+        failure.map_or(Ok(any_delivered), Err)
     }
 
-    async fn tell(
+    async fn send_states(
         &self,
         source: PartitionId,
         destination: PartitionId,
         states: Vec<DatedState>,
-    ) -> Result<(), Refusal> {
-        let there = self.partition(destination)?;
-        if there.leads() {
-            let command = Command::take_over(there.level(), source, states);
-            there.propose(self.now(), None, command).await?;
+    ) -> Result<(), RequestError> {
+        let target = self.partition(destination)?;
+        if target.is_leader() {
+            let command = Command::apply_container_states(target.feature_level(), source, states);
+            target.propose(self.now(), None, command).await?;
             return Ok(());
         }
-        let leader = there.leader_address().ok_or_else(|| {
-            Error::unavailable(format!("partition {destination} has no leader at the moment"))
+        let leader = target.leader_address().ok_or_else(|| {
+            Error::unavailable(format!("partition {destination} currently has no leader"))
         })?;
         let mut request = tonic::Request::new(v1::UpdateAccountStatesRequest {
             source: source.0,
             partition: destination.0,
-            states: states.into_iter().map(state_to).collect(),
+            states: states.into_iter().map(state_to_proto).collect(),
         });
-        request.set_timeout(ANSWER);
-        let sent = self.0.peers.get(&leader)?.update_account(request).await;
+        request.set_timeout(DELIVERY_TIMEOUT);
+        let sent = self.peers.get(&leader)?.update_account(request).await;
         sent.map(|_| ()).map_err(|status| proto::from_status(&status).into())
     }
 }
 
-fn state_to(DatedState { state, created }: DatedState) -> message::State {
+fn state_to_proto(DatedState { state, created }: DatedState) -> message::State {
     message::State {
         index: state.index,
         account: state.account.to_string(),
@@ -157,7 +159,7 @@ fn state_to(DatedState { state, created }: DatedState) -> message::State {
     }
 }
 
-fn failed(failure: state::Failure) -> Refusal {
+fn internal_error(failure: state::Failure) -> RequestError {
     Error::internal(failure.to_string()).into()
 }
 
@@ -187,6 +189,6 @@ mod tests {
         };
         let entry =
             state::Entry { index: 0, time: u64::MAX, ahead: u64::MAX, request: None, command };
-        entry.encode(state::KEYS_LEVEL).unwrap();
+        entry.encode(model::level::ACCESS_KEYS).unwrap();
     }
 }

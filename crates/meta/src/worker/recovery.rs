@@ -1,11 +1,11 @@
-//! After a restore: finds the chunks that moved since the backup, and counts those that it does not know.
+//! After a restore: finds the chunks that have moved since the backup, and counts those that the backup does not know.
 //!
-//! A backup names chunks where they were then. A pass lists all volumes, and has each row name the chunks that
-//! are there now. Small contents that moved to packs which the backup does not know are packed anew. The pass
-//! is repeated whenever another volume answers; a new leader begins it anew. Nothing is deleted meanwhile.
+//! A backup references chunks at their old locations. A pass lists all volumes, and updates each chunk map to the
+//! chunks that exist now. Small objects that moved to packs unknown to the backup are packed again. The pass is
+//! repeated whenever another volume comes up, and a new leader restarts it. Nothing is deleted meanwhile.
 
-use super::{IDLE, Lead, compare::listing::Shelf, failed};
-use crate::volumes::known;
+use super::{IDLE, PartitionLeader, internal_error, reconcile::listing::VolumeArea};
+use crate::node::chunk_rpc::find_volume;
 use model::{
     Administrative, BlobId, ChunkName, ClusterMap, ContainerId, Error, ErrorKind, Label, Liveness,
     Recovery, RecoveryPass, Remains, SYSTEM_ACCOUNT, VolumeId,
@@ -13,156 +13,171 @@ use model::{
 use proto::v1;
 use state::{
     Command,
-    read::{self, Stray},
+    read::{self, StrayChunk},
 };
 use std::{collections::BTreeSet, time::Duration};
 use tokio::time::Instant;
-use work::{Meter, Next, Work};
+use work::{BackgroundTask, NextStep, WorkMeter};
 
-/// A pass begins when no further volume has come for so long.
-const GATHER: Duration = Duration::from_secs(3);
+/// A pass starts once the set of volumes that are up has been stable for this long.
+const SETTLE_TIME: Duration = Duration::from_secs(3);
 
 /// The time between passes while a pack cannot be read.
-const RETRY: Duration = Duration::from_secs(30);
+const RETRY_DELAY: Duration = Duration::from_secs(30);
 
-/// Rows in one command: each takes a kilobyte at most.
-const COMMAND_ROWS: usize = 200;
+/// Metachunks per command. Each needs at most a kilobyte.
+const METACHUNKS_PER_COMMAND: usize = 200;
 
-/// Younger blobs that lack chunks are taken for uploads under way, in milliseconds. Whole ones count at any age: the
-/// old nodes may have written until a moment ago.
-const UPLOADING: u64 = 60_000;
+/// An incomplete blob younger than this many milliseconds counts as an upload in progress. A complete blob counts at
+/// any age, because the old nodes may have written until a moment ago.
+const UPLOAD_WINDOW_MILLIS: u64 = 60_000;
 
-pub(super) struct Adopter {
-    lead: Lead,
+pub(super) struct RecoveryWorker {
+    leader: PartitionLeader,
     up: BTreeSet<VolumeId>,
-    /// Since when these are up, or a pass has ended.
+    /// When `up` last changed, or the last pass finished.
     since: Instant,
-    /// The pass under way, and its next blob.
-    walk: Option<(RecoveryPass, BlobId)>,
+    /// The pass in progress, and its next blob.
+    current_pass: Option<(RecoveryPass, BlobId)>,
 }
 
-impl Work for Adopter {
-    async fn step(&mut self, _: &Meter) -> Result<Next, Error> {
-        let Some(recovery) = self.lead.partition.recovery() else { return Ok(IDLE) };
-        let map = self.lead.node.0.registry.map()?;
-        let Some((mut pass, from)) = self.walk.clone() else {
+impl BackgroundTask for RecoveryWorker {
+    async fn step(&mut self, _: &WorkMeter) -> Result<NextStep, Error> {
+        let Some(recovery) = self.leader.partition.recovery() else { return Ok(IDLE) };
+        let map = self.leader.node.registry.map()?;
+        let Some((mut pass, from)) = self.current_pass.clone() else {
             let is_due = self.is_due(&map, &recovery);
-            self.walk = is_due.then(|| {
+            self.current_pass = is_due.then(|| {
                 (RecoveryPass { volumes: self.up.clone(), ..RecoveryPass::default() }, BlobId::NONE)
             });
-            return Ok(if self.walk.is_some() { Next::More } else { IDLE });
+            return Ok(if self.current_pass.is_some() { NextStep::More } else { IDLE });
         };
-        match self.lead.recover(&map, &recovery, &mut pass, from).await? {
-            Some(next) => self.walk = Some((pass, next)),
+        match self.leader.recover_next_blobs(&map, &recovery, &mut pass, from).await? {
+            Some(next) => self.current_pass = Some((pass, next)),
             None => {
-                tracing::info!(partition = %self.lead.partition.id(), ?pass, "the volumes are searched");
-                self.lead.propose(Command::RecordRecovery(pass)).await?;
-                self.lead.node.0.board.counts.note_change(self.lead.partition.id());
-                (self.walk, self.since) = (None, Instant::now());
+                tracing::info!(partition = %self.leader.partition.id(), ?pass, "finished searching the volumes for the recovery");
+                self.leader.propose(Command::RecordRecovery(pass)).await?;
+                self.leader.node.workers.census.note_change(self.leader.partition.id());
+                (self.current_pass, self.since) = (None, Instant::now());
             }
         }
-        Ok(Next::More)
+        Ok(NextStep::More)
     }
 }
 
-impl Adopter {
-    pub(super) fn new(lead: Lead) -> Self {
-        Self { lead, up: BTreeSet::new(), since: Instant::now(), walk: None }
+impl RecoveryWorker {
+    pub(super) fn new(leader: PartitionLeader) -> Self {
+        Self { leader, up: BTreeSet::new(), since: Instant::now(), current_pass: None }
     }
 
     fn is_due(&mut self, map: &ClusterMap, recovery: &Recovery) -> bool {
-        let up =
-            map.volumes.iter().filter(|it| it.liveness == Liveness::Up).map(|it| it.id).collect();
+        let up = map
+            .volumes
+            .iter()
+            .filter(|volume| volume.liveness == Liveness::Up)
+            .map(|volume| volume.id)
+            .collect();
         if self.up != up {
             (self.up, self.since) = (up, Instant::now());
         }
-        let is_wanted = match &recovery.pass {
+        let is_needed = match &recovery.pass {
             Some(last) => {
                 !self.up.is_subset(&last.volumes)
-                    || (last.unread_packs > 0 && self.since.elapsed() >= RETRY)
+                    || (last.unread_packs > 0 && self.since.elapsed() >= RETRY_DELAY)
             }
             None => {
                 !self.up.is_empty()
-                    || map.volumes.iter().all(|it| it.administrative == Administrative::Out)
+                    || map.volumes.iter().all(|volume| volume.administrative == Administrative::Out)
             }
         };
-        is_wanted && self.since.elapsed() >= GATHER
+        is_needed && self.since.elapsed() >= SETTLE_TIME
     }
 }
 
-impl Lead {
-    /// Looks at the next blobs, and answers the first one behind them.
-    async fn recover(
+impl PartitionLeader {
+    /// Processes the next blobs, and returns the blob at which to continue.
+    async fn recover_next_blobs(
         &self,
         map: &ClusterMap,
         recovery: &Recovery,
         pass: &mut RecoveryPass,
         from: BlobId,
     ) -> Result<Option<BlobId>, Error> {
-        let volumes = map.volumes.iter().filter(|it| it.exists());
-        let Some(held) = self.list(map, volumes, Shelf::Chunks, from).await else {
+        let volumes = map.volumes.iter().filter(|volume| volume.exists());
+        let Some(listing) = self.list_chunks(map, volumes, VolumeArea::Chunks, from).await else {
             return Ok(None);
         };
-        pass.volumes.retain(|id| held.volumes.contains(id));
-        let mut found = self.compare(held.clone()).await?;
+        pass.volumes.retain(|id| listing.volumes.contains(id));
+        let mut reconciled = self.reconcile_listing(listing.clone()).await?;
         let adoptions =
-            read::adoptions(&*self.partition.local(), &held, &found.strays).map_err(failed)?;
+            read::adoptions(&*self.partition.local_view(), &listing, &reconciled.strays)
+                .map_err(internal_error)?;
         if !adoptions.is_empty() {
-            for rows in adoptions.chunks(COMMAND_ROWS) {
-                self.propose(Command::Adopt(rows.to_vec())).await?;
+            for batch in adoptions.chunks(METACHUNKS_PER_COMMAND) {
+                self.propose(Command::Adopt(batch.to_vec())).await?;
             }
-            found = self.compare(read::Held { to: found.next, ..held }).await?;
+            reconciled = self
+                .reconcile_listing(read::ListedChunks { to: reconciled.next, ..listing })
+                .await?;
         }
-        pass.chunks += found.seen.values().sum::<u64>();
-        for (remains, chunks) in self.unclaimed(map, recovery, &found.strays).await? {
+        pass.chunks += reconciled.seen.values().sum::<u64>();
+        for (remains, chunks) in self.unclaimed_blobs(map, recovery, &reconciled.strays).await? {
             pass.unclaimed += chunks;
-            match self.search(&remains, recovery).await {
+            match self.salvage_blob(&remains, recovery).await {
                 Ok(containers) if self.is_any_locked(&containers)? => pass.locked += chunks,
                 Ok(_) => {}
                 Err(error) => {
-                    tracing::warn!(blob = %remains.extent.blob, %error, "an unclaimed blob is not searched");
+                    tracing::warn!(blob = %remains.extent.blob, %error, "cannot search an unclaimed blob");
                     pass.unread_packs += 1;
                 }
             }
         }
-        for Stray { chunk, volume, .. } in &found.strays {
-            if read::blob_owner(&*self.partition.local(), &chunk.blob).map_err(failed)?.is_some() {
-                self.node.0.repairs.spares.add(*chunk, *volume);
+        for StrayChunk { chunk, volume, .. } in &reconciled.strays {
+            if read::blob_owner(&*self.partition.local_view(), &chunk.blob)
+                .map_err(internal_error)?
+                .is_some()
+            {
+                self.node.repairs.last_copies.add(*chunk, *volume);
             }
         }
-        pass.missing += self.confirm_damage(&found.unlisted).await?.lost.len() as u64;
-        Ok(found.next)
+        pass.missing += self.confirm_damage(&reconciled.unlisted).await?.lost.len() as u64;
+        Ok(reconciled.next)
     }
 
-    /// The blobs among strays that the backup does not know, each with the number of its chunks.
-    pub(crate) async fn unclaimed(
+    /// The blobs among `strays` that are unknown to the backup, each with its number of chunks.
+    pub(crate) async fn unclaimed_blobs(
         &self,
         map: &ClusterMap,
         recovery: &Recovery,
-        strays: &[Stray],
+        strays: &[StrayChunk],
     ) -> Result<Vec<(Remains, u64)>, Error> {
-        let before =
-            (recovery.began / 1000).max((self.log_time() / 1000).saturating_sub(UPLOADING));
-        let (view, mut unclaimed) = (self.partition.local(), Vec::new());
-        let strays: Vec<_> = strays.iter().map(|it| (it.chunk, it.volume)).collect();
+        let cutoff_millis = (recovery.began / 1000)
+            .max((self.log_time() / 1000).saturating_sub(UPLOAD_WINDOW_MILLIS));
+        let (view, mut unclaimed) = (self.partition.local_view(), Vec::new());
+        let strays: Vec<_> = strays.iter().map(|stray| (stray.chunk, stray.volume)).collect();
         let blobs: Vec<_> = strays.chunk_by(|a, b| a.0.blob == b.0.blob).collect();
         for chunks in blobs {
-            let is_old = chunks.iter().any(|(chunk, _)| chunk.write.millis() < before);
-            if read::is_unclaimed(&*view, &chunks[0].0.blob, recovery).map_err(failed)? {
+            let is_old = chunks.iter().any(|(chunk, _)| chunk.write.millis() < cutoff_millis);
+            if read::is_unclaimed(&*view, &chunks[0].0.blob, recovery).map_err(internal_error)? {
                 let remains =
-                    Remains::gather(chunks, |chunk, volume| self.label(map, chunk, volume)).await?;
-                // A stored backup does not know itself.
-                let is_of_users = |it: &Remains| {
-                    it.extent.blob.is_pack() || it.label.account.as_str() != SYSTEM_ACCOUNT
+                    Remains::gather(chunks, |chunk, volume| self.read_label(map, chunk, volume))
+                        .await?;
+                // Skip the blob of a backup stored in the cluster: no backup contains its own blob, so it is always
+                // unknown.
+                let is_user_data = |remains: &Remains| {
+                    remains.extent.blob.is_pack()
+                        || remains.label.account.as_str() != SYSTEM_ACCOUNT
                 };
-                let remains = remains.filter(|it| is_old || it.written().is_some());
-                unclaimed.extend(remains.filter(is_of_users).map(|it| (it, chunks.len() as u64)));
+                let remains = remains.filter(|remains| is_old || remains.written().is_some());
+                unclaimed.extend(
+                    remains.filter(is_user_data).map(|remains| (remains, chunks.len() as u64)),
+                );
             }
         }
         Ok(unclaimed)
     }
 
-    async fn label(
+    async fn read_label(
         &self,
         map: &ClusterMap,
         chunk: ChunkName,
@@ -171,20 +186,19 @@ impl Lead {
         let request = v1::VerifyChunkRequest { volume: volume.0, chunk: chunk.to_string() };
         match self
             .node
-            .ask_volume(
-                known(map, volume)?,
-                |mut it| async move { it.describe_chunk(request).await },
-            )
+            .call_volume(find_volume(map, volume)?, |mut server| async move {
+                server.describe_chunk(request).await
+            })
             .await
         {
-            Ok(answer) => answer.label.map(Label::try_from).transpose(),
+            Ok(response) => response.label.map(Label::try_from).transpose(),
             Err(error) if error.kind == ErrorKind::Unavailable => Err(error),
             Err(_) => Ok(None),
         }
     }
 
-    /// Saves the small contents of the backup that are in a blob. Answers the containers of the other contents.
-    async fn search(
+    /// Salvages the backup's small objects from a blob. Returns the containers of the blob's other objects.
+    async fn salvage_blob(
         &self,
         blob: &Remains,
         recovery: &Recovery,
@@ -194,17 +208,20 @@ impl Lead {
             |only| self.node.recover_pack(&self.partition, extent.clone(), only, recovery.began);
         if extent.blob.is_pack() {
             blob.written().ok_or_else(|| {
-                Error::unavailable("too few of its chunks are on the volumes that answer")
+                Error::unavailable("too few of its chunks are on volumes that respond")
             })?;
             return recover(None).await;
         }
-        // A small content gets chunks of its own for an append, and for an old client.
+        // A small object may have been moved to its own chunks since the backup, for an append or for an old client.
         let container = ContainerId::of(&label.account, &label.container);
-        let small = read::small_content(&*self.partition.local(), &container, &label.object, None)
-            .ok()
-            .flatten();
-        if let Some(content) = small.filter(|it| it.size == extent.length()) {
-            recover(Some(content)).await?;
+        let small =
+            read::small_object(&*self.partition.local_view(), &container, &label.object, None)
+                .ok()
+                .flatten();
+        if let Some(small_object) =
+            small.filter(|small_object| small_object.size == extent.length())
+        {
+            recover(Some(small_object)).await?;
         }
         Ok([container].into())
     }
@@ -212,8 +229,9 @@ impl Lead {
     fn is_any_locked(&self, containers: &BTreeSet<ContainerId>) -> Result<bool, Error> {
         for id in containers {
             let container =
-                read::find_container(&*self.node.of_container(id)?.local(), id).map_err(failed)?;
-            if container.is_some_and(|it| it.lock.is_some()) {
+                read::find_container(&*self.node.partition_for_container(id)?.local_view(), id)
+                    .map_err(internal_error)?;
+            if container.is_some_and(|container| container.lock.is_some()) {
                 return Ok(true);
             }
         }

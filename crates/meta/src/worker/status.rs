@@ -1,44 +1,51 @@
-//! This node's report on itself, on its replicas and on the volumes it hears.
+//! This node's report on itself, its replicas, and the volumes that send it heartbeats.
 
-use crate::{node::Node, partition::Partition};
+mod message;
+
+pub(crate) use message::status_to_proto;
+
+use super::PartitionLeader;
+use crate::{consensus::partition::Partition, node::Node};
 use diagnosis::{
-    DiskStatus, NodeStatus, Problem, RepairStatus, ReplicaStatus, Report, SearchStatus,
+    DiskStatus, NodeStatus, Problem, RepairStatus, ReplicaStatus, SearchStatus, StatusResponse,
     WaitingStatus,
 };
-use model::{ClusterMap, Error, NodeId, PartitionId, PartitionTable, PolicyName};
-use state::{
-    FEATURE_LEVEL,
-    read::{self, VolumeScan},
-};
+use model::{ClusterMap, Error, Liveness, NodeId, PartitionId, PartitionTable, PolicyName, level};
+use state::read::{self, VolumeScan};
 
-/// Entries of a repair queue that are looked through for chunks of lost volumes: the status is
-/// asked for every second, and a volume that is all but empty is what the exact number is for.
-const MAX_LOOKED_AT: usize = 256;
+/// Maximum repair queue entries scanned for chunks of lost volumes. The status is requested every second, and the exact
+/// number matters only when a volume is almost empty.
+const MAX_SCANNED: usize = 256;
 
 impl Node {
     /// The status of this node.
     pub(crate) fn status(&self) -> Result<NodeStatus, Error> {
-        let reserve = self.0.config.reserve_bytes;
-        let disk = self.0.room.seen();
-        let hangs = self.0.standing.hang().is_on();
-        let disk = disk.map(|room| DiskStatus { free: room.free, reserve, low: room.low, hangs });
-        let replicas = self.0.partitions.values().map(|partition| self.replica_status(partition));
+        let reserve = self.config.reserve_bytes;
+        let disk = self.space.last_measurement();
+        let hangs = self.admission.hang_detector().is_hung();
+        let disk = disk.map(|space| DiskStatus {
+            free: space.free,
+            reserve,
+            low: space.shortage.is_some(),
+            hangs,
+        });
+        let replicas = self.partitions.values().map(|partition| self.replica_status(partition));
         Ok(NodeStatus {
             id: self.id(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             replicas: replicas.collect::<Result<_, Error>>()?,
-            unheard: self.0.registry.unheard().unwrap_or_default(),
+            unheard: self.registry.without_heartbeat().unwrap_or_default(),
             disk,
-            left_out: self.0.registry.left_out(),
-            highest_level: FEATURE_LEVEL,
-            trouble: self.trouble(),
+            left_out: self.registry.unserved(),
+            highest_level: level::HIGHEST,
+            trouble: self.unavailable_reason(),
             recovering: self.directory().recovery().is_some(),
         })
     }
 
-    /// The problems of the cluster that this node knows of, a sentence each.
+    /// The cluster problems known to this node, one sentence each.
     pub fn problems(&self) -> Vec<String> {
-        let (Ok(status), Ok(map)) = (self.status(), self.0.registry.map()) else {
+        let (Ok(status), Ok(map)) = (self.status(), self.registry.map()) else {
             return Vec::new();
         };
         known_problems(&status, &map).into_iter().map(|problem| problem.text).collect()
@@ -46,7 +53,7 @@ impl Node {
 
     fn replica_status(&self, partition: &Partition) -> Result<ReplicaStatus, Error> {
         let metrics = partition.metrics();
-        let queues = read::status(&*partition.local()).map_err(failed)?;
+        let summary = read::status(&*partition.local_view()).map_err(internal_error)?;
         Ok(ReplicaStatus {
             partition: partition.id(),
             state: format!("{:?}", metrics.state).to_lowercase(),
@@ -55,46 +62,48 @@ impl Node {
             last_log: metrics.last_log_index.unwrap_or(0),
             applied: metrics.last_applied.map_or(0, |id| id.index),
             snapshot: metrics.snapshot.map_or(0, |id| id.index),
-            deletions_queued: queues.deletions,
-            repairs_queued: queues.repairs,
-            repairs: partition.leads().then(|| self.repair_status(partition.id())),
-            searches: self.search_statuses(partition)?,
-            level: queues.feature_level,
+            deletions_queued: summary.deletions,
+            repairs_queued: summary.repairs,
+            repairs: partition.is_leader().then(|| self.repair_status(partition.id())),
+            searches: self.with_examinations(partition, self.search_statuses(partition)?)?,
+            level: summary.feature_level,
             policies: self.policies_in_use(partition)?,
-            waiting: self.waiting_status(partition, &queues.small)?,
+            waiting: self.unpacked_status(partition, &summary.small)?,
         })
     }
 
-    fn waiting_status(
+    fn unpacked_status(
         &self,
         partition: &Partition,
         small: &read::SmallCounters,
     ) -> Result<Option<WaitingStatus>, Error> {
-        if small.waiting == 0 {
+        if small.unpacked == 0 {
             return Ok(None);
         }
-        let oldest = read::oldest_waiting(&*partition.local()).map_err(failed)?;
-        let failure = self.pack_failures().pop().filter(|_| partition.leads());
+        let oldest = read::oldest_unpacked(&*partition.local_view()).map_err(internal_error)?;
+        let failure = self.pack_failures().pop().filter(|_| partition.is_leader());
         Ok(oldest.map(|since| WaitingStatus {
-            contents: small.waiting,
-            bytes: small.waiting_bytes,
+            contents: small.unpacked,
+            bytes: small.unpacked_bytes,
             oldest_seconds: partition.time(self.now()).saturating_sub(since) / 1_000_000,
             trouble: failure
-                .map(|(policy, why)| format!("a pack of policy {policy} failed: {why}")),
+                .map(|(policy, why)| format!("writing a pack of policy {policy} failed: {why}")),
         }))
     }
 
     fn policies_in_use(&self, partition: &Partition) -> Result<Vec<PolicyName>, Error> {
-        match partition.leads() {
-            true => self.0.policies.look(partition.id(), &*partition.local()).map_err(failed),
+        match partition.is_leader() {
+            true => {
+                self.policies.scan(partition.id(), &*partition.local_view()).map_err(internal_error)
+            }
             false => Ok(Vec::new()),
         }
     }
 
     fn repair_status(&self, partition: PartitionId) -> RepairStatus {
-        let progress = self.0.repairs.progress(partition);
-        let (counts, bytes_per_second) = progress.now();
-        let (without_target, unreadable) = progress.stuck();
+        let progress = self.repairs.progress(partition);
+        let (counts, bytes_per_second) = progress.current();
+        let (without_target, unreadable) = progress.stuck_counts();
         RepairStatus {
             repaired: counts.repaired,
             failed: counts.failed,
@@ -103,23 +112,58 @@ impl Node {
             active: counts.active,
             postponed: counts.postponed,
             paused: counts.paused,
-            trouble: counts.trouble,
+            trouble: counts.last_error,
             without_target,
             unreadable,
         }
     }
 
-    /// The searches, all by one view: a chunk that a search has found is in the queue.
+    /// Adds a search for each suspect volume that is up, if this node leads the partition.
+    fn with_examinations(
+        &self,
+        partition: &Partition,
+        mut searches: Vec<SearchStatus>,
+    ) -> Result<Vec<SearchStatus>, Error> {
+        if partition.id() == PartitionId::DIRECTORY || !partition.is_leader() {
+            return Ok(searches);
+        }
+        let leader = PartitionLeader { node: self.clone(), partition: partition.clone() };
+        for volume in leader.suspects()?.into_keys() {
+            if self
+                .registry
+                .map()?
+                .volume(volume)
+                .is_some_and(|volume| volume.liveness == Liveness::Up)
+                && searches.iter().all(|search| search.volume != volume)
+            {
+                let (permille, versions, chunks, left) = (0, 0, 0, 0);
+                let (done, more) = (false, false);
+                searches.push(SearchStatus {
+                    volume,
+                    done,
+                    permille,
+                    versions,
+                    chunks,
+                    left,
+                    more,
+                });
+            }
+        }
+        Ok(searches)
+    }
+
+    /// The progress of all searches. They are read from one view, so every chunk that a search has found is in the
+    /// queue.
     fn search_statuses(&self, partition: &Partition) -> Result<Vec<SearchStatus>, Error> {
-        let view = partition.local();
-        let scans = read::volume_scans(&*view).map_err(failed)?;
+        let view = partition.local_view();
+        let scans = read::volume_scans(&*view).map_err(internal_error)?;
         if scans.is_empty() {
             return Ok(Vec::new());
         }
-        let slots = self.0.registry.logged()?.slots.clone();
-        let queued = read::status(&*view).map_err(failed)?.repairs;
-        let looked_at = if partition.leads() { MAX_LOOKED_AT } else { 0 };
-        let left = read::queued_chunks(&*view, looked_at).map_err(failed)?;
+        let slots = self.registry.logged_map()?.slots.clone();
+        let queued = read::status(&*view).map_err(internal_error)?.repairs;
+        let scanned = if partition.is_leader() { MAX_SCANNED } else { 0 };
+        let left = read::queued_chunks(&*view, scanned).map_err(internal_error)?;
         let search = |scan: VolumeScan| SearchStatus {
             volume: scan.volume,
             done: scan.finished.is_some(),
@@ -127,7 +171,7 @@ impl Node {
             versions: scan.versions,
             chunks: scan.found,
             left: left.get(&scan.volume).copied().unwrap_or(0),
-            more: queued > looked_at as u64,
+            more: queued > scanned as u64,
         };
         Ok(scans.into_iter().map(search).collect())
     }
@@ -135,11 +179,11 @@ impl Node {
 
 /// The problems that follow from the map and from the status of one node.
 pub(crate) fn known_problems(status: &NodeStatus, map: &ClusterMap) -> Vec<Problem> {
-    diagnosis::problems(map, &[Report { node: status.id, status: Ok(status) }])
+    diagnosis::problems(map, &[StatusResponse { node: status.id, status: Ok(status) }])
 }
 
-/// How far a search is, in thousandths: containers are spread over the slots evenly, and the
-/// search goes through them in their order. Parts of uploads and packs are the last thousandth.
+/// The progress of a search, in thousandths. Containers are spread evenly over the slots, and the search visits the
+/// slots in order. Multipart upload parts and packs count as the last thousandth.
 fn permille(scan: &VolumeScan, slots: &PartitionTable, partition: PartitionId) -> u32 {
     if scan.finished.is_some() {
         return 1000;
@@ -150,15 +194,15 @@ fn permille(scan: &VolumeScan, slots: &PartitionTable, partition: PartitionId) -
     let Some(at) = scan.cursor.as_ref().map(|cursor| cursor.container.slot()) else { return 0 };
     let ranges = slots.ranges();
     let ends = ranges.iter().skip(1).map(|(first, _)| u32::from(first.0)).chain([65_536]);
-    let (mut behind, mut all) = (0, 0);
+    let (mut scanned_slots, mut total_slots) = (0, 0);
     for ((first, _), end) in ranges.iter().zip(ends).filter(|((_, id), _)| *id == partition) {
         let first = u32::from(first.0);
-        all += end - first;
-        behind += u32::from(at.0).clamp(first, end) - first;
+        total_slots += end - first;
+        scanned_slots += u32::from(at.0).clamp(first, end) - first;
     }
-    (u64::from(behind) * 1000).checked_div(all.into()).unwrap_or(0) as u32
+    (u64::from(scanned_slots) * 1000).checked_div(total_slots.into()).unwrap_or(0) as u32
 }
 
-fn failed(failure: state::Failure) -> Error {
+fn internal_error(failure: state::Failure) -> Error {
     Error::internal(failure.to_string())
 }

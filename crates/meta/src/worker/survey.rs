@@ -1,6 +1,7 @@
-//! This node's report on its background work, and those of all nodes together.
+//! This node's report on its background work, and the combined report of all nodes.
 
-use crate::{node::Node, worker::Lead};
+use super::PartitionLeader;
+use crate::node::Node;
 use diagnosis::Survey;
 use futures::future::join_all;
 use model::{Error, PartitionId, Upkeep};
@@ -8,39 +9,44 @@ use proto::v1;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// How long another node may take to answer from its memory.
-const PATIENCE: Duration = Duration::from_secs(3);
+/// Timeout for another node's report, which it serves from memory.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Node {
     /// The data partitions that this node leads.
-    pub(crate) fn leads(&self) -> impl Iterator<Item = Lead> {
-        let led =
-            self.0.partitions.values().filter(|it| it.id() != PartitionId::DIRECTORY && it.leads());
-        led.map(|partition| Lead { node: self.clone(), partition: partition.clone() })
+    pub(crate) fn led_partitions(&self) -> impl Iterator<Item = PartitionLeader> {
+        let led = self
+            .partitions
+            .values()
+            .filter(|partition| partition.id() != PartitionId::DIRECTORY && partition.is_leader());
+        led.map(|partition| PartitionLeader { node: self.clone(), partition: partition.clone() })
     }
 
     /// The report of this node.
-    pub(crate) fn upkeep(&self) -> Result<Upkeep, Error> {
+    pub(crate) fn worker_report(&self) -> Result<Upkeep, Error> {
         Ok(Upkeep {
             time: self.time(),
-            settings: (*self.0.registry.settings()).clone(),
-            workers: self.0.board.reports(),
-            partitions: self.leads().map(|lead| lead.report()).collect::<Result<_, _>>()?,
+            settings: (*self.registry.settings()).clone(),
+            workers: self.with_backups(self.workers.reports())?,
+            partitions: self
+                .led_partitions()
+                .map(|leader| leader.report())
+                .collect::<Result<_, _>>()?,
         })
     }
 
-    /// The map, and the reports of all nodes that answer.
+    /// The map, and the reports of all nodes that respond.
     pub(crate) async fn survey(&self) -> Result<Survey, Error> {
-        let map = self.0.registry.map()?;
-        let ask = async |address: &str| {
-            let mut peer = self.0.peers.upkeep(address).ok()?;
-            let answer =
-                timeout(PATIENCE, peer.get_upkeep(v1::GetUpkeepRequest { count: false })).await;
-            Upkeep::try_from(answer.ok()?.ok()?.into_inner()).ok()
+        let map = self.registry.map()?;
+        let fetch = async |address: &str| {
+            let mut peer = self.peers.maintenance(address).ok()?;
+            let response =
+                timeout(REPORT_TIMEOUT, peer.get_upkeep(v1::GetUpkeepRequest::default())).await;
+            Upkeep::try_from(response.ok()?.ok()?.into_inner()).ok()
         };
         let others = map.nodes.iter().filter(|node| node.id != self.id());
-        let answers = join_all(others.map(|node| ask(&node.address))).await;
-        let reports = [self.upkeep()?].into_iter().chain(answers.into_iter().flatten());
+        let responses = join_all(others.map(|node| fetch(&node.address))).await;
+        let reports = [self.worker_report()?].into_iter().chain(responses.into_iter().flatten());
         Ok(Survey::new(map, reports.collect()))
     }
 }

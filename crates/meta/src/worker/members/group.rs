@@ -1,72 +1,84 @@
-//! Brings one group to the nodes and voters that the directory wants.
+//! Changes the membership of one Raft group to match the member list in partition 0 (`PartitionId::DIRECTORY`).
 
 use crate::{
-    circle::Circle,
-    partition::{DEADLINE, Partition},
-    worker::{IDLE, Lead},
+    consensus::partition::{DEADLINE, Partition},
+    peers::peer_set::PeerSet,
+    worker::{IDLE, PartitionLeader},
 };
 use model::{Error, Members, PartitionId};
 use openraft::{BasicNode, ChangeMembers};
 use std::collections::{BTreeMap, BTreeSet};
-use work::{Meter, Next, Work};
+use work::{BackgroundTask, NextStep, WorkMeter};
 
-type Change = ChangeMembers<u64, BasicNode>;
+type MembershipChange = ChangeMembers<u64, BasicNode>;
 
-pub(in crate::worker) struct Group(pub(in crate::worker) Lead);
+pub(in crate::worker) struct GroupWorker {
+    pub(in crate::worker) leader: PartitionLeader,
+}
 
-impl Work for Group {
-    async fn step(&mut self, _: &Meter) -> Result<Next, Error> {
-        let Lead { node, partition } = &self.0;
-        if self.next()?.is_none() {
+impl BackgroundTask for GroupWorker {
+    async fn step(&mut self, _: &WorkMeter) -> Result<NextStep, Error> {
+        let PartitionLeader { node, partition } = &self.leader;
+        if self.pending_change()?.is_none() {
             return Ok(IDLE);
         }
-        // An old copy of the directory would have the group changed back.
+        // A stale replica of partition 0 would revert the group's membership.
         node.catch_up(node.directory()).await?;
-        let Some(change) = self.next()? else { return Ok(IDLE) };
-        tracing::info!(partition = %partition.id(), ?change, "changing the members of a group");
+        let Some(change) = self.pending_change()? else { return Ok(IDLE) };
+        tracing::info!(partition = %partition.id(), ?change, "changing the membership of a partition");
         match tokio::time::timeout(DEADLINE, partition.raft().change_membership(change, true)).await
         {
-            Ok(Ok(_)) => Ok(Next::More),
+            Ok(Ok(_)) => Ok(NextStep::More),
             Ok(Err(error)) => Err(Error::unavailable(error.to_string())),
-            Err(_) => Err(Error::unavailable("no quorum took the change of members")),
+            Err(_) => {
+                Err(Error::unavailable("the membership change did not reach a quorum in time"))
+            }
         }
     }
 }
 
-impl Group {
-    fn next(&self) -> Result<Option<Change>, Error> {
-        let Lead { node, partition } = &self.0;
-        let members = node.0.registry.members()?;
+impl GroupWorker {
+    fn pending_change(&self) -> Result<Option<MembershipChange>, Error> {
+        let PartitionLeader { node, partition } = &self.leader;
+        let members = node.registry.members()?;
         let is_done = |other: &Partition| {
             other.id() == PartitionId::DIRECTORY
                 || other
-                    .settled_circle()
-                    .is_some_and(|circle| next_change(&members, &circle).is_none())
+                    .settled_peer_set()
+                    .is_some_and(|peer_set| next_change(&members, &peer_set).is_none())
         };
-        let may_drop =
-            || partition.id() != PartitionId::DIRECTORY || node.0.partitions.values().all(is_done);
-        let change = next_change(&members, &partition.circle());
-        Ok(change.filter(|change| !matches!(change, Change::RemoveNodes(_)) || may_drop()))
+        // Partition 0 removes a node last, after all other partitions have finished their changes.
+        let may_remove_nodes =
+            || partition.id() != PartitionId::DIRECTORY || node.partitions.values().all(is_done);
+        let change = next_change(&members, &partition.peer_set());
+        Ok(change.filter(|change| {
+            !matches!(change, MembershipChange::RemoveNodes(_)) || may_remove_nodes()
+        }))
     }
 }
 
-fn next_change(members: &Members, circle: &Circle) -> Option<Change> {
+fn next_change(members: &Members, peer_set: &PeerSet) -> Option<MembershipChange> {
     let goal: BTreeSet<u64> = members.voters.iter().map(|id| id.0).collect();
-    let wanted = members.nodes.iter().filter(|it| !it.leaving || members.voters.contains(&it.id));
-    let wanted: BTreeMap<u64, &String> = wanted.map(|it| (it.id.0, &it.address)).collect();
-    // Nobody reads the address in a group of one.
-    if wanted.is_empty() || (wanted.len() == 1 && circle.nodes.keys().eq(wanted.keys())) {
+    let requested = members
+        .nodes
+        .iter()
+        .filter(|member| !member.leaving || members.voters.contains(&member.id));
+    let requested: BTreeMap<u64, &String> =
+        requested.map(|member| (member.id.0, &member.address)).collect();
+    // The address in a single-member group is never used.
+    if requested.is_empty() || (requested.len() == 1 && peer_set.nodes.keys().eq(requested.keys()))
+    {
         return None;
     }
-    let new = wanted.iter().filter(|(id, address)| circle.nodes.get(id) != Some(address));
-    let new: BTreeMap<_, _> = new.map(|(id, address)| (*id, BasicNode::new(address))).collect();
-    let gone: BTreeSet<_> =
-        circle.nodes.keys().copied().filter(|id| !wanted.contains_key(id)).collect();
-    if !new.is_empty() {
-        Some(Change::SetNodes(new))
-    } else if circle.halves != std::slice::from_ref(&goal) {
-        Some(Change::ReplaceAllVoters(goal))
+    let added = requested.iter().filter(|(id, address)| peer_set.nodes.get(id) != Some(address));
+    let added: BTreeMap<_, _> = added.map(|(id, address)| (*id, BasicNode::new(address))).collect();
+    let removed: BTreeSet<_> =
+        peer_set.nodes.keys().copied().filter(|id| !requested.contains_key(id)).collect();
+    if !added.is_empty() {
+        Some(MembershipChange::SetNodes(added))
+    } else if peer_set.voter_sets != std::slice::from_ref(&goal) {
+        Some(MembershipChange::ReplaceAllVoters(goal))
     } else {
-        (!gone.is_empty()).then_some(Change::RemoveNodes(gone))
+        (!removed.is_empty()).then_some(MembershipChange::RemoveNodes(removed))
     }
 }

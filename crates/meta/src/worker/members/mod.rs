@@ -1,15 +1,15 @@
-//! Changes the metadata nodes of a cluster while it serves.
+//! Changes the metadata nodes of a running cluster.
 //!
-//! 1. A node that joins is written into the directory, and each group's leader adds it as a learner.
-//! 2. Once enough learners have caught up, the directory's leader sets the next goal (`goal`).
-//! 3. Each group's leader changes its voters to the goal, and drops those that leave (`group`). The
-//!    directory's group drops them last, because its nodes are the ones that admit each other.
+//! 1. A joining node is recorded in the directory, and each group's leader adds it as a learner.
+//! 2. Once enough learners have caught up, the directory's leader sets the goal: the next set of voters (`goal`).
+//! 3. Each group's leader changes its voters to the goal, and drops the nodes that leave (`group`). The
+//!    directory's group drops them last, because its members are the nodes that admit each other.
 //! 4. The directory's leader removes them from the map.
 //!
-//! Every step follows from the logs, so the next leader goes on where one dies.
+//! Every step follows from the logs, so a new leader continues where the old one stopped.
 
 mod goal;
 mod group;
 pub(super) mod succession;
 
-pub(super) use {goal::Goal, group::Group};
+pub(super) use {goal::GoalWorker, group::GroupWorker};

@@ -1,96 +1,106 @@
-//! Changes of the lead that consensus alone would make late, or never.
+//! Leadership changes that Raft alone would make late, or never.
 //!
-//! A follower that hears nothing asks its leader. If that is refused at once, the leader's process is gone or
-//! leads no more, and the follower does not wait for its election time-out. A node that leads far more than its
-//! share of the groups gives one up now and then, and one that has lost its vote gives up all.
+//! A follower without recent heartbeats calls its leader. If the call fails immediately, the leader's process is gone
+//! or no longer leads, and the follower starts an election without waiting for its timeout. A node that leads far more
+//! than its share of the groups yields one from time to time. A node that is no longer a voter yields all of them.
 
 use crate::{
+    consensus::partition::Partition,
     node::{LEASE, Node},
-    partition::Partition,
 };
 use futures::future::join_all;
 use openraft::ServerState;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A node without peers looks so often whether it has got some.
-const LOOK_ALONE: Duration = Duration::from_secs(2);
+/// Interval at which a node without peers checks for new ones.
+const SOLO_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Followers stand one after the other, by rising id: the later one wins if the earlier lacks entries.
-const TURN: Duration = Duration::from_millis(200);
+/// Followers start elections this far apart, by ascending id. A later candidate wins if an earlier one lacks entries.
+const ELECTION_STAGGER: Duration = Duration::from_millis(200);
 
-/// A leader that takes longer to refuse may only be slow.
-const REFUSAL: Duration = Duration::from_millis(500);
+/// If the call to a leader takes longer than this to fail, the leader may only be slow.
+const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// How long a node leads too much before it gives up the first group, and then each further one.
-const PATIENCE: (Duration, Duration) = (Duration::from_secs(600), Duration::from_secs(60));
+/// How long a node leads too many groups before it yields the first one, and then each further one.
+const YIELD_DELAYS: (Duration, Duration) = (Duration::from_secs(600), Duration::from_secs(60));
 
-/// How long it leaves that group to the others.
-const YIELD: Duration = Duration::from_secs(4);
+/// How long the node stays out of that group's elections.
+const YIELD_DURATION: Duration = Duration::from_secs(4);
 
 pub(in crate::worker) async fn run(node: Node) {
-    let mut gives_up_at = Instant::now() + PATIENCE.0;
+    let mut yields_at = Instant::now() + YIELD_DELAYS.0;
     loop {
-        let voters = node.directory().circle().voters().len();
-        sleep(if voters > 1 { LOOK_EVERY } else { LOOK_ALONE }).await;
-        give_up_without_vote(&node);
-        node.lead_or_stand_aside();
+        let voters = node.directory().peer_set().voters().len();
+        sleep(if voters > 1 { CHECK_INTERVAL } else { SOLO_CHECK_INTERVAL }).await;
+        yield_if_not_voter(&node);
+        node.update_leadership();
         node.note_peers();
-        let silent = node.0.partitions.values().filter(|it| it.silence() > LEASE && !it.leads());
-        join_all(silent.map(|partition| succeed(&node, partition))).await;
-        match too_many(&node, voters) {
-            None => gives_up_at = Instant::now() + PATIENCE.0,
-            Some(partition) if Instant::now() >= gives_up_at => {
-                tracing::info!(partition = %partition.id(), "this node leads too many groups, and gives one up");
-                partition.yield_for(YIELD);
-                gives_up_at = Instant::now() + PATIENCE.1;
+        let silent = node
+            .partitions
+            .values()
+            .filter(|partition| partition.leader_silence() > LEASE && !partition.is_leader());
+        join_all(silent.map(|partition| elect_if_leader_is_gone(&node, partition))).await;
+        match excess_partition(&node, voters) {
+            None => yields_at = Instant::now() + YIELD_DELAYS.0,
+            Some(partition) if Instant::now() >= yields_at => {
+                tracing::info!(partition = %partition.id(), "this node leads too many partitions, and is yielding one");
+                partition.yield_for(YIELD_DURATION);
+                yields_at = Instant::now() + YIELD_DELAYS.1;
             }
             Some(_) => {}
         }
     }
 }
 
-/// The library lets a learner lead on. It would not hear of its removal from the other groups.
-fn give_up_without_vote(node: &Node) {
-    let has_no_vote = |it: &&Partition| {
-        it.settled_circle().is_some_and(|circle| !circle.voters().contains(&node.id().0))
+/// Yields the partitions in which this node is no longer a voter. Openraft would let it continue to lead as a learner,
+/// and it would never learn of its removal from the other groups.
+fn yield_if_not_voter(node: &Node) {
+    let has_no_vote = |partition: &&Partition| {
+        partition
+            .settled_peer_set()
+            .is_some_and(|peer_set| !peer_set.voters().contains(&node.id().0))
     };
-    for partition in node.0.partitions.values().filter(|it| it.leads()).filter(has_no_vote) {
-        partition.yield_for(YIELD);
+    for partition in
+        node.partitions.values().filter(|partition| partition.is_leader()).filter(has_no_vote)
+    {
+        partition.yield_for(YIELD_DURATION);
     }
 }
 
-async fn succeed(node: &Node, partition: &Partition) {
+async fn elect_if_leader_is_gone(node: &Node, partition: &Partition) {
     let Some(leader) = overdue_leader(node, partition) else { return };
-    let is_removed = !partition.circle().nodes.contains_key(&leader);
+    let is_removed = !partition.peer_set().nodes.contains_key(&leader);
     let is_gone = is_removed
-        || matches!(timeout(REFUSAL, node.read_index_of_leader(partition)).await, Ok(Err(_)));
+        || matches!(timeout(PROBE_TIMEOUT, node.read_index_of_leader(partition)).await, Ok(Err(_)));
     if is_gone && overdue_leader(node, partition) == Some(leader) {
-        // It fails only if the replica has stopped, which ends the node.
+        // This fails only if the replica has stopped, which stops the node.
         let _ = partition.raft().trigger().elect().await;
     }
 }
 
-/// The leader, if this replica may lead and it is its turn to stand.
+/// Returns the silent leader, if this replica may lead and it is its turn to start an election.
 fn overdue_leader(node: &Node, partition: &Partition) -> Option<u64> {
     let metrics = partition.metrics();
     let leader = metrics.current_leader.filter(|_| metrics.state == ServerState::Follower)?;
     let turn = partition
-        .circle()
+        .peer_set()
         .voters()
         .into_iter()
         .filter(|id| *id != leader)
-        .position(|id| partition.is_on(id))?;
-    let may_lead = node.0.standing.admitted() && !partition.stands_aside();
-    (may_lead && partition.silence() > LEASE + LOOK_EVERY + TURN * turn as u32).then_some(leader)
+        .position(|id| partition.is_on_node(id))?;
+    let may_lead = node.admission.is_admitted() && !partition.is_yielding();
+    (may_lead
+        && partition.leader_silence() > LEASE + CHECK_INTERVAL + ELECTION_STAGGER * turn as u32)
+        .then_some(leader)
 }
 
-/// A group to give up, if this node leads more than twice its share.
-fn too_many(node: &Node, voters: usize) -> Option<&Partition> {
-    let led = || node.0.partitions.values().filter(|it| it.leads());
-    if led().count() <= 2 * node.0.partitions.len().div_ceil(voters.max(1)) {
+/// A group to yield, if this node leads more than twice its share.
+fn excess_partition(node: &Node, voters: usize) -> Option<&Partition> {
+    let led = || node.partitions.values().filter(|partition| partition.is_leader());
+    if led().count() <= 2 * node.partitions.len().div_ceil(voters.max(1)) {
         return None;
     }
     led().next_back()

@@ -1,9 +1,9 @@
-//! The status of this node as a message.
+//! Converts a node's status to its protobuf message.
 
 use diagnosis::{NodeStatus, RepairStatus, ReplicaStatus, SearchStatus, WaitingStatus};
 use proto::v1::{self, node_status};
 
-pub(crate) fn status_to(status: NodeStatus) -> v1::NodeStatus {
+pub(crate) fn status_to_proto(status: NodeStatus) -> v1::NodeStatus {
     let disk = status.disk.map(|disk| node_status::Disk {
         free: disk.free,
         reserve: disk.reserve,
@@ -13,7 +13,7 @@ pub(crate) fn status_to(status: NodeStatus) -> v1::NodeStatus {
     v1::NodeStatus {
         id: status.id.0,
         version: status.version,
-        replicas: status.replicas.into_iter().map(replica_to).collect(),
+        replicas: status.replicas.into_iter().map(replica_to_proto).collect(),
         unheard: status.unheard.into_iter().map(|id| id.0).collect(),
         disk,
         left_out: status.left_out,
@@ -23,7 +23,7 @@ pub(crate) fn status_to(status: NodeStatus) -> v1::NodeStatus {
     }
 }
 
-fn replica_to(replica: ReplicaStatus) -> node_status::Replica {
+fn replica_to_proto(replica: ReplicaStatus) -> node_status::Replica {
     node_status::Replica {
         partition: replica.partition.0,
         state: replica.state,
@@ -34,20 +34,20 @@ fn replica_to(replica: ReplicaStatus) -> node_status::Replica {
         snapshot: replica.snapshot,
         deletions_queued: replica.deletions_queued,
         repairs_queued: replica.repairs_queued,
-        repairs: replica.repairs.map(repairs_to),
-        searches: replica.searches.into_iter().map(search_to).collect(),
+        repairs: replica.repairs.map(repairs_to_proto),
+        searches: replica.searches.into_iter().map(search_to_proto).collect(),
         level: replica.level,
         policies: replica.policies.iter().map(ToString::to_string).collect(),
-        waiting: replica.waiting.map(waiting_to),
+        waiting: replica.waiting.map(unpacked_to_proto),
     }
 }
 
-fn waiting_to(waiting: WaitingStatus) -> node_status::Waiting {
+fn unpacked_to_proto(waiting: WaitingStatus) -> node_status::Waiting {
     let WaitingStatus { contents, bytes, oldest_seconds, trouble } = waiting;
     node_status::Waiting { contents, bytes, oldest_seconds, trouble: trouble.unwrap_or_default() }
 }
 
-fn repairs_to(repairs: RepairStatus) -> node_status::Repairs {
+fn repairs_to_proto(repairs: RepairStatus) -> node_status::Repairs {
     node_status::Repairs {
         repaired: repairs.repaired,
         failed: repairs.failed,
@@ -62,7 +62,7 @@ fn repairs_to(repairs: RepairStatus) -> node_status::Repairs {
     }
 }
 
-fn search_to(search: SearchStatus) -> node_status::Search {
+fn search_to_proto(search: SearchStatus) -> node_status::Search {
     node_status::Search {
         volume: search.volume.0,
         done: search.done,
