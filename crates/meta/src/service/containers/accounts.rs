@@ -1,66 +1,83 @@
 //! Accounts.
 
-use super::{Services, changes_from, mismatched, read_failed};
-use crate::partition::Refusal;
-use model::{AccountName, ContainerId, ListQuery, Listing, PartitionId};
+use crate::{
+    consensus::partition::RequestError,
+    service::{
+        Services,
+        auth::properties::{self, PropertyOwner},
+        property_changes_from, read_failed, unexpected_result,
+    },
+};
+use model::{AccountName, ContainerId, ListQuery, Listing, PartitionId, Right};
 use proto::{convert::properties_from, v1};
-use state::{Answer, Command};
+use state::{Command, CommandResponse};
 
-/// Most names in one page of accounts.
+/// Maximum accounts per page.
 const MAX_PAGE: u32 = 10_000;
 
 impl Services {
-    pub(super) async fn create_account(
+    pub(crate) async fn create_account(
         &self,
         message: v1::CreateAccountRequest,
-    ) -> Result<v1::CreatedResponse, Refusal> {
+    ) -> Result<v1::CreatedResponse, RequestError> {
         let account: AccountName = message.account.parse()?;
         let properties = properties_from(message.properties)?;
-        let partition = self.0.of_account(&account)?;
+        let partition = self.node.partition_for_account(&account)?;
         let command = Command::CreateAccount { account, properties };
         match self.propose(partition, &message.request_id, command).await? {
-            Answer::Created { created } => Ok(v1::CreatedResponse { created }),
-            other => Err(mismatched(other)),
+            CommandResponse::Created { created } => Ok(v1::CreatedResponse { created }),
+            other => Err(unexpected_result(other)),
         }
     }
 
-    pub(super) async fn show_account(
+    pub(crate) async fn show_account(
         &self,
         message: v1::AccountRequest,
-    ) -> Result<v1::Account, Refusal> {
+        highest_right: Right,
+    ) -> Result<v1::Account, RequestError> {
         let account = message.account.parse()?;
-        let view = self.0.of_account(&account)?.read().await?;
-        Ok(state::read::show_account(&*view, &account).map_err(read_failed)?.into())
+        let view = self.node.partition_for_account(&account)?.linearizable_view().await?;
+        let mut record = state::read::show_account(&*view, &account).map_err(read_failed)?;
+        properties::hide_private(&mut record.properties, highest_right);
+        Ok(record.into())
     }
 
-    pub(super) async fn update_account(
+    pub(crate) async fn update_account(
         &self,
         message: v1::UpdateAccountRequest,
-    ) -> Result<v1::Empty, Refusal> {
+        highest_right: Right,
+    ) -> Result<v1::Empty, RequestError> {
         let account = message.account.parse()?;
-        let partition = self.0.of_account(&account)?;
-        let properties = changes_from(message.properties)?;
+        let partition = self.node.partition_for_account(&account)?;
+        let mut properties = property_changes_from(message.properties)?;
+        if PropertyOwner::Account.needs_narrowing(&properties, highest_right) {
+            let record =
+                state::read::show_account(&*partition.linearizable_view().await?, &account);
+            // The command reports a missing account.
+            let present = record.map(|record| record.properties).unwrap_or_default();
+            PropertyOwner::Account.narrow(&mut properties, present, highest_right);
+        }
         let command = Command::UpdateAccount { account, properties };
         self.propose(partition, &message.request_id, command).await?;
         Ok(v1::Empty {})
     }
 
-    pub(super) async fn delete_account(
+    pub(crate) async fn delete_account(
         &self,
         message: v1::DeleteAccountRequest,
-    ) -> Result<v1::Empty, Refusal> {
+    ) -> Result<v1::Empty, RequestError> {
         let account = message.account.parse()?;
-        let partition = self.0.of_account(&account)?;
+        let partition = self.node.partition_for_account(&account)?;
         let command = Command::DeleteAccount { account };
         self.propose(partition, &message.request_id, command).await?;
         Ok(v1::Empty {})
     }
 
-    pub(super) async fn list_accounts(
+    pub(crate) async fn list_accounts(
         &self,
         message: v1::ListAccountsRequest,
-    ) -> Result<v1::ListAccountsResponse, Refusal> {
-        let view = self.0.partition(PartitionId(message.partition))?.read().await?;
+    ) -> Result<v1::ListAccountsResponse, RequestError> {
+        let view = self.node.partition(PartitionId(message.partition))?.linearizable_view().await?;
         let limit = if message.limit == 0 { MAX_PAGE } else { message.limit.min(MAX_PAGE) };
         let (accounts, truncated) =
             state::read::list_accounts(&*view, &message.marker, limit).map_err(read_failed)?;
@@ -68,22 +85,22 @@ impl Services {
         Ok(v1::ListAccountsResponse { accounts, truncated })
     }
 
-    pub(super) async fn list_containers(
+    pub(crate) async fn list_containers(
         &self,
         message: v1::ListContainersRequest,
-    ) -> Result<v1::ListContainersResponse, Refusal> {
+    ) -> Result<v1::ListContainersResponse, RequestError> {
         let account = message.account.parse()?;
         let query = ListQuery::try_from(message.query.unwrap_or_default())?;
-        let view = self.0.of_account(&account)?.read().await?;
+        let view = self.node.partition_for_account(&account)?.linearizable_view().await?;
         let listing: Listing<_> =
             state::read::list_containers(&*view, &account, &query).map_err(read_failed)?;
         Ok(listing.into())
     }
 
-    pub(super) async fn find_containers(
+    pub(crate) async fn find_containers(
         &self,
         message: v1::FindContainersRequest,
-    ) -> Result<v1::FindContainersResponse, Refusal> {
+    ) -> Result<v1::FindContainersResponse, RequestError> {
         let account = match &*message.account {
             "" => None,
             account => Some(account.parse()?),
@@ -92,10 +109,10 @@ impl Services {
             [] => None,
             id => Some(ContainerId::try_from(id)?),
         };
-        let view = self.0.partition(PartitionId(message.partition))?.read().await?;
-        let (found, next) = state::read::find_containers(&*view, account.as_ref(), after.as_ref())
+        let view = self.node.partition(PartitionId(message.partition))?.linearizable_view().await?;
+        let (page, next) = state::read::find_containers(&*view, account.as_ref(), after.as_ref())
             .map_err(read_failed)?;
-        let names = found.iter().map(|(account, name)| (account.to_string(), name.to_string()));
+        let names = page.iter().map(|(account, name)| (account.to_string(), name.to_string()));
         let (accounts, containers) = names.unzip();
         let next = next.map(|id| id.0.to_vec()).unwrap_or_default();
         Ok(v1::FindContainersResponse { containers, next, accounts })

@@ -1,74 +1,78 @@
-//! Calls that go through all of a container or an account, a bounded step with each call.
+//! Calls that process a whole container or account, one bounded step per call. To *flush* a container is to delete all
+//! its objects.
 
-use super::{
-    Services, container_of, mismatched,
-    purge::{cursor_from, cursor_to},
-    read_failed,
+use super::purge::{cursor_from_proto, cursor_to_proto};
+use crate::{
+    consensus::partition::{Partition, RequestError},
+    service::{Services, parse_container, read_failed, unexpected_result},
 };
-use crate::partition::{Partition, Refusal};
 use model::{ContainerId, Frozen, JobId, RequestId};
 use proto::v1::{self, set_frozen_request as frozen};
-use state::{Answer, Command, Flush, FlushUnlocked, MAX_REMOVED, SetFrozen, read::Recount};
+use state::{
+    Command, CommandResponse, Flush, FlushUnlocked, MAX_REMOVED, SetFrozen, read::ContainerRecount,
+};
 
 impl Services {
-    pub(super) async fn flush_container(
+    pub(crate) async fn flush_container(
         &self,
         message: v1::FlushContainerRequest,
-    ) -> Result<v1::FlushResponse, Refusal> {
-        let (_, _, container) = container_of(&message.account, &message.container)?;
-        let partition = self.0.of_container(&container)?;
+    ) -> Result<v1::FlushResponse, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&container)?;
         let flush = Flush {
             container,
             incarnation: message.incarnation,
             limit: MAX_REMOVED,
-            delete_grace: self.grace(),
+            delete_grace: self.delete_grace_micros(),
         };
-        let after = message.after.map(cursor_from).transpose()?;
+        let after = message.after.map(cursor_from_proto).transpose()?;
         let after = after.and_then(|cursor| Some((cursor.object, cursor.version?)));
-        let found = state::read::find_container(&*partition.read().await?, &container);
-        let command = match found.map_err(read_failed)?.is_some_and(|found| found.lock.is_some()) {
+        let record =
+            state::read::find_container(&*partition.linearizable_view().await?, &container);
+        let command = match record.map_err(read_failed)?.is_some_and(|record| record.lock.is_some())
+        {
             true => Command::FlushUnlocked(FlushUnlocked { flush, after }),
             false => Command::Flush(flush),
         };
-        flushed(self.propose(partition, &message.request_id, command).await?)
+        flush_response(self.propose(partition, &message.request_id, command).await?)
     }
 
-    pub(super) async fn refresh_container(
+    pub(crate) async fn refresh_container(
         &self,
         message: v1::RefreshContainerRequest,
-    ) -> Result<v1::RefreshContainerResponse, Refusal> {
-        let (account, container, id) = container_of(&message.account, &message.container)?;
-        let partition = self.0.of_container(&id)?;
+    ) -> Result<v1::RefreshContainerResponse, RequestError> {
+        let (account, container, id) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&id)?;
         if message.recount {
             self.recount(partition, &message.request_id, &id).await?;
         }
         let command = Command::RefreshContainer { account, container };
         match self.propose(partition, &message.request_id, command).await? {
-            Answer::ContainerRefreshed { exists } => {
-                // The account is right when the answer goes out.
-                self.0.deliver_outbox(partition.id()).await;
+            CommandResponse::ContainerRefreshed { exists } => {
+                // Update the account before responding.
+                self.node.deliver_outbox(partition.id()).await;
                 Ok(v1::RefreshContainerResponse { exists })
             }
-            other => Err(mismatched(other)),
+            other => Err(unexpected_result(other)),
         }
     }
 
-    /// Counts what a container holds, and puts its counters right if they are not.
+    /// Recounts a container's objects and bytes, and corrects its counters if they differ.
     async fn recount(
         &self,
         partition: &Partition,
         request_id: &[u8],
         id: &ContainerId,
-    ) -> Result<(), Refusal> {
-        let view = partition.read().await?;
-        let mut recount = Recount::default();
+    ) -> Result<(), RequestError> {
+        let view = partition.linearizable_view().await?;
+        let mut recount = ContainerRecount::default();
         while !recount.step(&*view, id).map_err(read_failed)? {
             tokio::task::yield_now().await;
         }
         let Some(correction) = recount.correction(&*view, id).map_err(read_failed)? else {
             return Ok(());
         };
-        tracing::warn!(container = %id, ?correction, "the counters of a container are put right");
+        tracing::warn!(container = %id, ?correction, "correcting the counters of a bucket");
         let request_id = blake3::hash(request_id);
         let request_id = &request_id.as_bytes()[..RequestId::LEN];
         self.propose(partition, request_id, Command::CorrectCounters(correction)).await?;
@@ -78,15 +82,15 @@ impl Services {
     pub(crate) async fn set_frozen(
         &self,
         message: v1::SetFrozenRequest,
-    ) -> Result<v1::Empty, Refusal> {
-        let (_, _, container) = container_of(&message.account, &message.container)?;
-        let partition = self.0.of_container(&container)?;
+    ) -> Result<v1::Empty, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&container)?;
         let frozen = match message.frozen {
             None | Some(frozen::Frozen::Forever(false)) => Frozen::No,
             Some(frozen::Frozen::Forever(true)) => Frozen::Forever,
             Some(frozen::Frozen::Lease(lease)) => Frozen::Lease {
                 job: JobId::try_from(&lease.job[..])?,
-                until: partition.time(self.0.now()).saturating_add(lease.lasts),
+                until: partition.time(self.node.now()).saturating_add(lease.lasts),
             },
         };
         let job = message.job.map(|job| JobId::try_from(&job[..])).transpose()?;
@@ -95,43 +99,43 @@ impl Services {
         Ok(v1::Empty {})
     }
 
-    pub(super) async fn refresh_account(
+    pub(crate) async fn refresh_account(
         &self,
         message: v1::AccountStepRequest,
-    ) -> Result<v1::StepResponse, Refusal> {
+    ) -> Result<v1::StepResponse, RequestError> {
         let account = message.account.parse()?;
-        let partition = self.0.of_account(&account)?;
+        let partition = self.node.partition_for_account(&account)?;
         let command = Command::RefreshAccount { account };
         match self.propose(partition, &message.request_id, command).await? {
-            Answer::AccountRefreshed { complete } => Ok(v1::StepResponse { complete }),
-            other => Err(mismatched(other)),
+            CommandResponse::AccountRefreshed { complete } => Ok(v1::StepResponse { complete }),
+            other => Err(unexpected_result(other)),
         }
     }
 
-    pub(super) async fn flush_account(
+    pub(crate) async fn flush_account(
         &self,
         message: v1::AccountStepRequest,
-    ) -> Result<v1::StepResponse, Refusal> {
+    ) -> Result<v1::StepResponse, RequestError> {
         let account = message.account.parse()?;
-        let partition = self.0.of_account(&account)?;
+        let partition = self.node.partition_for_account(&account)?;
         let command = Command::FlushAccount { account };
         match self.propose(partition, &message.request_id, command).await? {
-            Answer::AccountFlushed { complete } => Ok(v1::StepResponse { complete }),
-            other => Err(mismatched(other)),
+            CommandResponse::AccountFlushed { complete } => Ok(v1::StepResponse { complete }),
+            other => Err(unexpected_result(other)),
         }
     }
 }
 
-/// The answer of one step of emptying a container.
-pub(super) fn flushed(answer: Answer) -> Result<v1::FlushResponse, Refusal> {
-    match answer {
-        Answer::Flushed { versions, markers, complete } => {
+/// The response to one step of emptying a container.
+pub(crate) fn flush_response(reply: CommandResponse) -> Result<v1::FlushResponse, RequestError> {
+    match reply {
+        CommandResponse::Flushed { versions, markers, complete } => {
             Ok(v1::FlushResponse { versions, markers, complete, next: None })
         }
-        Answer::Purged { versions, markers, next } => {
+        CommandResponse::Purged { versions, markers, next } => {
             let complete = next.is_none();
-            Ok(v1::FlushResponse { versions, markers, complete, next: next.map(cursor_to) })
+            Ok(v1::FlushResponse { versions, markers, complete, next: next.map(cursor_to_proto) })
         }
-        other => Err(mismatched(other)),
+        other => Err(unexpected_result(other)),
     }
 }

@@ -1,38 +1,49 @@
-//! Containers.
+//! Handlers for containers. The submodules handle accounts, bucket names and configuration, jobs, and bulk operations.
 
-use super::{Services, changes_from, container_of, mismatched, read_failed};
-use crate::partition::Refusal;
-use model::{ContainerId, ListQuery, PolicyName, RequestId, Versioning};
+pub(crate) mod accounts;
+pub(crate) mod buckets;
+pub(crate) mod bulk;
+pub(crate) mod jobs;
+pub(crate) mod purge;
+pub(crate) mod snapshot;
+
+use super::{
+    Services,
+    auth::properties::{self, PropertyOwner},
+    parse_container, property_changes_from, read_failed, unexpected_result,
+};
+use crate::consensus::partition::RequestError;
+use model::{ContainerId, ListQuery, PolicyName, RequestId, Right, Versioning};
 use proto::{
     convert::{properties_from, rules_from, versioning_from},
     v1,
 };
-use state::{Answer, Command, CreateContainer, LockContainer, UpdateContainer};
+use state::{Command, CommandResponse, CreateContainer, LockContainer, UpdateContainer};
 
 impl Services {
     /// The name of a policy, if the cluster has it.
-    fn policy_from(&self, name: &str) -> Result<PolicyName, Refusal> {
+    fn parse_known_policy(&self, name: &str) -> Result<PolicyName, RequestError> {
         let name: PolicyName = name.parse()?;
-        self.0.0.registry.logged()?.policy(&name)?;
+        self.node.registry.logged_map()?.policy(&name)?;
         Ok(name)
     }
 
     pub(crate) async fn create_container(
         &self,
         message: v1::CreateContainerRequest,
-    ) -> Result<v1::CreatedResponse, Refusal> {
+    ) -> Result<v1::CreatedResponse, RequestError> {
         let request_id = message.request_id.clone();
         let (id, new) = self.new_container(message)?;
         self.create(&id, &request_id, Command::CreateContainer(new)).await
     }
 
-    pub(super) async fn lock_container(
+    pub(crate) async fn lock_container(
         &self,
         message: v1::LockContainerRequest,
-    ) -> Result<v1::CreatedResponse, Refusal> {
+    ) -> Result<v1::CreatedResponse, RequestError> {
         let v1::LockContainerRequest { request_id, account, container, lock, create } = message;
         let lock = lock.unwrap_or_default().try_into()?;
-        let (_, _, id) = container_of(&account, &container)?;
+        let (_, _, id) = parse_container(&account, &container)?;
         let command = match create {
             Some(v1::lock_container_request::Create { policy, versioning, quota, properties }) => {
                 let versioning = versioning.or(Some(Versioning::Unlimited.number()));
@@ -55,12 +66,12 @@ impl Services {
     fn new_container(
         &self,
         message: v1::CreateContainerRequest,
-    ) -> Result<(ContainerId, CreateContainer), Refusal> {
-        let (account, container, id) = container_of(&message.account, &message.container)?;
+    ) -> Result<(ContainerId, CreateContainer), RequestError> {
+        let (account, container, id) = parse_container(&message.account, &message.container)?;
         let new = CreateContainer {
             account,
             container,
-            policy: message.policy.map(|p| self.policy_from(&p)).transpose()?,
+            policy: message.policy.map(|p| self.parse_known_policy(&p)).transpose()?,
             versioning: versioning_from(message.versioning.unwrap_or(1))?,
             quota: message.quota,
             properties: properties_from(message.properties)?,
@@ -73,49 +84,62 @@ impl Services {
         id: &ContainerId,
         request_id: &[u8],
         command: Command,
-    ) -> Result<v1::CreatedResponse, Refusal> {
-        let partition = self.0.of_container(id)?;
-        let answer = self.propose(partition, request_id, command).await?;
-        let Answer::Created { created } = answer else { return Err(mismatched(answer)) };
-        // Clients see what they made: its account lists it before the answer goes out.
-        self.0.deliver_outbox(partition.id()).await;
+    ) -> Result<v1::CreatedResponse, RequestError> {
+        let partition = self.node.partition_for_container(id)?;
+        let reply = self.propose(partition, request_id, command).await?;
+        let CommandResponse::Created { created } = reply else {
+            return Err(unexpected_result(reply));
+        };
+        // Read-your-writes: update the account's listing before responding.
+        self.node.deliver_outbox(partition.id()).await;
         Ok(v1::CreatedResponse { created })
     }
 
-    pub(super) async fn show_container(
+    pub(crate) async fn show_container(
         &self,
         message: v1::ContainerRequest,
-    ) -> Result<v1::Container, Refusal> {
+        highest_right: Right,
+    ) -> Result<v1::Container, RequestError> {
         let id = match &message.id[..] {
-            [] => container_of(&message.account, &message.container)?.2,
+            [] => parse_container(&message.account, &message.container)?.2,
             id => ContainerId::try_from(id)?,
         };
-        let view = self.0.of_container(&id)?.read().await?;
-        let shown = state::read::show_container(&*view, &id);
-        // An id does not tell the account: who is held to one sees no other's containers, nor
-        // whether there are any.
-        let held = !message.id.is_empty() && !message.account.is_empty();
-        let is_ours = |c: &model::Container| c.account.as_str() == message.account;
-        if held && !shown.as_ref().is_ok_and(is_ours) {
+        let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
+        let record = state::read::show_container(&*view, &id);
+        // An id does not reveal the account. A caller restricted to one account must not see the containers of
+        // another, or learn whether they exist.
+        let is_restricted = !message.id.is_empty() && !message.account.is_empty();
+        let is_callers = |c: &model::Container| c.account.as_str() == message.account;
+        if is_restricted && !record.as_ref().is_ok_and(is_callers) {
             return Err(transport::denied().into());
         }
-        Ok(shown.map_err(read_failed)?.into())
+        let mut record = record.map_err(read_failed)?;
+        properties::hide_private(&mut record.properties, highest_right);
+        Ok(record.into())
     }
 
-    pub(super) async fn update_container(
+    pub(crate) async fn update_container(
         &self,
         message: v1::UpdateContainerRequest,
-    ) -> Result<v1::Empty, Refusal> {
-        let (_, _, id) = container_of(&message.account, &message.container)?;
-        let partition = self.0.of_container(&id)?;
+        highest_right: Right,
+    ) -> Result<v1::Empty, RequestError> {
+        let (_, _, id) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&id)?;
         let policy = match message.policy {
             None => None,
             Some(name) if name.is_empty() => Some(None),
-            Some(name) => Some(Some(self.policy_from(&name)?)),
+            Some(name) => Some(Some(self.parse_known_policy(&name)?)),
         };
+        let mut properties = property_changes_from(message.properties)?;
+        if PropertyOwner::Container.needs_narrowing(&properties, highest_right) {
+            let record = state::read::show_container(&*partition.linearizable_view().await?, &id);
+            // The command reports a missing container.
+            let present = record.map(|record| record.properties).unwrap_or_default();
+            PropertyOwner::Container.narrow(&mut properties, present, highest_right);
+        }
         let command = Command::UpdateContainer(UpdateContainer {
             container: id,
-            properties: changes_from(message.properties)?,
+            properties,
             policy,
             versioning: message.versioning.map(versioning_from).transpose()?,
             quota: message.quota.map(|bytes| (bytes != 0).then_some(bytes)),
@@ -127,17 +151,17 @@ impl Services {
     pub(crate) async fn delete_container(
         &self,
         message: v1::DeleteContainerRequest,
-    ) -> Result<v1::Empty, Refusal> {
-        let (_, _, id) = container_of(&message.account, &message.container)?;
+    ) -> Result<v1::Empty, RequestError> {
+        let (_, _, id) = parse_container(&message.account, &message.container)?;
         self.delete_in_steps(&id, message.request_id, Command::DeleteContainer { container: id })
             .await
     }
 
-    pub(super) async fn delete_empty_container(
+    pub(crate) async fn delete_empty_container(
         &self,
         message: v1::DeleteEmptyContainerRequest,
-    ) -> Result<v1::Empty, Refusal> {
-        let (_, _, id) = container_of(&message.account, &message.container)?;
+    ) -> Result<v1::Empty, RequestError> {
+        let (_, _, id) = parse_container(&message.account, &message.container)?;
         let rules = rules_from(message.rules)?.unwrap_or_default();
         let command = Command::DeleteEmptyContainer { container: id, rules };
         self.delete_in_steps(&id, message.request_id, command).await
@@ -148,27 +172,27 @@ impl Services {
         id: &ContainerId,
         request_id: Vec<u8>,
         command: Command,
-    ) -> Result<v1::Empty, Refusal> {
-        let partition = self.0.of_container(id)?;
-        let mut answer = self.propose(partition, &request_id, command.clone()).await?;
-        // Delete markers go a bounded number at a time. Each step has an id that follows from the
-        // request's: a repetition is answered, and spares a container that was made meanwhile.
-        let mut step = request_id;
-        while let Answer::ContainerDeleted { complete: false } = answer {
-            step = blake3::hash(&step).as_bytes()[..RequestId::LEN].to_vec();
-            answer = self.propose(partition, &step, command.clone()).await?;
+    ) -> Result<v1::Empty, RequestError> {
+        let partition = self.node.partition_for_container(id)?;
+        let mut reply = self.propose(partition, &request_id, command.clone()).await?;
+        // Each step removes a bounded number of delete markers. Its id is derived from the request's, so a retry gets
+        // the recorded results, and does not delete a container that was created meanwhile.
+        let mut step_id = request_id;
+        while let CommandResponse::ContainerDeleted { complete: false } = reply {
+            step_id = blake3::hash(&step_id).as_bytes()[..RequestId::LEN].to_vec();
+            reply = self.propose(partition, &step_id, command.clone()).await?;
         }
-        self.0.deliver_outbox(partition.id()).await;
+        self.node.deliver_outbox(partition.id()).await;
         Ok(v1::Empty {})
     }
 
-    pub(super) async fn list_objects(
+    pub(crate) async fn list_objects(
         &self,
         message: v1::ListObjectsRequest,
-    ) -> Result<v1::ListObjectsResponse, Refusal> {
-        let (_, _, id) = container_of(&message.account, &message.container)?;
+    ) -> Result<v1::ListObjectsResponse, RequestError> {
+        let (_, _, id) = parse_container(&message.account, &message.container)?;
         let query = ListQuery::try_from(message.query.unwrap_or_default())?;
-        let view = self.0.of_container(&id)?.read().await?;
+        let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
         Ok(state::read::list_objects(&*view, &id, &query).map_err(read_failed)?.into())
     }
 }

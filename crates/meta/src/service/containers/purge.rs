@@ -1,62 +1,68 @@
-//! Purging containers: of each object the versions beyond so many are removed.
+//! Purges a container: removes all but the newest N versions of each object.
 //!
-//! Where Swift's clients keep versions, the latest version of an object may be a *pointer*: it has no
-//! content, and names the older version that is current. Below feature level 2, [`Purge`] counts a
-//! pointer as any other version, and would remove the one that it names. So there the leader picks the
-//! versions itself, and each is removed on the condition that the object's latest version is still the
-//! one that was seen: no version becomes current in between.
+//! In a container with Swift versioning, the latest version of an object may be a *pointer*: it has no data, and refers
+//! to the older version that is current. Below feature level 2, [`Purge`] counts a pointer like any other version, and
+//! would remove the version that it refers to. So at that feature level the leader picks the versions itself. It
+//! removes each on the condition that the object's latest version is unchanged, so no version becomes current in
+//! between.
 
-use super::{Services, container_of, mismatched, read_failed};
-use crate::partition::{Partition, Refusal};
+use crate::{
+    consensus::partition::{Partition, RequestError},
+    service::{Services, parse_container, read_failed, unexpected_result},
+};
 use futures::future::join_all;
-use model::{ErrorKind, ListQuery, ListedName, ObjectEntry, ObjectName, Precondition, Version};
+use model::{
+    ErrorKind, ListQuery, ListedName, ObjectEntry, ObjectName, Precondition, Version, level,
+};
 use proto::v1;
 use state::{
-    Answer, Command, DeleteObject, MAX_REMOVED, Purge, PurgeCursor, VERSIONS_ENABLED,
-    VERSIONS_LEVEL, read,
+    Command, CommandResponse, DeleteObject, MAX_REMOVED, Purge, PurgeCursor, VERSIONS_ENABLED, read,
 };
 
-/// Versions that a step looks at before it ends behind an object.
-const LOOKED_AT: usize = 10_000;
+/// After scanning this many versions, a step stops at the next object boundary.
+const MAX_SCANNED: usize = 10_000;
 
 impl Services {
-    pub(super) async fn purge_container(
+    pub(crate) async fn purge_container(
         &self,
         message: v1::PurgeContainerRequest,
-    ) -> Result<v1::PurgeContainerResponse, Refusal> {
-        let (_, _, container) = container_of(&message.account, &message.container)?;
-        let partition = self.0.of_container(&container)?;
+    ) -> Result<v1::PurgeContainerResponse, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&container)?;
         let mut purge = Purge {
             container,
             object: message.object.map(|object| object.parse()).transpose()?,
             keep: message.keep,
-            markers_before: message.markers_age.map(|age| self.0.now().saturating_sub(age)),
-            after: message.after.map(cursor_from).transpose()?,
+            markers_before: message.markers_age.map(|age| self.node.now().saturating_sub(age)),
+            after: message.after.map(cursor_from_proto).transpose()?,
             limit: MAX_REMOVED,
-            delete_grace: self.grace(),
+            delete_grace: self.delete_grace_micros(),
         };
-        let picked = picked(&*partition.read().await?, &purge).map_err(read_failed)?;
+        let picked =
+            pick_versions(&*partition.linearizable_view().await?, &purge).map_err(read_failed)?;
         if let Some(step) = picked {
-            if step.looked_at > 0 || purge.after.is_some() {
+            if step.scanned > 0 || purge.after.is_some() {
                 return self.remove_picked(partition, &purge, step).await;
             }
-            // There is nothing to remove; the command says what is missing.
+            // There is nothing to remove. The command reports a missing container or object.
             purge.keep = u32::MAX;
         }
         match self.propose(partition, &message.request_id, Command::Purge(purge)).await? {
-            Answer::Purged { versions, markers, next } => Ok(response(versions, markers, next)),
-            other => Err(mismatched(other)),
+            CommandResponse::Purged { versions, markers, next } => {
+                Ok(purge_response(versions, markers, next))
+            }
+            other => Err(unexpected_result(other)),
         }
     }
 
-    /// Removes what was picked. An object that was changed meanwhile keeps its versions. Requests
-    /// need no ids: to remove a version once more changes nothing.
+    /// Removes the picked versions. An object that was changed meanwhile keeps its versions. The commands need no
+    /// request ids, because removing a version is idempotent.
     async fn remove_picked(
         &self,
         partition: &Partition,
         purge: &Purge,
-        step: Step,
-    ) -> Result<v1::PurgeContainerResponse, Refusal> {
+        step: PurgeStep,
+    ) -> Result<v1::PurgeContainerResponse, RequestError> {
         let Purge { container, delete_grace, .. } = *purge;
         let deleted = step.deleted.into_iter().map(|object| Purge {
             object: Some(object),
@@ -64,80 +70,97 @@ impl Services {
             after: None,
             ..purge.clone()
         });
-        let doomed = step.doomed.into_iter().map(|Doomed { object, version, latest }| {
-            Command::DeleteObject(DeleteObject {
-                container,
-                object,
-                version: Some(version),
-                silent: false,
-                missing: None,
-                precondition: Precondition::Version(latest),
-                delete_grace,
-            })
-        });
+        let commands =
+            step.candidates.into_iter().map(|PurgeCandidate { object, version, latest }| {
+                Command::DeleteObject(DeleteObject {
+                    container,
+                    object,
+                    version: Some(version),
+                    is_expiry: false,
+                    marker_policy_if_missing: None,
+                    precondition: Precondition::Version(latest),
+                    delete_grace,
+                })
+            });
         let (mut versions, mut markers) = (0, 0);
-        let proposed = doomed.map(|command| partition.propose(self.0.now(), None, command));
-        for answer in join_all(proposed).await {
-            versions += u32::from(unless_changed(answer)?.is_some());
+        let proposed = commands.map(|command| partition.propose(self.node.now(), None, command));
+        for reply in join_all(proposed).await {
+            versions += u32::from(unless_changed(reply)?.is_some());
         }
         for mut purge in deleted {
             loop {
                 let command = Command::Purge(purge.clone());
-                let answer = partition.propose(self.0.now(), None, command).await;
-                let Some(answer) = unless_changed(answer)? else { break };
-                let Answer::Purged { versions: more, markers: more_markers, next } = answer else {
-                    return Err(mismatched(answer));
+                let reply = partition.propose(self.node.now(), None, command).await;
+                let Some(reply) = unless_changed(reply)? else { break };
+                let CommandResponse::Purged {
+                    versions: more_versions,
+                    markers: more_markers,
+                    next,
+                } = reply
+                else {
+                    return Err(unexpected_result(reply));
                 };
-                (versions, markers) = (versions + more, markers + more_markers);
+                (versions, markers) = (versions + more_versions, markers + more_markers);
                 purge.after = next;
                 if purge.after.is_none() {
                     break;
                 }
             }
         }
-        Ok(response(versions, markers, step.next))
+        Ok(purge_response(versions, markers, step.next))
     }
 }
 
-fn response(versions: u32, markers: u32, next: Option<PurgeCursor>) -> v1::PurgeContainerResponse {
-    v1::PurgeContainerResponse { versions, markers, next: next.map(cursor_to) }
+fn purge_response(
+    versions: u32,
+    markers: u32,
+    next: Option<PurgeCursor>,
+) -> v1::PurgeContainerResponse {
+    v1::PurgeContainerResponse { versions, markers, next: next.map(cursor_to_proto) }
 }
 
-pub(super) fn cursor_to(PurgeCursor { object, version, kept }: PurgeCursor) -> v1::PurgeCursor {
+pub(crate) fn cursor_to_proto(
+    PurgeCursor { object, version, kept }: PurgeCursor,
+) -> v1::PurgeCursor {
     v1::PurgeCursor { object: object.to_string(), version: version.map(|version| version.0), kept }
 }
 
-pub(super) fn cursor_from(cursor: v1::PurgeCursor) -> Result<PurgeCursor, model::Error> {
+pub(crate) fn cursor_from_proto(cursor: v1::PurgeCursor) -> Result<PurgeCursor, model::Error> {
     let (object, version) = (cursor.object.parse()?, cursor.version.map(Version));
     Ok(PurgeCursor { object, version, kept: cursor.kept })
 }
 
-/// The answer to a command, or none if the version is gone or the object's latest is another.
-fn unless_changed(answer: Result<Answer, Refusal>) -> Result<Option<Answer>, Refusal> {
-    match answer {
-        Err(Refusal::Failed(error))
+/// The result of a command, or `None` if the version is gone or the object has another latest version.
+fn unless_changed(
+    reply: Result<CommandResponse, RequestError>,
+) -> Result<Option<CommandResponse>, RequestError> {
+    match reply {
+        Err(RequestError::Failed(error))
             if matches!(error.kind, ErrorKind::NotFound | ErrorKind::Precondition) =>
         {
             Ok(None)
         }
-        answer => answer.map(Some),
+        reply => reply.map(Some),
     }
 }
 
-/// The versions that one call removes, where there can be pointers.
-fn picked(view: &dyn store::Read, purge: &Purge) -> Result<Option<Step>, state::Failure> {
-    if read::status(view)?.feature_level >= VERSIONS_LEVEL {
+/// Picks the versions that one call removes, if the container can have pointers.
+fn pick_versions(
+    view: &dyn kvstore::Read,
+    purge: &Purge,
+) -> Result<Option<PurgeStep>, state::Failure> {
+    if read::status(view)?.feature_level >= level::VERSIONS {
         return Ok(None);
     }
     match read::show_container(view, &purge.container)?.properties.contains_key(VERSIONS_ENABLED) {
-        true => Step::pick(view, purge).map(Some),
+        true => PurgeStep::pick(view, purge).map(Some),
         false => Ok(None),
     }
 }
 
 /// A version to be removed.
 #[derive(Debug, PartialEq, Eq)]
-struct Doomed {
+struct PurgeCandidate {
     object: ObjectName,
     version: Version,
     /// The latest version of the object.
@@ -146,44 +169,44 @@ struct Doomed {
 
 /// The versions that one call removes.
 #[derive(Debug, Default)]
-struct Step {
-    doomed: Vec<Doomed>,
+struct PurgeStep {
+    candidates: Vec<PurgeCandidate>,
     /// Objects that are removed with all their versions: they were deleted long ago.
     deleted: Vec<ObjectName>,
-    looked_at: usize,
+    scanned: usize,
     next: Option<PurgeCursor>,
 }
 
-/// The object that a step is at.
+/// The state of the object that a step is scanning.
 #[derive(Clone, Copy)]
-struct Run {
+struct ObjectScan {
     latest: Version,
-    /// The version that is current instead of the latest.
+    /// The version that the latest version points to, if that is a pointer.
     current: Option<Version>,
     kept: u32,
-    /// Whether it is removed with all its versions.
+    /// Whether the object is removed with all its versions.
     deleted: bool,
 }
 
-impl Step {
-    /// Picks versions of whole objects, as far as one call may go. The newest stay, and so does the
-    /// one that is current; a pointer that is not the latest version says nothing any more.
-    fn pick(view: &dyn store::Read, purge: &Purge) -> Result<Self, state::Failure> {
+impl PurgeStep {
+    /// Picks versions, up to the limit of one call. The newest versions are kept, and so is the current one. A pointer
+    /// that is not the latest version is obsolete.
+    fn pick(view: &dyn kvstore::Read, purge: &Purge) -> Result<Self, state::Failure> {
         let mut query = ListQuery {
             prefix: purge.object.as_ref().map(ToString::to_string).unwrap_or_default(),
             versions: true,
-            limit: LOOKED_AT as u32,
+            limit: MAX_SCANNED as u32,
             ..ListQuery::default()
         };
         if let Some(after) = &purge.after {
-            // Behind all versions of the object, or before them: a step that ends within an object
-            // is followed by one that begins with it.
-            let behind = after.version.filter(|version| version.0 == 0);
+            // Resume after all versions of the object, or before them: if a step stops within an object, the next one
+            // starts that object again.
+            let after_object = after.version.filter(|version| version.0 == 0);
             query.marker = after.object.to_string();
-            query.marker_version = Some(behind.unwrap_or(Version(u64::MAX)));
+            query.marker_version = Some(after_object.unwrap_or(Version(u64::MAX)));
         }
         let mut step = Self::default();
-        let mut run = None;
+        let mut scan = None;
         loop {
             let page = read::list_objects(view, &purge.container, &query)?;
             for entry in page.items.into_iter().filter_map(ListedName::entry) {
@@ -194,7 +217,7 @@ impl Step {
                     step.next = Some(PurgeCursor { object: entry.name, version: None, kept: 0 });
                     return Ok(step);
                 }
-                step.look(entry, &mut run, purge);
+                step.visit(entry, &mut scan, purge);
             }
             match page.next {
                 Some((marker, version)) => {
@@ -206,35 +229,35 @@ impl Step {
     }
 
     fn is_full(&self, between_objects: bool) -> bool {
-        self.doomed.len() + self.deleted.len() >= MAX_REMOVED as usize
-            || (between_objects && self.looked_at >= LOOKED_AT)
+        self.candidates.len() + self.deleted.len() >= MAX_REMOVED as usize
+            || (between_objects && self.scanned >= MAX_SCANNED)
     }
 
-    /// Looks at the next version of an object: of each the latest comes first.
-    fn look(&mut self, entry: ObjectEntry, run: &mut Option<Run>, purge: &Purge) {
-        self.looked_at += 1;
-        let names = state::pointed_version(entry.size, &entry.mime_type);
-        let first = Run { latest: entry.version, current: names, kept: 0, deleted: false };
-        let run = match entry.latest {
-            true => run.insert(first),
-            false => run.get_or_insert(first),
+    /// Processes the next version of an object. Each object's latest version comes first.
+    fn visit(&mut self, entry: ObjectEntry, scan: &mut Option<ObjectScan>, purge: &Purge) {
+        self.scanned += 1;
+        let target = state::pointed_version(entry.size, &entry.mime_type);
+        let first = ObjectScan { latest: entry.version, current: target, kept: 0, deleted: false };
+        let scan = match entry.latest {
+            true => scan.insert(first),
+            false => scan.get_or_insert(first),
         };
         if entry.marker {
             let is_old = purge.markers_before.is_some_and(|time| entry.created < time);
             if entry.latest && is_old {
-                run.deleted = true;
+                scan.deleted = true;
                 self.deleted.push(entry.name);
             }
             return;
         }
-        if run.deleted || (names.is_some() && entry.latest) {
+        if scan.deleted || (target.is_some() && entry.latest) {
             return;
         }
-        if names.is_none() && run.kept < purge.keep.max(1) {
-            run.kept += 1;
-        } else if run.current != Some(entry.version) {
-            let (version, latest) = (entry.version, run.latest);
-            self.doomed.push(Doomed { object: entry.name, version, latest });
+        if target.is_none() && scan.kept < purge.keep.max(1) {
+            scan.kept += 1;
+        } else if scan.current != Some(entry.version) {
+            let (version, latest) = (entry.version, scan.latest);
+            self.candidates.push(PurgeCandidate { object: entry.name, version, latest });
         }
     }
 }
@@ -243,8 +266,8 @@ impl Step {
 mod tests {
     use super::*;
 
-    /// The versions that a purge removes of an object with these, the newest first: each with the
-    /// one that it names, if it is a pointer.
+    /// The versions that a purge removes from an object. `versions` is newest first, each with its target if it is a
+    /// pointer.
     fn removed(keep: u32, versions: &[(u64, Option<u64>)]) -> Vec<u64> {
         let purge = Purge {
             container: model::ContainerId([0; 32]),
@@ -255,8 +278,8 @@ mod tests {
             limit: MAX_REMOVED,
             delete_grace: 0,
         };
-        let (mut step, mut run) = (Step::default(), None);
-        for (index, (version, names)) in versions.iter().enumerate() {
+        let (mut step, mut scan) = (PurgeStep::default(), None);
+        for (index, (version, target)) in versions.iter().enumerate() {
             let entry = ObjectEntry {
                 name: "o".parse().unwrap(),
                 version: Version(*version),
@@ -267,8 +290,8 @@ mod tests {
                 size: 0,
                 hash: None,
                 md5: None,
-                mime_type: names.map_or("a/b".into(), |named| {
-                    format!("a/b;swift_bytes=3;swift_version={named}.{}", "02".repeat(16))
+                mime_type: target.map_or("a/b".into(), |pointed| {
+                    format!("a/b;swift_bytes=3;swift_version={pointed}.{}", "02".repeat(16))
                 }),
                 policy: "EC".parse().unwrap(),
                 created: *version,
@@ -285,18 +308,18 @@ mod tests {
                 checksum: None,
                 lock: model::Lock::default(),
             };
-            step.look(entry, &mut run, &purge);
+            step.visit(entry, &mut scan, &purge);
         }
-        assert!(step.doomed.iter().all(|doomed| doomed.latest.0 == versions[0].0));
-        step.doomed.iter().map(|doomed| doomed.version.0).collect()
+        assert!(step.candidates.iter().all(|commands| commands.latest.0 == versions[0].0));
+        step.candidates.iter().map(|commands| commands.version.0).collect()
     }
 
     #[test]
-    fn what_a_pointer_makes_current_stays() {
+    fn purge_keeps_the_target_of_a_pointer() {
         let plain = [(5, None), (4, None), (3, None)];
         assert_eq!(removed(1, &plain), [4, 3]);
         assert_eq!(removed(0, &plain), [4, 3]);
-        // Two contents that expire, one written over the other.
+        // Two expiring uploads, the second overwriting the first.
         let expiring = [(8, Some(7)), (7, None), (6, Some(5)), (5, None)];
         assert_eq!(removed(1, &expiring), [6, 5]);
         assert_eq!(removed(2, &expiring), [6]);

@@ -1,28 +1,33 @@
-//! Snapshots of containers: what the job that makes one asks for.
+//! Container snapshots: the calls of the job that creates one.
 
-use super::{Services, commit::blob_from, container_of, mismatched, read_failed, sweep::flushed};
-use crate::partition::Refusal;
+use super::bulk::flush_response;
+use crate::{
+    consensus::partition::RequestError,
+    service::{
+        Services, objects::commit::blob_from, parse_container, read_failed, unexpected_result,
+    },
+};
 use model::{
-    Container, ContainerId, Description, Error, JobId, ListQuery, ObjectEntry, Properties,
-    Protection, UploadId, Version, VersionId,
+    AccountName, Container, ContainerId, Description, Error, JobId, ListQuery, ObjectEntry,
+    Properties, Protection, UploadId, Version, VersionId, level,
 };
 use proto::{
     convert::{part_refs_from, properties_from},
     v1,
 };
 use state::{
-    Answer, Command, CreateSnapshot, DiscardSnapshot, DropImported, ImportBody, ImportObject,
-    ImportVersion, PublishSnapshot, Selection, VERSIONS_LEVEL,
+    Command, CommandResponse, CreateSnapshot, DiscardSnapshot, DropImported, ImportBody,
+    ImportObject, ImportVersion, PublishSnapshot, SelectedParts,
 };
 use std::mem::take;
 
 impl Services {
-    pub(super) async fn create_snapshot(
+    pub(crate) async fn create_snapshot(
         &self,
         message: v1::CreateSnapshotRequest,
-    ) -> Result<v1::CreateSnapshotResponse, Refusal> {
-        let (account, container, id) = container_of(&message.account, &message.container)?;
-        let partition = self.0.of_container(&id)?;
+    ) -> Result<v1::CreateSnapshotResponse, RequestError> {
+        let (account, container, id) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&id)?;
         let source = message.source.ok_or_else(|| Error::invalid("the source is missing"))?;
         let source = Container::try_from(source)?;
         let command = Command::CreateSnapshot(CreateSnapshot {
@@ -37,30 +42,31 @@ impl Services {
             properties: source.properties,
         });
         match self.propose(partition, &message.request_id, command).await? {
-            Answer::SnapshotTarget { incarnation, published } => {
+            CommandResponse::SnapshotTarget { incarnation, published } => {
                 Ok(v1::CreateSnapshotResponse { incarnation, published })
             }
-            other => Err(mismatched(other)),
+            other => Err(unexpected_result(other)),
         }
     }
 
-    pub(super) async fn list_snapshot(
+    pub(crate) async fn list_snapshot(
         &self,
         message: v1::ListSnapshotRequest,
-    ) -> Result<v1::ListObjectsResponse, Refusal> {
-        let (_, _, id) = container_of(&message.account, &message.container)?;
+    ) -> Result<v1::ListObjectsResponse, RequestError> {
+        let (_, _, id) = parse_container(&message.account, &message.container)?;
         let job = JobId::try_from(&message.job[..])?;
         let query = ListQuery::try_from(message.query.unwrap_or_default())?;
-        let view = self.0.of_container(&id)?.read().await?;
+        let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
         let listing = state::read::list_snapshot_target(&*view, &id, &job, &query);
         Ok(listing.map_err(read_failed)?.into())
     }
 
-    pub(super) async fn import_version(
+    pub(crate) async fn import_version(
         &self,
         mut message: v1::ImportVersionRequest,
-    ) -> Result<v1::Empty, Refusal> {
-        let (_, _, container) = container_of(&message.account, &message.container)?;
+        quota_account: Option<AccountName>,
+    ) -> Result<v1::Empty, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
         let entry = message.entry.take().ok_or_else(|| Error::invalid("the version is missing"))?;
         let entry = ObjectEntry::try_from(entry)?;
         let body = if entry.marker {
@@ -69,7 +75,7 @@ impl Services {
             ImportBody::Parts {
                 content: entry.content,
                 upload: UploadId::try_from(&message.blob[..])?,
-                parts: Selection::of(part_refs_from(take(&mut message.parts))?),
+                parts: SelectedParts::of(part_refs_from(take(&mut message.parts))?),
             }
         } else {
             let extents = self.extents_from(take(&mut message.extents))?;
@@ -82,54 +88,62 @@ impl Services {
                 extents: (!entry.drained).then_some(extents),
             }
         };
-        self.import_body(container, message, entry, body).await
+        self.import_body(container, message, entry, body, quota_account).await
     }
 
     /// Imports a version whose entry and body were taken from `message`.
-    pub(super) async fn import_body(
+    pub(crate) async fn import_body(
         &self,
         container: ContainerId,
         message: v1::ImportVersionRequest,
         entry: ObjectEntry,
         body: ImportBody,
-    ) -> Result<v1::Empty, Refusal> {
-        let partition = self.0.of_container(&container)?;
+        quota_account: Option<AccountName>,
+    ) -> Result<v1::Empty, RequestError> {
+        let partition = self.node.partition_for_container(&container)?;
         let target = (container, JobId::try_from(&message.job[..])?);
-        let level =
-            state::read::status(&*partition.read().await?).map_err(read_failed)?.feature_level;
+        let level = state::read::status(&*partition.linearizable_view().await?)
+            .map_err(read_failed)?
+            .feature_level;
         let protection =
             Protection { encryption: message.encryption.map(Into::into), ..Protection::default() };
         protection.check()?;
-        let command =
-            import(level, target, entry, body, properties_from(message.properties)?, protection);
-        self.propose(partition, &message.request_id, command).await?;
+        let command = import_command(
+            level,
+            target,
+            entry,
+            body,
+            properties_from(message.properties)?,
+            protection,
+        );
+        self.propose_write(partition, &message.request_id, command, quota_account).await?;
         Ok(v1::Empty {})
     }
 
-    pub(super) async fn drop_imported(
+    pub(crate) async fn drop_imported(
         &self,
         message: v1::DropImportedRequest,
-    ) -> Result<v1::Empty, Refusal> {
-        let (_, _, container) = container_of(&message.account, &message.container)?;
-        let partition = self.0.of_container(&container)?;
+    ) -> Result<v1::Empty, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&container)?;
         let versions = message.versions.into_iter();
         let versions = versions.map(|item| Ok((item.object.parse()?, Version(item.version))));
         let command = Command::DropImported(DropImported {
             container,
             job: JobId::try_from(&message.job[..])?,
             versions: versions.collect::<Result<_, Error>>()?,
-            delete_grace: self.grace(),
+            delete_grace: self.delete_grace_micros(),
         });
         self.propose(partition, &message.request_id, command).await?;
         Ok(v1::Empty {})
     }
 
-    pub(super) async fn publish_snapshot(
+    pub(crate) async fn publish_snapshot(
         &self,
         message: v1::PublishSnapshotRequest,
-    ) -> Result<v1::Empty, Refusal> {
-        let (_, _, container) = container_of(&message.account, &message.container)?;
-        let partition = self.0.of_container(&container)?;
+    ) -> Result<v1::Empty, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&container)?;
         let command = Command::PublishSnapshot(PublishSnapshot {
             container,
             job: JobId::try_from(&message.job[..])?,
@@ -137,27 +151,27 @@ impl Services {
             bytes: message.bytes,
         });
         self.propose(partition, &message.request_id, command).await?;
-        self.0.deliver_outbox(partition.id()).await;
+        self.node.deliver_outbox(partition.id()).await;
         Ok(v1::Empty {})
     }
 
-    pub(super) async fn discard_snapshot(
+    pub(crate) async fn discard_snapshot(
         &self,
         message: v1::DiscardSnapshotRequest,
-    ) -> Result<v1::FlushResponse, Refusal> {
-        let (_, _, container) = container_of(&message.account, &message.container)?;
-        let partition = self.0.of_container(&container)?;
+    ) -> Result<v1::FlushResponse, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&container)?;
         let command = Command::DiscardSnapshot(DiscardSnapshot {
             container,
             job: message.job.map(|job| JobId::try_from(&job[..])).transpose()?,
-            delete_grace: self.grace(),
+            delete_grace: self.delete_grace_micros(),
         });
-        flushed(self.propose(partition, &message.request_id, command).await?)
+        flush_response(self.propose(partition, &message.request_id, command).await?)
     }
 }
 
-/// The command that writes a revision into the target of a snapshot, in a partition at a level.
-fn import(
+/// The command that writes a version into a snapshot's target, for a partition at this feature level.
+fn import_command(
     level: u32,
     (container, job): (ContainerId, JobId),
     entry: ObjectEntry,
@@ -166,7 +180,7 @@ fn import(
     protection: Protection,
 ) -> Command {
     let ObjectEntry { version, created, modified, delete_at, .. } = entry;
-    if level < VERSIONS_LEVEL && protection.is_empty() {
+    if level < level::VERSIONS && protection.is_empty() {
         let ObjectEntry { name: object, policy, mime_type, .. } = entry;
         return Command::ImportVersion(Box::new(ImportVersion {
             container,
@@ -182,8 +196,8 @@ fn import(
             properties,
         }));
     }
-    // Only callers that know ids send tags. They have no id for the null revision in a container
-    // without ids.
+    // Only callers that support version ids send tags. Such a caller sends no id for the null version of a container
+    // that never had version ids.
     let id = entry.id.or(entry.tags.is_some().then_some(VersionId::Null));
     let mut description = Description {
         media_type: entry.media_type().to_owned(),
@@ -194,7 +208,8 @@ fn import(
     };
     description.set_flat_properties(properties);
     if matches!(body, ImportBody::Content { extents: Some(_), .. }) {
-        // An older caller copies parts as extents, which would keep their tag through an append.
+        // An older caller copies the parts of a multipart object as plain extents. Drop the multipart ETag, which
+        // would otherwise survive an append.
         description
             .notes
             .etag

@@ -1,7 +1,10 @@
-//! Deleting objects, one or many.
+//! Deletes objects, one or many per call. The `delete_*` RPCs date from release 0.1; the `remove_*` RPCs add
+//! conditions, version ids and object lock.
 
-use super::{Services, container_of, mismatched};
-use crate::partition::{Partition, Refusal};
+use crate::{
+    consensus::partition::{Partition, RequestError},
+    service::{Services, parse_container, unexpected_result},
+};
 use futures::future::join_all;
 use model::{
     ContainerId, Error, ErrorKind, ObjectName, PolicyName, Precondition, RequestId, Subject,
@@ -11,43 +14,43 @@ use proto::{
     convert::{conditions_from, rules_from, which_from},
     v1::{self, delete_objects_response as many},
 };
-use state::{Answer, Command, DeleteObject, RemoveObject};
+use state::{Command, CommandResponse, DeleteObject, RemoveObject};
 
-/// Most objects deleted by one call.
+/// Maximum objects deleted per call.
 const MAX_OBJECTS: usize = 1000;
 
 impl Services {
-    pub(super) async fn delete_object(
+    pub(crate) async fn delete_object(
         &self,
         message: v1::DeleteObjectRequest,
-    ) -> Result<v1::DeleteObjectResponse, Refusal> {
-        let (_, _, container) = container_of(&message.account, &message.container)?;
-        let partition = self.0.of_container(&container)?;
-        let missing = self.marker_policy(message.mark_missing)?;
+    ) -> Result<v1::DeleteObjectResponse, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&container)?;
+        let marker_policy = self.marker_policy(message.mark_missing)?;
         let command = DeleteObject {
             container,
             object: message.object.parse()?,
             version: message.version.map(Version),
-            silent: message.silent,
-            missing,
+            is_expiry: message.silent,
+            marker_policy_if_missing: marker_policy,
             precondition: message.precondition.unwrap_or_default().into(),
-            delete_grace: self.grace(),
+            delete_grace: self.delete_grace_micros(),
         };
         self.delete(partition, &message.request_id, command).await
     }
 
-    pub(super) async fn delete_objects(
+    pub(crate) async fn delete_objects(
         &self,
         message: v1::DeleteObjectsRequest,
-    ) -> Result<v1::DeleteObjectsResponse, Refusal> {
-        let (_, _, container) = container_of(&message.account, &message.container)?;
-        let partition = self.0.of_container(&container)?;
-        let deleting = message.objects.into_iter().enumerate().map(|(at, object)| {
-            let request_id = derived_id(&message.request_id, at);
+    ) -> Result<v1::DeleteObjectsResponse, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&container)?;
+        let deletions = message.objects.into_iter().enumerate().map(|(index, object)| {
+            let request_id = derived_id(&message.request_id, index);
             self.delete_named(partition, container, request_id, object)
         });
-        let outcomes = each(deleting).await?.into_iter().map(|answer| many::Outcome {
-            outcome: Some(match answer {
+        let outcomes = run_deletions(deletions).await?.into_iter().map(|reply| many::Outcome {
+            outcome: Some(match reply {
                 Ok(deleted) => many::outcome::Outcome::Deleted(deleted),
                 Err(error) => many::outcome::Outcome::Failed(error.into()),
             }),
@@ -55,38 +58,38 @@ impl Services {
         Ok(v1::DeleteObjectsResponse { outcomes: outcomes.collect() })
     }
 
-    pub(super) async fn remove_object(
+    pub(crate) async fn remove_object(
         &self,
         message: v1::RemoveObjectRequest,
-    ) -> Result<v1::Removal, Refusal> {
-        let (_, _, container) = container_of(&message.account, &message.container)?;
-        let partition = self.0.of_container(&container)?;
+    ) -> Result<v1::Removal, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&container)?;
         let command = Command::RemoveObject(RemoveObject {
             container,
-            object: message.object.parse().map_err(of_the_object)?,
-            conditions: conditions_from(message.conditions).map_err(of_the_object)?,
+            object: message.object.parse().map_err(object_error)?,
+            conditions: conditions_from(message.conditions).map_err(object_error)?,
             rules: rules_from(message.rules)?.unwrap_or_default(),
-            which: which_from(message.which).map_err(of_the_object)?,
-            missing: self.marker_policy(message.mark_missing)?,
+            which: which_from(message.which).map_err(object_error)?,
+            marker_policy_if_missing: self.marker_policy(message.mark_missing)?,
             bypass: message.bypass,
-            delete_grace: self.grace(),
+            delete_grace: self.delete_grace_micros(),
             cause: message.cause.map(TryInto::try_into).transpose()?,
         });
         match self.propose(partition, &message.request_id, command).await? {
-            Answer::Removed(removal) => Ok(removal.into()),
-            other => Err(mismatched(other)),
+            CommandResponse::Removed(removal) => Ok(removal.into()),
+            other => Err(unexpected_result(other)),
         }
     }
 
-    pub(super) async fn remove_objects(
+    pub(crate) async fn remove_objects(
         &self,
         message: v1::RemoveObjectsRequest,
-    ) -> Result<v1::RemoveObjectsResponse, Refusal> {
+    ) -> Result<v1::RemoveObjectsResponse, RequestError> {
         use v1::remove_objects_response::{Outcome, outcome};
-        container_of(&message.account, &message.container)?;
-        let removing = message.items.into_iter().enumerate().map(|(at, item)| {
+        parse_container(&message.account, &message.container)?;
+        let removals = message.items.into_iter().enumerate().map(|(index, item)| {
             self.remove_object(v1::RemoveObjectRequest {
-                request_id: derived_id(&message.request_id, at),
+                request_id: derived_id(&message.request_id, index),
                 account: message.account.clone(),
                 container: message.container.clone(),
                 object: item.object,
@@ -98,8 +101,8 @@ impl Services {
                 bypass: message.bypass,
             })
         });
-        let outcomes = each(removing).await?.into_iter().map(|answer| Outcome {
-            outcome: Some(match answer {
+        let outcomes = run_deletions(removals).await?.into_iter().map(|reply| Outcome {
+            outcome: Some(match reply {
                 Ok(removal) => outcome::Outcome::Removed(removal),
                 Err(error) => outcome::Outcome::Failed(error.into()),
             }),
@@ -107,12 +110,12 @@ impl Services {
         Ok(v1::RemoveObjectsResponse { outcomes: outcomes.collect() })
     }
 
-    /// The policy of a delete marker that covers nothing, if one is asked for.
+    /// The policy for a delete marker on a missing object, if the caller requests such a marker.
     fn marker_policy(&self, mark_missing: bool) -> Result<Option<PolicyName>, Error> {
         if !mark_missing {
             return Ok(None);
         }
-        Ok(Some(self.0.0.registry.logged()?.choose_policy(None, None, Some(0))?.name.clone()))
+        Ok(Some(self.node.registry.logged_map()?.choose_policy(None, None, Some(0))?.name.clone()))
     }
 
     async fn delete_named(
@@ -121,16 +124,16 @@ impl Services {
         container: ContainerId,
         request_id: Vec<u8>,
         object: String,
-    ) -> Result<v1::DeleteObjectResponse, Refusal> {
-        let object: ObjectName = object.parse().map_err(of_the_object)?;
+    ) -> Result<v1::DeleteObjectResponse, RequestError> {
+        let object: ObjectName = object.parse().map_err(object_error)?;
         let command = DeleteObject {
             container,
             object,
             version: None,
-            silent: false,
-            missing: None,
+            is_expiry: false,
+            marker_policy_if_missing: None,
             precondition: Precondition::None,
-            delete_grace: self.grace(),
+            delete_grace: self.delete_grace_micros(),
         };
         self.delete(partition, &request_id, command).await
     }
@@ -140,57 +143,58 @@ impl Services {
         partition: &Partition,
         request_id: &[u8],
         command: DeleteObject,
-    ) -> Result<v1::DeleteObjectResponse, Refusal> {
+    ) -> Result<v1::DeleteObjectResponse, RequestError> {
         match self.propose(partition, request_id, Command::DeleteObject(command)).await? {
-            Answer::ObjectDeleted { version, marker } => {
+            CommandResponse::ObjectDeleted { version, marker } => {
                 Ok(v1::DeleteObjectResponse { version: version.0, marker })
             }
-            other => Err(mismatched(other)),
+            other => Err(unexpected_result(other)),
         }
     }
 }
 
-/// Runs the deletions of one request. Each is a command of its own, and all of them share a batch:
-/// the refusal of one object does not concern the others.
-async fn each<T>(
-    deletions: impl ExactSizeIterator<Item = impl Future<Output = Result<T, Refusal>>>,
-) -> Result<Vec<Result<T, Error>>, Refusal> {
+/// Runs the deletions of one request. Each is a separate command in a shared batch, so an error for one object does not
+/// affect the others.
+async fn run_deletions<T>(
+    deletions: impl ExactSizeIterator<Item = impl Future<Output = Result<T, RequestError>>>,
+) -> Result<Vec<Result<T, Error>>, RequestError> {
     let count = deletions.len();
     if count > MAX_OBJECTS {
-        let message = format!("a request deletes at most {MAX_OBJECTS} objects, not {count}");
+        let message = format!("a request can delete at most {MAX_OBJECTS} objects, not {count}");
         return Err(Error::invalid(message).into());
     }
-    let answers = join_all(deletions).await;
-    let may_be_done = answers.iter().any(|answer| match answer {
+    let replies = join_all(deletions).await;
+    let may_be_applied = replies.iter().any(|reply| match reply {
         Ok(_) => true,
-        Err(Refusal::Failed(error)) => error.kind == ErrorKind::Indeterminate,
-        Err(Refusal::NotLeader { proposed, .. }) => *proposed,
+        Err(RequestError::Failed(error)) => error.kind == ErrorKind::Indeterminate,
+        Err(RequestError::NotLeader { proposed, .. }) => *proposed,
     });
-    let outcome = |answer| match answer {
+    let outcome = |reply| match reply {
         Ok(deleted) => Ok(Ok(deleted)),
-        Err(Refusal::Failed(error)) if concerns_one_object(&error) => Ok(Err(error)),
-        // Other refusals answer the whole request. Deletions that went through answer the same when
-        // it is repeated; if it is not, some objects may be gone.
-        Err(_) if may_be_done => {
-            Err(Error::indeterminate("some of the objects may be deleted, others are not").into())
-        }
-        Err(refusal) => Err(refusal),
+        Err(RequestError::Failed(error)) if concerns_one_object(&error) => Ok(Err(error)),
+        // Any other error fails the whole request. On a retry, the successful deletions return the same results. If
+        // the caller does not retry, some of the objects may already be deleted.
+        Err(_) if may_be_applied => Err(Error::indeterminate(
+            "the request failed partway: some of the objects may have been deleted",
+        )
+        .into()),
+        Err(other) => Err(other),
     };
-    answers.into_iter().map(outcome).collect()
+    replies.into_iter().map(outcome).collect()
 }
 
-fn of_the_object(error: Error) -> Error {
+fn object_error(error: Error) -> Error {
     Error { subject: Subject::Object, ..error }
 }
 
-/// The id of one of the commands of a request: a repetition of the request repeats it.
-fn derived_id(request: &[u8], at: usize) -> Vec<u8> {
+/// The id of one of a request's commands. A retry of the request derives the same id.
+fn derived_id(request: &[u8], index: usize) -> Vec<u8> {
     let mut hasher = blake3::Hasher::new();
-    hasher.update(request).update(&(at as u64).to_le_bytes());
+    hasher.update(request).update(&(index as u64).to_le_bytes());
     hasher.finalize().as_bytes()[..RequestId::LEN].to_vec()
 }
 
-/// Whether a refusal is about an object, and a definite answer.
+/// Whether an error is final and concerns a single object.
 fn concerns_one_object(error: &Error) -> bool {
     error.subject == Subject::Object
         && !matches!(error.kind, ErrorKind::Unavailable | ErrorKind::Indeterminate)

@@ -1,10 +1,13 @@
-//! Finding a version and its content.
+//! Looks up a version and the location of its data.
 //!
-//! A capability opens every byte of a blob, and a pack holds contents of many accounts. So none is
-//! ever given for a pack: daemons read packs with the cluster's secret, and users get the bytes.
+//! A capability grants access to every byte of a blob, and a pack holds objects of many accounts. So no capability is
+//! ever issued for a pack: daemons read packs with the cluster secret, and users receive the bytes.
 
-use super::{Services, container_of, prepare::references, read_failed};
-use crate::partition::{Partition, Refusal};
+use crate::{
+    consensus::partition::{Partition, RequestError},
+    node::chunk_rpc::volume_refs,
+    service::{Services, parse_container, read_failed},
+};
 use model::{ContainerId, Error, Notes, Object, ObjectName};
 use proto::{convert::lookup_from, v1};
 use state::{
@@ -12,132 +15,136 @@ use state::{
     read::{self, SmallSource},
 };
 
-/// How often one call unpacks or reads a small content that is moved or replaced meanwhile. A look
-/// at the version follows each try.
-const TRIES: usize = 4;
+/// Maximum attempts to unpack or read a small object that keeps being moved or replaced. The version is read again
+/// after each attempt.
+const MAX_ATTEMPTS: usize = 4;
 
 impl Services {
-    /// A version without its chunk table, also where its content was drained.
+    /// Returns a version without its chunk map, even if its data was discarded.
     pub(crate) async fn show_object(
         &self,
         message: v1::LocateRequest,
-    ) -> Result<v1::Object, Refusal> {
-        let (_, _, container) = container_of(&message.account, &message.container)?;
+    ) -> Result<v1::Object, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
         let name: ObjectName = message.object.parse()?;
-        let view = self.0.of_container(&container)?.read().await?;
+        let view = self.node.partition_for_container(&container)?.linearizable_view().await?;
         let lookup = lookup_from(&message)?;
         let is_gateway = lookup.rules.is_some();
         let object = read::show_object(&*view, &container, &name, lookup).map_err(read_failed)?;
-        Ok(if is_gateway { object.into() } else { self.object_to(object)? })
+        Ok(if is_gateway { object.into() } else { self.object_to_proto(object)? })
     }
 
     pub(crate) async fn locate(
         &self,
         message: v1::LocateRequest,
         is_daemon: bool,
-    ) -> Result<v1::LocateResponse, Refusal> {
-        let (account, container, id) = container_of(&message.account, &message.container)?;
+    ) -> Result<v1::LocateResponse, RequestError> {
+        let (account, container, id) = parse_container(&message.account, &message.container)?;
         let name: ObjectName = message.object.parse()?;
-        let partition = self.0.of_container(&id)?;
+        let partition = self.node.partition_for_container(&id)?;
         if (message.verify && !message.place_only) || (message.place_only && !message.small) {
             return Err(
-                Error::invalid("`verify` needs `place_only`, and that needs `small`").into()
+                Error::invalid("`verify` requires `place_only`, which requires `small`").into()
             );
         }
-        let mut failed = None;
-        for tried in 0..=TRIES {
-            let found = find(&*partition.read().await?, &id, &name, &message);
-            let (object, source) = found.map_err(read_failed)?;
-            let Some(source) = source else { return Ok(self.with_chunks(object)?) };
+        let mut last_failure = None;
+        for attempt in 0..=MAX_ATTEMPTS {
+            let result = find_version(&*partition.linearizable_view().await?, &id, &name, &message);
+            let (object, source) = result.map_err(read_failed)?;
+            let Some(source) = source else { return Ok(self.response_with_chunks(object)?) };
             let place = source.place();
-            // A failure counts only if the content is still at the place that failed.
-            if let Some((_, error)) = failed.take().filter(|(at, _)| *at == place) {
-                return Err(Refusal::Failed(error));
+            // A failure counts only if the data is still at the location that failed.
+            if let Some((_, error)) = last_failure.take().filter(|(at, _)| *at == place) {
+                return Err(RequestError::Failed(error));
             }
-            if tried == TRIES {
+            if attempt == MAX_ATTEMPTS {
                 break;
             }
             if !message.small {
-                let unpacked = Box::pin(self.0.unpack(id, &name, object.entry.version)).await;
-                failed = unpacked.err().map(|error| (place, error));
+                let unpacked = Box::pin(self.node.unpack(id, &name, object.entry.version)).await;
+                last_failure = unpacked.err().map(|error| (place, error));
                 continue;
             }
-            let waits = matches!(source, SmallSource::Waiting { .. });
-            let answer = self.with_source(partition, object, source, &message).await?;
-            if waits || is_daemon || message.place_only {
-                return Ok(answer);
+            let is_inline = matches!(source, SmallSource::Waiting { .. });
+            let response =
+                self.response_with_small_object(partition, object, source, &message).await?;
+            if is_inline || is_daemon || message.place_only {
+                return Ok(response);
             }
-            let reading = self.0.read_packed(account.clone(), container.clone(), answer.clone());
+            let reading =
+                self.node.read_packed(account.clone(), container.clone(), response.clone());
             match Box::pin(reading).await {
-                Ok(bytes) => return Ok(with_bytes(answer, bytes.into())),
-                Err(error) => failed = Some((place, error)),
+                Ok(bytes) => return Ok(with_bytes(response, bytes.into())),
+                Err(error) => last_failure = Some((place, error)),
             }
         }
-        Err(restless(&name))
+        Err(keeps_changing_error(&name))
     }
 
-    /// A method of its own, so that older servers refuse the lookups that they would misread.
-    pub(super) async fn show_revision(
+    /// The same as [`Self::show_object`]. It is a separate RPC so that older metadata nodes reject the lookups that
+    /// they would misinterpret.
+    pub(crate) async fn show_revision(
         &self,
         message: v1::LocateRequest,
-    ) -> Result<v1::Object, Refusal> {
+    ) -> Result<v1::Object, RequestError> {
         self.show_object(message).await
     }
 
-    /// As [`Self::show_revision`].
-    pub(super) async fn locate_revision(
+    /// The same as [`Self::locate`], and a separate RPC for the same reason as [`Self::show_revision`].
+    pub(crate) async fn locate_revision(
         &self,
         message: v1::LocateRequest,
         is_daemon: bool,
-    ) -> Result<v1::LocateResponse, Refusal> {
+    ) -> Result<v1::LocateResponse, RequestError> {
         self.locate(message, is_daemon).await
     }
 
-    /// Gives the current version chunks of its own, if its content is small. A failure is
-    /// *unavailable*: it is no verdict on an earlier try of the append.
+    /// Moves the current version to its own chunks, if it is a small object. A failure is reported as *unavailable*,
+    /// because it implies nothing about an earlier attempt of the append.
     pub(crate) async fn unpack_for_append(
         &self,
         partition: &Partition,
         id: ContainerId,
         name: &ObjectName,
-    ) -> Result<(), Refusal> {
-        for tried in 0..=TRIES {
-            let found = read::small_content(&*partition.read().await?, &id, name, None);
-            let version = match found {
-                Ok(Some(_)) if tried == TRIES => break,
-                Ok(Some(content)) => content.at.version,
-                Ok(None) | Err(Failure::Refused(_)) => return Ok(()),
+    ) -> Result<(), RequestError> {
+        for attempt in 0..=MAX_ATTEMPTS {
+            let result =
+                read::small_object(&*partition.linearizable_view().await?, &id, name, None);
+            let version = match result {
+                Ok(Some(_)) if attempt == MAX_ATTEMPTS => break,
+                Ok(Some(small_object)) => small_object.at.version,
+                Ok(None) | Err(Failure::Rejected(_)) => return Ok(()),
                 Err(fatal) => return Err(read_failed(fatal)),
             };
-            self.0.unpack(id, name, version).await.map_err(|error| {
-                Error::unavailable(format!("object {name} needs chunks for the append: {error}"))
+            self.node.unpack(id, name, version).await.map_err(|error| {
+                Error::unavailable(format!("cannot unpack object {name} for the append: {error}"))
             })?;
         }
-        Err(restless(name))
+        Err(keeps_changing_error(name))
     }
 
-    /// A content that waits has the method of its policy.
-    fn object_to(&self, mut object: Object) -> Result<v1::Object, Error> {
+    /// Converts an object to its message. An object that is not packed yet is reported with the method of its policy.
+    fn object_to_proto(&self, mut object: Object) -> Result<v1::Object, Error> {
         let entry = &object.entry;
         if object.method.is_none() && entry.size > 0 && !entry.drained {
-            let map = self.0.0.registry.logged()?;
+            let map = self.node.registry.logged_map()?;
             object.method = map.policy(&entry.policy).ok().map(|policy| policy.method);
         }
         Ok(object.into())
     }
 
-    fn with_chunks(&self, object: Object) -> Result<v1::LocateResponse, Error> {
-        let (volumes, capabilities) = self.access_to(object.extents().iter())?;
+    fn response_with_chunks(&self, object: Object) -> Result<v1::LocateResponse, Error> {
+        let (volumes, capabilities) = self.read_access_to(object.extents().iter())?;
         Ok(v1::LocateResponse {
             object: Some(object.into()),
             volumes,
             small: None,
             capabilities,
-            capability_seconds: self.leave_seconds(),
+            capability_seconds: self.capability_seconds(),
         })
     }
 
-    async fn with_source(
+    async fn response_with_small_object(
         &self,
         partition: &Partition,
         object: Object,
@@ -149,32 +156,33 @@ impl Services {
         let mut volumes = Vec::new();
         match source {
             SmallSource::Waiting { since, bytes, .. } => {
-                small.waited_micros = partition.time(self.0.now()).saturating_sub(since);
+                small.waited_micros = partition.time(self.node.now()).saturating_sub(since);
                 small.content = (!message.place_only).then(|| bytes.0.into());
             }
             SmallSource::Packed { extent, offset } => {
                 if message.verify {
                     small.verified =
-                        Box::pin(self.verify_packed(&extent, offset, object.entry.size)).await?;
+                        Box::pin(self.verify_packed(partition, &extent, offset, object.entry.size))
+                            .await?;
                 }
-                let map = self.0.0.registry.map()?;
-                volumes = references(&map, extent.chunks().map(|(volume, _)| volume))?;
+                let map = self.node.registry.map()?;
+                volumes = volume_refs(&map, extent.chunks().map(|(volume, _)| volume))?;
                 small.pack = Some(extent.into());
             }
         }
         Ok(v1::LocateResponse {
-            object: Some(self.object_to(object)?),
+            object: Some(self.object_to_proto(object)?),
             volumes,
             small: Some(small),
             capabilities: Vec::new(),
-            capability_seconds: self.leave_seconds(),
+            capability_seconds: self.capability_seconds(),
         })
     }
 }
 
-/// The version that a request names, in a form that its caller understands.
-fn find(
-    view: &dyn store::Read,
+/// Finds the requested version, in a form that the caller understands.
+fn find_version(
+    view: &dyn kvstore::Read,
     container: &ContainerId,
     name: &ObjectName,
     message: &v1::LocateRequest,
@@ -182,25 +190,29 @@ fn find(
     let lookup = lookup_from(message)?;
     let (mut object, source) = read::locate_any(view, container, name, lookup)?;
     if object.encryption.is_some() && !message.cipher_text {
-        let why =
-            format!("{name} is encrypted: read it through a gateway of the cluster's release");
+        let why = format!(
+            "{name} is encrypted: read it through a gateway of the release that the cluster \
+             runs"
+        );
         return Err(Error::invalid(why).into());
     }
     if object.entry.parts.is_some() && !message.pages {
         object = read::locate(view, container, name, lookup)?;
-        // This caller's link is made of extents, and would keep the tag through an append.
+        // An older caller copies a multipart object as plain extents. Drop the multipart ETag, which the copy would
+        // otherwise keep after an append.
         object.entry.mime_type = object.entry.media_type().to_owned();
         object.entry.notes = Notes::default();
     }
     Ok((object, source))
 }
 
-/// The answer with the bytes of a packed content in place of the pack's chunks.
-fn with_bytes(answer: v1::LocateResponse, bytes: v1::SmallBytes) -> v1::LocateResponse {
-    let small = answer.small.map(|it| v1::SmallContent { content: Some(bytes), pack: None, ..it });
-    v1::LocateResponse { small, volumes: Vec::new(), ..answer }
+/// Replaces the pack's chunks in a response with the object's bytes.
+fn with_bytes(response: v1::LocateResponse, bytes: v1::SmallBytes) -> v1::LocateResponse {
+    let small =
+        response.small.map(|small| v1::SmallContent { content: Some(bytes), pack: None, ..small });
+    v1::LocateResponse { small, volumes: Vec::new(), ..response }
 }
 
-fn restless(name: &ObjectName) -> Refusal {
-    Error::unavailable(format!("object {name} is replaced or moved all the time: try again")).into()
+fn keeps_changing_error(name: &ObjectName) -> RequestError {
+    Error::unavailable(format!("object {name} keeps being replaced or moved: try again")).into()
 }

@@ -1,13 +1,13 @@
-//! The `Uploads` service: uploads made of parts, and the chunks of the versions that they become.
+//! The `Uploads` service: multipart uploads, and the chunks of the versions that they become.
 
-use super::{
-    Services,
-    commit::{committed, mode_from, no_pack},
-    container_of, mismatched, read_failed,
+use super::commit::{commit_response, mode_from, reject_pack};
+use crate::{
+    consensus::partition::{Partition, RequestError},
+    service::{Services, parse_container, read_failed, unexpected_result},
 };
-use crate::partition::{Partition, Refusal};
 use model::{
-    ContainerId, ContentId, Error, JobId, ObjectName, Part, PolicyName, UploadId, UploadsQuery,
+    AccountName, ContainerId, ContentId, Error, JobId, ObjectName, Part, PolicyName, UploadId,
+    UploadsQuery,
 };
 use proto::{
     convert::{
@@ -17,12 +17,12 @@ use proto::{
     v1::{self, locate_parts_request::Wanted},
 };
 use state::{
-    AbortUpload, Answer, Command, CompleteUpload, CreateUpload, Selection, StorePart,
-    read::{self, WantedParts},
+    AbortUpload, Command, CommandResponse, CompleteUpload, CreateUpload, SelectedParts, StorePart,
+    read::{self, PartRange},
 };
 
-/// The upload that a request names.
-struct Named<'a> {
+/// The upload that a request refers to.
+struct UploadTarget<'a> {
     partition: &'a Partition,
     container: ContainerId,
     object: ObjectName,
@@ -30,38 +30,46 @@ struct Named<'a> {
 }
 
 impl Services {
-    fn named_upload(&self, message: Option<v1::UploadRef>) -> Result<Named<'_>, Refusal> {
-        let message = message.ok_or_else(|| Error::invalid("the request names no upload"))?;
-        let (_, _, container) = container_of(&message.account, &message.container)?;
-        Ok(Named {
-            partition: self.0.of_container(&container)?,
+    fn upload_target(
+        &self,
+        message: Option<v1::UploadRef>,
+    ) -> Result<UploadTarget<'_>, RequestError> {
+        let message = message.ok_or_else(|| Error::invalid("the request specifies no upload"))?;
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        Ok(UploadTarget {
+            partition: self.node.partition_for_container(&container)?,
             container,
             object: message.object.parse()?,
             upload: UploadId::try_from(&message.id[..])?,
         })
     }
 
-    pub(super) async fn create_upload(
+    pub(crate) async fn create_upload(
         &self,
         message: v1::CreateUploadRequest,
-    ) -> Result<v1::CreateUploadResponse, Refusal> {
-        let (_, _, container) = container_of(&message.account, &message.container)?;
-        let partition = self.0.of_container(&container)?;
-        let asked: Option<PolicyName> = match message.policy {
+    ) -> Result<v1::CreateUploadResponse, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&container)?;
+        let requested: Option<PolicyName> = match message.policy {
             Some(policy) => Some(policy.parse()?),
             None => {
-                read::show_container(&*partition.read().await?, &container)
+                read::show_container(&*partition.linearizable_view().await?, &container)
                     .map_err(read_failed)?
                     .policy
             }
         };
-        let policy =
-            self.0.0.registry.logged()?.choose_policy(asked.as_ref(), None, None)?.name.clone();
+        let policy = self
+            .node
+            .registry
+            .logged_map()?
+            .choose_policy(requested.as_ref(), None, None)?
+            .name
+            .clone();
         let command = Command::CreateUpload(Box::new(CreateUpload {
             container,
             job: message.job.as_deref().map(JobId::try_from).transpose()?,
             object: message.object.parse()?,
-            random: self.0.0.seams.bytes(),
+            random: self.node.seams.random_bytes(),
             initiator: message.initiator.map(|user| user.parse()).transpose()?,
             policy,
             description: upload_description_from(message.description)?,
@@ -70,18 +78,20 @@ impl Services {
             reserved: None,
         }));
         match self.propose(partition, &message.request_id, command).await? {
-            Answer::UploadCreated { upload } => {
+            CommandResponse::UploadCreated { upload } => {
                 Ok(v1::CreateUploadResponse { upload: upload.0.to_vec() })
             }
-            other => Err(mismatched(other)),
+            other => Err(unexpected_result(other)),
         }
     }
 
-    pub(super) async fn store_part(
+    pub(crate) async fn store_part(
         &self,
         message: v1::StorePartRequest,
-    ) -> Result<v1::Part, Refusal> {
-        let Named { partition, container, object, upload } = self.named_upload(message.upload)?;
+        quota_account: Option<AccountName>,
+    ) -> Result<v1::Part, RequestError> {
+        let UploadTarget { partition, container, object, upload } =
+            self.upload_target(message.upload)?;
         let part = Part::try_from(message.part.unwrap_or_default())?;
         let command = Command::StorePart(Box::new(StorePart {
             container,
@@ -89,7 +99,7 @@ impl Services {
             object,
             upload,
             number: part.number,
-            blob: no_pack(part.blob)?,
+            blob: reject_pack(part.blob)?,
             extent: self.extents_from(Vec::from_iter(message.extent))?.pop(),
             size: part.size,
             hash: part.hash,
@@ -98,22 +108,26 @@ impl Services {
             salt: part.salt,
             reserved: None,
         }));
-        match self.propose(partition, &message.request_id, command).await? {
-            Answer::PartStored { blob, time, .. } => Ok(Part { blob, time, ..part }.into()),
-            other => Err(mismatched(other)),
+        match self.propose_write(partition, &message.request_id, command, quota_account).await? {
+            CommandResponse::PartStored { blob, time, .. } => {
+                Ok(Part { blob, time, ..part }.into())
+            }
+            other => Err(unexpected_result(other)),
         }
     }
 
-    pub(super) async fn complete_upload(
+    pub(crate) async fn complete_upload(
         &self,
         message: v1::CompleteUploadRequest,
-    ) -> Result<v1::CommitResponse, Refusal> {
-        let Named { partition, container, object, upload } = self.named_upload(message.upload)?;
+        quota_account: Option<AccountName>,
+    ) -> Result<v1::CommitResponse, RequestError> {
+        let UploadTarget { partition, container, object, upload } =
+            self.upload_target(message.upload)?;
         let command = Command::CompleteUpload(Box::new(CompleteUpload {
             container,
             object,
             upload,
-            parts: Selection::of(part_refs_from(message.parts)?),
+            parts: SelectedParts::of(part_refs_from(message.parts)?),
             conditions: conditions_from(message.conditions)?,
             rules: rules_from(message.rules)?.unwrap_or_default(),
             mode: mode_from(message.mode)?,
@@ -122,65 +136,71 @@ impl Services {
             checksum: message.checksum.map(TryInto::try_into).transpose()?,
             delete_at: message.delete_at,
             cause: message.cause.map(TryInto::try_into).transpose()?,
-            delete_grace: self.grace(),
+            delete_grace: self.delete_grace_micros(),
             reserved: None,
         }));
-        committed(self.propose(partition, &message.request_id, command).await?)
+        commit_response(
+            self.propose_write(partition, &message.request_id, command, quota_account).await?,
+        )
     }
 
-    pub(super) async fn abort_upload(
+    pub(crate) async fn abort_upload(
         &self,
         message: v1::AbortUploadRequest,
-    ) -> Result<v1::Empty, Refusal> {
-        let Named { partition, container, object, upload } = self.named_upload(message.upload)?;
+    ) -> Result<v1::Empty, RequestError> {
+        let UploadTarget { partition, container, object, upload } =
+            self.upload_target(message.upload)?;
         let command =
             Command::AbortUpload(AbortUpload { container, object, upload, reserved: None });
         self.propose(partition, &message.request_id, command).await?;
         Ok(v1::Empty {})
     }
 
-    pub(super) async fn list_parts(
+    pub(crate) async fn list_parts(
         &self,
         message: v1::ListPartsRequest,
-    ) -> Result<v1::ListPartsResponse, Refusal> {
-        let Named { partition, container, object, upload } = self.named_upload(message.upload)?;
-        let view = partition.read().await?;
+    ) -> Result<v1::ListPartsResponse, RequestError> {
+        let UploadTarget { partition, container, object, upload } =
+            self.upload_target(message.upload)?;
+        let view = partition.linearizable_view().await?;
         let page =
             read::list_parts(&*view, &container, &object, &upload, message.after, message.limit);
         Ok(page.map_err(read_failed)?.into())
     }
 
-    pub(super) async fn list_uploads(
+    pub(crate) async fn list_uploads(
         &self,
         message: v1::ListUploadsRequest,
-    ) -> Result<v1::ListUploadsResponse, Refusal> {
-        let (_, _, container) = container_of(&message.account, &message.container)?;
+    ) -> Result<v1::ListUploadsResponse, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
         let v1::ListUploadsRequest { prefix, delimiter, marker, limit, .. } = message;
         let marker_upload = message.marker_upload.as_deref().map(UploadId::try_from).transpose()?;
         let query = UploadsQuery { prefix, delimiter, marker, marker_upload, limit };
-        let view = self.0.of_container(&container)?.read().await?;
+        let view = self.node.partition_for_container(&container)?.linearizable_view().await?;
         Ok(read::list_uploads(&*view, &container, &query).map_err(read_failed)?.into())
     }
 
-    pub(super) async fn locate_parts(
+    pub(crate) async fn locate_parts(
         &self,
         message: v1::LocatePartsRequest,
-    ) -> Result<v1::LocatePartsResponse, Refusal> {
-        let Named { partition, container, upload, .. } = self.named_upload(message.upload)?;
-        let wanted = wanted_from(message.wanted)?;
-        let view = partition.read().await?;
+    ) -> Result<v1::LocatePartsResponse, RequestError> {
+        let UploadTarget { partition, container, upload, .. } =
+            self.upload_target(message.upload)?;
+        let requested = part_range_from(message.wanted)?;
+        let view = partition.linearizable_view().await?;
         let mut parts =
-            read::locate_parts(&*view, &container, &upload, wanted).map_err(read_failed)?;
+            read::locate_parts(&*view, &container, &upload, requested).map_err(read_failed)?;
         if !message.tables {
             parts.iter_mut().for_each(|located| located.extent = None);
         }
-        let (volumes, capabilities) = self.access_to(parts.iter().flat_map(|it| &it.extent))?;
+        let (volumes, capabilities) =
+            self.read_access_to(parts.iter().flat_map(|located| &located.extent))?;
         let parts = parts.into_iter().map(|located| v1::LocatedPart {
             offset: located.offset,
             part: Some(located.part.into()),
             extent: located.extent.map(Into::into),
         });
-        let capability_seconds = self.leave_seconds();
+        let capability_seconds = self.capability_seconds();
         Ok(v1::LocatePartsResponse {
             parts: parts.collect(),
             volumes,
@@ -190,11 +210,13 @@ impl Services {
     }
 }
 
-fn wanted_from(message: Option<Wanted>) -> Result<WantedParts, Error> {
-    let place = |position| u32::try_from(position).unwrap_or(u32::MAX).saturating_add(1);
+fn part_range_from(message: Option<Wanted>) -> Result<PartRange, Error> {
+    let ordinal = |index| u32::try_from(index).unwrap_or(u32::MAX).saturating_add(1);
     match message {
-        Some(Wanted::Bytes(bytes)) => Ok(WantedParts::Bytes(bytes.start..bytes.end)),
-        Some(Wanted::Positions(at)) => Ok(WantedParts::Places(place(at.start)..place(at.end))),
-        None => Err(Error::invalid("the request names neither bytes nor positions of parts")),
+        Some(Wanted::Bytes(bytes)) => Ok(PartRange::Bytes(bytes.start..bytes.end)),
+        Some(Wanted::Positions(at)) => Ok(PartRange::Ordinals(ordinal(at.start)..ordinal(at.end))),
+        None => {
+            Err(Error::invalid("the request specifies neither a byte range nor part positions"))
+        }
     }
 }

@@ -1,34 +1,34 @@
-//! Objects.
+//! Updates of an object's metadata, and damage reports from readers.
 
-use super::{Services, changes_from, container_of};
-use crate::{partition::Refusal, volumes::Found};
-use model::{ChunkName, Error, ObjectName, Precondition, Version, VolumeId};
+use crate::{
+    consensus::partition::RequestError,
+    service::{Services, parse_container, property_changes_from},
+    worker::PartitionLeader,
+};
+use model::{Error, Precondition, Version, VolumeId};
 use proto::v1;
-use state::{Command, Damage, UpdateObject};
+use state::{Command, UpdateObject};
 
-/// Most chunks in one report of damage.
-const MAX_DAMAGES: usize = 1024;
-
-/// Damages in one command, which has room for them however long the object's name is.
-pub(crate) const COMMAND_DAMAGES: usize = 128;
+/// Maximum chunks per damage report.
+const MAX_REPORTED_CHUNKS: usize = 1024;
 
 impl Services {
-    pub(super) fn grace(&self) -> u64 {
-        self.0.0.config.delete_grace.as_micros() as u64
+    pub(crate) fn delete_grace_micros(&self) -> u64 {
+        self.node.config.delete_grace.as_micros() as u64
     }
 
-    pub(super) async fn update_object(
+    pub(crate) async fn update_object(
         &self,
         message: v1::UpdateObjectRequest,
-    ) -> Result<v1::Empty, Refusal> {
-        let (_, _, container) = container_of(&message.account, &message.container)?;
-        let partition = self.0.of_container(&container)?;
+    ) -> Result<v1::Empty, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&container)?;
         let command = Command::UpdateObject(UpdateObject {
             container,
             object: message.object.parse()?,
             version: message.version.map(Version),
             precondition: Precondition::None,
-            properties: changes_from(message.properties)?,
+            properties: property_changes_from(message.properties)?,
             mime_type: message.mime_type,
             delete_at: message.delete_at.map(|at| (at != 0).then_some(at)),
         });
@@ -36,52 +36,29 @@ impl Services {
         Ok(v1::Empty {})
     }
 
-    /// Readers may err or lie: what they report is verified by the chunk's own server, and only
-    /// what that confirms is queued for repair.
-    pub(super) async fn report_damage(
+    /// A reader may be wrong or malicious, so each chunk's server verifies the report. Only confirmed damage is queued
+    /// for repair.
+    pub(crate) async fn report_damage(
         &self,
         message: v1::ReportDamageRequest,
-    ) -> Result<v1::Empty, Refusal> {
-        let (_, _, container) = container_of(&message.account, &message.container)?;
-        let object: ObjectName = message.object.parse()?;
-        let partition = self.0.of_container(&container)?;
-        // Asked first: a report to the wrong node costs the chunk servers nothing.
-        drop(partition.read().await?);
-        if message.damages.len() > MAX_DAMAGES {
+    ) -> Result<v1::Empty, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&container)?;
+        // This read confirms leadership, so that a report to the wrong node costs the chunk servers nothing.
+        drop(partition.linearizable_view().await?);
+        if message.damages.len() > MAX_REPORTED_CHUNKS {
             return Err(Error::invalid(format!(
-                "a report names at most {MAX_DAMAGES} chunks, not {}",
+                "a report can list at most {MAX_REPORTED_CHUNKS} chunks, not {}",
                 message.damages.len()
             ))
             .into());
         }
-        let mut damages = Vec::new();
+        let mut chunks = Vec::new();
         for reported in message.damages {
-            let name: ChunkName = reported.chunk.parse()?;
-            let volume = VolumeId(reported.volume);
-            let map = self.0.0.registry.logged()?;
-            let Some(known) = map.volume(volume) else { continue };
-            // A server that cannot be asked says nothing: that it is down is noticed otherwise.
-            if let Found::Lost(reason) = self.0.verify_chunk(known, name).await {
-                tracing::warn!(chunk = %name, %volume, reason, "damage is confirmed");
-                damages.push(Damage {
-                    container,
-                    object: object.clone(),
-                    version: Version(message.version),
-                    blob: name.blob,
-                    metachunk: name.metachunk,
-                    position: name.position,
-                    volume,
-                    write: name.write,
-                });
-            }
+            chunks.push((reported.chunk.parse()?, VolumeId(reported.volume)));
         }
-        if !damages.is_empty() {
-            metrics::counter!("cairn_damaged_chunks_total").increment(damages.len() as u64);
-            for damages in damages.chunks(COMMAND_DAMAGES) {
-                let command = Command::QueueRepair { damages: damages.to_vec() };
-                partition.propose(self.0.now(), None, command).await?;
-            }
-        }
+        let leader = PartitionLeader { node: self.node.clone(), partition: partition.clone() };
+        leader.confirm_damage(&chunks).await?;
         Ok(v1::Empty {})
     }
 }

@@ -1,230 +1,238 @@
-//! Objects whose chunks are looked at on their disks.
+//! Verifies an object's chunks on their volumes.
 
-use super::{Services, container_of, read_failed};
 use crate::{
-    partition::Refusal,
-    volumes::{Found, MISSING, known},
+    consensus::partition::{Partition, RequestError},
+    node::chunk_rpc::{MISSING, VerifyResult, find_volume},
+    service::{Services, parse_container, read_failed},
+    worker::PartitionLeader,
 };
 use futures::future::join_all;
-use model::{BlobId, ChunkName, ContainerId, Error, Extent, Metachunk, ObjectName, Version};
-use proto::v1::{self, check_chunks_response::Queued, pack_chunk::State};
-use state::{
-    Command, Damage,
-    read::{self, Outline, SmallSource},
+use model::{
+    BlobId, ChunkName, ContainerId, Error, Extent, Metachunk, ObjectName, Version, VolumeId,
 };
+use proto::v1::{self, check_chunks_response::Queued, pack_chunk::State};
+use state::read::{self, SmallSource, VersionOutline};
 use std::time::Duration;
 use tokio::{task::JoinSet, time::timeout};
 
-/// Bytes of chunks verified in one call, or one metachunk's: its answer must come in time.
+/// Maximum chunk bytes verified per call, so that the response comes in time. At least one metachunk is verified.
 const MAX_BYTES: u64 = 64 << 20;
 
-/// Metachunks looked at in one call.
+/// Maximum metachunks verified per call.
 const MAX_METACHUNKS: usize = 64;
 
 /// How long a locate waits for the verification of a pack's chunk.
-const PATIENCE: Duration = Duration::from_secs(8);
+const VERIFY_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// A row of a chunk table, with the blob of its extent and its number there.
-type Row = (BlobId, u32, Metachunk);
+/// A metachunk, with the blob of its extent and its index there.
+type IndexedMetachunk = (BlobId, u32, Metachunk);
 
-/// The chunks of a version, and those of them that one call looks at.
-struct Examined {
+/// The blobs of a version, and the metachunks that one call verifies.
+struct VersionChunks {
     version: Version,
     blobs: Vec<BlobId>,
-    all_rows: u64,
-    rows: Vec<Row>,
+    total_metachunks: u64,
+    metachunks: Vec<IndexedMetachunk>,
 }
 
-impl Examined {
-    /// A packed content has the rows of its pack that hold it. A waiting one has none.
+impl VersionChunks {
+    /// For a packed object, these are the pack's metachunks that hold it. An inline object has none.
     fn of(
-        view: &dyn store::Read,
+        view: &dyn kvstore::Read,
         container: &ContainerId,
         name: &ObjectName,
         version: Option<Version>,
         from: Option<u64>,
     ) -> Result<Self, state::Failure> {
-        let Some(small) = read::small_content(view, container, name, version)? else {
-            let object = read::outline(view, container, name, version)?;
-            let rows = from.map(|from| rows(view, container, &object, from)).transpose()?;
+        let Some(small) = read::small_object(view, container, name, version)? else {
+            let object = read::list_extents(view, container, name, version)?;
+            let metachunks =
+                from.map(|from| next_metachunks(view, container, &object, from)).transpose()?;
             return Ok(Self {
                 version: object.entry.version,
                 blobs: object.extents.iter().map(|extent| extent.blob).collect(),
-                all_rows: object.extents.iter().map(|extent| u64::from(extent.rows)).sum(),
-                rows: rows.unwrap_or_default(),
+                total_metachunks: object
+                    .extents
+                    .iter()
+                    .map(|extent| u64::from(extent.metachunk_count))
+                    .sum(),
+                metachunks: metachunks.unwrap_or_default(),
             });
         };
-        let mut examined =
-            Self { version: small.at.version, blobs: Vec::new(), all_rows: 0, rows: Vec::new() };
+        let mut chunks = Self {
+            version: small.at.version,
+            blobs: Vec::new(),
+            total_metachunks: 0,
+            metachunks: Vec::new(),
+        };
         if let Some(SmallSource::Packed { extent, offset }) =
-            read::small_source(view, small.at.place)?
+            read::small_source(view, small.at.location)?
         {
-            examined.blobs.push(extent.blob);
-            for (number, row) in rows_holding(&extent, offset, small.size) {
-                if from.is_some_and(|from| from <= examined.all_rows) {
-                    examined.rows.push((extent.blob, number, row.clone()));
+            chunks.blobs.push(extent.blob);
+            for (index, locations) in metachunks_holding(&extent, offset, small.size) {
+                if from.is_some_and(|from| from <= chunks.total_metachunks) {
+                    chunks.metachunks.push((extent.blob, index, locations.clone()));
                 }
-                examined.all_rows += 1;
+                chunks.total_metachunks += 1;
             }
         }
-        Ok(examined)
+        Ok(chunks)
     }
 }
 
-/// The rows of a pack, with their numbers, that hold any of `size` bytes from `offset` on.
-pub(super) fn rows_holding(
+/// The metachunks of a pack, with their indexes, that overlap the `size` bytes at `offset`.
+pub(crate) fn metachunks_holding(
     pack: &Extent,
     offset: u64,
     size: u64,
 ) -> impl Iterator<Item = (u32, &Metachunk)> {
     let mut end = 0;
-    (0..).zip(&pack.metachunks).filter(move |(_, row)| {
+    (0..).zip(&pack.metachunks).filter(move |(_, locations)| {
         let start = end;
-        end += row.length;
+        end += locations.length;
         start < offset + size && offset < end
     })
 }
 
 impl Services {
-    pub(super) async fn check_chunks(
+    pub(crate) async fn check_chunks(
         &self,
         message: v1::CheckChunksRequest,
-    ) -> Result<v1::CheckChunksResponse, Refusal> {
-        let (_, _, container) = container_of(&message.account, &message.container)?;
+    ) -> Result<v1::CheckChunksResponse, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
         let name: ObjectName = message.object.parse()?;
-        let partition = self.0.of_container(&container)?;
-        let view = partition.read().await?;
+        let partition = self.node.partition_for_container(&container)?;
+        let view = partition.linearizable_view().await?;
         let (version, from) = (message.version.map(Version), message.from);
-        let object = Examined::of(&*view, &container, &name, version, from).map_err(read_failed)?;
-        let progress = self.0.0.repairs.progress(partition.id());
-        let mut answer =
+        let object =
+            VersionChunks::of(&*view, &container, &name, version, from).map_err(read_failed)?;
+        let progress = self.node.repairs.progress(partition.id());
+        let mut response =
             v1::CheckChunksResponse { version: object.version.0, ..Default::default() };
         for blob in &object.blobs {
-            answer.stuck += progress.stuck_of(blob);
+            response.stuck += progress.stuck_in_blob(blob);
             let queued = read::queued_positions(&*view, blob).map_err(read_failed)?;
-            answer.waiting += queued.len() as u64;
-            let told =
+            response.waiting += queued.len() as u64;
+            let to_message =
                 |(metachunk, positions)| Queued { blob: blob.0.to_vec(), metachunk, positions };
-            answer.queued.extend(queued.into_iter().filter(|_| from.is_none()).map(told));
+            response.queued.extend(queued.into_iter().filter(|_| from.is_none()).map(to_message));
         }
         drop(view);
-        let Some(from) = from else { return Ok(answer) };
-        let end = from + object.rows.len() as u64;
-        answer.next = (end < object.all_rows).then_some(end);
-        let damages = self.verify_rows(container, &name, &object, &mut answer).await?;
-        if !damages.is_empty() {
-            metrics::counter!("cairn_damaged_chunks_total").increment(damages.len() as u64);
-            for damages in damages.chunks(super::objects::COMMAND_DAMAGES) {
-                let command = Command::QueueRepair { damages: damages.to_vec() };
-                partition.propose(self.0.now(), None, command).await?;
-            }
-        }
-        Ok(answer)
+        let Some(from) = from else { return Ok(response) };
+        let end = from + object.metachunks.len() as u64;
+        response.next = (end < object.total_metachunks).then_some(end);
+        let lost = self.verify_metachunks(&object, &mut response).await?;
+        PartitionLeader { node: self.node.clone(), partition: partition.clone() }
+            .confirm_damage(&lost)
+            .await?;
+        Ok(response)
     }
 
-    /// Has the chunks verified that hold `size` bytes of a pack from `offset` on. Queues no repair.
-    pub(super) async fn verify_packed(
+    /// Verifies the chunks that hold the `size` bytes at `offset` of a pack, and reports the lost ones.
+    pub(crate) async fn verify_packed(
         &self,
+        partition: &Partition,
         pack: &Extent,
         offset: u64,
         size: u64,
     ) -> Result<Vec<v1::PackChunk>, Error> {
-        let map = self.0.0.registry.logged()?;
-        let numbers: Vec<_> = rows_holding(pack, offset, size).map(|(number, _)| number).collect();
+        let map = self.node.registry.logged_map()?;
+        let indexes: Vec<_> =
+            metachunks_holding(pack, offset, size).map(|(index, _)| index).collect();
         let mut checks = Vec::new();
-        for (volume, name) in pack.chunks().filter(|(_, name)| numbers.contains(&name.metachunk)) {
-            let verifying = timeout(PATIENCE, self.0.verify_chunk(known(&map, volume)?, name));
+        for (volume, name) in pack.chunks().filter(|(_, name)| indexes.contains(&name.metachunk)) {
+            let verifying =
+                timeout(VERIFY_TIMEOUT, self.node.verify_chunk(find_volume(&map, volume)?, name));
             checks.push(async move {
                 let state = match verifying.await {
-                    Ok(Found::Whole) => State::Whole(v1::Empty {}),
-                    Ok(Found::Lost(reason)) if reason == MISSING => State::Missing(v1::Empty {}),
-                    Ok(Found::Lost(reason)) => State::Damaged(reason),
-                    Ok(Found::Unknown(reason)) => State::Unknown(reason),
-                    Err(_) => State::Unknown(format!("no answer within {PATIENCE:?}")),
+                    Ok(VerifyResult::Intact) => State::Whole(v1::Empty {}),
+                    Ok(VerifyResult::Lost(reason)) if reason == MISSING => {
+                        State::Missing(v1::Empty {})
+                    }
+                    Ok(VerifyResult::Lost(reason)) => State::Damaged(reason),
+                    Ok(VerifyResult::Unknown(reason)) => State::Unknown(reason),
+                    Err(_) => State::Unknown(format!("no response within {VERIFY_TIMEOUT:?}")),
                 };
                 let (metachunk, position) = (name.metachunk, name.position.into());
-                v1::PackChunk { metachunk, position, state: Some(state) }
+                let is_lost = matches!(state, State::Missing(_) | State::Damaged(_));
+                let lost = is_lost.then_some((name, volume));
+                (v1::PackChunk { metachunk, position, state: Some(state) }, lost)
             });
         }
-        Ok(join_all(checks).await)
+        let (states, lost): (Vec<_>, Vec<_>) = join_all(checks).await.into_iter().unzip();
+        let lost: Vec<_> = lost.into_iter().flatten().collect();
+        let leader = PartitionLeader { node: self.node.clone(), partition: partition.clone() };
+        if let Err(error) = leader.confirm_damage(&lost).await {
+            tracing::warn!(pack = %pack.blob, %error, "cannot queue lost chunks for repair");
+        }
+        Ok(states)
     }
 
-    /// Has every chunk of some rows verified, all at once; the damages, and the counts.
-    async fn verify_rows(
+    /// Verifies all chunks of some metachunks concurrently. Counts the results, and returns the lost chunks.
+    async fn verify_metachunks(
         &self,
-        container: ContainerId,
-        object: &ObjectName,
-        examined: &Examined,
-        answer: &mut v1::CheckChunksResponse,
-    ) -> Result<Vec<Damage>, Error> {
-        let map = self.0.0.registry.logged()?;
+        chunks: &VersionChunks,
+        response: &mut v1::CheckChunksResponse,
+    ) -> Result<Vec<(ChunkName, VolumeId)>, Error> {
+        let map = self.node.registry.logged_map()?;
         let mut checks = JoinSet::new();
-        for &(blob, metachunk, ref row) in &examined.rows {
-            for (position, volume) in (0u8..).zip(&row.volumes) {
+        for &(blob, metachunk, ref locations) in &chunks.metachunks {
+            for (position, volume) in (0u8..).zip(&locations.volumes) {
                 let Some(id) = *volume else {
-                    answer.lost += 1;
+                    response.lost += 1;
                     continue;
                 };
-                let name = ChunkName { blob, metachunk, position, write: row.write_of(position) };
-                let (node, volume) = (self.0.clone(), map.volume(id).cloned());
-                let damage = Damage {
-                    container,
-                    object: object.clone(),
-                    version: examined.version,
-                    blob,
-                    metachunk,
-                    position,
-                    volume: id,
-                    write: name.write,
-                };
+                let name =
+                    ChunkName { blob, metachunk, position, write: locations.write_of(position) };
+                let (node, volume) = (self.node.clone(), map.volume(id).cloned());
                 checks.spawn(async move {
-                    let found = match volume {
+                    let result = match volume {
                         Some(volume) => node.verify_chunk(&volume, name).await,
-                        None => Found::Unknown("the volume is not known".to_owned()),
+                        None => VerifyResult::Unknown("unknown volume".to_owned()),
                     };
-                    (damage, found)
+                    ((name, id), result)
                 });
             }
         }
-        let mut damages = Vec::new();
+        let mut lost = Vec::new();
         while let Some(checked) = checks.join_next().await {
             match checked.map_err(|e| Error::internal(e.to_string()))? {
-                (_, Found::Whole) => answer.whole += 1,
-                (_, Found::Unknown(_)) => answer.unknown += 1,
-                (damage, Found::Lost(_)) => {
-                    answer.lost += 1;
-                    damages.push(damage);
+                (_, VerifyResult::Intact) => response.whole += 1,
+                (_, VerifyResult::Unknown(_)) => response.unknown += 1,
+                (chunk, VerifyResult::Lost(_)) => {
+                    response.lost += 1;
+                    lost.push(chunk);
                 }
             }
         }
-        Ok(damages)
+        Ok(lost)
     }
 }
 
-/// Rows from a number on, counted over all extents, as many as one call looks at.
-fn rows(
-    view: &dyn store::Read,
+/// The metachunks for one call, starting at the index `from`, which counts across all extents.
+fn next_metachunks(
+    view: &dyn kvstore::Read,
     container: &ContainerId,
-    object: &Outline,
+    object: &VersionOutline,
     mut from: u64,
-) -> Result<Vec<Row>, state::Failure> {
+) -> Result<Vec<IndexedMetachunk>, state::Failure> {
     let (name, version) = (&object.entry.name, object.entry.version);
-    let (mut rows, mut bytes) = (Vec::new(), 0);
+    let (mut metachunks, mut bytes) = (Vec::new(), 0);
     for extent in &object.extents {
-        if let Some(behind) = from.checked_sub(extent.rows.into()) {
-            from = behind;
+        if let Some(remaining) = from.checked_sub(extent.metachunk_count.into()) {
+            from = remaining;
             continue;
         }
         let (first, limit) = (std::mem::take(&mut from) as u32, MAX_METACHUNKS as u32);
-        let found = read::rows(view, container, name, version, &extent.blob, first, limit)?;
-        for (number, row) in (first..).zip(found) {
+        let result = read::metachunks(view, container, name, version, &extent.blob, first, limit)?;
+        for (index, locations) in (first..).zip(result) {
             let width = extent.method.width() as u64;
-            bytes += row.length.div_ceil(extent.method.data() as u64).saturating_mul(width);
-            if rows.len() == MAX_METACHUNKS || !rows.is_empty() && bytes > MAX_BYTES {
-                return Ok(rows);
+            bytes += locations.length.div_ceil(extent.method.data() as u64).saturating_mul(width);
+            if metachunks.len() == MAX_METACHUNKS || !metachunks.is_empty() && bytes > MAX_BYTES {
+                return Ok(metachunks);
             }
-            rows.push((extent.blob, number, row));
+            metachunks.push((extent.blob, index, locations));
         }
     }
-    Ok(rows)
+    Ok(metachunks)
 }

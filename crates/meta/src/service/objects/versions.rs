@@ -1,8 +1,11 @@
-//! Changes of one version: making it current, describing it, locking it.
+//! Changes to one version: making it current, updating its metadata (`describe_object`), and locking it.
 
-use super::{Services, commit::committed, container_of};
-use crate::partition::Refusal;
-use model::Version;
+use super::commit::commit_response;
+use crate::{
+    consensus::partition::RequestError,
+    service::{Services, parse_container},
+};
+use model::{AccountName, Version};
 use proto::{
     convert::{conditions_from, grants_from, retention_change_from, rules_from, which_from},
     v1,
@@ -10,12 +13,13 @@ use proto::{
 use state::{Command, DescribeObject, LockObject, MakeCurrent};
 
 impl Services {
-    pub(super) async fn make_current(
+    pub(crate) async fn make_current(
         &self,
         message: v1::MakeCurrentRequest,
-    ) -> Result<v1::CommitResponse, Refusal> {
-        let (_, _, container) = container_of(&message.account, &message.container)?;
-        let partition = self.0.of_container(&container)?;
+        quota_account: Option<AccountName>,
+    ) -> Result<v1::CommitResponse, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&container)?;
         let command = Command::MakeCurrent(MakeCurrent {
             container,
             object: message.object.parse()?,
@@ -23,15 +27,17 @@ impl Services {
             version: Version(message.version),
             until: message.until,
         });
-        committed(self.propose(partition, &message.request_id, command).await?)
+        commit_response(
+            self.propose_write(partition, &message.request_id, command, quota_account).await?,
+        )
     }
 
-    pub(super) async fn describe_object(
+    pub(crate) async fn describe_object(
         &self,
         message: v1::DescribeObjectRequest,
-    ) -> Result<v1::CommitResponse, Refusal> {
-        let (_, _, container) = container_of(&message.account, &message.container)?;
-        let partition = self.0.of_container(&container)?;
+    ) -> Result<v1::CommitResponse, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&container)?;
         let command = Command::DescribeObject(Box::new(DescribeObject {
             container,
             object: message.object.parse()?,
@@ -42,15 +48,15 @@ impl Services {
             delete_at: message.delete_at.map(|at| (at != 0).then_some(at)),
             grants: message.grants.map(|change| grants_from(change.to)).transpose()?,
         }));
-        committed(self.propose(partition, &message.request_id, command).await?)
+        commit_response(self.propose(partition, &message.request_id, command).await?)
     }
 
-    pub(super) async fn lock_object(
+    pub(crate) async fn lock_object(
         &self,
         message: v1::LockObjectRequest,
-    ) -> Result<v1::CommitResponse, Refusal> {
-        let (_, _, container) = container_of(&message.account, &message.container)?;
-        let partition = self.0.of_container(&container)?;
+    ) -> Result<v1::CommitResponse, RequestError> {
+        let (_, _, container) = parse_container(&message.account, &message.container)?;
+        let partition = self.node.partition_for_container(&container)?;
         let command = Command::LockObject(LockObject {
             container,
             object: message.object.parse()?,
@@ -60,6 +66,6 @@ impl Services {
             hold: message.hold,
             bypass: message.bypass,
         });
-        committed(self.propose(partition, &message.request_id, command).await?)
+        commit_response(self.propose(partition, &message.request_id, command).await?)
     }
 }

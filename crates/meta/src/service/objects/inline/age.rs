@@ -1,58 +1,62 @@
-//! The age of a request that stores a small content.
+//! The age limit for requests with inline data.
 //!
-//! Such a request has no blob that could be barred. Only its recorded answer keeps a repetition from
-//! being applied again, and answers may go after 60 seconds of log time. So every try names the log
-//! time of the first one, and is proposed only within 45 seconds around it. That leaves 15 seconds
-//! for the way into the log: ten in the partition's queue, and one for each of three looks at the disk.
-//! The caller's clock plays no part: a caller that reckons wrongly is told the log time.
+//! A request with inline data has no blob for which a tombstone could be written. Only its recorded result keeps a
+//! retry from being applied twice, and results may be dropped after 60 seconds of log time. So every attempt carries
+//! the log time of the first attempt, and is proposed only if that time is at most 40 seconds behind the current log
+//! time, or 5 seconds ahead. The remaining 15 seconds are for reaching the log: ten in the partition's queue, and one
+//! for each of three free space checks. The caller's clock plays no part: a caller with a wrong estimate is sent the
+//! log time.
 
 use crate::{
-    partition::{Partition, Refusal},
+    consensus::partition::{Partition, RequestError},
     service::{Services, read_failed},
 };
+use kvstore::Read;
 use model::{Error, RequestId};
-use state::Answer;
-use store::Read;
+use state::CommandResponse;
 
-const MOST_BEHIND_MICROS: u64 = 40_000_000;
-const MOST_AHEAD_MICROS: u64 = 5_000_000;
+const MAX_BEHIND_MICROS: u64 = 40_000_000;
+const MAX_AHEAD_MICROS: u64 = 5_000_000;
 
 pub(super) fn is_timely(first_sent: u64, log_time: u64) -> bool {
-    let earliest = log_time.saturating_sub(MOST_BEHIND_MICROS);
-    (earliest..=log_time.saturating_add(MOST_AHEAD_MICROS)).contains(&first_sent)
+    let earliest = log_time.saturating_sub(MAX_BEHIND_MICROS);
+    (earliest..=log_time.saturating_add(MAX_AHEAD_MICROS)).contains(&first_sent)
 }
 
-/// The answer or the refusal that an earlier try got, while it is recorded.
-pub(super) fn recorded(view: &dyn Read, request_id: &[u8]) -> Result<Option<Answer>, Refusal> {
+/// The result of an earlier attempt, while it is still recorded.
+pub(super) fn recorded_result(
+    view: &dyn Read,
+    request_id: &[u8],
+) -> Result<Option<CommandResponse>, RequestError> {
     let reply = state::read::recorded_reply(view, &RequestId::try_from(request_id)?);
     Ok(reply.map_err(read_failed)?.transpose()?)
 }
 
 impl Services {
-    /// The log time of a command proposed now. A new leader knows it only after a read.
+    /// The log time of a command proposed now. On a new leader it is reliable only after a linearizable read.
     pub(super) fn log_time(&self, partition: &Partition) -> Result<u64, Error> {
-        self.0.0.standing.check_clock()?;
-        Ok(partition.time(self.0.now()))
+        self.node.admission.check_clock()?;
+        Ok(partition.time(self.node.now()))
     }
 
-    /// For chunks that follow an unanswered try with bytes: `None` while they can be proposed, and
-    /// later the recorded answer. Without that the outcome is unknown.
-    pub(in crate::service) async fn answer_if_late(
+    /// For a commit of chunks that follows an inline attempt with an unknown outcome. Returns `None` while the commit
+    /// can still be proposed, and later the recorded result. Without a record, the outcome is unknown.
+    pub(crate) async fn result_if_late(
         &self,
         partition: &Partition,
         request_id: &[u8],
         first_sent: u64,
-    ) -> Result<Option<Answer>, Refusal> {
+    ) -> Result<Option<CommandResponse>, RequestError> {
         if first_sent == 0 {
             return Ok(None);
         }
-        let view = partition.read().await?;
+        let view = partition.linearizable_view().await?;
         if is_timely(first_sent, self.log_time(partition)?) {
             return Ok(None);
         }
-        let why = "an earlier try to store the object is too long ago to know its outcome: look at \
-                   the object, or store it again";
-        Ok(Some(recorded(&*view, request_id)?.ok_or_else(|| Error::indeterminate(why))?))
+        let why = "an earlier attempt to store the object is too old for its outcome to be known: \
+         check the object, or store it again";
+        Ok(Some(recorded_result(&*view, request_id)?.ok_or_else(|| Error::indeterminate(why))?))
     }
 }
 

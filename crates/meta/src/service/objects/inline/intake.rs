@@ -1,36 +1,35 @@
-//! Whether the leader takes a content as bytes, or asks for chunks.
+//! Decides whether the leader accepts an object inline, or asks for chunks.
 
 use crate::{
-    backlog::{MAX_WAITING_BYTES, Unlogged},
-    partition::Partition,
+    consensus::partition::Partition,
+    node::backlog::{BacklogGuard, MAX_UNPACKED_BYTES},
     service::Services,
 };
-use model::{ClusterMap, Error, MAX_SMALL_BYTES, PartitionId, Policy, Worker};
-use state::SMALL_LEVEL;
+use model::{ClusterMap, Error, MAX_SMALL_BYTES, PartitionId, Policy, Worker, level};
 
-/// Most bytes of a request with its content, so that its command fits an entry of the log.
+/// Maximum size of a request with its inline data, so that its command fits into a log entry.
 const MAX_REQUEST_BYTES: usize = 192 << 10;
 
-/// Copies of a waiting content that are still to be written: a table of the store, two snapshots.
+/// Copies of inline data that are still to be written: one in the state store, and two in Raft snapshots.
 const LATER_COPIES: u64 = 3;
 
-/// The reason why a content is to be written as chunks.
+/// Why an object must be written as chunks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum AsChunks {
-    /// By the setting, for want of a packer, or below the feature level.
+pub(super) enum ChunksReason {
+    /// Inline data is disabled by the setting, by the feature level, or because no packer runs.
     Off,
     TooLarge,
-    /// Too few volumes take chunks of the policy. `Prepare` tells the details.
+    /// Too few volumes accept chunks of the policy. `Prepare` returns the details.
     Unplaceable,
     PackFailed,
     PacksPaused,
-    DiskShort,
+    LowDiskSpace,
     LogBacklog,
     PackBacklog,
 }
 
-impl AsChunks {
-    /// Its name in answers and in metrics.
+impl ChunksReason {
+    /// Its name in responses and metrics.
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Off => "off",
@@ -38,20 +37,20 @@ impl AsChunks {
             Self::Unplaceable => "unplaceable",
             Self::PackFailed => "pack_failed",
             Self::PacksPaused => "packs_paused",
-            Self::DiskShort => "disk_short",
+            Self::LowDiskSpace => "disk_short",
             Self::LogBacklog => "log_backlog",
             Self::PackBacklog => "pack_backlog",
         }
     }
 
-    /// Whether contents of every size and policy get the same answer at the moment.
+    /// Whether the reason currently applies to objects of every size and policy.
     pub(super) fn concerns_all(self) -> bool {
         !matches!(self, Self::TooLarge | Self::Unplaceable | Self::PackFailed)
     }
 }
 
-/// A content that a caller offers as bytes.
-pub(super) struct Offer<'a> {
+/// An object that a caller wants to store inline.
+pub(super) struct InlineOffer<'a> {
     pub(super) map: &'a ClusterMap,
     pub(super) policy: &'a Policy,
     pub(super) size: u64,
@@ -59,63 +58,66 @@ pub(super) struct Offer<'a> {
 }
 
 impl Services {
-    /// The largest content that a partition takes as bytes while nothing is short.
-    pub(super) fn small_bytes(&self, partition: &Partition) -> u32 {
-        match partition.level() >= SMALL_LEVEL && self.0.has_packer() {
-            true => self.0.0.config.small_bytes.min(MAX_SMALL_BYTES) as u32,
+    /// The largest object that a partition accepts inline while no resource is short.
+    pub(super) fn inline_limit(&self, partition: &Partition) -> u32 {
+        match partition.feature_level() >= level::SMALL_OBJECTS && self.node.has_packer() {
+            true => self.node.config.small_bytes.min(MAX_SMALL_BYTES) as u32,
             false => 0,
         }
     }
 
-    /// The limit that the map tells: the least of all data partitions.
-    pub(in crate::service) fn announced_small_bytes(&self) -> u32 {
-        let data = self.0.0.partitions.values().filter(|p| p.id() != PartitionId::DIRECTORY);
-        data.map(|partition| self.small_bytes(partition)).min().unwrap_or(0)
+    /// The limit that is published in the map: the lowest of all data partitions.
+    pub(crate) fn announced_inline_limit(&self) -> u32 {
+        let data = self.node.partitions.values().filter(|p| p.id() != PartitionId::DIRECTORY);
+        data.map(|partition| self.inline_limit(partition)).min().unwrap_or(0)
     }
 
-    /// Counts a content as on its way into the log, unless it is to be written as chunks.
-    pub(super) async fn take_in(
+    /// Adds an object to the log backlog, unless it must be written as chunks.
+    pub(super) async fn accept_inline(
         &self,
         partition: &Partition,
-        offer: Offer<'_>,
-    ) -> Result<Result<Unlogged<'_>, AsChunks>, Error> {
-        let (node, limit) = (&self.0.0, u64::from(self.small_bytes(partition)));
-        let waiting = node.backlog.waiting(|| self.count_waiting())?;
+        offer: InlineOffer<'_>,
+    ) -> Result<Result<BacklogGuard<'_>, ChunksReason>, Error> {
+        let (node, limit) = (&self.node, u64::from(self.inline_limit(partition)));
+        let unpacked_bytes = node.backlog.unpacked_bytes(|| self.count_unpacked_bytes())?;
         Ok(if limit == 0 {
-            Err(AsChunks::Off)
+            Err(ChunksReason::Off)
         } else if offer.size > limit || offer.request_bytes > MAX_REQUEST_BYTES {
-            Err(AsChunks::TooLarge)
+            Err(ChunksReason::TooLarge)
         } else if pack_tolerance(offer.map, offer.policy).is_none() {
-            Err(AsChunks::Unplaceable)
-        } else if !self.0.takes_small(&offer.policy.name) {
-            Err(AsChunks::PackFailed)
-        } else if node.registry.settings().pause(Worker::Packs, self.0.time()).is_some() {
-            Err(AsChunks::PacksPaused)
-        } else if waiting >= MAX_WAITING_BYTES {
-            Err(AsChunks::PackBacklog)
-        } else if !node.room.has_ample(LATER_COPIES * waiting).await {
-            Err(AsChunks::DiskShort)
+            Err(ChunksReason::Unplaceable)
+        } else if !self.node.accepts_inline(&offer.policy.name) {
+            Err(ChunksReason::PackFailed)
+        } else if node.registry.settings().pause(Worker::Packs, self.node.time()).is_some() {
+            Err(ChunksReason::PacksPaused)
+        } else if unpacked_bytes >= MAX_UNPACKED_BYTES {
+            Err(ChunksReason::PackBacklog)
+        } else if !node.space.has_ample_space(LATER_COPIES * unpacked_bytes).await {
+            Err(ChunksReason::LowDiskSpace)
         } else {
-            node.backlog.enter(offer.size).ok_or(AsChunks::LogBacklog)
+            node.backlog.try_reserve(offer.size).ok_or(ChunksReason::LogBacklog)
         })
     }
 
-    fn count_waiting(&self) -> Result<u64, Error> {
-        let led = self.0.0.partitions.values().filter(|partition| partition.leads());
-        led.map(|partition| match state::read::status(&*partition.local()) {
-            Ok(status) => Ok(status.small.waiting_weight),
-            Err(failure) => Err(Error::internal(failure.to_string())),
-        })
-        .sum()
+    fn count_unpacked_bytes(&self) -> Result<u64, Error> {
+        let led_partitions =
+            self.node.partitions.values().filter(|partition| partition.is_leader());
+        led_partitions
+            .map(|partition| match state::read::status(&*partition.local_view()) {
+                Ok(status) => Ok(status.small.unpacked_weight),
+                Err(failure) => Err(Error::internal(failure.to_string())),
+            })
+            .sum()
     }
 }
 
-/// The losses that a pack written now would survive; `None` if none can be placed. Placement fails
-/// only for want of volumes, so counting them is enough. Buckets get no packs: emptying one reads it again.
+/// The losses that a pack written now would survive; `None` if none can be placed. Placement fails only for lack of
+/// volumes, so counting them is enough. Remote volumes get no packs, because compaction would read them back.
 pub(super) fn pack_tolerance(map: &ClusterMap, policy: &Policy) -> Option<u32> {
     let (method, pool) = (policy.method, map.pool_of(&policy.name));
-    let exist = pool.iter().filter(|v| v.exists() && !v.is_remote());
-    let take = pool.iter().filter(|v| v.takes_chunks()).take(method.width()).count();
-    let placeable = exist.take(method.width()).count() == method.width() && take >= method.quorum();
-    placeable.then(|| (take - method.data()) as u32)
+    let existing = pool.iter().filter(|v| v.exists() && !v.is_remote());
+    let writable = pool.iter().filter(|v| v.takes_chunks()).take(method.width()).count();
+    let placeable =
+        existing.take(method.width()).count() == method.width() && writable >= method.quorum();
+    placeable.then(|| (writable - method.data()) as u32)
 }

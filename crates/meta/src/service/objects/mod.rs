@@ -1,0 +1,14 @@
+//! Handlers for objects: uploads, reads, updates and deletes.
+
+pub(crate) mod commit;
+pub(crate) mod data;
+pub(crate) mod delete;
+pub(crate) mod downloads;
+pub(crate) mod inline;
+pub(crate) mod locate;
+pub(crate) mod multipart;
+pub(crate) mod prepare;
+pub(crate) mod quota;
+pub(crate) mod update;
+pub(crate) mod verify;
+pub(crate) mod versions;
