@@ -1,4 +1,4 @@
-//! What an operator decides about a metadata node.
+//! The configuration of a metadata node.
 
 use model::{Policy, PolicyName};
 use std::{path::PathBuf, time::Duration};
@@ -10,72 +10,74 @@ pub struct Config {
     pub data_dir: PathBuf,
     /// The address under which clients and peers reach this node, `host:port`.
     pub address: String,
-    /// The addresses of all metadata nodes of the cluster, this one among them. They found it.
-    /// Later, members that have moved are looked for there.
+    /// The addresses of all metadata nodes, including this one. They bootstrap the cluster.
+    /// Later they are used to find members that have moved.
     pub peers: Vec<String>,
-    /// The addresses of nodes of a cluster that exists. With any, a new node joins that cluster.
+    /// Addresses of nodes of an existing cluster. If any are set, a new node joins that cluster.
     pub join: Vec<String>,
-    /// The settings that a machine gets for its token, in TOML.
+    /// The settings that a new host receives in exchange for its join token, in TOML.
     pub shared_settings: String,
-    /// After a restore: how long the earlier metadata nodes must be silent before volumes follow this one.
+    /// After a restore: how long the previous metadata nodes must be silent before chunk servers accept control
+    /// requests from this node.
     pub takeover_after: Duration,
-    /// Data partitions of a new cluster.
+    /// The number of data partitions of a new cluster.
     pub partitions: u32,
-    /// Policies of a new cluster beside the built-in ones; one with the name of a built-in one
-    /// replaces it.
+    /// Additional policies of a new cluster. A policy with the name of a built-in one replaces it.
     pub policies: Vec<Policy>,
-    /// The policy of containers that name none, in a new cluster.
+    /// The default storage policy of a new cluster.
     pub default_policy: PolicyName,
-    /// How long deleted chunks stay for readers that are still at them.
+    /// How long deleted chunks are kept for reads in progress.
     pub delete_grace: Duration,
-    /// How long a pack stays after its contents were moved out, for backups of the metadata that
-    /// still name it. At most [`Self::MAX_PACK_GRACE`], and never less than `delete_grace`.
+    /// How long a pack is kept after its objects were moved out, for metadata backups that still
+    /// reference it. At most `MAX_PACK_GRACE`, and never less than `delete_grace`.
     pub pack_grace: Duration,
-    /// How long a volume may be silent before it counts as down.
+    /// How long a volume may send no heartbeat before it counts as down.
     pub volume_silence: Duration,
-    /// How long a volume may be down before its chunks count as lost and are made anew elsewhere.
+    /// How long a volume may be down before its chunks are rebuilt elsewhere.
     pub volume_grace: Duration,
-    /// Metachunks that the partitions led by this node repair at once.
+    /// Maximum concurrent metachunk repairs across the partitions that this node leads.
     pub repairs_at_once: usize,
-    /// How long an upload may take. Older chunks that no row names are garbage. At most
-    /// [`Self::MAX_UPLOAD_LIMIT`].
+    /// How long an upload may take. Older unreferenced chunks are garbage. At most
+    /// `MAX_UPLOAD_LIMIT`.
     pub upload_limit: Duration,
-    /// Per cent of each volume that uploads leave to repairs and moves, where the cluster has more
-    /// volumes than its default policy is wide.
+    /// Percentage of each volume that is reserved for repairs and moves, if the cluster has more volumes than its
+    /// default policy needs.
     pub repair_room: u8,
     /// Memory for the state stores' caches, in bytes.
     pub cache_bytes: u64,
-    /// Log written since a partition's last snapshot that calls for the next one, in bytes.
+    /// Bytes of log since a partition's last snapshot that trigger the next one.
     pub snapshot_log_bytes: u64,
-    /// Most bytes that a segment of the log is preallocated to; 1 KiB to 1 GiB.
+    /// Maximum preallocated size of a log segment; 1 KiB to 1 GiB.
     pub log_segment_bytes: u64,
-    /// How long a token is good, and with it a user who was deleted or whose key was changed.
+    /// Lifetime of a token. It bounds how long a deleted user or a replaced key keeps access.
     pub token_lifetime: Duration,
-    /// How long a capability for chunks is good.
+    /// Lifetime of a chunk capability.
     pub capability_lifetime: Duration,
-    /// Free bytes of the data directory's file system below which only deletes are taken.
+    /// Free bytes on the data directory's file system below which only deletes are accepted.
     pub reserve_bytes: u64,
-    /// The largest content that travels in the command that stores it, at most
-    /// [`model::MAX_SMALL_BYTES`]. With 0, all new contents are written as chunks.
+    /// Whether the node reserves emergency space in ballast files, which it deletes when the disk is full.
+    pub keeps_ballast: bool,
+    /// Maximum size of an object stored inline in its command, at most
+    /// [`model::MAX_SMALL_BYTES`]. With 0, all new objects are written as chunks.
     pub small_bytes: u64,
 }
 
 impl Config {
-    /// The number of partitions of a new cluster, unless the operator says otherwise: enough
-    /// to spread over the nodes of a middling cluster, few enough to cost a laptop nothing.
+    /// The default number of partitions of a new cluster: enough to spread over the nodes of a medium-sized cluster,
+    /// and few enough to be cheap on a laptop.
     pub const DEFAULT_PARTITIONS: u32 = 16;
 
-    /// The default of [`Self::small_bytes`]. Every metadata node writes a small content several
-    /// times, so larger ones pay only on fast disks.
+    /// The default of [`Self::small_bytes`]. Every metadata node writes inline data several
+    /// times, so a larger limit pays off only on fast disks.
     pub const DEFAULT_SMALL_BYTES: u64 = 16 * 1024;
 
     /// The default and the bound of [`Self::pack_grace`].
     pub const MAX_PACK_GRACE: Duration = Duration::from_secs(2 * 24 * 3600);
 
-    /// The default and the bound of [`Self::upload_limit`]: deletions raise the fence that far.
+    /// The default and maximum of [`Self::upload_limit`]: deletions advance the GC watermark to this age.
     pub const MAX_UPLOAD_LIMIT: Duration = Duration::from_secs(2 * 24 * 3600);
 
-    /// Defaults for a node with this data directory, reached at `address`, alone.
+    /// The defaults for a single node with this data directory and address.
     pub fn new(data_dir: PathBuf, address: String, default_policy: PolicyName) -> Self {
         Self {
             data_dir,
@@ -90,7 +92,7 @@ impl Config {
             delete_grace: Duration::from_secs(15 * 60),
             pack_grace: Self::MAX_PACK_GRACE,
             volume_silence: Duration::from_secs(5),
-            // Longer than a machine takes to start again, and short beside what a second loss costs.
+            // Longer than a reboot, yet short enough to limit the risk of a second failure.
             volume_grace: Duration::from_secs(15 * 60),
             repairs_at_once: 8,
             upload_limit: Self::MAX_UPLOAD_LIMIT,
@@ -101,6 +103,7 @@ impl Config {
             token_lifetime: Duration::from_secs(15 * 60),
             capability_lifetime: Duration::from_secs(60 * 60),
             reserve_bytes: 256 * 1024 * 1024,
+            keeps_ballast: false,
             small_bytes: Self::DEFAULT_SMALL_BYTES,
         }
     }
@@ -112,10 +115,11 @@ impl Config {
 
     /// The policies of a new cluster: the built-in ones and the operator's.
     pub(crate) fn all_policies(&self) -> Vec<Policy> {
-        let replaced = |p: &Policy| self.policies.iter().any(|own| own.name == p.name);
-        let mut all: Vec<_> = Policy::built_in().into_iter().filter(|p| !replaced(p)).collect();
-        all.extend(self.policies.iter().cloned());
-        all.sort_by(|a, b| a.name.cmp(&b.name));
-        all
+        let is_replaced = |p: &Policy| self.policies.iter().any(|own| own.name == p.name);
+        let mut policies: Vec<_> =
+            Policy::built_in().into_iter().filter(|p| !is_replaced(p)).collect();
+        policies.extend(self.policies.iter().cloned());
+        policies.sort_by(|a, b| a.name.cmp(&b.name));
+        policies
     }
 }

@@ -1,4 +1,4 @@
-//! Why a metadata node cannot start or go on.
+//! Errors that stop a metadata node or prevent its start.
 
 use std::path::{Path, PathBuf};
 
@@ -16,23 +16,23 @@ pub enum Error {
         #[source]
         source: std::io::Error,
     },
-    /// The store is to be raised to a higher level, and there is no room for a copy to go back to.
+    /// There is not enough free space for the rollback copy that precedes a feature level upgrade.
     #[error(
-        "no room for a copy of the metadata from before this release: {path} needs {needed} bytes, \
-         and {free} are free, of which {reserve} must stay free. Nothing was changed: make room, or \
-         start the older release again"
+        "not enough free space to copy the metadata before the upgrade: {path} needs \
+         {needed} bytes, and {free} are free, of which {reserve} must stay free. Nothing was \
+         changed: free some space, or start the older release again"
     )]
-    NoRoomForCopy {
+    NoSpaceForCopy {
         /// The copy.
         path: PathBuf,
-        /// Bytes it needs.
+        /// The bytes that the copy needs.
         needed: u64,
-        /// Bytes free on its disk.
+        /// The free bytes on the copy's disk.
         free: u64,
         /// Bytes that the metadata must leave free.
         reserve: u64,
     },
-    /// The data directory was made by something else, or with other settings.
+    /// The data directory was created by another program, or with other settings.
     #[error("the data directory {path} cannot be used: {why}")]
     Identity {
         /// The data directory.
@@ -40,43 +40,44 @@ pub enum Error {
         /// The mismatch and its remedy.
         why: String,
     },
-    /// The data directory is not what this node's peers, or the node itself, remember of it.
+    /// The data directory is older than the state that this node or its peers have recorded.
     #[error(
-        "the data directory {path} is quarantined: {why}. What this node acknowledged since may \
-         be missing in it, so it takes no part in the cluster. If there is a newer copy of the \
-         directory, put that in its place; otherwise empty it, start the node with `--join` \
-         and run `cairn member replace`. If all metadata nodes are put back from copies, take copies \
-         that were made while all of them stood still, or make a backup of the copies with `cairn backup \
-         --offline` and restore that"
+        "the data directory {path} is quarantined: {why}. It may lack changes that this node \
+         has acknowledged, so the node stays out of the cluster. If you have a newer copy of \
+         the directory, use that. Otherwise empty the directory, start the node with \
+         `--join`, and run `cairn member replace`. To restore all metadata nodes from copies, \
+         use copies that were made while all nodes were stopped, or run `cairn backup \
+         --offline` on the copies and restore that backup"
     )]
     Quarantined {
         /// The data directory.
         path: PathBuf,
-        /// The difference from the peers' memory, or the node's own.
+        /// How the directory differs from the peers' records, or from the node's own.
         why: String,
     },
     /// The cluster knows this node at another address, or another process runs as this node.
-    #[error("metadata node {node} is started at {address} and takes no part in its cluster: {why}")]
+    #[error("metadata node {node} at {address} cannot take part in its cluster: {why}")]
     Misplaced {
-        /// Its id.
+        /// The node's id.
         node: model::NodeId,
-        /// The address it was told to be reached at.
+        /// The node's configured address.
         address: String,
-        /// Where the cluster finds the node, and the remedy.
+        /// The node's address according to the cluster, and the remedy.
         why: String,
     },
-    /// The cluster does not take this node.
+    /// The cluster rejects this node's request to join.
     #[error("the metadata node in {path} cannot join: {why}")]
     Join {
         /// The data directory.
         path: PathBuf,
-        /// The refusal and its remedy.
+        /// The reason and its remedy.
         why: String,
     },
-    /// The volumes follow a restored cluster.
+    /// The cluster was restored elsewhere, and its volumes now use the restored metadata nodes.
     #[error(
-        "the metadata in {path} are out of date: the cluster was restored since, and its volumes follow \
-         {nodes}. Empty the directory, and join that cluster with `--join`"
+        "the metadata in {path} is out of date: the cluster has been restored, and its \
+         volumes now use the metadata nodes at {nodes}. Empty the directory, and join that \
+         cluster with `--join`"
     )]
     Superseded {
         /// The data directory.
@@ -84,23 +85,23 @@ pub enum Error {
         /// The addresses of the restored nodes.
         nodes: String,
     },
-    /// A backup cannot be used or made.
+    /// A backup cannot be read or created.
     #[error("{path}: {why}")]
     Backup {
-        /// The file, or the directory that it is made of.
+        /// The backup file, or the data directory being backed up.
         path: PathBuf,
         /// The fault and its remedy.
         why: String,
     },
-    /// There was no room for what the node has to write.
+    /// The disk is full.
     #[error(
-        "the disk of {path} is full, and a metadata node cannot go on without room: remove something \
-         else from that file system, or enlarge it, and start the node again"
+        "the disk of {path} is full, so the metadata node has stopped: delete other files on \
+         that file system, or enlarge it, and start the node again"
     )]
     Full {
         /// The data directory.
         path: PathBuf,
-        /// The write that failed for want of room.
+        /// The write that failed for lack of space.
         #[source]
         source: Box<Error>,
     },
@@ -115,27 +116,26 @@ pub enum Error {
     },
     /// The state cannot be opened.
     #[error(transparent)]
-    Store(#[from] store::Error),
+    Store(#[from] kvstore::Error),
     /// Consensus cannot be started or has stopped.
     #[error("partition {partition} has stopped: {why}")]
     Partition {
-        /// Its number.
+        /// The partition's id.
         partition: model::PartitionId,
-        /// The library's reason.
+        /// The reason that openraft gave.
         why: String,
     },
 }
 
-/// How the system's errors for a full disk and an exhausted quota end. Consensus gives its reasons
-/// as text alone.
-const FULL: [&str; 2] = ["(os error 28)", "(os error 122)"];
+/// The suffixes of the OS errors for a full disk and an exceeded quota. Openraft reports causes only as text.
+const DISK_FULL_SUFFIXES: [&str; 2] = ["(os error 28)", "(os error 122)"];
 
 impl Error {
-    /// This error, or that the disk is full if it came of that.
+    /// Wraps this error in `Full` if a full disk caused it.
     pub(crate) fn or_full(self, data_dir: &Path) -> Self {
         let is_full = |error: &dyn std::error::Error| {
             let text = error.to_string();
-            FULL.iter().any(|end| text.contains(end))
+            DISK_FULL_SUFFIXES.iter().any(|end| text.contains(end))
         };
         let mut cause: Option<&dyn std::error::Error> = Some(&self);
         while let Some(error) = cause {
@@ -154,7 +154,7 @@ mod tests {
     use std::io;
 
     #[test]
-    fn errors_for_want_of_room_say_that_the_disk_is_full() {
+    fn out_of_space_errors_report_a_full_disk() {
         let io = |code| Error::Io {
             action: "write",
             path: "/d/node.json".into(),
@@ -167,9 +167,9 @@ mod tests {
         for (code, full) in [(28, true), (122, true), (5, false)] {
             for error in [io(code), partition(&io::Error::from_raw_os_error(code))] {
                 let text = error.to_string();
-                let told = error.or_full(Path::new("/d")).to_string();
-                assert_eq!(told.starts_with("the disk of /d is full"), full, "{told}");
-                assert_eq!(told == text, !full, "{told}");
+                let wrapped = error.or_full(Path::new("/d")).to_string();
+                assert_eq!(wrapped.starts_with("the disk of /d is full"), full, "{wrapped}");
+                assert_eq!(wrapped == text, !full, "{wrapped}");
             }
         }
     }

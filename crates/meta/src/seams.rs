@@ -1,22 +1,17 @@
-//! The parts of a node that production and the simulation bring themselves.
+//! The injected dependencies of a node, which differ between production and simulation.
 
 use disk::Disk;
+use kvstore::Store;
+use model::{Clock, Random};
 use std::sync::Arc;
-use store::Store;
 use transport::Connect;
 
-/// The clock, in microseconds since 1970.
-pub type Clock = Arc<dyn Fn() -> u64 + Send + Sync>;
-/// Fills a buffer with random bytes.
-pub type Random = Arc<dyn Fn(&mut [u8]) + Send + Sync>;
-
-/// The clock, disks, connections and stores that a node uses: production and simulation bring their
-/// own.
+/// The clock, disk, connections and stores that a node uses. Production and simulation each supply their own.
 #[derive(Clone)]
 pub struct Seams {
-    /// Where files are.
+    /// The file system.
     pub disk: Arc<dyn Disk>,
-    /// How other nodes and chunk servers are reached.
+    /// Connects to other nodes and to chunk servers.
     pub connector: Arc<dyn Connect>,
     /// The clock, in microseconds since 1970.
     pub clock: Clock,
@@ -28,7 +23,7 @@ pub struct Seams {
 
 impl Seams {
     /// `N` random bytes.
-    pub fn bytes<const N: usize>(&self) -> [u8; N] {
+    pub fn random_bytes<const N: usize>(&self) -> [u8; N] {
         let mut bytes = [0; N];
         (self.random)(&mut bytes);
         bytes
@@ -38,11 +33,11 @@ impl Seams {
 /// Opens state stores.
 pub trait OpenStores: Send + Sync + 'static {
     /// The stores in `dir`, created if it is missing; `dir` is left alone if it cannot be opened.
-    fn open(&self, dir: &std::path::Path) -> Result<Arc<dyn PartitionStores>, store::Error>;
+    fn open(&self, dir: &std::path::Path) -> Result<Arc<dyn PartitionStores>, kvstore::Error>;
 }
 
 /// The state stores of a data directory.
 pub trait PartitionStores: Send + Sync + 'static {
     /// The store of one partition, empty if it is new.
-    fn partition(&self, name: &str) -> Result<Arc<dyn Store>, store::Error>;
+    fn partition(&self, name: &str) -> Result<Arc<dyn Store>, kvstore::Error>;
 }

@@ -1,20 +1,21 @@
-//! The `Metadata`, `Uploads` and `Buckets` services: each call of a caller with the right to it goes
-//! to its handler, each refusal becomes a status.
+//! The `Metadata`, `Uploads` and `Buckets` services. Each call is authorized and passed to its handler, and each error
+//! is converted to a gRPC status.
 
 use super::{
     Services,
-    first_release::Doubt,
-    refuse,
-    rights::{admit, is_daemon},
+    auth::rights::{admit, highest_right, is_daemon},
+    compat::rejected_requests::LegacyRequest,
+    error_status,
+    objects::quota::quota_account,
 };
 use proto::v1::{
     self, buckets_server::Buckets, metadata_server::Metadata, uploads_server::Uploads,
 };
 use tonic::{Request, Response, Status};
 
-/// `with` names a function of the request, whose value the handler gets too.
+/// Implements a service. `with` lists functions of the request whose results are passed to the handler too.
 macro_rules! calls {
-    ($service:ident: $($name:ident: $request:ident => $response:ident $(with $fact:ident)?;)*) => {
+    ($service:ident: $($name:ident: $request:ident => $response:ident $(with $($fact:ident),+)?;)*) => {
         #[tonic::async_trait]
         impl $service for Services {
             $(
@@ -23,13 +24,13 @@ macro_rules! calls {
                     request: Request<v1::$request>,
                 ) -> Result<Response<v1::$response>, Status> {
                     let started = tokio::time::Instant::now();
-                    let doubt = Doubt::of(&request);
-                    $(let $fact = $fact(&request);)?
-                    let message = admit(request).map_err(refuse)?;
-                    if let Some(doubt) = doubt {
-                        self.check_doubt(doubt).await.map_err(refuse)?;
+                    let legacy_request = LegacyRequest::of(&request);
+                    $($(let $fact = $fact(&request);)+)?
+                    let message = admit(request).map_err(error_status)?;
+                    if let Some(legacy_request) = legacy_request {
+                        self.check_legacy_request(legacy_request).await.map_err(error_status)?;
                     }
-                    let result = Services::$name(self, message $(, $fact)?).await;
+                    let result = Services::$name(self, message $($(, $fact)+)?).await;
                     let outcome = if result.is_ok() { "ok" } else { "refused" };
                     let call = stringify!($name);
                     metrics::histogram!("cairn_metadata_seconds", "call" => call)
@@ -38,7 +39,7 @@ macro_rules! calls {
                         "cairn_metadata_calls_total", "call" => call, "outcome" => outcome
                     )
                     .increment(1);
-                    result.map(Response::new).map_err(refuse)
+                    result.map(Response::new).map_err(error_status)
                 }
             )*
         }
@@ -48,8 +49,8 @@ macro_rules! calls {
 calls! {
     Metadata:
     create_account: CreateAccountRequest => CreatedResponse;
-    show_account: AccountRequest => Account;
-    update_account: UpdateAccountRequest => Empty;
+    show_account: AccountRequest => Account with highest_right;
+    update_account: UpdateAccountRequest => Empty with highest_right;
     delete_account: DeleteAccountRequest => Empty;
     list_accounts: ListAccountsRequest => ListAccountsResponse;
     list_containers: ListContainersRequest => ListContainersResponse;
@@ -57,8 +58,8 @@ calls! {
     refresh_account: AccountStepRequest => StepResponse;
     flush_account: AccountStepRequest => StepResponse;
     create_container: CreateContainerRequest => CreatedResponse;
-    show_container: ContainerRequest => Container;
-    update_container: UpdateContainerRequest => Empty;
+    show_container: ContainerRequest => Container with highest_right;
+    update_container: UpdateContainerRequest => Empty with highest_right;
     delete_container: DeleteContainerRequest => Empty;
     delete_empty_container: DeleteEmptyContainerRequest => Empty;
     lock_container: LockContainerRequest => CreatedResponse;
@@ -67,31 +68,32 @@ calls! {
     flush_container: FlushContainerRequest => FlushResponse;
     refresh_container: RefreshContainerRequest => RefreshContainerResponse;
     set_frozen: SetFrozenRequest => Empty;
-    prepare: PrepareRequest => PrepareResponse with is_daemon;
+    prepare: PrepareRequest => PrepareResponse with is_daemon, quota_account;
     stage_page: StagePageRequest => Empty;
-    commit: CommitRequest => CommitResponse;
+    commit: CommitRequest => CommitResponse with quota_account;
     abort: AbortRequest => Empty with is_daemon;
     show_object: LocateRequest => Object;
     locate: LocateRequest => LocateResponse with is_daemon;
+    keep_content: KeepContentRequest => KeepContentResponse;
     resolve_content: ResolveContentRequest => ResolveContentResponse;
     truncate_object: TruncateObjectRequest => CommitResponse;
     drain_object: DrainObjectRequest => Empty;
     delete_object: DeleteObjectRequest => DeleteObjectResponse;
     delete_objects: DeleteObjectsRequest => DeleteObjectsResponse;
     update_object: UpdateObjectRequest => Empty;
-    store_object: StoreObjectRequest => CommitResponse;
-    store_small: StoreSmallRequest => SmallResponse with is_daemon;
+    store_object: StoreObjectRequest => CommitResponse with quota_account;
+    store_small: StoreSmallRequest => SmallResponse with is_daemon, quota_account;
     remove_object: RemoveObjectRequest => Removal;
     remove_objects: RemoveObjectsRequest => RemoveObjectsResponse;
-    make_current: MakeCurrentRequest => CommitResponse;
+    make_current: MakeCurrentRequest => CommitResponse with quota_account;
     describe_object: DescribeObjectRequest => CommitResponse;
     lock_object: LockObjectRequest => CommitResponse;
     show_revision: LocateRequest => Object;
     locate_revision: LocateRequest => LocateResponse with is_daemon;
     create_snapshot: CreateSnapshotRequest => CreateSnapshotResponse;
     list_snapshot: ListSnapshotRequest => ListObjectsResponse;
-    import_version: ImportVersionRequest => Empty;
-    import_small: ImportSmallRequest => SmallResponse;
+    import_version: ImportVersionRequest => Empty with quota_account;
+    import_small: ImportSmallRequest => SmallResponse with quota_account;
     drop_imported: DropImportedRequest => Empty;
     publish_snapshot: PublishSnapshotRequest => Empty;
     discard_snapshot: DiscardSnapshotRequest => FlushResponse;
@@ -102,8 +104,8 @@ calls! {
 calls! {
     Uploads:
     create_upload: CreateUploadRequest => CreateUploadResponse;
-    store_part: StorePartRequest => Part;
-    complete_upload: CompleteUploadRequest => CommitResponse;
+    store_part: StorePartRequest => Part with quota_account;
+    complete_upload: CompleteUploadRequest => CommitResponse with quota_account;
     abort_upload: AbortUploadRequest => Empty;
     list_parts: ListPartsRequest => ListPartsResponse;
     list_uploads: ListUploadsRequest => ListUploadsResponse;

@@ -1,32 +1,35 @@
 //! The `Directory` service.
 
-use super::{Services, mismatched, refuse, status::status_to};
-use crate::partition::Refusal;
+use crate::{
+    consensus::partition::RequestError,
+    service::{Services, error_status, feature_level_error, unexpected_result},
+    worker::status::status_to_proto,
+};
 use model::{
     Administrative, ChunkName, ClusterId, ClusterMap, Error, ErrorKind, PartitionId, Policy,
-    Subject, Vitals, VolumeId, VolumeReport, Worker,
+    Subject, Vitals, VolumeId, VolumeReport, Worker, level,
 };
 use proto::v1::{self, directory_server::Directory, heartbeat_response::Noted};
-use state::{Answer, Command, FEATURE_LEVEL, OpenVolume, RegisterVolume, UPKEEP_LEVEL};
+use state::{Command, CommandResponse, OpenVolume, RegisterVolume};
 use std::{collections::BTreeSet, sync::Arc};
 use tonic::{Request, Response, Status};
 
-/// A chunk server whose clock is further off is named.
+/// A chunk server whose clock is off by more than this is reported.
 const CLOCK_SLACK_SECONDS: i64 = 5;
 
 impl Services {
-    async fn map(&self, leader: bool) -> Result<Arc<ClusterMap>, Refusal> {
-        if leader {
-            drop(self.0.directory().read().await?);
+    async fn cluster_map(&self, from_leader: bool) -> Result<Arc<ClusterMap>, RequestError> {
+        if from_leader {
+            drop(self.node.directory().linearizable_view().await?);
         }
-        Ok(self.0.0.registry.map()?)
+        Ok(self.node.registry.map()?)
     }
 
     async fn register(
         &self,
         message: v1::RegisterVolumeRequest,
-    ) -> Result<v1::RegisterVolumeResponse, Refusal> {
-        let map = self.map(true).await?;
+    ) -> Result<v1::RegisterVolumeResponse, RequestError> {
+        let map = self.cluster_map(true).await?;
         if !message.cluster.is_empty() {
             let cluster = ClusterId::try_from(&message.cluster[..])?;
             if cluster != map.cluster {
@@ -34,37 +37,39 @@ impl Services {
                     ErrorKind::Conflict,
                     Subject::Volume,
                     format!(
-                        "the volume belongs to cluster {cluster}, this is cluster {}",
+                        "the volume belongs to cluster {cluster}, but this is cluster {}",
                         map.cluster
                     ),
                 )
                 .into());
             }
         }
-        if message.era != self.0.0.registry.era()? {
-            let why = "the cluster was restored, and the volume obeys another era: see `cairn recovery show`";
+        if message.era != self.node.registry.generation()? {
+            let why = "the cluster was restored, and the volume belongs to another generation: see \
+             `cairn recovery show`";
             return Err(Error::new(ErrorKind::Unavailable, Subject::Volume, why).into());
         }
         if message.identity.len() != 32 || !message.identity.bytes().all(|b| b.is_ascii_hexdigit())
         {
-            return Err(Error::invalid("a volume's identity is 32 hexadecimal digits").into());
+            return Err(Error::invalid("a volume's identity must be 32 hexadecimal digits").into());
         }
-        // A volume that is heard of elsewhere cannot turn up here as well: a copied disk.
+        // A volume that sends heartbeats from another address cannot also be at this one, unless its disk was copied.
         let known = map.volumes.iter().find(|v| v.identity == message.identity);
-        // Only heartbeats count, not the logged state: after a restart under another address all
-        // volumes were up at the former one.
-        let heard_elsewhere =
-            known.is_some_and(|v| v.address != message.address && self.0.0.registry.hears(v.id));
-        if heard_elsewhere {
-            let there = known.map_or("", |v| &v.address);
-            // Not for good: a server that crashed and came back elsewhere is heard of at its old
-            // address for a little longer. A copied disk is never let in.
+        // Only heartbeats count, not the state in the log: after a chunk server restarts at another address, the log
+        // still shows its volumes as up at the former one.
+        let is_active_elsewhere = known.is_some_and(|v| {
+            v.address != message.address && self.node.registry.has_heartbeat(v.id)
+        });
+        if is_active_elsewhere {
+            let other_address = known.map_or("", |v| &v.address);
+            // The error is retryable: a server that crashed and came back at a new address still has a recent
+            // heartbeat from the old one. A copied disk is never accepted.
             return Err(Error::new(
                 ErrorKind::Unavailable,
                 Subject::Volume,
                 format!(
-                    "the volume was heard of at {there} a moment ago; it is taken over once it is \
-                     silent there, and two copies of a volume must not run"
+                    "the volume recently sent a heartbeat from {other_address}; it can register here \
+                     once those heartbeats stop. Never run two copies of a volume"
                 ),
             )
             .into());
@@ -75,49 +80,57 @@ impl Services {
             location: message.location.parse()?,
             capacity: message.capacity,
             free: message.free,
-            // Nothing is heard of it elsewhere, as was just seen.
+            // As checked above, it sends no heartbeats from another address.
             take_over: true,
         };
         let kind = message.kind.map(model::VolumeKind::try_from).transpose()?;
-        let kind = kind
-            .filter(|it| it.class.is_some() || known.is_some_and(|known| known.class().is_some()));
+        let kind = kind.filter(|kind| {
+            kind.class.is_some() || known.is_some_and(|known| known.class().is_some())
+        });
         let volume = Box::new(OpenVolume {
             volume,
             starts: message.starts,
             drive: message.drive.map(Into::into),
         });
-        // A bucket says with its first heartbeat whether it takes chunks.
-        let trouble = kind
+        // A remote volume reports with its first heartbeat whether it accepts chunks.
+        let error = kind
             .as_ref()
-            .is_some_and(|it| it.remote)
+            .is_some_and(|kind| kind.remote)
             .then(|| "its server has just started".to_owned());
         let command = match kind {
             Some(kind) => Command::OpenKind { volume, kind },
-            None if self.0.directory().level() >= UPKEEP_LEVEL => Command::OpenVolume(volume),
+            None if self.node.directory().feature_level() >= level::MAINTENANCE => {
+                Command::OpenVolume(volume)
+            }
             None => Command::RegisterVolume(volume.volume),
         };
-        let answer = self.propose(self.0.directory(), &message.request_id, command).await?;
-        let Answer::Volume { id } = answer else { return Err(mismatched(answer)) };
+        let reply = self.propose(self.node.directory(), &message.request_id, command).await?;
+        let CommandResponse::Volume { id } = reply else { return Err(unexpected_result(reply)) };
         let report = VolumeReport {
             id,
             capacity: message.capacity,
             free: message.free,
-            score: if trouble.is_some() { 0 } else { 100 },
+            score: if error.is_some() { 0 } else { 100 },
             failed: None,
-            vitals: Vitals { trouble, ..Vitals::default() },
+            vitals: Vitals { trouble: error, ..Vitals::default() },
         };
-        self.0.0.registry.hear(report);
+        self.node.registry.record_heartbeat(report);
         Ok(v1::RegisterVolumeResponse { id: id.0, cluster: map.cluster.0.to_vec() })
     }
 
-    fn hear(&self, message: v1::HeartbeatRequest) -> Result<v1::HeartbeatResponse, Error> {
-        let map = self.0.0.registry.logged()?;
-        let era = self.0.era(&map)?;
-        if message.era != era.number {
-            return Ok(v1::HeartbeatResponse { era: Some(era), ..Default::default() });
+    fn handle_heartbeat(
+        &self,
+        message: v1::HeartbeatRequest,
+    ) -> Result<v1::HeartbeatResponse, Error> {
+        let map = self.node.registry.logged_map()?;
+        let generation = self.node.generation(&map)?;
+        if message.era != generation.number {
+            return Ok(v1::HeartbeatResponse { era: Some(generation), ..Default::default() });
         }
-        self.0.0.registry.hear_left_out(&message.address, message.left_out);
-        let (mut unknown, mut noted, time) = (Vec::new(), Vec::new(), self.0.cluster_time());
+        self.node.registry.record_unserved(&message.address, message.left_out);
+        let (mut unknown, mut noted, time) = (Vec::new(), Vec::new(), self.node.cluster_time());
+        let mut vitals = message.volumes.iter().filter_map(|report| report.vitals.as_ref());
+        let has_shortage = vitals.any(|vitals| vitals.shortage.is_some());
         for report in message.volumes {
             let id = VolumeId(report.id);
             let is_known = map.volume(id).is_some_and(|v| {
@@ -127,11 +140,12 @@ impl Services {
                 unknown.push(report.id);
                 continue;
             }
-            // It registered before the cluster was raised, so its starts and its disk are not recorded.
-            let is_unopened = |it: &model::Volume| it.standing.drive.is_none();
+            // A volume that registered before the cluster's upgrade has no recorded starts or drive. Reporting it as
+            // unknown makes it register again.
+            let lacks_drive_record = |volume: &model::Volume| volume.standing.drive.is_none();
             if report.clock > 0
-                && self.0.directory().level() >= UPKEEP_LEVEL
-                && map.volume(id).is_some_and(is_unopened)
+                && self.node.directory().feature_level() >= level::MAINTENANCE
+                && map.volume(id).is_some_and(lacks_drive_record)
             {
                 unknown.push(report.id);
             }
@@ -139,9 +153,10 @@ impl Services {
             let ahead = time
                 .filter(|_| report.clock > 0)
                 .map_or(0, |time| report.clock.wrapping_sub(time) as i64);
-            vitals.clock_ahead_seconds =
-                Some(ahead / 1_000_000).filter(|it| it.abs() > CLOCK_SLACK_SECONDS).unwrap_or(0);
-            self.0.0.registry.hear(VolumeReport {
+            vitals.clock_ahead_seconds = Some(ahead / 1_000_000)
+                .filter(|seconds| seconds.abs() > CLOCK_SLACK_SECONDS)
+                .unwrap_or(0);
+            self.node.registry.record_heartbeat(VolumeReport {
                 id,
                 capacity: report.capacity,
                 free: report.free,
@@ -149,10 +164,16 @@ impl Services {
                 failed: (!report.failed.is_empty()).then_some(report.failed),
                 vitals,
             });
-            let dealt_with = self.hear_damage(id, &report.damaged)?;
-            noted.extend(dealt_with.iter().map(|it| Noted { volume: id.0, chunk: it.to_string() }));
+            let handled = self.accept_damage_reports(id, &report.damaged)?;
+            noted.extend(
+                handled.iter().map(|chunk| Noted { volume: id.0, chunk: chunk.to_string() }),
+            );
         }
-        let scrub = self.0.0.registry.settings().of(Worker::Scrub);
+        // Volumes that reject one large upload are full for only two heartbeats, so record the rejection now.
+        if has_shortage && self.node.registry.map().is_ok_and(|map| map.is_full()) {
+            self.node.space.note_rejection();
+        }
+        let scrub = self.node.registry.settings().of(Worker::Scrub);
         let scrub = Some(proto::convert::setting_to(Worker::Scrub, scrub));
         Ok(v1::HeartbeatResponse {
             epoch: map.epoch,
@@ -160,55 +181,60 @@ impl Services {
             time: time.unwrap_or(0),
             noted,
             scrub,
-            era: Some(era),
-            minority: !self.0.is_in_majority(),
+            era: Some(generation),
+            minority: !self.node.is_in_majority(),
         })
     }
 
-    /// Takes in a scrub's finds in the partitions that this node leads; answers those that are dealt with.
-    fn hear_damage(
+    /// Accepts a scrub's damage reports for the partitions that this node leads. Returns the chunks whose reports have
+    /// been handled.
+    fn accept_damage_reports(
         &self,
         volume: VolumeId,
-        finds: &[String],
+        reports: &[String],
     ) -> Result<BTreeSet<ChunkName>, Error> {
-        let inbox = &self.0.0.board.inbox;
-        let noted = inbox.take_noted(volume);
-        for find in finds {
-            let chunk: ChunkName = find.parse()?;
-            let partition = self.0.of_slot(chunk.blob.slot())?;
-            if partition.leads() && !noted.contains(&chunk) {
+        let inbox = &self.node.workers.damage_reports;
+        let handled = inbox.take_handled(volume);
+        for report in reports {
+            let chunk: ChunkName = report.parse()?;
+            let partition = self.node.partition_for_slot(chunk.blob.slot())?;
+            if partition.is_leader() && !handled.contains(&chunk) {
                 inbox.add(partition.id(), (chunk, volume));
             }
         }
-        Ok(noted)
+        Ok(handled)
     }
 
-    async fn set_volume_state(&self, message: v1::SetVolumeRequest) -> Result<v1::Empty, Refusal> {
+    async fn set_volume_state(
+        &self,
+        message: v1::SetVolumeRequest,
+    ) -> Result<v1::Empty, RequestError> {
         let administrative = Administrative::try_from(message.administrative())?;
-        let level = self.0.directory().level();
-        if administrative == Administrative::Draining && level < UPKEEP_LEVEL {
+        let level = self.node.directory().feature_level();
+        if administrative == Administrative::Draining && level < level::MAINTENANCE {
             // Leaders of older releases would move nothing.
-            self.0.directory().check_leads()?;
-            return Err(super::needs_level(UPKEEP_LEVEL, level).into());
+            self.node.directory().check_is_leader()?;
+            return Err(feature_level_error(level::MAINTENANCE, level).into());
         }
         if administrative == Administrative::Out && !message.force {
-            self.check_lost(VolumeId(message.id)).await?;
+            self.check_volume_is_down(VolumeId(message.id)).await?;
         }
         let command = Command::SetAdministrative { volume: VolumeId(message.id), administrative };
-        self.propose(self.0.directory(), &message.request_id, command).await?;
+        self.propose(self.node.directory(), &message.request_id, command).await?;
         Ok(v1::Empty {})
     }
 
-    /// A volume that answers is not lost: it is better to move its chunks than to rebuild them.
-    async fn check_lost(&self, id: VolumeId) -> Result<(), Refusal> {
-        let map = self.map(true).await?;
-        let up = map.volume(id).is_some_and(|v| v.liveness == model::Liveness::Up);
-        if !up {
+    /// Rejects marking out a volume that is up. Its chunks are not lost, and moving them is better than rebuilding
+    /// them.
+    async fn check_volume_is_down(&self, id: VolumeId) -> Result<(), RequestError> {
+        let map = self.cluster_map(true).await?;
+        let is_up = map.volume(id).is_some_and(|v| v.liveness == model::Liveness::Up);
+        if !is_up {
             return Ok(());
         }
         let message = format!(
-            "volume {id} is up: its chunks are not lost. Stop its server first, or force it, and \
-             its chunks are copied from it as long as it answers"
+            "volume {id} is up, so its chunks are not lost. Stop its server first, or use \
+             --force; its chunks are then copied from it as long as it responds"
         );
         Err(Error::new(ErrorKind::Conflict, Subject::Volume, message).into())
     }
@@ -216,21 +242,24 @@ impl Services {
     async fn set_cluster_policy(
         &self,
         message: v1::SetPolicyRequest,
-    ) -> Result<v1::Empty, Refusal> {
+    ) -> Result<v1::Empty, RequestError> {
         let policy = message.policy.ok_or_else(|| Error::invalid("the policy is missing"))?;
         let policy = Policy::try_from(policy)?;
         let command = Command::SetPolicy { policy, make_default: message.make_default };
-        self.propose(self.0.directory(), &message.request_id, command).await?;
+        self.propose(self.node.directory(), &message.request_id, command).await?;
         Ok(v1::Empty {})
     }
 
-    async fn set_class(&self, message: v1::SetPolicyClassRequest) -> Result<v1::Empty, Refusal> {
+    async fn set_class(
+        &self,
+        message: v1::SetPolicyClassRequest,
+    ) -> Result<v1::Empty, RequestError> {
         let v1::SetPolicyRequest { request_id, policy, make_default } =
             message.policy.unwrap_or_default();
         let policy = Policy::try_from(policy.unwrap_or_default())?;
-        let class = message.class.map(|it| it.parse()).transpose()?;
+        let class = message.class.map(|class| class.parse()).transpose()?;
         self.propose(
-            self.0.directory(),
+            self.node.directory(),
             &request_id,
             Command::SetPolicyClass { policy, class, make_default },
         )
@@ -238,17 +267,21 @@ impl Services {
         Ok(v1::Empty {})
     }
 
-    async fn raise(&self, message: v1::RaiseLevelRequest) -> Result<v1::Empty, Refusal> {
+    async fn upgrade_partition(
+        &self,
+        message: v1::RaiseLevelRequest,
+    ) -> Result<v1::Empty, RequestError> {
         let v1::RaiseLevelRequest { request_id, partition, level } = message;
-        if level > FEATURE_LEVEL {
+        if level > level::HIGHEST {
             return Err(Error::invalid(format!(
-                "metadata node {} knows feature levels up to {FEATURE_LEVEL}, not {level}: install \
-                 the newer release there first",
-                self.0.id()
+                "metadata node {} supports feature levels up to {}, not {level}: install the \
+                 newer release there first",
+                self.node.id(),
+                level::HIGHEST
             ))
             .into());
         }
-        let partition = self.0.partition(PartitionId(partition))?;
+        let partition = self.node.partition(PartitionId(partition))?;
         self.propose(partition, &request_id, Command::RaiseFeatureLevel { level }).await?;
         Ok(v1::Empty {})
     }
@@ -260,16 +293,16 @@ impl Directory for Services {
         &self,
         request: Request<v1::RaiseLevelRequest>,
     ) -> Result<Response<v1::Empty>, Status> {
-        self.raise(request.into_inner()).await.map(Response::new).map_err(refuse)
+        self.upgrade_partition(request.into_inner()).await.map(Response::new).map_err(error_status)
     }
 
     async fn get_map(
         &self,
         request: Request<v1::GetMapRequest>,
     ) -> Result<Response<v1::ClusterMap>, Status> {
-        let map = self.map(request.into_inner().leader).await.map_err(refuse)?;
-        let time = self.0.cluster_time().unwrap_or(0);
-        let small_bytes = self.announced_small_bytes();
+        let map = self.cluster_map(request.into_inner().leader).await.map_err(error_status)?;
+        let time = self.node.cluster_time().unwrap_or(0);
+        let small_bytes = self.announced_inline_limit();
         Ok(Response::new(v1::ClusterMap { time, small_bytes, ..ClusterMap::clone(&map).into() }))
     }
 
@@ -277,7 +310,7 @@ impl Directory for Services {
         &self,
         request: Request<v1::RegisterVolumeRequest>,
     ) -> Result<Response<v1::RegisterVolumeResponse>, Status> {
-        self.register(request.into_inner()).await.map(Response::new).map_err(refuse)
+        self.register(request.into_inner()).await.map(Response::new).map_err(error_status)
     }
 
     async fn register_volume_kind(
@@ -291,42 +324,42 @@ impl Directory for Services {
         &self,
         request: Request<v1::SetPolicyClassRequest>,
     ) -> Result<Response<v1::Empty>, Status> {
-        self.set_class(request.into_inner()).await.map(Response::new).map_err(refuse)
+        self.set_class(request.into_inner()).await.map(Response::new).map_err(error_status)
     }
 
     async fn heartbeat(
         &self,
         request: Request<v1::HeartbeatRequest>,
     ) -> Result<Response<v1::HeartbeatResponse>, Status> {
-        self.hear(request.into_inner()).map(Response::new).map_err(refuse)
+        self.handle_heartbeat(request.into_inner()).map(Response::new).map_err(error_status)
     }
 
     async fn set_volume(
         &self,
         request: Request<v1::SetVolumeRequest>,
     ) -> Result<Response<v1::Empty>, Status> {
-        self.set_volume_state(request.into_inner()).await.map(Response::new).map_err(refuse)
+        self.set_volume_state(request.into_inner()).await.map(Response::new).map_err(error_status)
     }
 
     async fn set_policy(
         &self,
         request: Request<v1::SetPolicyRequest>,
     ) -> Result<Response<v1::Empty>, Status> {
-        self.set_cluster_policy(request.into_inner()).await.map(Response::new).map_err(refuse)
+        self.set_cluster_policy(request.into_inner()).await.map(Response::new).map_err(error_status)
     }
 
     async fn get_status(
         &self,
         _: Request<v1::GetStatusRequest>,
     ) -> Result<Response<v1::NodeStatus>, Status> {
-        let status = self.0.status().map_err(refuse)?;
-        Ok(Response::new(status_to(status)))
+        let status = self.node.status().map_err(error_status)?;
+        Ok(Response::new(status_to_proto(status)))
     }
 
     async fn list_lost_objects(
         &self,
         request: Request<v1::ListLostObjectsRequest>,
     ) -> Result<Response<v1::ListLostObjectsResponse>, Status> {
-        self.lost_objects(request.into_inner()).await.map(Response::new).map_err(refuse)
+        self.lost_objects(request.into_inner()).await.map(Response::new).map_err(error_status)
     }
 }

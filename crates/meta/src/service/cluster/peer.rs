@@ -1,11 +1,13 @@
 //! The calls that other metadata nodes make to this one.
 
-use super::{Services, refuse};
 use crate::{
-    partition::Partition,
-    raft::{Raft, TypeConfig},
-    standing::{seen_from, seen_to},
-    witness::{Boot, Claim, Seen},
+    consensus::{
+        partition::Partition,
+        raft::{Raft, TypeConfig},
+    },
+    peers::admission_state::{record_from_proto, record_to_proto},
+    service::{Services, error_status},
+    storage::boot_records::{AdmissionRequest, Boot, PeerRecord},
 };
 use bytes::Bytes;
 use model::{Error, PartitionId};
@@ -23,36 +25,37 @@ use tonic::{Request, Response, Status, Streaming};
 /// The largest message between peers: a batch of log entries and its framing.
 pub const MAX_MESSAGE_BYTES: usize = 32 * 1024 * 1024;
 
-/// The largest part of a snapshot: more than ours have.
+/// Maximum size of a snapshot part: more than this release sends.
 const MAX_PART_BYTES: u64 = 1024 * 1024;
 
-/// How long the sender of a snapshot may take for a part.
-const PART_PATIENCE: Duration = Duration::from_secs(30);
+/// Timeout for receiving one part of a snapshot.
+const PART_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The next part of a snapshot; the room that one took whose sender is gone is given back.
+/// Receives the next part of a snapshot. The timeout frees the space of a transfer whose sender is gone.
 async fn next_part(
     parts: &mut Streaming<v1::SnapshotPart>,
 ) -> Result<Option<v1::SnapshotPart>, Status> {
-    tokio::time::timeout(PART_PATIENCE, parts.message()).await.unwrap_or_else(|_| {
-        Err(refuse(Error::unavailable("the sender of the snapshot says nothing any more")))
+    tokio::time::timeout(PART_TIMEOUT, parts.message()).await.unwrap_or_else(|_| {
+        Err(error_status(Error::unavailable("the sender of the snapshot stopped responding")))
     })
 }
 
 impl Services {
-    /// The caller must mean this node and belong to its cluster.
-    fn check_meant(&self, message: &v1::AdmitRequest) -> Result<(), Error> {
-        let id = self.0.id();
+    /// Checks that the request is addressed to this node, and comes from its cluster.
+    fn check_recipient(&self, message: &v1::AdmitRequest) -> Result<(), Error> {
+        let id = self.node.id();
         if message.target != 0 && message.target != id.0 {
             return Err(Error::invalid(format!(
-                "the message is for node {}, this is node {id}",
+                "the message is for node {}, but this is node {id}",
                 message.target
             )));
         }
-        let ours = self.0.0.identity.lock().cluster;
+        let ours = self.node.identity.lock().cluster;
         let theirs = model::ClusterId::try_from(&message.cluster[..]).ok();
         match (ours, theirs) {
             (Some(ours), Some(theirs)) if ours != theirs => Err(Error::invalid(format!(
-                "node {id} is of cluster {ours}, and node {} of cluster {theirs}",
+                "node {id} belongs to cluster {ours}, but node {} belongs to cluster \
+                 {theirs}",
                 message.id
             ))),
             _ => Ok(()),
@@ -60,43 +63,45 @@ impl Services {
     }
 
     fn replica(&self, partition: u32, target: u64) -> Result<&Partition, Error> {
-        if !self.0.0.standing.admitted() {
+        if !self.node.admission.is_admitted() {
             return Err(Error::unavailable(format!(
-                "node {} waits for its peers to admit it",
-                self.0.id()
+                "node {} is waiting for its peers to admit it",
+                self.node.id()
             )));
         }
-        let partition = self.0.partition(PartitionId(partition))?;
-        if !partition.is_on(target) {
+        let partition = self.node.partition(PartitionId(partition))?;
+        if !partition.is_on_node(target) {
             return Err(Error::invalid(format!(
-                "the message is for node {target}, this is node {}",
-                self.0.id()
+                "the message is for node {target}, but this is node {}",
+                self.node.id()
             )));
         }
         Ok(partition)
     }
 
-    /// Decodes a message of the library, has the replica answer it, and encodes the answer.
+    /// Decodes an openraft message, passes it to the replica, and encodes the response.
     async fn raft_call<Q: DeserializeOwned, A: Serialize>(
         &self,
         message: v1::RaftMessage,
         call: impl AsyncFnOnce(Raft, Q) -> Result<A, RaftError<u64>>,
     ) -> Result<Response<v1::RaftMessage>, Status> {
-        let replica = self.replica(message.partition, message.target).map_err(refuse)?;
-        let standing = &self.0.0.standing;
-        standing.heard(message.sender.as_ref()).map_err(refuse)?;
+        let replica = self.replica(message.partition, message.target).map_err(error_status)?;
+        let admission = &self.node.admission;
+        admission.accept_sender(message.sender.as_ref()).map_err(error_status)?;
         let request = postcard::from_bytes(&message.payload).map_err(|_| {
-            refuse(Error::invalid("the message is not one of this version's consensus"))
+            error_status(Error::invalid(
+                "cannot decode the Raft message: it may come from an incompatible release",
+            ))
         })?;
-        let answer = call(replica.raft().clone(), request).await;
-        let (payload, sender) = (encode(&answer)?, Some(standing.sender()));
+        let response = call(replica.raft().clone(), request).await;
+        let (payload, sender) = (encode(&response)?, Some(admission.sender()));
         Ok(Response::new(v1::RaftMessage { payload, sender, ..message }))
     }
 }
 
-fn encode(answer: &impl Serialize) -> Result<Bytes, Status> {
-    let encoded = postcard::to_stdvec(answer);
-    encoded.map(Bytes::from).map_err(|e| refuse(Error::internal(e.to_string())))
+fn encode(response: &impl Serialize) -> Result<Bytes, Status> {
+    let encoded = postcard::to_stdvec(response);
+    encoded.map(Bytes::from).map_err(|e| error_status(Error::internal(e.to_string())))
 }
 
 #[tonic::async_trait]
@@ -105,13 +110,13 @@ impl v1::peer_server::Peer for Services {
         &self,
         _: Request<v1::IdentifyRequest>,
     ) -> Result<Response<v1::IdentifyResponse>, Status> {
-        let initialized = self.0.part_of_cluster().await;
-        let cluster = self.0.0.identity.lock().cluster;
+        let initialized = self.node.was_part_of_cluster().await;
+        let cluster = self.node.identity.lock().cluster;
         Ok(Response::new(v1::IdentifyResponse {
-            id: self.0.id().0,
+            id: self.node.id().0,
             cluster: cluster.map(|c| c.0.to_vec()).unwrap_or_default(),
             initialized,
-            boot: Some(self.0.0.standing.boot().into()),
+            boot: Some(self.node.admission.boot().into()),
         }))
     }
 
@@ -120,51 +125,66 @@ impl v1::peer_server::Peer for Services {
         request: Request<v1::AdmitRequest>,
     ) -> Result<Response<v1::AdmitResponse>, Status> {
         let message = request.into_inner();
-        self.check_meant(&message).map_err(refuse)?;
-        let missing = || refuse(Error::invalid("the request names no boot"));
-        let claim = Claim {
+        self.check_recipient(&message).map_err(error_status)?;
+        let missing_error = || error_status(Error::invalid("the request has no boot record"));
+        let admission_request = AdmissionRequest {
             node: message.id,
-            boot: message.boot.ok_or_else(missing)?.into(),
+            boot: message.boot.ok_or_else(missing_error)?.into(),
             previous: message.previous.map(Boot::from),
-            found: message.found,
+            log_end: message.found,
         };
-        let standing = &self.0.0.standing;
-        self.0.hear_circle(message.circle);
-        let (circle, is_founded) = (self.0.circle(), !self.0.directory().circle().nodes.is_empty());
-        let members: Vec<u64> = circle.nodes.keys().copied().filter(|_| is_founded).collect();
-        let answer = v1::AdmitResponse {
-            id: self.0.id().0,
+        let admission = &self.node.admission;
+        self.node.adopt_peer_set(message.circle);
+        let (peer_set, is_bootstrapped) =
+            (self.node.peer_set(), !self.node.directory().peer_set().nodes.is_empty());
+        let members: Vec<u64> =
+            peer_set.nodes.keys().copied().filter(|_| is_bootstrapped).collect();
+        let response = v1::AdmitResponse {
+            id: self.node.id().0,
             members,
-            circle: Some(circle.into()),
+            circle: Some(peer_set.into()),
             ..Default::default()
         };
-        if is_founded && !answer.members.contains(&message.id) {
-            return Ok(Response::new(answer));
+        if is_bootstrapped && !response.members.contains(&message.id) {
+            return Ok(Response::new(response));
         }
-        // The claimant is not asked what is to be thought of it.
+        // Ignore the requester's records about itself.
         let others = message.seen.iter().filter(|seen| seen.node != message.id);
-        standing.learn(others.filter_map(seen_from));
-        let mut judged = standing.judge(&claim);
-        if judged.is_ok() {
-            self.0.check_place(claim.node, claim.boot, &message.address).await.map_err(refuse)?;
+        admission.merge_records(others.filter_map(record_from_proto));
+        let mut verdict = admission.check_request(&admission_request);
+        if verdict.is_ok() {
+            self.node
+                .check_address(admission_request.node, admission_request.boot, &message.address)
+                .await
+                .map_err(error_status)?;
             if message.takes_part {
-                let admitted = standing.admit(&claim).await;
-                judged = admitted.map_err(|e| refuse(Error::unavailable(e.to_string())))?;
+                let admitted = admission.admit(&admission_request).await;
+                verdict = admitted.map_err(|e| error_status(Error::unavailable(e.to_string())))?;
             }
         }
-        if let Err(why) = &judged {
-            tracing::error!(node = message.id, %why, "a metadata node is not admitted");
+        if let Err(why) = &verdict {
+            tracing::error!(node = message.id, %why, "rejected a metadata node's request for admission");
         }
-        // A node that joins has nobody else to learn this node's boot from.
-        let own =
-            self.0.0.identity.lock().boot.clone().filter(|record| record.admitted && is_founded);
-        let own =
-            own.map(|it| (answer.id, Seen { boot: it.boot, found: it.found, synced: it.found }));
-        let seen = standing.seen().into_iter().chain(own).map(seen_to).collect();
+        // A joining node has no other source for this node's boot record.
+        let own_record = self
+            .node
+            .identity
+            .lock()
+            .boot
+            .clone()
+            .filter(|record| record.admitted && is_bootstrapped);
+        let own_record = own_record.map(|record| {
+            (
+                response.id,
+                PeerRecord { boot: record.boot, found: record.found, synced: record.found },
+            )
+        });
+        let seen =
+            admission.peer_records().into_iter().chain(own_record).map(record_to_proto).collect();
         Ok(Response::new(v1::AdmitResponse {
-            refused: judged.err().unwrap_or_default(),
+            refused: verdict.err().unwrap_or_default(),
             seen,
-            ..answer
+            ..response
         }))
     }
 
@@ -172,10 +192,12 @@ impl v1::peer_server::Peer for Services {
         &self,
         request: Request<v1::ReadIndexRequest>,
     ) -> Result<Response<v1::ReadIndexResponse>, Status> {
-        let partition =
-            self.0.partition(PartitionId(request.into_inner().partition)).map_err(refuse)?;
+        let partition = self
+            .node
+            .partition(PartitionId(request.into_inner().partition))
+            .map_err(error_status)?;
         Ok(Response::new(v1::ReadIndexResponse {
-            index: partition.read_index().await.map_err(refuse)?,
+            index: partition.read_index().await.map_err(error_status)?,
         }))
     }
 
@@ -185,13 +207,14 @@ impl v1::peer_server::Peer for Services {
     ) -> Result<Response<v1::RaftMessage>, Status> {
         let message = request.into_inner();
         let leader = message.sender.filter(|_| message.partition == PartitionId::DIRECTORY.0);
-        let partition = self.0.partition(PartitionId(message.partition)).map_err(refuse)?;
-        self.raft_call(message, async |raft, q: AppendEntriesRequest<TypeConfig>| {
-            partition.hear_leader();
+        let partition =
+            self.node.partition(PartitionId(message.partition)).map_err(error_status)?;
+        self.raft_call(message, async |raft, request_body: AppendEntriesRequest<TypeConfig>| {
+            partition.note_leader_message();
             if let Some(leader) = &leader {
-                self.0.0.standing.follow(leader);
+                self.node.admission.adopt_leader_time(leader);
             }
-            raft.append_entries(q).await
+            raft.append_entries(request_body).await
         })
         .await
     }
@@ -200,8 +223,10 @@ impl v1::peer_server::Peer for Services {
         &self,
         request: Request<v1::RaftMessage>,
     ) -> Result<Response<v1::RaftMessage>, Status> {
-        self.raft_call(request.into_inner(), async |raft, q: VoteRequest<u64>| raft.vote(q).await)
-            .await
+        self.raft_call(request.into_inner(), async |raft, request_body: VoteRequest<u64>| {
+            raft.vote(request_body).await
+        })
+        .await
     }
 
     async fn install_snapshot(
@@ -209,36 +234,38 @@ impl v1::peer_server::Peer for Services {
         request: Request<Streaming<v1::SnapshotPart>>,
     ) -> Result<Response<v1::RaftMessage>, Status> {
         let mut parts = request.into_inner();
-        let missing = || refuse(Error::invalid("the snapshot has no header"));
-        let first = next_part(&mut parts).await?.ok_or_else(missing)?;
-        let replica = self.replica(first.partition, first.target).map_err(refuse)?;
-        self.0.0.standing.heard(first.sender.as_ref()).map_err(refuse)?;
+        let missing_error = || error_status(Error::invalid("the snapshot has no header"));
+        let first = next_part(&mut parts).await?.ok_or_else(missing_error)?;
+        let replica = self.replica(first.partition, first.target).map_err(error_status)?;
+        self.node.admission.accept_sender(first.sender.as_ref()).map_err(error_status)?;
         let (vote, meta): (Vote<u64>, _) =
-            postcard::from_bytes(&first.header).map_err(|_| missing())?;
-        let failed = |e: std::io::Error| refuse(Error::unavailable(e.to_string()));
-        let snapshots = &self.0.0.snapshots[&replica.id()];
+            postcard::from_bytes(&first.header).map_err(|_| missing_error())?;
+        let failed = |e: std::io::Error| error_status(Error::unavailable(e.to_string()));
+        let snapshots = &self.node.snapshots[&replica.id()];
         let file = snapshots.receive().map_err(failed)?;
         let mut offset = 0;
         while let Some(part) = next_part(&mut parts).await? {
-            self.0.0.room.check_growth().await.map_err(refuse)?;
+            self.node.space.check_growth().await.map_err(error_status)?;
             let len = part.data.len() as u64;
             if len == 0 || len > MAX_PART_BYTES {
-                return Err(refuse(Error::invalid(format!("a part of {len} bytes"))));
+                return Err(error_status(Error::invalid(format!(
+                    "invalid snapshot part of {len} bytes"
+                ))));
             }
             file.write(offset, part.data).await.map_err(failed)?;
             offset += len;
         }
-        // Whole, checked and durable before the library hears of it: it cuts the log at once, and
-        // takes a snapshot that cannot be installed for the end of the replica.
-        let kept = file.keep(snapshots, &meta).await.map_err(failed)?;
-        let snapshot = Snapshot { meta, snapshot: Box::new(kept) };
+        // The file must be complete, verified and durable before openraft sees it. Openraft purges the log
+        // immediately, and stops the replica if the snapshot cannot be installed.
+        let retained = file.verify_and_retain(snapshots, &meta).await.map_err(failed)?;
+        let snapshot = Snapshot { meta, snapshot: Box::new(retained) };
         let installed: Result<SnapshotResponse<u64>, Fatal<u64>> =
             replica.raft().install_full_snapshot(vote, snapshot).await;
         Ok(Response::new(v1::RaftMessage {
             partition: first.partition,
             target: first.target,
             payload: encode(&installed)?,
-            sender: Some(self.0.0.standing.sender()),
+            sender: Some(self.node.admission.sender()),
         }))
     }
 
@@ -247,11 +274,13 @@ impl v1::peer_server::Peer for Services {
         request: Request<v1::UpdateAccountStatesRequest>,
     ) -> Result<Response<v1::Empty>, Status> {
         let message = request.into_inner();
-        let partition = self.0.partition(PartitionId(message.partition)).map_err(refuse)?;
+        let partition =
+            self.node.partition(PartitionId(message.partition)).map_err(error_status)?;
         let states = message.states.into_iter().map(state_from).collect::<Result<_, _>>();
-        let (source, states) = (PartitionId(message.source), states.map_err(refuse)?);
-        let command = state::Command::take_over(partition.level(), source, states);
-        partition.propose(self.0.now(), None, command).await.map_err(refuse)?;
+        let (source, states) = (PartitionId(message.source), states.map_err(error_status)?);
+        let command =
+            state::Command::apply_container_states(partition.feature_level(), source, states);
+        partition.propose(self.node.now(), None, command).await.map_err(error_status)?;
         Ok(Response::new(v1::Empty {}))
     }
 }

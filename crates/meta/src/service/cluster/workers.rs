@@ -1,10 +1,10 @@
-//! The `Upkeep` service.
+//! The `Upkeep` (maintenance) service: reports on the background workers, and their settings.
 
-use super::{Services, refuse};
 use crate::{
-    partition::Refusal,
-    volumes::known,
-    worker::{Lead, compare::listing::Shelf},
+    consensus::partition::RequestError,
+    node::chunk_rpc::find_volume,
+    service::{Services, error_status, read_failed},
+    worker::{PartitionLeader, reconcile::listing::VolumeArea},
 };
 use futures::future::try_join_all;
 use model::{BlobId, ChunkName, Error, PartitionId, Volume, VolumeId, WorkerChange};
@@ -12,62 +12,80 @@ use proto::{
     convert::setting_to,
     v1::{self, list_garbage_response::Chunk, mark_volume_request, upkeep_server::Upkeep},
 };
-use state::{Command, Mark, SetWorker, read::Verdict};
+use state::{Command, SetWorker, VolumeMark, read::ChunkVerdict};
 use tonic::{Request, Response, Status};
 
-/// A page of garbage ends with the blob that brings it to so many chunks.
+/// A page of garbage ends with the blob that brings it to this many chunks.
 const GARBAGE_PAGE: usize = 100;
 
 impl Services {
     async fn change_worker(
         &self,
-        m: v1::SetWorkerRequest,
-    ) -> Result<v1::SetWorkerResponse, Refusal> {
-        let worker = m.worker.parse()?;
+        message: v1::SetWorkerRequest,
+    ) -> Result<v1::SetWorkerResponse, RequestError> {
+        let worker = message.worker.parse()?;
         let change = WorkerChange {
-            pause_seconds: m.pause_seconds,
-            rate: m.rate.map(|it| it.value),
-            period_seconds: m.period_seconds.map(|it| it.value),
-            run: m.run,
+            pause_seconds: message.pause_seconds,
+            rate: message.rate.map(|rate| rate.value),
+            period_seconds: message.period_seconds.map(|period| period.value),
+            run: message.run,
         };
-        let command = Command::SetWorker(SetWorker { worker, change });
-        self.propose(self.0.directory(), &m.request_id, command).await?;
-        let view = self.0.directory().local();
-        let settings = state::read::worker_settings(&*view).map_err(super::read_failed)?;
+        let settings = change.of_settings(worker);
+        let command = Command::SetWorker(SetWorker { worker, change: settings });
+        self.propose(self.node.directory(), &message.request_id, command).await?;
+        if change.run && !settings.run {
+            self.node.request_backup().await?;
+        }
+        let view = self.node.directory().local_view();
+        let settings = state::read::worker_settings(&*view).map_err(read_failed)?;
         Ok(v1::SetWorkerResponse { setting: Some(setting_to(worker, settings.of(worker))) })
     }
 
-    async fn mark(&self, m: v1::MarkVolumeRequest) -> Result<v1::Empty, Refusal> {
-        let mark = match m.mark.ok_or_else(|| Error::invalid("the mark is missing"))? {
-            mark_volume_request::Mark::PauseSeconds(seconds) => Mark::Pause(seconds),
-            mark_volume_request::Mark::AllowGarbage(_) => Mark::AllowGarbage,
+    async fn set_volume_mark(
+        &self,
+        message: v1::MarkVolumeRequest,
+    ) -> Result<v1::Empty, RequestError> {
+        let mark = match message.mark.ok_or_else(|| Error::invalid("the mark is missing"))? {
+            mark_volume_request::Mark::PauseSeconds(seconds) => VolumeMark::Pause(seconds),
+            mark_volume_request::Mark::AllowGarbage(_) => VolumeMark::AllowGarbage,
         };
-        let command = Command::MarkVolume { volume: VolumeId(m.volume), mark };
-        self.propose(self.0.directory(), &m.request_id, command).await?;
+        let command = Command::MarkVolume { volume: VolumeId(message.volume), mark };
+        self.propose(self.node.directory(), &message.request_id, command).await?;
         Ok(v1::Empty {})
     }
 
-    async fn garbage(&self, m: v1::ListGarbageRequest) -> Result<v1::ListGarbageResponse, Refusal> {
-        let partition = self.0.partition(PartitionId(m.partition))?.clone();
-        partition.check_leads()?;
-        let (lead, map) = (Lead { node: self.0.clone(), partition }, self.0.0.registry.map()?);
-        let volume = known(&map, VolumeId(m.volume))?;
-        let from = if m.from.is_empty() { BlobId::NONE } else { BlobId::try_from(&m.from[..])? };
-        let shelf = if m.trash { Shelf::Trash } else { Shelf::Chunks };
-        let Some(held) = lead.list(&map, [volume].into_iter(), shelf, from).await else {
+    async fn list_garbage_page(
+        &self,
+        message: v1::ListGarbageRequest,
+    ) -> Result<v1::ListGarbageResponse, RequestError> {
+        let partition = self.node.partition(PartitionId(message.partition))?.clone();
+        partition.check_is_leader()?;
+        let (leader, map) =
+            (PartitionLeader { node: self.node.clone(), partition }, self.node.registry.map()?);
+        let volume = find_volume(&map, VolumeId(message.volume))?;
+        let from = if message.from.is_empty() {
+            BlobId::NONE
+        } else {
+            BlobId::try_from(&message.from[..])?
+        };
+        let area = if message.trash { VolumeArea::Trash } else { VolumeArea::Chunks };
+        let Some(listing) = leader.list_chunks(&map, [volume].into_iter(), area, from).await else {
             return Ok(v1::ListGarbageResponse::default());
         };
-        if held.volumes.is_empty() {
+        if listing.volumes.is_empty() {
             let why =
-                format!("volume {} does not list its chunks: see `cairn volume show`", volume.id);
+                format!("cannot list the chunks of volume {}: see `cairn volume show`", volume.id);
             return Err(Error::new(model::ErrorKind::Conflict, model::Subject::Volume, why).into());
         }
-        let (mut chunks, mut next): (Vec<ChunkName>, _) = match shelf {
-            Shelf::Trash => (held.chunks.iter().map(|(chunk, _)| *chunk).collect(), held.to),
-            Shelf::Chunks => {
-                let found = lead.compare(held).await?;
-                let orphans = found.strays.iter().filter(|it| it.verdict == Verdict::Orphan);
-                (orphans.map(|stray| stray.chunk).collect(), found.next)
+        let (mut chunks, mut next): (Vec<ChunkName>, _) = match area {
+            VolumeArea::Trash => {
+                (listing.chunks.iter().map(|(chunk, _)| *chunk).collect(), listing.to)
+            }
+            VolumeArea::Chunks => {
+                let reconciled = leader.reconcile_listing(listing).await?;
+                let orphans =
+                    reconciled.strays.iter().filter(|stray| stray.verdict == ChunkVerdict::Orphan);
+                (orphans.map(|stray| stray.chunk).collect(), reconciled.next)
             }
         };
         if let Some(end) =
@@ -76,20 +94,27 @@ impl Services {
             next = Some(chunks[end].blob);
             chunks.truncate(end);
         }
-        let mut described = Vec::new();
-        for some in chunks.chunks(16) {
-            described.extend(try_join_all(some.iter().map(|it| self.describe(volume, *it))).await?);
+        let mut descriptions = Vec::new();
+        for batch in chunks.chunks(16) {
+            descriptions.extend(
+                try_join_all(batch.iter().map(|chunk| self.describe_garbage_chunk(volume, *chunk)))
+                    .await?,
+            );
         }
         let next = next.map(|blob| blob.0.to_vec()).unwrap_or_default();
-        Ok(v1::ListGarbageResponse { chunks: described.into_iter().flatten().collect(), next })
+        Ok(v1::ListGarbageResponse { chunks: descriptions.into_iter().flatten().collect(), next })
     }
 
-    /// `None` if the chunk is gone meanwhile.
-    async fn describe(&self, volume: &Volume, chunk: ChunkName) -> Result<Option<Chunk>, Error> {
+    /// Returns `None` if the chunk was deleted meanwhile.
+    async fn describe_garbage_chunk(
+        &self,
+        volume: &Volume,
+        chunk: ChunkName,
+    ) -> Result<Option<Chunk>, Error> {
         let request = v1::VerifyChunkRequest { volume: volume.id.0, chunk: chunk.to_string() };
         match self
-            .0
-            .ask_volume(volume, |mut it| async move { it.describe_chunk(request).await })
+            .node
+            .call_volume(volume, |mut server| async move { server.describe_chunk(request).await })
             .await
         {
             Ok(v1::DescribeChunkResponse { bytes, written_for, .. }) => {
@@ -107,32 +132,39 @@ impl Upkeep for Services {
         &self,
         request: Request<v1::GetUpkeepRequest>,
     ) -> Result<Response<v1::UpkeepReport>, Status> {
-        if request.into_inner().count {
-            for Lead { partition, .. } in self.0.leads() {
-                self.0.0.board.counts.ask(partition.id(), *partition.applied().borrow());
+        let v1::GetUpkeepRequest { count, probe } = request.into_inner();
+        if count || probe {
+            self.node.probe_volumes().await.map_err(error_status)?;
+        }
+        if count {
+            for PartitionLeader { partition, .. } in self.node.led_partitions() {
+                self.node
+                    .workers
+                    .census
+                    .request(partition.id(), *partition.watch_applied().borrow());
             }
         }
-        Ok(Response::new(self.0.upkeep().map_err(refuse)?.into()))
+        Ok(Response::new(self.node.worker_report().map_err(error_status)?.into()))
     }
 
     async fn set_worker(
         &self,
         request: Request<v1::SetWorkerRequest>,
     ) -> Result<Response<v1::SetWorkerResponse>, Status> {
-        self.change_worker(request.into_inner()).await.map(Response::new).map_err(refuse)
+        self.change_worker(request.into_inner()).await.map(Response::new).map_err(error_status)
     }
 
     async fn mark_volume(
         &self,
         request: Request<v1::MarkVolumeRequest>,
     ) -> Result<Response<v1::Empty>, Status> {
-        self.mark(request.into_inner()).await.map(Response::new).map_err(refuse)
+        self.set_volume_mark(request.into_inner()).await.map(Response::new).map_err(error_status)
     }
 
     async fn list_garbage(
         &self,
         request: Request<v1::ListGarbageRequest>,
     ) -> Result<Response<v1::ListGarbageResponse>, Status> {
-        self.garbage(request.into_inner()).await.map(Response::new).map_err(refuse)
+        self.list_garbage_page(request.into_inner()).await.map(Response::new).map_err(error_status)
     }
 }

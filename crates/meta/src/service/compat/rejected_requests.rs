@@ -1,91 +1,101 @@
-//! The few requests of the first release that a raised partition refuses.
+//! The few requests of release 0.1 that an upgraded partition rejects.
 //!
-//! Its gateway kept versions by sequences of calls, and would remove kept versions that it takes for
-//! null ones. A gateway is known only as a daemon, so the refusal also meets that release's command
-//! line with the cluster's secret. Users are served as before.
+//! The gateway of 0.1 implemented versioning with sequences of calls, and would remove retained versions that it
+//! mistakes for null versions. A gateway is identified only as a daemon, so the command line of 0.1 is also rejected
+//! when it uses the cluster secret. Users are served as before.
 
-use super::{Services, container_of, read_failed};
-use crate::partition::Refusal;
-use model::{Error, ErrorKind, Subject};
+use crate::{
+    consensus::partition::RequestError,
+    service::{Services, parse_container, read_failed},
+};
+use model::{Error, ErrorKind, Subject, level};
 use proto::v1;
-use state::{VERSIONS_ENABLED, VERSIONS_LEVEL};
+use state::VERSIONS_ENABLED;
 use std::any::Any;
 use tonic::Request;
-use transport::{Admitted, Caller};
+use transport::{AdmittedCall, Caller};
 
-/// A request that is refused in some containers.
-pub(super) struct Doubt {
+/// A request of release 0.1 that is rejected in some containers.
+pub(crate) struct LegacyRequest {
     account: String,
     container: String,
-    change: Change,
+    change: LegacyChange,
 }
 
-enum Change {
-    /// Of an object, by a daemon.
+enum LegacyChange {
+    /// A daemon changes an object.
     Object,
-    /// Of `X-Versions-Enabled`, by a daemon.
+    /// A daemon sets `X-Versions-Enabled`.
     Versioning,
-    /// A flush, whose caller knows neither that locked versions stay nor how to go on behind them.
+    /// A caller empties a container (`FlushContainer`). It does not know that locked versions remain, or how to
+    /// continue after them.
     Flush,
 }
 
-impl Doubt {
-    pub(super) fn of<T: Any>(request: &Request<T>) -> Option<Self> {
+impl LegacyRequest {
+    pub(crate) fn of<T: Any>(request: &Request<T>) -> Option<Self> {
         if request.metadata().contains_key(proto::LEVEL_HEADER) {
             return None;
         }
         let message: &dyn Any = request.get_ref();
-        macro_rules! doubt {
+        macro_rules! return_if {
             ($request:ident, $change:ident) => {
-                doubt!($request, $change, |_| true)
+                return_if!($request, $change, |_| true)
             };
             ($request:ident, $change:ident, $applies:expr) => {
                 if let Some(m) = message.downcast_ref::<v1::$request>().filter($applies) {
                     let (account, container) = (m.account.clone(), m.container.clone());
-                    return Some(Self { account, container, change: Change::$change });
+                    return Some(Self { account, container, change: LegacyChange::$change });
                 }
             };
         }
-        doubt!(FlushContainerRequest, Flush);
-        if !matches!(request.extensions().get::<Admitted>()?.caller, Caller::Daemon) {
+        return_if!(FlushContainerRequest, Flush);
+        if !matches!(request.extensions().get::<AdmittedCall>()?.caller, Caller::Daemon) {
             return None;
         }
-        let enables = |set: &[v1::Property]| set.iter().any(|it| it.key == VERSIONS_ENABLED);
-        doubt!(PrepareRequest, Object);
-        doubt!(CommitRequest, Object);
-        doubt!(UpdateObjectRequest, Object);
-        doubt!(DeleteObjectRequest, Object);
-        doubt!(DeleteObjectsRequest, Object);
-        doubt!(CreateContainerRequest, Versioning, |m| enables(&m.properties));
-        doubt!(UpdateContainerRequest, Versioning, |m| m
+        let enables_versioning =
+            |set: &[v1::Property]| set.iter().any(|property| property.key == VERSIONS_ENABLED);
+        return_if!(PrepareRequest, Object);
+        return_if!(CommitRequest, Object);
+        return_if!(UpdateObjectRequest, Object);
+        return_if!(DeleteObjectRequest, Object);
+        return_if!(DeleteObjectsRequest, Object);
+        return_if!(CreateContainerRequest, Versioning, |m| enables_versioning(&m.properties));
+        return_if!(UpdateContainerRequest, Versioning, |m| m
             .properties
             .iter()
-            .any(|it| enables(&it.set)));
+            .any(|changes| enables_versioning(&changes.set)));
         None
     }
 }
 
 impl Services {
-    pub(super) async fn check_doubt(&self, doubt: Doubt) -> Result<(), Refusal> {
-        let (_, name, id) = container_of(&doubt.account, &doubt.container)?;
-        let view = self.0.of_container(&id)?.read().await?;
-        if state::read::status(&*view).map_err(read_failed)?.feature_level < VERSIONS_LEVEL {
+    pub(crate) async fn check_legacy_request(
+        &self,
+        request: LegacyRequest,
+    ) -> Result<(), RequestError> {
+        let (_, name, id) = parse_container(&request.account, &request.container)?;
+        let view = self.node.partition_for_container(&id)?.linearizable_view().await?;
+        if state::read::status(&*view).map_err(read_failed)?.feature_level < level::VERSIONS {
             return Ok(());
         }
-        // The call itself reports a container that is missing.
+        // The call itself reports a missing container.
         let container = state::read::show_container(&*view, &id).ok();
-        let (kind, change) = match (doubt.change, container) {
-            (Change::Versioning, _) => (ErrorKind::Unavailable, "change the versioning"),
-            (Change::Object, Some(it)) if it.properties.contains_key(VERSIONS_ENABLED) => {
-                (ErrorKind::Unavailable, "change versions")
+        let (kind, change) = match (request.change, container) {
+            (LegacyChange::Versioning, _) => (ErrorKind::Unavailable, "change the versioning"),
+            (LegacyChange::Object, Some(existing))
+                if existing.properties.contains_key(VERSIONS_ENABLED) =>
+            {
+                (ErrorKind::Unavailable, "change the versions")
             }
-            (Change::Flush, Some(it)) if it.lock.is_some() => {
-                (ErrorKind::Conflict, "flush around the locks")
+            (LegacyChange::Flush, Some(existing)) if existing.lock.is_some() => {
+                (ErrorKind::Conflict, "skip the locked objects")
             }
             _ => return Ok(()),
         };
         let message = format!(
-            "this program is too old to {change} of container {name}: use the cluster's release"
+            "this program is too old to {change} of bucket {name}: use the release that the \
+             cluster runs"
         );
         Err(Error::new(kind, Subject::Container, message).into())
     }

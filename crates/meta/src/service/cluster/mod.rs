@@ -1,0 +1,8 @@
+//! Handlers for the cluster itself: the map, membership, peer calls, workers, lost objects and recovery.
+
+pub(crate) mod directory;
+pub(crate) mod lost;
+pub(crate) mod members;
+pub(crate) mod peer;
+pub(crate) mod recovery;
+pub(crate) mod workers;
