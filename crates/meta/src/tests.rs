@@ -1,16 +1,16 @@
-//! Nodes of this process: founding, addresses, restarts, snapshots, catching up.
+//! Tests with whole nodes in this process: bootstrap, addresses, restarts, snapshots, clocks and disks.
 
+mod addresses;
 mod admission;
 mod clocks;
+mod cluster_time;
 mod disk;
-mod earlier;
+mod free_space;
 mod hangs;
 mod harness;
 mod leaders;
-mod places;
+mod pre_upgrade_copy;
 mod released;
 mod restarts;
-mod room;
 mod small;
 mod snapshots;
-mod times;

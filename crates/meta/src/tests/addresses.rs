@@ -1,96 +1,106 @@
-//! Nodes started at other addresses, and copies of a node started beside it.
+//! Nodes that restart at another address, and copies of a node that start beside it.
 
-use super::harness::{Cluster, PATIENCE, Served, close_all, copy, count, create, leader, wait_for};
-use crate::witness::{Boot, Claim};
+use super::harness::{
+    NodeCluster, RunningNode, TEST_TIMEOUT, account_count, close_all, copy_dir, create_accounts,
+    leader, wait_for,
+};
+use crate::storage::boot_records::{AdmissionRequest, Boot};
 use tokio::time::timeout;
 
-async fn refused(node: &Served) -> String {
-    let error = timeout(PATIENCE, node.found()).await.unwrap().expect_err("it takes part");
-    assert!(!node.0.standing.admitted());
+async fn bootstrap_error(node: &RunningNode) -> String {
+    let error =
+        timeout(TEST_TIMEOUT, node.bootstrap()).await.unwrap().expect_err("the node is rejected");
+    assert!(!node.admission.is_admitted());
     error.to_string()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_takes_part_at_another_address_and_comes_back_to_its_own() {
-    let mut cluster = Cluster::new(3);
+async fn a_node_can_move_to_another_address_and_back() {
+    let mut cluster = NodeCluster::new(3);
     let mut nodes = cluster.start().await;
-    create(&leader(&nodes).await, 0..5).await;
+    create_accounts(&leader(&nodes).await, 0..5).await;
     nodes.pop().unwrap().close().await;
     let known = cluster.addresses[2].clone();
-    cluster.addresses[2] = Cluster::new(1).addresses[0].clone();
+    cluster.addresses[2] = NodeCluster::new(1).addresses[0].clone();
 
     let moved = cluster.open(2).await;
-    timeout(PATIENCE, moved.found()).await.unwrap().unwrap();
+    timeout(TEST_TIMEOUT, moved.bootstrap()).await.unwrap().unwrap();
     nodes.push(moved);
-    create(&leader(&nodes).await, 5..10).await;
-    wait_for("it has all", || count(&nodes[2]) == 10).await;
+    create_accounts(&leader(&nodes).await, 5..10).await;
+    wait_for("the node catches up", || account_count(&nodes[2]) == 10).await;
     nodes.pop().unwrap().close().await;
 
     cluster.addresses[2] = known;
-    let back = cluster.open(2).await;
-    timeout(PATIENCE, back.found()).await.unwrap().unwrap();
-    // It may lead as well as the others.
-    nodes.push(back);
-    create(&leader(&nodes).await, 10..15).await;
-    wait_for("it has all", || count(&nodes[2]) == 15).await;
+    let restarted = cluster.open(2).await;
+    timeout(TEST_TIMEOUT, restarted.bootstrap()).await.unwrap().unwrap();
+    // The node may now be elected like the others.
+    nodes.push(restarted);
+    create_accounts(&leader(&nodes).await, 10..15).await;
+    wait_for("the node catches up", || account_count(&nodes[2]) == 15).await;
     close_all(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_told_another_name_of_its_address_takes_part() {
-    let cluster = Cluster::new(3);
+async fn a_node_may_announce_another_name_for_its_address() {
+    let cluster = NodeCluster::new(3);
     let mut nodes = cluster.start().await;
     nodes.pop().unwrap().close().await;
-    let back = cluster.open_as(2, "another-name:7801").await;
-    timeout(PATIENCE, back.found()).await.unwrap().unwrap();
-    nodes.push(back);
-    create(&leader(&nodes).await, 0..5).await;
-    wait_for("it has all", || count(&nodes[2]) == 5).await;
+    let restarted = cluster.open_as(2, "another-name:7801").await;
+    timeout(TEST_TIMEOUT, restarted.bootstrap()).await.unwrap().unwrap();
+    nodes.push(restarted);
+    create_accounts(&leader(&nodes).await, 0..5).await;
+    wait_for("the node catches up", || account_count(&nodes[2]) == 5).await;
     close_all(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_whole_copy_of_a_node_is_refused_while_the_node_runs() {
-    let cluster = Cluster::new(3);
+async fn a_copy_of_a_running_node_is_rejected() {
+    let cluster = NodeCluster::new(3);
     let nodes = cluster.start().await;
-    create(&leader(&nodes).await, 0..5).await;
-    wait_for("the node has all", || count(&nodes[2]) == 5).await;
-    let mut other = Cluster::new(1);
+    create_accounts(&leader(&nodes).await, 0..5).await;
+    wait_for("the node catches up", || account_count(&nodes[2]) == 5).await;
+    let mut other = NodeCluster::new(1);
     other.addresses = [&cluster.addresses[..2], &other.addresses].concat();
-    other.ahead = cluster.ahead.clone();
+    other.clock_offsets = cluster.clock_offsets.clone();
     other.gates = cluster.gates.clone();
-    copy(&cluster.path(2), &other.path(2));
+    copy_dir(&cluster.path(2), &other.path(2));
 
-    // On a cloned machine the copy takes the node's address for its own: then the others find the
-    // node there. Elsewhere the copy finds it.
-    for told in [&cluster.addresses[2], &other.addresses[2]] {
-        let twin = other.open_as(2, told).await;
-        let why = refused(&twin).await;
-        let runs = format!("it runs already, at {}", cluster.addresses[2]);
-        assert!(why.contains(&runs), "{why}");
-        twin.close().await;
-        let leading = leader(&nodes).await;
-        let before = count(&leading) as u32;
-        create(&leading, before..before + 5).await;
-        wait_for("the node has all", || count(&nodes[2]) as u32 == before + 5).await;
+    // On a cloned machine the copy announces the original's address, and the peers find the original there. Otherwise
+    // the copy finds the original itself.
+    for (announced, first_account) in [(&cluster.addresses[2], 5), (&other.addresses[2], 10)] {
+        let duplicate = other.open_as(2, announced).await;
+        let why = bootstrap_error(&duplicate).await;
+        let expected = format!("it is already running at {}", cluster.addresses[2]);
+        assert!(why.contains(&expected), "{why}");
+        duplicate.close().await;
+        let leader_node = leader(&nodes).await;
+
+        create_accounts(&leader_node, first_account..first_account + 5).await;
+        wait_for("the node catches up", || account_count(&nodes[2]) as u32 == first_account + 5)
+            .await;
     }
     close_all(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_ends_once_a_copy_of_it_has_taken_its_place() {
-    let cluster = Cluster::new(3);
+async fn a_node_stops_once_a_copy_has_replaced_it() {
+    let cluster = NodeCluster::new(3);
     let nodes = cluster.start().await;
-    let left = leader(&nodes).await;
-    let boot = left.0.standing.boot();
+    let replaced = leader(&nodes).await;
+    let boot = replaced.admission.boot();
     let later = Boot { number: boot.number + 1, nonce: 1 };
-    let claim = Claim { node: left.id().0, boot: later, previous: Some(boot), found: u64::MAX };
-    for node in nodes.iter().filter(|node| node.id() != left.id()) {
-        node.0.standing.admit(&claim).await.unwrap().unwrap();
+    let request = AdmissionRequest {
+        node: replaced.id().0,
+        boot: later,
+        previous: Some(boot),
+        log_end: u64::MAX,
+    };
+    for node in nodes.iter().filter(|node| node.id() != replaced.id()) {
+        node.admission.admit(&request).await.unwrap().unwrap();
     }
-    let outdated = left.0.standing.outdated();
-    wait_for("it is told", || outdated.borrow().is_some()).await;
-    let why = outdated.borrow().clone().unwrap();
+    let rejection_watch = replaced.admission.watch_rejection();
+    wait_for("the node learns that it was replaced", || rejection_watch.borrow().is_some()).await;
+    let why = rejection_watch.borrow().clone().unwrap();
     assert!(why.contains("a copy of it was started in its place"), "{why}");
     close_all(nodes).await;
 }

@@ -1,18 +1,22 @@
-//! A node whose clock was ahead for a while, and is right again: its log time stays ahead.
+//! A node whose clock was ahead for a while, and has been corrected. Its log time stays ahead.
 
-use super::harness::{Cluster, PATIENCE, Served, clock, close_all, data, leader, wait_for};
-use crate::{Node, Services, partition::Refusal, worker};
+use super::harness::{
+    NodeCluster, RunningNode, TEST_TIMEOUT, clock, close_all, data_partition, leader, wait_for,
+};
+use crate::{Node, Services, consensus::partition::RequestError, worker};
 use model::{ContainerId, ErrorKind, ObjectName, Precondition, Properties, RequestId};
 use proto::v1;
-use state::{Answer, Command, Commit, CommitMode, Expire, PropertyChanges, UpdateObject, read};
+use state::{
+    Command, CommandResponse, Commit, CommitMode, Expire, PropertyChanges, UpdateObject, read,
+};
 use std::sync::atomic::Ordering;
 use tokio::time::timeout;
 
 const HOUR: u64 = 3600;
 
 /// A node with an empty container `a/c`, written to while the clock was two hours ahead.
-async fn after_a_clock_was_ahead() -> (Cluster, Vec<Served>, Node) {
-    let cluster = Cluster::new(1);
+async fn after_a_clock_was_ahead() -> (NodeCluster, Vec<RunningNode>, Node) {
+    let cluster = NodeCluster::new(1);
     let nodes = cluster.start().await;
     let node = leader(&nodes).await;
     set_ahead(&cluster, 2 * HOUR);
@@ -22,15 +26,15 @@ async fn after_a_clock_was_ahead() -> (Cluster, Vec<Served>, Node) {
         request_id: vec![1; 16],
         ..Default::default()
     };
-    assert!(Services(node.clone()).create_container(request).await.unwrap().created);
+    assert!(Services { node: node.clone() }.create_container(request).await.unwrap().created);
     set_ahead(&cluster, 0);
-    let log_time = read::status(&*data(&node).local()).unwrap().log_time;
+    let log_time = read::status(&*data_partition(&node).local_view()).unwrap().log_time;
     assert!(log_time > clock() + HOUR * 1_000_000, "log time is not ahead");
     (cluster, nodes, node)
 }
 
-fn set_ahead(cluster: &Cluster, seconds: u64) {
-    cluster.ahead[0].store(seconds as i64 * 1_000_000, Ordering::Relaxed);
+fn set_ahead(cluster: &NodeCluster, seconds: u64) {
+    cluster.clock_offsets[0].store(seconds as i64 * 1_000_000, Ordering::Relaxed);
 }
 
 fn now() -> u64 {
@@ -52,9 +56,10 @@ async fn put(
     delete_at: u64,
     precondition: Precondition,
     request: Option<RequestId>,
-) -> Result<Answer, ErrorKind> {
+) -> Result<CommandResponse, ErrorKind> {
     let id = container();
-    let incarnation = read::show_container(&*data(node).local(), &id).unwrap().incarnation;
+    let incarnation =
+        read::show_container(&*data_partition(node).local_view(), &id).unwrap().incarnation;
     let command = Command::Commit(Box::new(Commit {
         container: id,
         incarnation,
@@ -73,32 +78,34 @@ async fn put(
         precondition,
         delete_grace: 0,
     }));
-    match data(node).propose(node.now(), request, command).await {
-        Ok(answer) => Ok(answer),
-        Err(Refusal::Failed(error)) => Err(error.kind),
+    match data_partition(node).propose(node.now(), request, command).await {
+        Ok(reply) => Ok(reply),
+        Err(RequestError::Failed(error)) => Err(error.kind),
         Err(other) => panic!("{other:?}"),
     }
 }
 
 fn exists(node: &Node, object: &str) -> bool {
-    read::show_object(&*data(node).local(), &container(), &name(object), None).is_ok()
+    read::show_object(&*data_partition(node).local_view(), &container(), &name(object), None)
+        .is_ok()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn objects_live_until_their_time_has_come_by_the_clock() {
+async fn objects_expire_by_the_clock_and_not_by_log_time() {
     let (cluster, nodes, node) = after_a_clock_was_ahead().await;
     for (object, delete_at) in [("due", now()), ("later", now() + HOUR)] {
         put(&node, object, delete_at, Precondition::None, None).await.unwrap();
     }
     let expiry = tokio::spawn({
-        let lead = worker::Lead { node: node.clone(), partition: data(&node) };
-        let new = move || worker::expiry::Expiry::new(lead.clone());
-        node.clone().employ(model::Worker::Expiry, || true, new)
+        let leader =
+            worker::PartitionLeader { node: node.clone(), partition: data_partition(&node) };
+        let new = move || worker::expiry::ExpiryWorker::new(leader.clone());
+        node.clone().run_worker(model::Worker::Expiry, || true, new)
     });
-    wait_for("what is due is gone", || !exists(&node, "due")).await;
-    assert!(exists(&node, "later"), "its time has come by log time only");
+    wait_for("the expired object is removed", || !exists(&node, "due")).await;
+    assert!(exists(&node, "later"), "the object is due only by log time, so it stays");
     set_ahead(&cluster, HOUR + 1);
-    wait_for("the other is gone in its time", || !exists(&node, "later")).await;
+    wait_for("the other object expires on time", || !exists(&node, "later")).await;
     expiry.abort();
     let _ = expiry.await;
     drop(node);
@@ -106,19 +113,20 @@ async fn objects_live_until_their_time_has_come_by_the_clock() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lock_has_one_holder_until_its_time_has_come_by_the_clock() {
+async fn a_lock_object_has_one_holder_until_it_expires_by_the_clock() {
     let (cluster, nodes, node) = after_a_clock_was_ahead().await;
     let id = |n: u8| Some(RequestId::try_from(&[n; 16][..]).unwrap());
-    let take = |n: u8| put(&node, "lock", now() + 600, Precondition::Absent, id(n));
-    let taken = futures::future::join_all((10..30).map(take)).await;
-    let holders: Vec<_> = (10..30).zip(&taken).filter(|(_, taken)| taken.is_ok()).collect();
-    let [(holder, answer)] = holders[..] else { panic!("{taken:?}") };
-    assert_eq!(take(40).await, Err(ErrorKind::Precondition));
-    assert_eq!(&take(holder).await, answer, "a repeated request is answered");
+    let acquire = |n: u8| put(&node, "lock", now() + 600, Precondition::Absent, id(n));
+    let results = futures::future::join_all((10..30).map(acquire)).await;
+    let holders: Vec<_> = (10..30).zip(&results).filter(|(_, result)| result.is_ok()).collect();
+    let [(holder, reply)] = holders[..] else { panic!("{results:?}") };
+    assert_eq!(acquire(40).await, Err(ErrorKind::Precondition));
+    assert_eq!(&acquire(holder).await, reply, "a retry gets the recorded result");
 
-    // Renewed before a removal that was decided on when it was due.
+    // The lock is renewed just before a removal that was decided while it was expired.
     set_ahead(&cluster, 601);
-    let version = read::show_object(&*data(&node).local(), &container(), &name("lock"), None);
+    let version =
+        read::show_object(&*data_partition(&node).local_view(), &container(), &name("lock"), None);
     let version = version.unwrap().entry.version;
     let renewal = Command::UpdateObject(UpdateObject {
         container: container(),
@@ -131,15 +139,15 @@ async fn a_lock_has_one_holder_until_its_time_has_come_by_the_clock() {
     });
     let versions = vec![(name("lock"), version)];
     let removal = Command::Expire(Expire { container: container(), versions, delete_grace: 0 });
-    let partition = data(&node);
+    let partition = data_partition(&node);
     let propose = |command| partition.propose(node.now(), None, command);
     let (renewed, removed) = tokio::join!(propose(renewal), propose(removal));
-    assert_eq!(renewed.unwrap(), Answer::Done);
-    assert_eq!(removed.unwrap(), Answer::Expired { versions: 0, looked_at: 0 });
-    assert_eq!(take(41).await, Err(ErrorKind::Precondition));
+    assert_eq!(renewed.unwrap(), CommandResponse::Done);
+    assert_eq!(removed.unwrap(), CommandResponse::Expired { versions: 0, looked_at: 0 });
+    assert_eq!(acquire(41).await, Err(ErrorKind::Precondition));
 
     set_ahead(&cluster, 1201);
-    take(42).await.unwrap();
+    acquire(42).await.unwrap();
     drop(node);
     close_all(nodes).await;
 }
@@ -147,7 +155,7 @@ async fn a_lock_has_one_holder_until_its_time_has_come_by_the_clock() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_container_can_be_frozen_for_a_while_and_thaws() {
     let (_cluster, nodes, node) = after_a_clock_was_ahead().await;
-    let services = Services(node.clone());
+    let services = Services { node: node.clone() };
     let (account, container) = ("a".to_owned(), "c".to_owned());
     let lease = v1::set_frozen_request::Lease { job: vec![7; 16], lasts: 500_000 };
     let freeze = v1::SetFrozenRequest {
@@ -166,13 +174,13 @@ async fn a_container_can_be_frozen_for_a_while_and_thaws() {
             blobs: 1,
             ..Default::default()
         };
-        while let Err(refusal) = services.prepare(prepare(), false).await {
-            let Refusal::Failed(error) = refusal else { panic!("{refusal:?}") };
+        while let Err(rejection) = services.prepare(prepare(), false, None).await {
+            let RequestError::Failed(error) = rejection else { panic!("{rejection:?}") };
             assert!(error.message.contains("is frozen"), "{error}");
             tokio::time::sleep(std::time::Duration::from_millis(20)).await;
         }
     };
-    timeout(PATIENCE, thawed).await.expect("it thaws");
+    timeout(TEST_TIMEOUT, thawed).await.expect("the container thaws");
     drop((services, node));
     close_all(nodes).await;
 }

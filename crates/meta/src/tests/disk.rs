@@ -1,79 +1,91 @@
-//! The machine's disk, with as much free space as a test says. It hangs on demand.
+//! A wrapper of the real disk, whose free space a test controls, and whose writes a test can block.
 
-use disk::{Disk, Entry, File, Mode, OsDisk, Space};
+use disk::{DirEntry, Disk, DiskSpace, File, OpenMode, OsDisk};
 use parking_lot::{Condvar, Mutex};
 use std::{
     io,
     path::Path,
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
 };
 
-/// Free bytes that all clones of a disk report; those of the machine until they are set.
+/// The free bytes that all clones of a disk report: the real ones until a test sets them.
 #[derive(Clone)]
-pub(super) struct Free(Arc<AtomicU64>);
+pub(super) struct FreeSpaceControl {
+    bytes: Arc<AtomicU64>,
+    is_over_quota: Arc<AtomicBool>,
+}
 
-impl Default for Free {
+impl Default for FreeSpaceControl {
     fn default() -> Self {
-        Self(Arc::new(u64::MAX.into()))
+        Self { bytes: Arc::new(u64::MAX.into()), is_over_quota: Arc::default() }
     }
 }
 
-impl Free {
+impl FreeSpaceControl {
     pub(super) fn set(&self, bytes: u64) {
-        self.0.store(bytes, Ordering::SeqCst);
+        self.bytes.store(bytes, Ordering::SeqCst);
+    }
+
+    /// Makes every allocation fail, regardless of free space.
+    pub(super) fn set_over_quota(&self, is_over: bool) {
+        self.is_over_quota.store(is_over, Ordering::SeqCst);
     }
 }
 
-/// Holds up changes, as a frozen file system does. Clones hold up the same ones.
+/// Blocks writes, as a frozen file system does. Clones share their state.
 #[derive(Clone, Default)]
-pub(super) struct Gate(Arc<(Mutex<bool>, Condvar)>);
+pub(super) struct WriteGate {
+    is_shut: Arc<Mutex<bool>>,
+    opened: Arc<Condvar>,
+}
 
-impl Gate {
-    /// From now on no change ends, until what this returns is dropped.
-    pub(super) fn shut(&self) -> Shut {
-        *self.0.0.lock() = true;
-        Shut(self.clone())
+impl WriteGate {
+    /// Blocks all writes until the returned guard is dropped.
+    pub(super) fn shut(&self) -> GateGuard {
+        *self.is_shut.lock() = true;
+        GateGuard { gate: self.clone() }
     }
 
     fn pass(&self) {
-        let (shut, opened) = &*self.0;
-        opened.wait_while(&mut shut.lock(), |shut| *shut);
+        self.opened.wait_while(&mut self.is_shut.lock(), |shut| *shut);
     }
 }
 
 /// Opens its gate when it is dropped.
-pub(super) struct Shut(Gate);
+pub(super) struct GateGuard {
+    gate: WriteGate,
+}
 
-impl Drop for Shut {
+impl Drop for GateGuard {
     fn drop(&mut self) {
-        *self.0.0.0.lock() = false;
-        self.0.0.1.notify_all();
+        *self.gate.is_shut.lock() = false;
+        self.gate.opened.notify_all();
     }
 }
 
 /// The disk of one node.
 pub(super) struct NodeDisk {
-    pub(super) free: Free,
-    pub(super) gate: Gate,
+    pub(super) free: FreeSpaceControl,
+    pub(super) gate: WriteGate,
 }
 
 impl Disk for NodeDisk {
-    fn space(&self, path: &Path) -> io::Result<Space> {
+    fn space(&self, path: &Path) -> io::Result<DiskSpace> {
         let space = OsDisk.space(path)?;
-        match self.free.0.load(Ordering::SeqCst) {
+        match self.free.bytes.load(Ordering::SeqCst) {
             u64::MAX => Ok(space),
-            free => Ok(Space { free, ..space }),
+            free => Ok(DiskSpace { free, ..space }),
         }
     }
-    fn open(&self, path: &Path, mode: Mode) -> io::Result<Arc<dyn File>> {
-        if mode == Mode::CreateNew {
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
+        if mode == OpenMode::CreateNew {
             self.gate.pass();
         }
         let (file, gate) = (OsDisk.open(path, mode)?, self.gate.clone());
-        Ok(Arc::new(NodeFile { file, gate }))
+        Ok(Arc::new(NodeFile { file, gate, free: self.free.clone() }))
     }
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.gate.pass();
@@ -99,7 +111,7 @@ impl Disk for NodeDisk {
         self.gate.pass();
         OsDisk.sync_dir(path)
     }
-    fn read_dir(&self, path: &Path) -> io::Result<Vec<Entry>> {
+    fn read_dir(&self, path: &Path) -> io::Result<Vec<DirEntry>> {
         OsDisk.read_dir(path)
     }
     fn exists(&self, path: &Path) -> io::Result<bool> {
@@ -115,7 +127,8 @@ impl Disk for NodeDisk {
 
 struct NodeFile {
     file: Arc<dyn File>,
-    gate: Gate,
+    free: FreeSpaceControl,
+    gate: WriteGate,
 }
 
 impl File for NodeFile {
@@ -135,6 +148,9 @@ impl File for NodeFile {
     }
     fn allocate(&self, len: u64) -> io::Result<()> {
         self.gate.pass();
+        if self.free.is_over_quota.load(Ordering::SeqCst) {
+            return Err(io::ErrorKind::QuotaExceeded.into());
+        }
         self.file.allocate(len)
     }
     fn set_len(&self, len: u64) -> io::Result<()> {

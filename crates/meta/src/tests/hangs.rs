@@ -1,28 +1,40 @@
-//! Disks of metadata nodes that hang.
+//! Metadata nodes whose disks hang.
 
-use super::harness::{Cluster, PATIENCE, Served, close_all, count, create, data, leader, wait_for};
-use crate::{Node, partition::Refusal};
+use super::harness::{
+    NodeCluster, RunningNode, TEST_TIMEOUT, account_count, allow_elections, close_all,
+    create_accounts, data_partition, leader, pinned_leader, read_view, wait_for,
+};
+use crate::{Node, consensus::partition::RequestError};
+use futures::FutureExt;
 use model::{ErrorKind, Properties};
-use state::{Answer, Command};
+use state::{Command, CommandResponse};
 use tokio::{task::JoinHandle, time::timeout};
 
-fn propose(node: &Node, account: &str) -> JoinHandle<Result<Answer, Refusal>> {
+/// Starts a command. It has passed the leadership and disk checks when this returns, however late its task runs.
+fn propose(node: &Node, account: &str) -> JoinHandle<Result<CommandResponse, RequestError>> {
     let account = account.parse().unwrap();
     let command = Command::CreateAccount { account, properties: Properties::new() };
     let node = node.clone();
-    tokio::spawn(async move { data(&node).propose(node.now(), None, command).await })
+    let mut proposing =
+        Box::pin(async move { data_partition(&node).propose(node.now(), None, command).await });
+    match (&mut proposing).now_or_never() {
+        Some(result) => tokio::spawn(std::future::ready(result)),
+        None => tokio::spawn(proposing),
+    }
 }
 
-/// Waits for a command that must not take its whole deadline.
-async fn answer(command: JoinHandle<Result<Answer, Refusal>>) -> Result<Answer, Refusal> {
-    timeout(PATIENCE, command).await.expect("it ends").unwrap()
+/// Waits for the result of a command.
+async fn result_of(
+    command: JoinHandle<Result<CommandResponse, RequestError>>,
+) -> Result<CommandResponse, RequestError> {
+    timeout(TEST_TIMEOUT, command).await.expect("the command finishes").unwrap()
 }
 
-/// Has a node look at its log until it notices that the disk hangs.
-async fn notice(node: &Node) {
-    wait_for("it notices", || {
-        node.look_at_log();
-        node.0.standing.hang().is_on()
+/// Runs disk checks until the node detects the hang.
+async fn detect_hang(node: &Node) {
+    wait_for("the node detects the hang", || {
+        node.check_log_disk();
+        node.admission.hang_detector().is_hung()
     })
     .await;
     assert!(node.ready().unwrap_err().contains("hangs"));
@@ -31,74 +43,79 @@ async fn notice(node: &Node) {
 }
 
 async fn recover(node: &Node) {
-    wait_for("its disk answers again", || {
-        node.look_at_log();
+    wait_for("the disk responds again", || {
+        node.check_log_disk();
         node.ready().is_ok()
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_whose_disk_hangs_lets_others_lead_and_follows_them_when_it_answers() {
-    let cluster = Cluster::new(3);
+async fn a_leader_with_a_hung_disk_yields_and_later_follows() {
+    let cluster = NodeCluster::new(3);
     let nodes = cluster.start().await;
-    let stuck = leader(&nodes).await;
+    let stuck = pinned_leader(&nodes).await;
     wait_for("every partition has a leader", || nodes.iter().all(|n| n.ready().is_ok())).await;
-    create(&stuck, 0..5).await;
-    let place = nodes.iter().position(|n| n.id() == stuck.id()).unwrap();
+    create_accounts(&stuck, 0..5).await;
+    let index = nodes.iter().position(|n| n.id() == stuck.id()).unwrap();
 
-    let shut = cluster.gates[place].shut();
-    let under_way = propose(&stuck, "under-way");
-    notice(&stuck).await;
-    let refusal = answer(under_way).await.unwrap_err();
-    let unknown = matches!(refusal, Refusal::NotLeader { leader: None, proposed: true });
-    assert!(unknown, "others may be asked, with the same request id: {refusal:?}");
-    let refusal = answer(propose(&stuck, "late")).await.unwrap_err();
-    assert!(matches!(refusal, Refusal::NotLeader { proposed: false, .. }), "{refusal:?}");
-    assert_ne!(data(&stuck).leader_address(), Some(cluster.addresses[place].clone()));
+    let hang_guard = cluster.gates[index].shut();
+    let in_flight = propose(&stuck, "under-way");
+    detect_hang(&stuck).await;
+    allow_elections(&nodes);
+    let error = result_of(in_flight).await.unwrap_err();
+    let is_unknown_outcome =
+        matches!(error, RequestError::NotLeader { leader: None, proposed: true });
+    assert!(
+        is_unknown_outcome,
+        "the caller may retry elsewhere, with the same request id: {error:?}"
+    );
+    let error = result_of(propose(&stuck, "late")).await.unwrap_err();
+    assert!(matches!(error, RequestError::NotLeader { proposed: false, .. }), "{error:?}");
+    assert_ne!(data_partition(&stuck).leader_address(), Some(cluster.addresses[index].clone()));
 
-    let others: Vec<&Served> = nodes.iter().filter(|n| n.id() != stuck.id()).collect();
-    let next = leader(others.iter().copied()).await;
-    create(&next, 5..10).await;
+    let others: Vec<&RunningNode> = nodes.iter().filter(|n| n.id() != stuck.id()).collect();
+    let new_leader = leader(others.iter().copied()).await;
+    create_accounts(&new_leader, 5..10).await;
     wait_for("the others lead every partition", || {
-        let leads = |p| others.iter().any(|n| n.partition(p).unwrap().leads());
-        stuck.0.partitions.keys().copied().all(leads)
+        let leads = |p| others.iter().any(|n| n.partition(p).unwrap().is_leader());
+        stuck.partitions.keys().copied().all(leads)
     })
     .await;
 
-    drop(shut);
+    drop(hang_guard);
     recover(&stuck).await;
-    wait_for("it follows", || count(&stuck) == 10).await;
-    create(&next, 10..15).await;
-    wait_for("it goes on", || count(&stuck) == 15).await;
-    drop((stuck, next, others));
+    wait_for("the former leader catches up", || account_count(&stuck) == 10).await;
+    create_accounts(&new_leader, 10..15).await;
+    wait_for("the former leader keeps following", || account_count(&stuck) == 15).await;
+    drop((stuck, new_leader, others));
     close_all(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_alone_refuses_commands_while_its_disk_hangs_and_goes_on_by_itself() {
-    let cluster = Cluster::new(1);
+async fn a_single_node_rejects_commands_while_its_disk_hangs_and_then_recovers() {
+    let cluster = NodeCluster::new(1);
     let nodes = cluster.start().await;
     let node = leader(&nodes).await;
-    create(&node, 0..5).await;
+    create_accounts(&node, 0..5).await;
 
-    let shut = cluster.gates[0].shut();
-    let under_way = propose(&node, "under-way");
-    notice(&node).await;
-    match answer(propose(&node, "late")).await {
-        Err(Refusal::Failed(error)) if error.kind == ErrorKind::Unavailable => {
+    let hang_guard = cluster.gates[0].shut();
+    let in_flight = propose(&node, "under-way");
+    detect_hang(&node).await;
+    match result_of(propose(&node, "late")).await {
+        Err(RequestError::Failed(error)) if error.kind == ErrorKind::Unavailable => {
             assert!(error.message.contains("disk"), "{error}");
         }
         other => panic!("{other:?}"),
     }
-    drop(data(&node).read().await.map_err(|e| format!("{e:?}")).expect("reads go on"));
-    assert!(!under_way.is_finished(), "what is not synced is not acknowledged");
+    drop(read_view(&node).await);
+    assert!(!in_flight.is_finished(), "an unsynced command is not acknowledged");
 
-    drop(shut);
-    answer(under_way).await.unwrap();
+    drop(hang_guard);
+    result_of(in_flight).await.unwrap();
     recover(&node).await;
-    create(&node, 5..10).await;
-    assert_eq!(count(&node), 11);
+    create_accounts(&node, 5..10).await;
+    assert_eq!(account_count(&node), 11);
     drop(node);
     close_all(nodes).await;
 }

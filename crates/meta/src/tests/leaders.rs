@@ -1,91 +1,109 @@
-//! Leaders that step back, and commands on their way meanwhile.
+//! Leaders that yield or lose their quorum, and the commands in flight meanwhile.
 
 use super::harness::{
-    Cluster, PATIENCE, Served, clock, close_all, count, create, data, leader, wait_for,
+    NodeCluster, RunningNode, TEST_TIMEOUT, account_count, allow_elections, clock, close_all,
+    create_accounts, data_partition, leader, pinned_leader, read_view, wait_for,
 };
-use crate::{Services, partition::Refusal};
+use crate::{Services, consensus::partition::RequestError};
 use model::Properties;
 use state::{Command, read};
 use std::sync::atomic::Ordering;
 use tokio::time::timeout;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_whose_clock_is_off_gives_no_times_and_others_lead() {
-    let cluster = Cluster::new(3);
+async fn a_leader_with_a_skewed_clock_rejects_writes_and_yields() {
+    let cluster = NodeCluster::new(3);
     let nodes = cluster.start().await;
-    let off = leader(&nodes).await;
-    create(&off, 0..5).await;
-    let place = nodes.iter().position(|n| n.id() == off.id()).unwrap();
-    let set = |seconds: i64| cluster.ahead[place].store(seconds * 1_000_000, Ordering::Relaxed);
-    off.look_at_clock();
-    set(4);
-    off.ready().unwrap();
-    set(3600);
+    let skewed = pinned_leader(&nodes).await;
+    create_accounts(&skewed, 0..5).await;
+    let index = nodes.iter().position(|n| n.id() == skewed.id()).unwrap();
+    let set_clock_ahead =
+        |seconds: i64| cluster.clock_offsets[index].store(seconds * 1_000_000, Ordering::Relaxed);
+    skewed.check_clock_skew();
+    set_clock_ahead(4);
+    wait_for("a skew of 4 s is tolerated", || skewed.ready().is_ok()).await;
+    set_clock_ahead(3600);
+    // The delay of a message adds to the measured skew.
+    wait_for("both peers show a skew of an hour", || {
+        skewed
+            .admission
+            .clock_skew()
+            .is_some_and(|skew| skew.clocks == 3 && skew.ahead / 1_000_000 == 3600)
+    })
+    .await;
     let propose = async || {
         let account = "late".parse().unwrap();
         let command = Command::CreateAccount { account, properties: Properties::new() };
-        let refusal = data(&off).propose(off.now(), None, command).await;
-        format!("{:?}", refusal.expect_err("its clock is off"))
+        let error = data_partition(&skewed).propose(skewed.now(), None, command).await;
+        format!("{:?}", error.expect_err("its clock is skewed"))
     };
-    let refusal = propose().await;
-    assert!(refusal.contains("3600.0 s ahead of those of 2 other"), "{refusal}");
-    off.mint_time(0).unwrap_err();
-    assert!(off.ready().unwrap_err().contains("its clock"));
-    drop(data(&off).read().await.map_err(|e| format!("{e:?}")).expect("reads go on"));
+    let error = propose().await;
+    assert!(error.contains("s ahead of that of 2 other metadata nodes"), "{error}");
+    skewed.mint_time(0).unwrap_err();
+    assert!(skewed.ready().unwrap_err().contains("its clock"));
+    drop(read_view(&skewed).await);
 
-    off.look_at_clock();
+    skewed.check_clock_skew();
     assert!(propose().await.contains("NotLeader"));
-    let others = nodes.iter().filter(|n| n.id() != off.id());
-    let next = leader(others).await;
-    create(&next, 5..10).await;
-    let log_time = read::status(&*data(&next).local()).unwrap().log_time;
+    allow_elections(&nodes);
+    let others = nodes.iter().filter(|n| n.id() != skewed.id());
+    let new_leader = leader(others).await;
+    create_accounts(&new_leader, 5..10).await;
+    let log_time = read::status(&*data_partition(&new_leader).local_view()).unwrap().log_time;
     assert!(log_time < clock() + 60_000_000, "{log_time}");
 
-    set(0);
-    off.look_at_clock();
-    off.ready().unwrap();
-    wait_for("it follows", || count(&off) == 10).await;
-    drop((off, next));
+    set_clock_ahead(0);
+    wait_for("the node is ready again", || {
+        skewed.check_clock_skew();
+        skewed.ready().is_ok()
+    })
+    .await;
+    wait_for("the former leader catches up", || account_count(&skewed) == 10).await;
+    drop((skewed, new_leader));
     close_all(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn commands_and_reads_without_a_quorum_end_in_time_and_go_on_with_it() {
-    let cluster = Cluster::new(3);
+async fn requests_time_out_without_a_quorum_and_resume_with_one() {
+    let cluster = NodeCluster::new(3);
     let mut nodes = cluster.start().await;
-    let alone = leader(&nodes).await;
-    let place = nodes.iter().position(|n| n.id() == alone.id()).unwrap();
-    let kept = nodes.remove(place);
+    let lone_leader = pinned_leader(&nodes).await;
+    let index = nodes.iter().position(|n| n.id() == lone_leader.id()).unwrap();
+    let survivor = nodes.remove(index);
     close_all(nodes).await;
-    let partition = data(&alone);
+    let partition = data_partition(&lone_leader);
     let propose = |n: u32| {
         let account = format!("alone-{n}").parse().unwrap();
         let command = Command::CreateAccount { account, properties: Properties::new() };
-        let (partition, now) = (partition.clone(), alone.now());
+        let (partition, now) = (partition.clone(), lone_leader.now());
         async move { partition.propose(now, None, command).await }
     };
-    let many = futures::future::join_all((0..10_000).map(propose));
-    let (answers, read) = timeout(PATIENCE, async { tokio::join!(many, partition.read()) })
-        .await
-        .expect("nothing waits for ever");
-    assert!(answers.iter().all(Result::is_err));
+    let proposals = futures::future::join_all((0..10_000).map(propose));
+    let (replies, read) =
+        timeout(TEST_TIMEOUT, async { tokio::join!(proposals, partition.linearizable_view()) })
+            .await
+            .expect("no request waits forever");
+    assert!(replies.iter().all(Result::is_err));
     assert!(read.is_err());
 
-    let mut nodes = vec![kept];
-    for n in (0..3).filter(|n| *n != place) {
+    let mut nodes = vec![survivor];
+    allow_elections(&nodes);
+    for n in (0..3).filter(|n| *n != index) {
         nodes.push(cluster.open(n).await);
     }
-    let leading = leader(&nodes).await;
-    timeout(PATIENCE, create(&leading, 0..20)).await.expect("commands are taken again");
+    let leader_node = leader(&nodes).await;
+    timeout(TEST_TIMEOUT, create_accounts(&leader_node, 0..20))
+        .await
+        .expect("commands are accepted again");
     close_all(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_whose_disk_is_full_points_to_the_leader() {
-    let cluster = Cluster::new(3);
+    let cluster = NodeCluster::new(3);
     let nodes = cluster.start().await;
-    let leading = leader(&nodes).await;
-    let follower = nodes.iter().find(|n| n.id() != leading.id()).unwrap();
+    let leader_node = pinned_leader(&nodes).await;
+    let follower = nodes.iter().find(|n| n.id() != leader_node.id()).unwrap();
     cluster.free.set(1 << 20);
     let request = proto::v1::CreateContainerRequest {
         account: "a".to_owned(),
@@ -93,35 +111,35 @@ async fn a_follower_whose_disk_is_full_points_to_the_leader() {
         request_id: vec![1; 16],
         ..Default::default()
     };
-    let refusal = Services((*follower).clone()).create_container(request).await.unwrap_err();
-    assert!(matches!(refusal, Refusal::NotLeader { proposed: false, .. }), "{refusal:?}");
-    drop(leading);
+    let error = Services { node: (*follower).clone() }.create_container(request).await.unwrap_err();
+    assert!(matches!(error, RequestError::NotLeader { proposed: false, .. }), "{error:?}");
+    drop(leader_node);
     close_all(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_deletion_in_steps_that_is_repeated_spares_a_container_made_meanwhile() {
+async fn a_retried_multi_step_deletion_keeps_a_recreated_container() {
     const MARKERS: usize = 1500;
-    let cluster = Cluster::new(1);
+    let cluster = NodeCluster::new(1);
     let nodes = cluster.start().await;
     let node = leader(&nodes).await;
-    let services = Services(node.clone());
+    let services = Services { node: node.clone() };
     let (account, container) = ("a".to_owned(), "c".to_owned());
-    let make = |id: u8| proto::v1::CreateContainerRequest {
+    let create_request = |id: u8| proto::v1::CreateContainerRequest {
         account: account.clone(),
         container: container.clone(),
         versioning: Some(-1),
         request_id: vec![id; 16],
         ..Default::default()
     };
-    assert!(services.create_container(make(1)).await.unwrap().created);
+    assert!(services.create_container(create_request(1)).await.unwrap().created);
     let names = (account.parse().unwrap(), container.parse().unwrap());
     let id = model::ContainerId::of(&names.0, &names.1);
-    let partition = data(&node);
+    let partition = data_partition(&node);
     let propose = async |command| partition.propose(node.now(), None, command).await.unwrap();
-    let view = partition.read().await.map_err(|e| format!("{e:?}")).unwrap();
+    let view = partition.linearizable_view().await.map_err(|e| format!("{e:?}")).unwrap();
     let incarnation = read::show_container(&*view, &id).unwrap().incarnation;
-    let covered = (0..MARKERS).map(|n| async move {
+    let marker_writes = (0..MARKERS).map(|n| async move {
         let object: model::ObjectName = n.to_string().parse().unwrap();
         let commit = state::Commit {
             container: id,
@@ -141,22 +159,22 @@ async fn a_deletion_in_steps_that_is_repeated_spares_a_container_made_meanwhile(
             precondition: model::Precondition::None,
             delete_grace: 0,
         };
-        let answer = propose(Command::Commit(Box::new(commit))).await;
-        let state::Answer::Committed { version, .. } = answer else { panic!("{answer:?}") };
+        let reply = propose(Command::Commit(Box::new(commit))).await;
+        let state::CommandResponse::Committed { version, .. } = reply else { panic!("{reply:?}") };
         for version in [None, Some(version)] {
             propose(Command::DeleteObject(state::DeleteObject {
                 container: id,
                 object: object.clone(),
                 version,
-                silent: false,
-                missing: None,
+                is_expiry: false,
+                marker_policy_if_missing: None,
                 precondition: model::Precondition::None,
                 delete_grace: 0,
             }))
             .await;
         }
     });
-    futures::future::join_all(covered).await;
+    futures::future::join_all(marker_writes).await;
 
     let delete = || proto::v1::DeleteContainerRequest {
         account: account.clone(),
@@ -164,22 +182,29 @@ async fn a_deletion_in_steps_that_is_repeated_spares_a_container_made_meanwhile(
         request_id: vec![2; 16],
     };
     services.delete_container(delete()).await.unwrap();
-    assert!(services.create_container(make(3)).await.unwrap().created);
+    assert!(services.create_container(create_request(3)).await.unwrap().created);
     services.delete_container(delete()).await.unwrap();
-    assert!(!services.create_container(make(4)).await.unwrap().created, "it is still there");
+    assert!(
+        !services.create_container(create_request(4)).await.unwrap().created,
+        "the recreated container still exists"
+    );
     drop(services);
     close_all(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_that_has_lost_its_majority_is_not_ready() {
-    let cluster = Cluster::new(3);
+    let cluster = NodeCluster::new(3);
     let nodes = cluster.start().await;
-    let leads = |node: &Served| node.directory().metrics().state.is_leader();
-    wait_for("a leader is ready", || nodes.iter().any(|it| leads(it) && it.ready().is_ok())).await;
-    let first = nodes.iter().find(|it| leads(it)).unwrap_or(&nodes[0]).id();
-    let (left, others): (Vec<_>, Vec<_>) = nodes.into_iter().partition(|it| it.id() == first);
+    let leads = |node: &RunningNode| node.directory().metrics().state.is_leader();
+    wait_for("a leader is ready", || {
+        nodes.iter().any(|member| leads(member) && member.ready().is_ok())
+    })
+    .await;
+    let first = nodes.iter().find(|member| leads(member)).unwrap_or(&nodes[0]).id();
+    let (remaining, others): (Vec<_>, Vec<_>) =
+        nodes.into_iter().partition(|node| node.id() == first);
     close_all(others).await;
-    wait_for("it misses the others", || left[0].ready().is_err()).await;
-    close_all(left).await;
+    wait_for("the leader notices the loss of its majority", || remaining[0].ready().is_err()).await;
+    close_all(remaining).await;
 }

@@ -1,21 +1,24 @@
-//! The copy of a single server's metadata from before its store is raised.
+//! The copy of a single server's metadata that is made before an upgrade.
 
-use super::harness::{Cluster, close_all, count, create, cut, leader, snapshot};
-use crate::{Error, earlier::keep_below};
+use super::harness::{
+    NodeCluster, account_count, close_all, create_accounts, leader, purge_log, take_snapshot,
+};
+use crate::{Error, storage::pre_upgrade_copy::copy_if_below};
+use model::level;
 use serde_json::{Map, Value};
 use std::{fs, path::Path};
 
-/// A node that has been closed, with 50 accounts and the record that the first release wrote.
-async fn closed() -> Cluster {
-    let cluster = Cluster::new(1);
+/// A closed node with 50 accounts, and `node.json` as release 0.1 wrote it.
+async fn closed_old_cluster() -> NodeCluster {
+    let cluster = NodeCluster::new(1);
     let nodes = cluster.start().await;
     let node = leader(&nodes).await;
-    create(&node, 0..40).await;
-    snapshot(&node).await;
-    create(&node, 40..50).await;
+    create_accounts(&node, 0..40).await;
+    take_snapshot(&node).await;
+    create_accounts(&node, 40..50).await;
     drop(node);
     close_all(nodes).await;
-    cluster.left_alone(0).await;
+    cluster.dir_once_closed(0).await;
     change_record(&cluster, |record| {
         record.insert("format".into(), 1.into());
         record.remove("level");
@@ -23,7 +26,7 @@ async fn closed() -> Cluster {
     cluster
 }
 
-fn change_record(cluster: &Cluster, change: impl FnOnce(&mut Map<String, Value>)) {
+fn change_record(cluster: &NodeCluster, change: impl FnOnce(&mut Map<String, Value>)) {
     let path = cluster.path(0).join("node.json");
     let mut record = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
     change(&mut record);
@@ -39,69 +42,73 @@ fn names(dir: &Path) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_copy_opens_as_the_store_was_whatever_was_written_since() {
-    let cluster = closed().await;
-    let (dir, all) = (cluster.path(0), cluster.dir.path());
+async fn the_copy_is_unaffected_by_later_writes() {
+    let cluster = closed_old_cluster().await;
+    let (dir, parent) = (cluster.path(0), cluster.dir.path());
     // An earlier start was interrupted.
-    fs::create_dir_all(all.join("meta-before-2.tmp/log")).unwrap();
-    let copy = keep_below(2, &dir, 0).unwrap().expect("the store is raised");
-    assert_eq!(copy, all.join("meta-before-2"));
-    change_record(&cluster, |record| assert_eq!(record["format"], 2, "the first release refuses"));
+    fs::create_dir_all(parent.join("meta-before-2.tmp/log")).unwrap();
+    let copy = copy_if_below(2, &dir, 0).unwrap().expect("the metadata needs an upgrade");
+    assert_eq!(copy, parent.join("meta-before-2"));
+    change_record(&cluster, |record| {
+        assert_eq!(record["format"], 2, "release 0.1 rejects this format")
+    });
 
     let node = cluster.open(0).await;
-    let leading = leader([&node]).await;
+    let leader_node = leader([&node]).await;
     for round in 1..4 {
-        create(&leading, round * 100..(round + 1) * 100).await;
-        snapshot(&leading).await;
+        create_accounts(&leader_node, round * 100..(round + 1) * 100).await;
+        take_snapshot(&leader_node).await;
     }
-    cut(&leading).await;
-    drop(leading);
+    purge_log(&leader_node).await;
+    drop(leader_node);
     close_all([node]).await;
-    cluster.left_alone(0).await;
+    cluster.dir_once_closed(0).await;
 
-    assert_eq!(keep_below(2, &dir, 0).unwrap().as_ref(), Some(&copy), "it is not made again");
-    fs::rename(&dir, all.join("newer")).unwrap();
+    assert_eq!(
+        copy_if_below(2, &dir, 0).unwrap().as_ref(),
+        Some(&copy),
+        "the copy is not made again"
+    );
+    fs::rename(&dir, parent.join("newer")).unwrap();
     fs::rename(copy, &dir).unwrap();
     let node = cluster.open(0).await;
-    let leading = leader([&node]).await;
-    assert_eq!(count(&leading), 50);
-    create(&leading, 50..60).await;
-    drop(leading);
+    let leader_node = leader([&node]).await;
+    assert_eq!(account_count(&leader_node), 50);
+    create_accounts(&leader_node, 50..60).await;
+    drop(leader_node);
     close_all([node]).await;
-    cluster.left_alone(0).await;
+    cluster.dir_once_closed(0).await;
 
-    // A later release keeps one copy, and makes another of what the older one wrote.
-    keep_below(2, &dir, 0).unwrap().unwrap();
-    keep_below(3, &dir, 0).unwrap().unwrap();
-    assert_eq!(names(all), ["0", "meta-before-3", "newer"]);
+    // A later release keeps only one copy: a new one, of the older release's data.
+    copy_if_below(2, &dir, 0).unwrap().unwrap();
+    copy_if_below(3, &dir, 0).unwrap().unwrap();
+    assert_eq!(names(parent), ["0", "meta-before-3", "newer"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_room_for_the_copy_nothing_changes() {
-    let cluster = closed().await;
-    let refused = keep_below(2, &cluster.path(0), u64::MAX).unwrap_err();
-    assert!(matches!(refused, Error::NoRoomForCopy { .. }), "{refused}");
+async fn without_space_for_the_copy_nothing_changes() {
+    let cluster = closed_old_cluster().await;
+    let error = copy_if_below(2, &cluster.path(0), u64::MAX).unwrap_err();
+    assert!(matches!(error, Error::NoSpaceForCopy { .. }), "{error}");
     assert_eq!(names(cluster.dir.path()), ["0"]);
-    assert!(keep_below(2, &cluster.path(0), 0).unwrap().is_some(), "with room it is made");
+    assert!(
+        copy_if_below(2, &cluster.path(0), 0).unwrap().is_some(),
+        "with enough space the copy is made"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_store_of_a_higher_level_is_refused() {
-    let cluster = closed().await;
-    let level = state::FEATURE_LEVEL + 1;
+async fn metadata_of_a_higher_feature_level_is_rejected() {
+    let cluster = closed_old_cluster().await;
+    let level = level::HIGHEST + 1;
     change_record(&cluster, |record| drop(record.insert("level".into(), level.into())));
-    let refused = keep_below(state::FEATURE_LEVEL, &cluster.path(0), 0).unwrap_err().to_string();
-    assert!(refused.contains(&format!("raised to level {level}")), "{refused}");
+    let error = copy_if_below(level::HIGHEST, &cluster.path(0), 0).unwrap_err().to_string();
+    assert!(error.contains(&format!("upgraded to feature level {level}")), "{error}");
 }
 
 #[test]
-fn callers_are_told_the_level_of_this_build() {
-    assert_eq!(proto::KNOWN_LEVEL, state::FEATURE_LEVEL.to_string());
-}
-
-#[test]
-fn a_new_store_needs_no_copy() {
+fn a_new_data_directory_needs_no_copy() {
     let dir = tempfile::tempdir().unwrap();
-    assert_eq!(keep_below(2, &dir.path().join("meta"), 0).unwrap(), None);
+    assert_eq!(copy_if_below(2, &dir.path().join("meta"), 0).unwrap(), None);
     assert!(names(dir.path()).is_empty());
 }

@@ -1,14 +1,14 @@
 //! The store of the first release, whose log is whole.
 
+use super::harness::test_seams;
 use crate::{
-    identity::Identity,
-    raft::{LogStore, Machine, SnapshotDir},
-    tests::harness::seams,
+    consensus::raft::{LogStore, SnapshotDir, StateMachine},
+    storage::identity::NodeIdentity,
 };
+use kvstore::{MemoryStore, Store};
 use model::PartitionId;
 use state::read;
 use std::{process::Command, sync::Arc};
-use store::{MemoryStore, Store};
 use tokio::sync::watch;
 use wal::Wal;
 
@@ -21,8 +21,8 @@ async fn the_log_of_the_first_release_makes_the_state_that_it_made_then() {
     let unpack = ["-m", "tarfile", "-e", ARCHIVE];
     assert!(Command::new("python3").args(unpack).arg(dir.path()).status().unwrap().success());
     let meta = dir.path().join("store/meta");
-    let seams = seams();
-    let node = Identity::load(&*seams.disk, &meta, 16).unwrap().unwrap().id;
+    let seams = test_seams();
+    let node = NodeIdentity::load(&*seams.disk, &meta, 16).unwrap().unwrap().id;
     let wal = Wal::open(seams.disk.clone(), meta.join("log"), wal::Config::default());
     let wal = wal.await.unwrap();
     let stores = seams.stores.open(&meta.join("state")).unwrap();
@@ -34,8 +34,9 @@ async fn the_log_of_the_first_release_makes_the_state_that_it_made_then() {
         let (store, (changed, _)) = (Arc::new(MemoryStore::default()), watch::channel(0));
         let (disk, reached) = (seams.disk.clone(), Arc::default());
         let replica = store.clone();
-        let machine = Machine::open(partition, disk, replica, snapshots, log, changed, reached);
-        machine.unwrap().reach_snapshot().await.unwrap();
+        let machine =
+            StateMachine::open(partition, disk, replica, snapshots, log, changed, reached);
+        machine.unwrap().catch_up_to_snapshot().await.unwrap();
         let then = stores.partition(&format!("p{partition}")).unwrap();
         let [then, now] =
             [then.snapshot(), store.snapshot()].map(|view| read::state_hash(&*view).unwrap());

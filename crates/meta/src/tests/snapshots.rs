@@ -1,40 +1,42 @@
-//! Replicas that are brought up by snapshots.
+//! Replicas that catch up from snapshots, and log purging.
 
 use super::harness::{
-    Cluster, close_all, count, create, data, leader, left_behind, snapshot, wait_for,
+    NodeCluster, account_count, close_all, create_accounts, data_partition, leader, take_snapshot,
+    wait_for, with_lagging_follower,
 };
 use crate::{
     Node,
-    raft::{LogStore, MESSAGE_BYTES},
-    worker::{keeper::keep_log_short, rest::give_back},
+    consensus::raft::LogStore,
+    peers::connections::MESSAGE_BYTES,
+    worker::{idle_compaction::reclaim_space, maintenance::snapshot_and_purge},
 };
 use model::PartitionId;
 use openraft::RaftLogReader;
 use state::read;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_behind_the_cut_log_is_sent_a_snapshot() {
-    let (cluster, mut nodes, away) = left_behind().await;
-    let leading = leader(&nodes).await;
+async fn a_replica_behind_the_purged_log_is_sent_a_snapshot() {
+    let (cluster, mut nodes, lagging) = with_lagging_follower().await;
+    let leader_node = leader(&nodes).await;
 
-    let back = cluster.open(away).await;
-    wait_for("the replica catches up", || count(&back) == 320).await;
-    let hash = |node: &Node| read::state_hash(&*data(node).local()).unwrap();
-    wait_for("the same state", || hash(&back) == hash(&leading)).await;
-    let computed = read::compute_state_hash(&*data(&back).local()).unwrap();
-    assert_eq!(computed, hash(&back));
-    let received = back.0.wal.purged(1).map(|(index, _)| index);
-    assert!(received.is_some(), "it came by a snapshot, not by the log");
-    nodes.push(back);
+    let restarted = cluster.open(lagging).await;
+    wait_for("the replica catches up", || account_count(&restarted) == 320).await;
+    let hash = |node: &Node| read::state_hash(&*data_partition(node).local_view()).unwrap();
+    wait_for("the same state", || hash(&restarted) == hash(&leader_node)).await;
+    let computed = read::compute_state_hash(&*data_partition(&restarted).local_view()).unwrap();
+    assert_eq!(computed, hash(&restarted));
+    let received = restarted.wal.purged(1).map(|(index, _)| index);
+    assert!(received.is_some(), "the replica caught up from a snapshot, not from the log");
+    nodes.push(restarted);
     close_all(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_whose_snapshots_are_damaged_makes_a_new_one_for_a_replica_that_needs_it() {
-    let (cluster, mut nodes, away) = left_behind().await;
-    let leading = leader(&nodes).await;
-    let place = nodes.iter().position(|n| n.id() == leading.id()).unwrap();
-    let n = (0..3).filter(|n| *n != away).nth(place).unwrap();
+    let (cluster, mut nodes, lagging) = with_lagging_follower().await;
+    let leader_node = leader(&nodes).await;
+    let leader_position = nodes.iter().position(|n| n.id() == leader_node.id()).unwrap();
+    let n = (0..3).filter(|n| *n != lagging).nth(leader_position).unwrap();
     let names = || std::fs::read_dir(cluster.path(n).join("snapshots/p1")).unwrap();
     for entry in names() {
         let path = entry.unwrap().path();
@@ -43,32 +45,37 @@ async fn a_leader_whose_snapshots_are_damaged_makes_a_new_one_for_a_replica_that
         bytes[middle] ^= 1;
         std::fs::write(&path, bytes).unwrap();
     }
-    let back = cluster.open(away).await;
-    wait_for("the replica catches up", || count(&back) == 320).await;
-    assert!(back.0.wal.purged(1).is_some(), "it came by a snapshot");
-    assert_eq!(leading.0.snapshots[&PartitionId(1)].cut().unwrap(), None, "one is whole");
-    let aside = names().filter(|e| e.as_ref().unwrap().path().extension().unwrap() == "damaged");
-    assert_eq!(aside.count(), 2);
-    create(&leading, 400..410).await;
-    nodes.push(back);
+    let restarted = cluster.open(lagging).await;
+    wait_for("the replica catches up", || account_count(&restarted) == 320).await;
+    assert!(restarted.wal.purged(1).is_some(), "the replica caught up from a snapshot");
+    assert_eq!(
+        leader_node.snapshots[&PartitionId(1)].purge_limit().unwrap(),
+        None,
+        "only one snapshot is intact"
+    );
+    let damaged_files =
+        names().filter(|e| e.as_ref().unwrap().path().extension().unwrap() == "damaged");
+    assert_eq!(damaged_files.count(), 2);
+    create_accounts(&leader_node, 400..410).await;
+    nodes.push(restarted);
     close_all(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_snapshot_that_does_not_reach_the_cut_log_is_made_anew() {
-    let cluster = Cluster::new(1);
+async fn a_snapshot_older_than_the_purge_point_is_replaced() {
+    let cluster = NodeCluster::new(1);
     let nodes = cluster.start().await;
     let node = leader(&nodes).await;
     for round in 0..2 {
-        create(&node, round * 20..(round + 1) * 20).await;
-        snapshot(&node).await;
+        create_accounts(&node, round * 20..(round + 1) * 20).await;
+        take_snapshot(&node).await;
     }
-    // As after a snapshot was received: the log is cut behind the newest one.
-    let (meta, file) = node.0.snapshots[&PartitionId(1)].newest().unwrap().unwrap();
+    // As after receiving a snapshot, the log is purged up to the newest one.
+    let (meta, file) = node.snapshots[&PartitionId(1)].newest().unwrap().unwrap();
     let newest = meta.last_log_id.unwrap().index;
-    data(&node).raft().trigger().purge_log(newest).await.unwrap();
-    let purged = || node.0.wal.purged(1).map(|(index, _)| index);
-    wait_for("the log is cut", || purged() == Some(newest)).await;
+    data_partition(&node).raft().trigger().purge_log(newest).await.unwrap();
+    let purged = || node.wal.purged(1).map(|(index, _)| index);
+    wait_for("the log is purged", || purged() == Some(newest)).await;
     let path = file.path().to_owned();
     drop((file, node));
     close_all(nodes).await;
@@ -76,25 +83,25 @@ async fn a_snapshot_that_does_not_reach_the_cut_log_is_made_anew() {
     std::fs::write(&path, &bytes[..bytes.len() / 2]).unwrap();
 
     let node = cluster.open(0).await;
-    let found = data(&node).raft().get_snapshot().await.unwrap().unwrap();
-    assert!(found.meta.last_log_id.unwrap().index >= newest, "{:?}", found.meta);
-    assert_eq!(count(&node), 40);
-    drop(found);
+    let current = data_partition(&node).raft().get_snapshot().await.unwrap().unwrap();
+    assert!(current.meta.last_log_id.unwrap().index >= newest, "{:?}", current.meta);
+    assert_eq!(account_count(&node), 40);
+    drop(current);
     node.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn snapshots_that_end_early_are_refused_and_leave_nothing() {
-    let cluster = Cluster::new(1);
+async fn truncated_snapshots_are_rejected_and_removed() {
+    let cluster = NodeCluster::new(1);
     let nodes = cluster.start().await;
     let node = leader(&nodes).await;
-    create(&node, 0..20).await;
-    snapshot(&node).await;
-    let snapshots = &node.0.snapshots[&PartitionId(1)];
+    create_accounts(&node, 0..20).await;
+    take_snapshot(&node).await;
+    let snapshots = &node.snapshots[&PartitionId(1)];
     let (meta, file) = snapshots.newest().unwrap().unwrap();
-    let metrics = data(&node).metrics();
+    let metrics = data_partition(&node).metrics();
     let bytes = std::fs::read(file.path()).unwrap();
-    let sender = node.0.standing.sender();
+    let sender = node.admission.sender();
     let part = |header, data| proto::v1::SnapshotPart {
         partition: 1,
         target: metrics.id,
@@ -105,112 +112,119 @@ async fn snapshots_that_end_early_are_refused_and_leave_nothing() {
     let header = postcard::to_stdvec(&(metrics.vote, &meta)).unwrap();
     let half = || bytes::Bytes::from(bytes[..bytes.len() / 2].to_vec());
     let large = bytes::Bytes::from(vec![0; 2 << 20]);
-    let mut peer = node.0.peers.get(&cluster.addresses[0]).unwrap();
-    let mut refused = async |data, why: &str| {
+    let mut peer = node.peers.get(&cluster.addresses[0]).unwrap();
+    let mut assert_rejected = async |data, why: &str| {
         let stream =
             tokio_stream::iter([part(header.clone(), Default::default()), part(vec![], data)]);
-        let status = peer.install_snapshot(stream).await.expect_err("it is not whole");
+        let status = peer.install_snapshot(stream).await.expect_err("the snapshot is incomplete");
         assert!(status.message().contains(why), "{status}");
     };
-    refused(half(), "has not admitted").await;
+    assert_rejected(half(), "has not admitted").await;
     let boot = sender.boot.unwrap().into();
-    let claim = crate::witness::Claim { node: sender.node, boot, previous: None, found: 0 };
-    node.0.standing.admit(&claim).await.unwrap().unwrap();
-    refused(half(), "damaged").await;
-    refused(large, "a part of 2097152 bytes").await;
-    refused(Default::default(), "a part of 0 bytes").await;
+    let request = crate::storage::boot_records::AdmissionRequest {
+        node: sender.node,
+        boot,
+        previous: None,
+        log_end: 0,
+    };
+    node.admission.admit(&request).await.unwrap().unwrap();
+    assert_rejected(half(), "damaged").await;
+    assert_rejected(large, "part of 2097152 bytes").await;
+    assert_rejected(Default::default(), "part of 0 bytes").await;
     cluster.free.set(1 << 20);
-    node.0.room.look().await.unwrap();
-    refused(half(), "nearly full").await;
+    node.space.measure().await.unwrap();
+    assert_rejected(half(), "nearly full").await;
     cluster.free.set(1 << 40);
-    node.0.room.look().await.unwrap();
+    node.space.measure().await.unwrap();
 
-    create(&node, 20..30).await;
-    assert_eq!(count(&node), 30, "the replica goes on");
+    create_accounts(&node, 20..30).await;
+    assert_eq!(account_count(&node), 30, "the replica keeps working");
     let names = std::fs::read_dir(cluster.path(0).join("snapshots/p1")).unwrap();
-    assert_eq!(names.count(), 1, "nothing is left of it");
+    assert_eq!(names.count(), 1, "no temporary file is left");
     drop(node);
     close_all(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_snapshots_are_received_at_once() {
-    let cluster = Cluster::new(1);
+async fn two_snapshots_can_be_received_concurrently() {
+    let cluster = NodeCluster::new(1);
     let nodes = cluster.start().await;
     let node = leader(&nodes).await;
-    create(&node, 0..20).await;
-    snapshot(&node).await;
-    let snapshots = &node.0.snapshots[&PartitionId(1)];
+    create_accounts(&node, 0..20).await;
+    take_snapshot(&node).await;
+    let snapshots = &node.snapshots[&PartitionId(1)];
     let (meta, file) = snapshots.newest().unwrap().unwrap();
     let bytes: bytes::Bytes = std::fs::read(file.path()).unwrap().into();
     let (one, other) = (snapshots.receive().unwrap(), snapshots.receive().unwrap());
-    snapshots.receive().expect_err("not a third");
+    snapshots.receive().expect_err("a third concurrent snapshot is rejected");
     one.write(0, bytes.clone()).await.unwrap();
     other.write(0, bytes.slice(..10)).await.unwrap();
-    one.keep(snapshots, &meta).await.unwrap();
-    other.keep(snapshots, &meta).await.expect_err("it is not whole");
+    one.verify_and_retain(snapshots, &meta).await.unwrap();
+    other.verify_and_retain(snapshots, &meta).await.expect_err("the snapshot is incomplete");
     assert_eq!(std::fs::read(file.path()).unwrap(), bytes);
     drop(node);
     close_all(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_log_is_cut_while_much_is_written() {
-    let cluster = Cluster::new(1);
+async fn the_log_is_purged_under_steady_writes() {
+    let cluster = NodeCluster::new(1);
     let nodes = cluster.start().await;
     let node = leader(&nodes).await;
-    let partition = data(&node);
+    let partition = data_partition(&node);
     for round in 0..4 {
-        create(&node, round * 100..(round + 1) * 100).await;
+        create_accounts(&node, round * 100..(round + 1) * 100).await;
         let upto = partition.metrics().last_applied;
-        keep_log_short(&node, &partition).await;
+        snapshot_and_purge(&node, &partition).await;
         wait_for("a snapshot", || partition.metrics().snapshot >= upto).await;
     }
-    wait_for("a cut", || node.0.wal.purged(1).is_some()).await;
+    wait_for("the log is purged", || node.wal.purged(1).is_some()).await;
     drop((partition, node));
     close_all(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_to_followers_are_small() {
-    let cluster = Cluster::new(2);
+    let cluster = NodeCluster::new(2);
     let nodes = cluster.start().await;
     let node = leader(&nodes).await;
-    create(&node, 0..1500).await;
-    let (first, last) = node.0.wal.bounds(1).unwrap();
-    let bytes = |entries: Vec<wal::Entry>| entries.iter().map(|e| e.payload.len()).sum::<usize>();
+    create_accounts(&node, 0..1500).await;
+    let (first, last) = node.wal.bounds(1).unwrap();
+    let bytes =
+        |entries: Vec<wal::LogEntry>| entries.iter().map(|e| e.payload.len()).sum::<usize>();
     for index in first..=last {
-        let entry = node.0.wal.entries(1, index..index + 1, usize::MAX).await.unwrap();
+        let entry = node.wal.entries(1, index..index + 1, usize::MAX).await.unwrap();
         // Each command has a few bytes of framing.
         assert!(bytes(entry) < MESSAGE_BYTES + MESSAGE_BYTES / 16, "entry {index}");
     }
-    let mut log = LogStore::new(node.id().0, 1, node.0.wal.clone());
+    let mut log = LogStore::new(node.id().0, 1, node.wal.clone());
     let message = log.limited_get_log_entries(first, last + 1).await.unwrap();
     let end = first + message.len() as u64;
-    let sent = node.0.wal.entries(1, first..end, usize::MAX).await.unwrap();
+    let sent = node.wal.entries(1, first..end, usize::MAX).await.unwrap();
     assert!(bytes(sent) <= MESSAGE_BYTES);
     drop(node);
     close_all(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_partition_at_rest_cuts_its_whole_log_and_survives_losing_state_and_a_snapshot() {
-    let cluster = Cluster::new(1);
+async fn an_idle_partition_purges_its_whole_log_and_survives_losing_state_and_a_snapshot() {
+    let cluster = NodeCluster::new(1);
     let nodes = cluster.start().await;
     let node = leader(&nodes).await;
-    create(&node, 0..50).await;
-    let applied = || data(&node).metrics().last_applied.map(|id| id.index);
-    wait_for("rest", || applied() == node.0.wal.bounds(1).map(|(_, last)| last)).await;
-    give_back(&node, &data(&node)).await.unwrap();
-    wait_for("an empty log", || node.0.wal.bounds(1).is_none()).await;
-    let (_, newest) = node.0.snapshots[&PartitionId(1)].newest().unwrap().unwrap();
+    create_accounts(&node, 0..50).await;
+    let applied = || data_partition(&node).metrics().last_applied.map(|id| id.index);
+    wait_for("the whole log is applied", || applied() == node.wal.bounds(1).map(|(_, last)| last))
+        .await;
+    reclaim_space(&node, &data_partition(&node)).await.unwrap();
+    wait_for("an empty log", || node.wal.bounds(1).is_none()).await;
+    let (_, newest) = node.snapshots[&PartitionId(1)].newest().unwrap().unwrap();
     drop(node);
     close_all(nodes).await;
 
-    std::fs::remove_dir_all(cluster.left_alone(0).await.join("state")).unwrap();
+    std::fs::remove_dir_all(cluster.dir_once_closed(0).await.join("state")).unwrap();
     std::fs::write(newest.path(), "rot").unwrap();
     let nodes = cluster.start().await;
-    create(&leader(&nodes).await, 50..51).await;
-    assert_eq!(count(&nodes[0]), 51);
+    create_accounts(&leader(&nodes).await, 50..51).await;
+    assert_eq!(account_count(&nodes[0]), 51);
     close_all(nodes).await;
 }

@@ -1,14 +1,14 @@
-//! Nodes that take small contents, with volumes that exist in the map only.
+//! A node that accepts inline data, with volumes that exist only in the map.
 
 use crate::{
     Services,
-    packs::{Attachment, Door, Packing, SmallContent},
-    partition::Refusal,
-    tests::harness::{Cluster, PATIENCE, Served, close_all, data, wait_for},
+    consensus::partition::RequestError,
+    packs::{PackerAttachment, PackerBackend, PartitionHandle, SmallObjectInfo},
+    tests::harness::{NodeCluster, RunningNode, TEST_TIMEOUT, close_all, data_partition, wait_for},
 };
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use model::{AccountName, ContainerName, Error, ErrorKind, Subject, VolumeId, VolumeReport};
+use model::{AccountName, ContainerName, Error, ErrorKind, Subject, VolumeId, VolumeReport, level};
 use proto::v1::{self, directory_server::Directory, small_response::Outcome};
 use state::Command;
 use std::{sync::Arc, time::Duration};
@@ -16,18 +16,18 @@ use std::{sync::Arc, time::Duration};
 pub(super) const QUOTA: usize = 100_000;
 
 /// A packer whose volumes are full.
-struct Stuck;
+struct FullPacker;
 
-pub(super) fn full<T>() -> BoxFuture<'static, Result<T, Error>> {
+pub(super) fn volumes_full_error<T>() -> BoxFuture<'static, Result<T, Error>> {
     Box::pin(async { Err(Error::new(ErrorKind::Exhausted, Subject::Volume, "volumes are full")) })
 }
 
-impl Packing for Stuck {
+impl PackerBackend for FullPacker {
     fn recover(
         &self,
-        _: Door,
+        _: PartitionHandle,
         _: model::Extent,
-        _: Option<SmallContent>,
+        _: Option<SmallObjectInfo>,
         _: u64,
     ) -> BoxFuture<'_, Result<std::collections::BTreeSet<model::ContainerId>, Error>> {
         unreachable!("nothing is restored")
@@ -39,39 +39,39 @@ impl Packing for Stuck {
         _: ContainerName,
         _: v1::LocateResponse,
     ) -> BoxFuture<'_, Result<Bytes, Error>> {
-        full()
+        volumes_full_error()
     }
 
-    fn unpack(&self, _: Door, _: SmallContent) -> BoxFuture<'_, Result<(), Error>> {
-        full()
+    fn unpack(&self, _: PartitionHandle, _: SmallObjectInfo) -> BoxFuture<'_, Result<(), Error>> {
+        volumes_full_error()
     }
 }
 
 /// One node with six volumes and the container `a/c`.
-pub(super) struct Taker {
-    pub(super) cluster: Cluster,
+pub(super) struct InlineFixture {
+    pub(super) cluster: NodeCluster,
     pub(super) services: Services,
-    pub(super) packer: Option<Attachment>,
-    nodes: Vec<Served>,
+    pub(super) packer: Option<PackerAttachment>,
+    nodes: Vec<RunningNode>,
 }
 
 pub(super) fn request_id() -> Vec<u8> {
     rand::random::<[u8; 16]>().to_vec()
 }
 
-impl Taker {
+impl InlineFixture {
     pub(super) async fn start() -> Self {
-        let taker = Self::start_at(state::SMALL_LEVEL).await;
-        assert_eq!(taker.announced().await, 16 << 10);
-        taker
+        let fixture = Self::start_at(level::SMALL_OBJECTS).await;
+        assert_eq!(fixture.announced_limit().await, 16 << 10);
+        fixture
     }
 
     pub(super) async fn start_at(level: u32) -> Self {
-        let cluster = Cluster::new(1);
+        let cluster = NodeCluster::new(1);
         cluster.free.set(1 << 40);
         let nodes = cluster.start().await;
-        let services = Services(nodes[0].node.clone());
-        wait_for("leaders", || services.0.ready().is_ok()).await;
+        let services = Services { node: nodes[0].node.clone() };
+        wait_for("leaders", || services.node.ready().is_ok()).await;
         for number in 1..=6 {
             let volume = v1::RegisterVolumeRequest {
                 identity: number.to_string().repeat(32),
@@ -82,8 +82,8 @@ impl Taker {
             };
             services.register_volume(tonic::Request::new(volume)).await.unwrap();
         }
-        let raise = Command::RaiseFeatureLevel { level };
-        data(&services.0).propose(services.0.now(), None, raise).await.unwrap();
+        let upgrade = Command::RaiseFeatureLevel { level };
+        data_partition(&services.node).propose(services.node.now(), None, upgrade).await.unwrap();
         let container = v1::CreateContainerRequest {
             account: "a".into(),
             container: "c".into(),
@@ -92,16 +92,16 @@ impl Taker {
             ..Default::default()
         };
         services.create_container(container).await.unwrap();
-        let packer = Some(services.0.attach(Arc::new(Stuck)));
+        let packer = Some(services.node.attach(Arc::new(FullPacker)));
         Self { cluster, services, packer, nodes }
     }
 
-    pub(super) async fn announced(&self) -> u32 {
+    pub(super) async fn announced_limit(&self) -> u32 {
         let map = self.services.get_map(tonic::Request::new(Default::default())).await;
         map.unwrap().into_inner().small_bytes
     }
 
-    /// A request for the object `o`, whose content is zeros.
+    /// A request for the object `o`, whose data is all zeros.
     pub(super) fn request(&self, size: usize) -> v1::StoreObjectRequest {
         v1::StoreObjectRequest {
             request_id: request_id(),
@@ -111,7 +111,7 @@ impl Taker {
             size: size as u64,
             hash: Some(blake3::hash(&vec![0; size]).as_bytes().to_vec()),
             description: Some(v1::Description { media_type: "a/b".into(), ..Default::default() }),
-            first_sent: data(&self.services.0).time(self.services.0.now()),
+            first_sent: data_partition(&self.services.node).time(self.services.node.now()),
             ..Default::default()
         }
     }
@@ -120,10 +120,10 @@ impl Taker {
         &self,
         object: v1::StoreObjectRequest,
         size: usize,
-    ) -> Result<v1::SmallResponse, Refusal> {
+    ) -> Result<v1::SmallResponse, RequestError> {
         let content = Some(Bytes::from(vec![0; size]).into());
         self.services
-            .store_small(v1::StoreSmallRequest { object: Some(object), content }, false)
+            .store_small(v1::StoreSmallRequest { object: Some(object), content }, false, None)
             .await
     }
 
@@ -131,18 +131,19 @@ impl Taker {
         self.send(object.clone(), object.size as usize).await.unwrap().outcome.unwrap()
     }
 
-    /// The reason for chunks, or `stored`; and the limit that is told.
+    /// Offers an object inline. Returns `stored` or the reason for chunks, and the announced size limit.
     pub(super) async fn offer(&self, size: usize) -> (String, u32) {
-        let answer = self.send(self.request(size), size).await.unwrap();
-        match answer.outcome.unwrap() {
-            Outcome::Stored(_) => ("stored".into(), answer.small_bytes),
-            Outcome::AsChunks(reason) => (reason, answer.small_bytes),
+        let response = self.send(self.request(size), size).await.unwrap();
+        match response.outcome.unwrap() {
+            Outcome::Stored(_) => ("stored".into(), response.small_bytes),
+            Outcome::AsChunks(reason) => (reason, response.small_bytes),
             other => panic!("{other:?}"),
         }
     }
 
-    /// Repeats `change` and an offer until the node has noticed: it keeps figures for a moment.
-    pub(super) async fn until(&self, reason: &str, limit: u32, change: impl Fn()) {
+    /// Repeats `change` and a one-byte offer until the offer returns `reason` and `limit`. The node caches its figures
+    /// briefly, so it does not notice a change immediately.
+    pub(super) async fn repeat_until(&self, reason: &str, limit: u32, change: impl Fn()) {
         let noticed = async {
             change();
             while self.offer(1).await != (reason.into(), limit) {
@@ -150,11 +151,11 @@ impl Taker {
                 change();
             }
         };
-        tokio::time::timeout(PATIENCE, noticed).await.expect(reason);
+        tokio::time::timeout(TEST_TIMEOUT, noticed).await.expect(reason);
     }
 
     /// Reports the score of a volume; 0 if it is full.
-    pub(super) fn score(&self, volume: u32, score: u8) {
+    pub(super) fn report_score(&self, volume: u32, score: u8) {
         let report = VolumeReport {
             id: VolumeId(volume),
             capacity: 1,
@@ -163,7 +164,7 @@ impl Taker {
             failed: None,
             vitals: Default::default(),
         };
-        self.services.0.0.registry.hear(report);
+        self.services.node.registry.record_heartbeat(report);
     }
 
     pub(super) async fn stop(self) {
