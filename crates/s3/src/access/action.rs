@@ -1,34 +1,34 @@
-//! The actions that policies name, and the rights that each needs.
+//! Policy actions, and the permissions that each needs.
 
-use crate::{access::request::Request, operation::Operation};
+use crate::{access::request::AccessRequest, operation::Operation};
 use model::{Permission, Right};
 
-/// The thing whose owner decides about an action.
+/// The resource whose owner must permit an action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Scope {
+pub enum ResourceScope {
     /// The bucket.
     Bucket,
     /// The object.
     Object,
-    /// The bucket, or else the open upload.
+    /// The bucket; the initiator and the owner of the open multipart upload are permitted too.
     Upload,
 }
 
 /// The rights that an action needs.
 #[derive(Debug, Clone, Copy)]
-pub struct Needs {
-    /// Of the caller's role.
+pub struct ActionRequirements {
+    /// The right that the caller's role must include.
     pub right: Right,
-    /// The thing whose owner and access list count.
-    pub scope: Scope,
-    /// The permission that grants it, if access lists can.
+    /// The resource whose owner and ACL apply.
+    pub scope: ResourceScope,
+    /// The ACL permission that grants the action, if there is one.
     pub permission: Option<Permission>,
 }
 
 /// The rights that the action of a request needs.
-pub fn needs(request: &Request<'_>) -> Needs {
-    use {Permission as P, Right::*, Scope::*};
-    let releases = request.context.operation == Operation::PutObjectLegalHold
+pub fn requirements(request: &AccessRequest<'_>) -> ActionRequirements {
+    use {Permission as P, ResourceScope::*, Right::*};
+    let releases_hold = request.context.operation == Operation::PutObjectLegalHold
         && !request.lock.is_some_and(|lock| lock.hold);
     let (right, scope, permission) = match request.action.trim_start_matches("s3:") {
         "GetObject" | "GetObjectVersion" | "GetObjectAttributes" | "GetObjectVersionAttributes" => {
@@ -45,7 +45,7 @@ pub fn needs(request: &Request<'_>) -> Needs {
         "GetObjectTagging" | "GetObjectVersionTagging" => (Read, Object, None),
         "PutObjectTagging" | "PutObjectVersionTagging" => (Write, Object, None),
         "DeleteObjectTagging" | "DeleteObjectVersionTagging" => (Write, Object, None),
-        "PutObjectLegalHold" if releases => (Manage, Bucket, None),
+        "PutObjectLegalHold" if releases_hold => (Manage, Bucket, None),
         // A lock binds the bucket's owner, so owning the object is not enough.
         "PutObjectRetention" | "PutObjectLegalHold" => (Write, Bucket, None),
         "CreateBucket" | "DeleteBucket" | "DeleteObjectVersion" => (Write, Bucket, None),
@@ -55,11 +55,24 @@ pub fn needs(request: &Request<'_>) -> Needs {
         other if other.starts_with("Get") || other.starts_with("List") => (Read, Bucket, None),
         _ => (Manage, Bucket, None),
     };
-    Needs { right, scope, permission }
+    ActionRequirements { right, scope, permission }
 }
 
-/// Things that have an action with `Get` and one with `Put`.
-const SETTINGS: &str = "AccelerateConfiguration AccountPublicAccessBlock AnalyticsConfiguration \
+/// Whether the resource of one of the [`known_actions`] is an object, not a bucket.
+pub fn is_on_object(action: &str) -> bool {
+    (action.contains("Object") && !action.contains("Bucket"))
+        || action.starts_with("s3:Replicate")
+        || matches!(
+            action.trim_start_matches("s3:"),
+            "AbortMultipartUpload"
+                | "BypassGovernanceRetention"
+                | "InitiateReplication"
+                | "ListMultipartUploadParts"
+        )
+}
+
+/// Suffixes that have both a `Get` and a `Put` action.
+const GET_AND_PUT_ACTIONS: &str = "AccelerateConfiguration AccountPublicAccessBlock AnalyticsConfiguration \
     BucketAbac BucketAcl BucketCORS BucketLogging BucketNotification BucketObjectLockConfiguration \
     BucketOwnershipControls BucketPolicy BucketPublicAccessBlock BucketRequestPayment \
     BucketTagging BucketVersioning BucketWebsite EncryptionConfiguration \
@@ -67,7 +80,7 @@ const SETTINGS: &str = "AccelerateConfiguration AccountPublicAccessBlock Analyti
     MetricsConfiguration Object ObjectAcl ObjectLegalHold ObjectRetention ObjectTagging \
     ObjectVersionAcl ObjectVersionTagging ReplicationConfiguration";
 
-const OTHERS: &str = "AbortMultipartUpload BypassGovernanceRetention CreateBucket \
+const OTHER_ACTIONS: &str = "AbortMultipartUpload BypassGovernanceRetention CreateBucket \
     CreateBucketMetadataTableConfiguration DeleteBucket DeleteBucketMetadataTableConfiguration \
     DeleteBucketPolicy DeleteBucketWebsite DeleteObject DeleteObjectTagging DeleteObjectVersion \
     DeleteObjectVersionTagging GetBucketLocation GetBucketMetadataTableConfiguration \
@@ -77,10 +90,10 @@ const OTHERS: &str = "AbortMultipartUpload BypassGovernanceRetention CreateBucke
     ListMultipartUploadParts ListTagsForResource ObjectOwnerOverrideToBucketOwner ReplicateDelete \
     ReplicateObject ReplicateTags RestoreObject TagResource UntagResource UpdateObjectEncryption";
 
-/// The actions that a policy may name. Those of features that Cairn lacks are among them, so that
-/// policies from AWS can be used as they are. Stored policies rely on every one.
-pub fn known() -> impl Iterator<Item = String> {
-    let both = |name| [format!("s3:Get{name}"), format!("s3:Put{name}")];
-    let others = OTHERS.split_whitespace().map(|name| format!("s3:{name}"));
-    SETTINGS.split_whitespace().flat_map(both).chain(others)
+/// The actions that a policy may use. Actions of unsupported features are included, so that policies from AWS work
+/// unchanged. Never remove an action: stored policies may use it.
+pub fn known_actions() -> impl Iterator<Item = String> {
+    let get_and_put = |name| [format!("s3:Get{name}"), format!("s3:Put{name}")];
+    let others = OTHER_ACTIONS.split_whitespace().map(|name| format!("s3:{name}"));
+    GET_AND_PUT_ACTIONS.split_whitespace().flat_map(get_and_put).chain(others)
 }

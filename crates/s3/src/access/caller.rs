@@ -9,17 +9,17 @@ static DEFAULT_ACCOUNT: LazyLock<Option<AccountName>> = LazyLock::new(|| "defaul
 
 /// The sender of a request. Cheap to clone.
 #[derive(Debug, Clone, Default)]
-pub enum Caller {
+pub enum S3Caller {
     /// The request has no signature.
     #[default]
     Anonymous,
-    /// Its signature was verified.
-    Signed(Arc<Signer>),
+    /// The request's signature was verified.
+    Signed(Arc<KeyUser>),
 }
 
 /// The holder of an access key.
 #[derive(Debug)]
-pub struct Signer {
+pub struct KeyUser {
     /// The key.
     pub key: AccessKeyId,
     /// The user whose rights the key has.
@@ -30,16 +30,22 @@ pub struct Signer {
     pub policy: Option<Policy>,
 }
 
-impl Caller {
-    /// The holder of a key. A key whose policy cannot be read may do nothing.
+impl S3Caller {
+    /// The caller who signed with `key`. A key whose policy cannot be parsed is denied everything.
     pub fn signed(key: &model::AccessKey, role: Role) -> Self {
-        let read = |text| Policy::of_key(text).unwrap_or_else(|_| Policy::deny_all());
-        let policy = key.policy.as_deref().map(read);
-        Self::Signed(Arc::new(Signer { key: key.id.clone(), user: key.user.clone(), role, policy }))
+        let parse_policy =
+            |text| Policy::parse_for_key(text).unwrap_or_else(|_| Policy::deny_all());
+        let policy = key.policy.as_deref().map(parse_policy);
+        Self::Signed(Arc::new(KeyUser {
+            key: key.id.clone(),
+            user: key.user.clone(),
+            role,
+            policy,
+        }))
     }
 
-    /// The holder of the key, unless the caller is anonymous.
-    pub fn signer(&self) -> Option<&Signer> {
+    /// The key's holder, unless the caller is anonymous.
+    pub fn signer(&self) -> Option<&KeyUser> {
         match self {
             Self::Anonymous => None,
             Self::Signed(signer) => Some(signer),

@@ -1,4 +1,4 @@
-//! Rights: roles, policies, access lists and ownership. [`decide()`] weighs them all.
+//! Authorization: roles, policies, ACLs and ownership. [`decide()`] combines them.
 
 pub mod acl;
 mod action;
@@ -7,7 +7,7 @@ mod decide;
 mod policy;
 mod request;
 
-pub use caller::{Caller, Signer};
+pub use caller::{KeyUser, S3Caller};
 pub use decide::decide;
-pub use policy::Policy;
-pub use request::{Context, Facts, Request};
+pub use policy::{Policy, Principal};
+pub use request::{AccessRequest, ConditionContext, ObjectFacts};

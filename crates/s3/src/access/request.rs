@@ -1,47 +1,47 @@
-//! A question for [`decide`](super::decide()): may this caller do this?
+//! The input of [`decide`](super::decide()).
 
-use crate::{access::caller::Caller, operation::Operation, query::Query};
+use crate::{access::caller::S3Caller, operation::Operation, query::Query};
 use http::HeaderMap;
 use model::{
     AccountName, ContainerName, Grant, Lock, Object, ObjectName, Tags, Upload, UserName, Which,
 };
 use std::net::IpAddr;
 
-/// The circumstances of an HTTP request, which conditions of policies ask about.
+/// The properties of an HTTP request that policy conditions can test.
 #[derive(Clone, Copy)]
-pub struct Context<'a> {
-    /// Its sender.
-    pub caller: &'a Caller,
-    /// Its operation.
+pub struct ConditionContext<'a> {
+    /// The sender.
+    pub caller: &'a S3Caller,
+    /// The operation.
     pub operation: Operation,
-    /// Its headers.
+    /// The headers.
     pub headers: &'a HeaderMap,
-    /// Its parameters.
+    /// The query parameters.
     pub query: &'a Query,
-    /// The address that it came from.
+    /// The client's address.
     pub source: Option<IpAddr>,
-    /// Whether it came over TLS.
+    /// Whether the request used TLS.
     pub secure: bool,
     /// The time, in seconds since 1970.
     pub now: u64,
 }
 
-/// The facts about an object or an open upload that rights depend on.
+/// The attributes of an object or an open upload that authorization depends on.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Facts<'a> {
-    /// The account that owns it, unless that is the bucket's.
+pub struct ObjectFacts<'a> {
+    /// The owning account, unless it is the bucket's.
     pub owner: Option<&'a AccountName>,
-    /// Its access list.
+    /// The ACL.
     pub grants: &'a [Grant],
-    /// Its tags.
+    /// The tags.
     pub tags: Option<&'a Tags>,
-    /// The user who began the upload.
+    /// The user who created the multipart upload.
     pub initiator: Option<&'a UserName>,
     /// Whether the request itself stores the object.
     pub is_new: bool,
 }
 
-impl<'a> From<&'a Object> for Facts<'a> {
+impl<'a> From<&'a Object> for ObjectFacts<'a> {
     fn from(object: &'a Object) -> Self {
         Self {
             owner: object.entry.owner.as_ref(),
@@ -52,7 +52,7 @@ impl<'a> From<&'a Object> for Facts<'a> {
     }
 }
 
-impl<'a> From<&'a Upload> for Facts<'a> {
+impl<'a> From<&'a Upload> for ObjectFacts<'a> {
     fn from(upload: &'a Upload) -> Self {
         let (owner, initiator) = (upload.protection.owner.as_ref(), upload.initiator.as_ref());
         Self { owner, initiator, ..Self::default() }
@@ -61,40 +61,42 @@ impl<'a> From<&'a Upload> for Facts<'a> {
 
 /// One action that an HTTP request needs. A copy or a deletion of many objects needs several.
 #[derive(Clone, Copy)]
-pub struct Request<'a> {
-    /// The circumstances.
-    pub context: Context<'a>,
+pub struct AccessRequest<'a> {
+    /// The HTTP request.
+    pub context: ConditionContext<'a>,
     /// The action, like `s3:GetObject`.
     pub action: &'static str,
     /// The bucket's account.
     pub account: &'a AccountName,
-    /// The bucket, unless buckets are listed.
+    /// The bucket; `None` for ListBuckets.
     pub bucket: Option<&'a ContainerName>,
     /// The object.
     pub key: Option<&'a ObjectName>,
-    /// Its revision.
+    /// The object's version.
     pub which: Which,
-    /// Its owner, grants and tags.
-    pub facts: Facts<'a>,
-    /// The prefix of a listing that the parameters do not describe.
+    /// The object's owner, grants and tags.
+    pub facts: ObjectFacts<'a>,
+    /// A listing prefix that overrides the query's.
     pub prefix: Option<&'a str>,
-    /// The tags that the body sets; otherwise the header counts.
+    /// The tags that the body sets. If `None`, the header `x-amz-tagging` is used.
     pub tags: Option<&'a Tags>,
-    /// The lock that the body sets; otherwise the headers count.
+    /// The lock that the body sets. If `None`, the object lock headers are used.
     pub lock: Option<Lock>,
+    /// The `ETag` of an object in the body of DeleteObjects, which stands for `If-Match`.
+    pub if_match: Option<&'a str>,
 }
 
-impl<'a> Request<'a> {
+impl<'a> AccessRequest<'a> {
     /// An action on a bucket of `account`.
     pub fn new(
-        context: Context<'a>,
+        context: ConditionContext<'a>,
         action: &'static str,
         account: &'a AccountName,
         bucket: Option<&'a ContainerName>,
     ) -> Self {
-        let (key, which, facts) = (None, Which::Current, Facts::default());
-        let (prefix, tags, lock) = (None, None, None);
-        Self { context, action, account, bucket, key, which, facts, prefix, tags, lock }
+        let (key, which, facts) = (None, Which::Current, ObjectFacts::default());
+        let (prefix, tags, lock, if_match) = (None, None, None, None);
+        Self { context, action, account, bucket, key, which, facts, prefix, tags, lock, if_match }
     }
 
     /// The resource, without `arn:aws:s3:::`.
@@ -104,11 +106,11 @@ impl<'a> Request<'a> {
     }
 
     /// The account that the caller acts for.
-    pub(super) fn acting(&self) -> Option<&'a AccountName> {
+    pub(super) fn acting_account(&self) -> Option<&'a AccountName> {
         self.context.caller.account_in(self.account)
     }
 
-    /// Whether the action is about an upload that the caller began.
+    /// Whether the action is about a multipart upload that the caller created.
     pub(super) fn is_by_initiator(&self) -> bool {
         self.facts.initiator.is_some() && self.facts.initiator == self.context.caller.user()
     }

@@ -1,36 +1,36 @@
-//! Conditions of statements: an operator, a key, and values of which one must match.
+//! Policy conditions: an operator, a key, and values of which one must match.
 
 use super::{
-    json::{Json, malformed},
-    key::{self, Key},
-    network::Network,
-    pattern::{Pattern, Trial},
+    json::{PolicyJson, malformed},
+    key::{self, ConditionKey},
+    network::CidrRange,
+    pattern::{PolicyEvaluation, PolicyPattern},
 };
 use crate::Result;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use std::cmp::Ordering::{self, Equal, Greater, Less};
 
-/// A value of a condition, with the way in which it is compared.
+/// One value of a condition, with its comparison.
 #[derive(Debug, Clone)]
-enum Test {
-    Text(Pattern),
-    TextInAnyCase(Pattern),
+enum ValueMatcher {
+    Text(PolicyPattern),
+    TextInAnyCase(PolicyPattern),
     Number(&'static [Ordering], f64),
     Date(&'static [Ordering], i64),
     Bool(bool),
     Binary(Vec<u8>),
-    Address(Network),
-    /// Whether the key has no value.
+    Address(CidrRange),
+    /// The operator `Null`: true matches a key that has no value, and false a key that has one.
     Null(bool),
 }
 
 #[derive(Debug, Clone)]
-pub struct Condition {
-    key: Key,
-    tests: Vec<Test>,
-    /// Whether a value of the key passes if no test matches it.
+pub struct PolicyCondition {
+    key: ConditionKey,
+    matchers: Vec<ValueMatcher>,
+    /// Whether a value of the key passes if no matcher matches it.
     negated: bool,
-    /// Whether all values of the key must pass, which holds without any; otherwise one must.
+    /// Whether all values of the key must pass (true if it has none). Otherwise one value must.
     for_all: bool,
     /// Whether the condition holds if the key has no value.
     if_exists: bool,
@@ -48,102 +48,116 @@ const NEGATED: [(&str, &str); 8] = [
     ("ArnNotLike", "ArnLike"),
 ];
 
-impl Condition {
-    /// Reads the value of `Condition`.
-    pub fn parse_all(json: &Json, variables: bool) -> Result<Vec<Self>> {
-        let mut all = Vec::new();
+impl PolicyCondition {
+    /// Parses the value of a statement's `Condition` element.
+    pub fn parse_all(json: &PolicyJson, has_variables: bool) -> Result<Vec<Self>> {
+        let mut conditions = Vec::new();
         for (operator, keys) in json.members("Condition")? {
             let keys = keys.members(operator)?;
             if keys.is_empty() {
                 return Err(malformed(format!("the condition {operator} needs a key")));
             }
             for (key, values) in keys {
-                all.push(Self::parse(operator, key, values, variables)?);
+                conditions.push(Self::parse(operator, key, values, has_variables)?);
             }
         }
-        Ok(all)
+        Ok(conditions)
     }
 
-    fn parse(operator: &str, key: &str, values: &Json, variables: bool) -> Result<Self> {
+    fn parse(operator: &str, key: &str, values: &PolicyJson, has_variables: bool) -> Result<Self> {
         let (for_all, name) = match operator.split_once(':') {
             Some(("ForAllValues", name)) => (Some(true), name),
             Some(("ForAnyValue", name)) => (Some(false), name),
             _ => (None, operator),
         };
-        let shorter = name.strip_suffix("IfExists").filter(|name| *name != "Null");
-        let (if_exists, name) = (shorter.is_some(), shorter.unwrap_or(name));
+        let without_if_exists = name.strip_suffix("IfExists").filter(|name| *name != "Null");
+        let (if_exists, name) = (without_if_exists.is_some(), without_if_exists.unwrap_or(name));
         let opposite = NEGATED.iter().find(|(negated, _)| *negated == name).map(|pair| pair.1);
         let (negated, name) = (opposite.is_some(), opposite.unwrap_or(name));
-        let tests = values.each(key, |text| Test::parse(name, text, variables))?;
+        let matchers = values.each(key, |text| ValueMatcher::parse(name, text, has_variables))?;
         let for_all = for_all.unwrap_or(negated);
-        Ok(Self { key: Key::parse(key)?, tests, negated, for_all, if_exists })
+        Ok(Self { key: ConditionKey::parse(key)?, matchers, negated, for_all, if_exists })
     }
 
-    /// Whether it holds. `None` if it was judged when the caller began the upload: parts do not
-    /// repeat the headers of that request.
-    pub fn holds(&self, trial: &Trial<'_>) -> Option<bool> {
-        if self.key.is_settled(trial.request) {
+    /// Evaluates the condition. `None` if it was already evaluated when the caller created the multipart upload: the
+    /// requests for its parts do not repeat the headers of CreateMultipartUpload.
+    pub fn holds(&self, evaluation: &PolicyEvaluation<'_>) -> Option<bool> {
+        if self.key.was_checked_at_creation(evaluation.request) {
             return None;
         }
-        let values = trial.values(&self.key);
+        let values = evaluation.values(&self.key);
         if values.is_empty() {
-            return Some(match self.tests.first() {
-                Some(Test::Null(_)) => self.tests.iter().any(|it| matches!(it, Test::Null(true))),
-                _ => self.if_exists || self.for_all,
-            });
+            return Some(self.holds_without_value());
         }
-        let passes = |it: &String| self.tests.iter().any(|t| t.matches(trial, it)) != self.negated;
+        let passes = |value: &String| {
+            self.matchers.iter().any(|t| t.matches(evaluation, value)) != self.negated
+        };
         Some(if self.for_all { values.iter().all(passes) } else { values.iter().any(passes) })
     }
 
-    /// Whether it holds only for fixed accounts, users or networks.
-    pub fn fixes_callers(&self) -> bool {
-        let is_fixed = |test: &Test| match test {
-            Test::Text(pattern) | Test::TextInAnyCase(pattern) => {
-                let (text, is_all) = pattern.fixed();
-                is_all && !text.eq_ignore_ascii_case(key::ANONYMOUS.as_bytes())
+    fn holds_without_value(&self) -> bool {
+        match self.matchers.first() {
+            Some(ValueMatcher::Null(_)) => {
+                self.matchers.iter().any(|matcher| matches!(matcher, ValueMatcher::Null(true)))
             }
-            Test::Address(network) => network.is_narrow(),
+            _ => self.if_exists || self.for_all,
+        }
+    }
+
+    /// Whether the condition can hold for any request with this action.
+    pub fn can_hold(&self, action: &str) -> bool {
+        self.key.exists_for(action) || self.holds_without_value()
+    }
+
+    /// Whether the condition holds only for fixed accounts, users or networks.
+    pub fn restricts_callers(&self) -> bool {
+        let is_fixed = |matcher: &ValueMatcher| match matcher {
+            ValueMatcher::Text(pattern) | ValueMatcher::TextInAnyCase(pattern) => {
+                let (text, is_whole_pattern) = pattern.literal_prefix();
+                is_whole_pattern && !text.eq_ignore_ascii_case(key::ANONYMOUS.as_bytes())
+            }
+            ValueMatcher::Address(network) => network.is_narrow(),
             _ => false,
         };
         let is_lenient = self.negated || self.for_all || self.if_exists;
-        !is_lenient && self.key.names_callers() && self.tests.iter().all(is_fixed)
+        !is_lenient && self.key.identifies_caller() && self.matchers.iter().all(is_fixed)
     }
 }
 
-impl Test {
-    fn parse(operator: &str, text: &str, variables: bool) -> Result<Self> {
-        let pattern = |wildcards| Pattern::parse(text, wildcards, variables);
+impl ValueMatcher {
+    fn parse(operator: &str, text: &str, has_variables: bool) -> Result<Self> {
+        let pattern = |wildcards| PolicyPattern::parse(text, wildcards, has_variables);
         let order = |kind| operator.strip_prefix(kind).and_then(orderings);
-        let test = match (operator, order("Numeric"), order("Date")) {
+        let matcher = match (operator, order("Numeric"), order("Date")) {
             ("StringEquals", ..) => Some(Self::Text(pattern(false)?)),
             ("StringEqualsIgnoreCase", ..) => Some(Self::TextInAnyCase(pattern(false)?)),
             ("StringLike" | "ArnEquals" | "ArnLike", ..) => Some(Self::Text(pattern(true)?)),
-            ("Bool", ..) => truth(text).map(Self::Bool),
-            ("Null", ..) => truth(text).map(Self::Null),
+            ("Bool", ..) => parse_bool(text).map(Self::Bool),
+            ("Null", ..) => parse_bool(text).map(Self::Null),
             ("BinaryEquals", ..) => BASE64_STANDARD.decode(text).ok().map(Self::Binary),
-            ("IpAddress", ..) => Network::parse(text).map(Self::Address),
+            ("IpAddress", ..) => CidrRange::parse(text).map(Self::Address),
             (_, Some(order), _) => number(text).map(|number| Self::Number(order, number)),
-            (_, _, Some(order)) => key::seconds(text).map(|seconds| Self::Date(order, seconds)),
-            _ => return Err(malformed(format!("{operator:?} is no operator of conditions"))),
+            (_, _, Some(order)) => {
+                key::parse_seconds(text).map(|seconds| Self::Date(order, seconds))
+            }
+            _ => return Err(malformed(format!("{operator:?} is not a condition operator"))),
         };
-        test.ok_or_else(|| malformed(format!("{text:?} is no value for {operator}")))
+        matcher.ok_or_else(|| malformed(format!("{text:?} is not a valid value for {operator}")))
     }
 
-    fn matches(&self, trial: &Trial<'_>, value: &str) -> bool {
+    fn matches(&self, evaluation: &PolicyEvaluation<'_>, value: &str) -> bool {
         match self {
-            Self::Text(pattern) => pattern.matches(trial, value),
-            Self::TextInAnyCase(pattern) => pattern.equals_in_any_case(trial, value),
-            _ if !trial.steps.take(1 + value.len()) => false,
-            Self::Number(order, own) => number(value)
-                .and_then(|it| it.partial_cmp(own))
-                .is_some_and(|it| order.contains(&it)),
-            Self::Date(order, own) => {
-                key::seconds(value).is_some_and(|it| order.contains(&it.cmp(own)))
-            }
-            Self::Bool(own) => truth(value) == Some(*own),
-            Self::Binary(own) => value.as_bytes() == own,
-            Self::Address(network) => value.parse().is_ok_and(|it| network.contains(it)),
+            Self::Text(pattern) => pattern.matches(evaluation, value),
+            Self::TextInAnyCase(pattern) => pattern.equals_ignoring_case(evaluation, value),
+            _ if !evaluation.steps.charge(1 + value.len()) => false,
+            Self::Number(order, expected) => number(value)
+                .and_then(|number| number.partial_cmp(expected))
+                .is_some_and(|ordering| order.contains(&ordering)),
+            Self::Date(order, expected) => key::parse_seconds(value)
+                .is_some_and(|seconds| order.contains(&seconds.cmp(expected))),
+            Self::Bool(expected) => parse_bool(value) == Some(*expected),
+            Self::Binary(expected) => value.as_bytes() == expected,
+            Self::Address(network) => value.parse().is_ok_and(|address| network.contains(address)),
             Self::Null(absent) => !absent,
         }
     }
@@ -160,7 +174,7 @@ fn orderings(name: &str) -> Option<&'static [Ordering]> {
     })
 }
 
-fn truth(text: &str) -> Option<bool> {
+fn parse_bool(text: &str) -> Option<bool> {
     text.to_ascii_lowercase().parse().ok()
 }
 

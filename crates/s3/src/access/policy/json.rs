@@ -1,44 +1,55 @@
-//! JSON as policies use it. Unlike `serde_json::Value`, it refuses a repeated name: dropping one of
-//! two conditions would widen a statement.
+//! JSON for policies. Unlike `serde_json::Value`, it rejects duplicate names: dropping one of two conditions
+//! would widen a statement.
 
-use crate::{Code, Error, Result};
+use crate::{Code, Error, Result, confusables};
 use serde::{Deserialize, Deserializer, de};
 use std::{collections::BTreeMap, fmt};
 
 /// The members of an object.
-pub type Members = BTreeMap<String, Json>;
+pub type JsonMembers = BTreeMap<String, PolicyJson>;
 
-/// A value. Numbers and truth values count as their text.
+/// A JSON value. Numbers and booleans are kept as text.
 #[derive(Debug)]
-pub enum Json {
+pub enum PolicyJson {
     Text(String),
-    List(Vec<Json>),
-    Object(Members),
+    List(Vec<PolicyJson>),
+    Object(JsonMembers),
 }
 
-/// The refusal of a policy.
+/// Builds a `MalformedPolicy` error.
 pub fn malformed(reason: impl fmt::Display) -> Error {
     Code::MalformedPolicy.because(format!("The policy is not valid: {reason}."))
 }
 
-impl Json {
+impl PolicyJson {
     pub fn parse(text: &str) -> Result<Self> {
-        serde_json::from_str(text).map_err(|error| malformed(format!("in its JSON, {error}")))
+        serde_json::from_str(text).map_err(|error| {
+            let line = text.split('\n').nth(error.line().saturating_sub(1)).unwrap_or_default();
+            let rest = line.get(error.column().saturating_sub(1)..).unwrap_or_default();
+            malformed(match rest.chars().next().and_then(confusables::explain) {
+                Some(character) => format!("line {} has {character}", error.line()),
+                None if text.trim_start().starts_with('<') => "it is XML, not JSON".to_owned(),
+                None => format!("invalid JSON: {error}"),
+            })
+        })
     }
 
-    /// The members of an object. `name` is for the error, as below.
-    pub fn members(&self, name: &str) -> Result<&Members> {
+    /// The members of an object. Here and below, `name` is for the error message.
+    pub fn members(&self, name: &str) -> Result<&JsonMembers> {
         match self {
             Self::Object(members) => Ok(members),
             _ => Err(malformed(format!("{name} must be a JSON object"))),
         }
     }
 
-    /// The members of an object that has only `known` ones.
-    pub fn only(&self, name: &str, known: &[&str]) -> Result<&Members> {
+    /// Like `members`, but rejects a member whose name is not in `known`.
+    pub fn only(&self, name: &str, known: &[&str]) -> Result<&JsonMembers> {
         let members = self.members(name)?;
         match members.keys().find(|member| !known.contains(&member.as_str())) {
-            Some(odd) => Err(malformed(format!("{name} has {odd:?}; use {}", known.join(", ")))),
+            Some(unknown) => Err(malformed(format!(
+                "{name} has the unknown element {unknown:?}; use {}",
+                known.join(", ")
+            ))),
             None => Ok(members),
         }
     }
@@ -54,11 +65,11 @@ impl Json {
     pub fn items(&self) -> &[Self] {
         match self {
             Self::List(items) => items,
-            one => std::slice::from_ref(one),
+            single => std::slice::from_ref(single),
         }
     }
 
-    /// Reads one string or several.
+    /// Parses one string, or a list of strings.
     pub fn each<T>(&self, name: &str, read: impl Fn(&str) -> Result<T>) -> Result<Vec<T>> {
         match self.items() {
             [] => Err(malformed(format!("{name} needs a value"))),
@@ -67,24 +78,24 @@ impl Json {
     }
 }
 
-impl<'de> Deserialize<'de> for Json {
+impl<'de> Deserialize<'de> for PolicyJson {
     fn deserialize<D: Deserializer<'de>>(d: D) -> Result<Self, D::Error> {
-        d.deserialize_any(Visitor)
+        d.deserialize_any(JsonVisitor)
     }
 }
 
-struct Visitor;
+struct JsonVisitor;
 
 macro_rules! as_text {
     ($($visit:ident: $type:ty),+) => {$(
-        fn $visit<E: de::Error>(self, value: $type) -> Result<Json, E> {
-            Ok(Json::Text(value.to_string()))
+        fn $visit<E: de::Error>(self, value: $type) -> Result<PolicyJson, E> {
+            Ok(PolicyJson::Text(value.to_string()))
         }
     )+};
 }
 
-impl<'de> de::Visitor<'de> for Visitor {
-    type Value = Json;
+impl<'de> de::Visitor<'de> for JsonVisitor {
+    type Value = PolicyJson;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a string, a list or an object")
@@ -92,18 +103,18 @@ impl<'de> de::Visitor<'de> for Visitor {
 
     as_text!(visit_str: &str, visit_bool: bool, visit_i64: i64, visit_u64: u64, visit_f64: f64);
 
-    fn visit_seq<A: de::SeqAccess<'de>>(self, items: A) -> Result<Json, A::Error> {
-        Vec::deserialize(de::value::SeqAccessDeserializer::new(items)).map(Json::List)
+    fn visit_seq<A: de::SeqAccess<'de>>(self, items: A) -> Result<PolicyJson, A::Error> {
+        Vec::deserialize(de::value::SeqAccessDeserializer::new(items)).map(PolicyJson::List)
     }
 
-    fn visit_map<A: de::MapAccess<'de>>(self, mut entries: A) -> Result<Json, A::Error> {
-        let mut members = Members::new();
-        while let Some((name, value)) = entries.next_entry::<String, Json>()? {
+    fn visit_map<A: de::MapAccess<'de>>(self, mut entries: A) -> Result<PolicyJson, A::Error> {
+        let mut members = JsonMembers::new();
+        while let Some((name, value)) = entries.next_entry::<String, PolicyJson>()? {
             if members.contains_key(&name) {
                 return Err(de::Error::custom(format!("{name:?} is repeated")));
             }
             members.insert(name, value);
         }
-        Ok(Json::Object(members))
+        Ok(PolicyJson::Object(members))
     }
 }

@@ -1,72 +1,82 @@
 //! Texts with wildcards and variables, matched in a bounded number of steps.
 
-use super::{json::malformed, key::Key};
-use crate::{Result, access::request::Request};
+use super::{json::malformed, key::ConditionKey};
+use crate::{Result, access::request::AccessRequest};
 use std::{borrow::Cow, cell::Cell};
 
-/// Steps of one verdict. Without a bound, a hostile policy keeps a processor busy for seconds.
-const MOST_STEPS: usize = 200_000;
+/// The step budget of one evaluation. Without it, a hostile policy could occupy a CPU for seconds.
+const MAX_STEPS: usize = 200_000;
 
-/// `*` and `?` as bytes that UTF-8 never has, so the value of a variable is never a wildcard.
-const ANY: u8 = 0xFF;
-const ONE: u8 = 0xFE;
+/// The bytes that are copied or searched in one step.
+const STEP_BYTES: usize = 16;
 
-/// The steps that were taken.
+/// The encodings of `*` and `?`. UTF-8 never contains these bytes, so the value of a variable is never a wildcard.
+const ANY_TEXT: u8 = 0xFF;
+const ANY_CHARACTER: u8 = 0xFE;
+
+/// The number of evaluation steps used.
 #[derive(Default)]
-pub struct Steps(Cell<usize>);
+pub struct StepBudget(Cell<usize>);
 
-impl Steps {
-    /// Counts steps, and tells whether they may be taken.
-    pub fn take(&self, steps: usize) -> bool {
+impl StepBudget {
+    /// Charges `steps`, and returns whether the budget allows them.
+    pub fn charge(&self, steps: usize) -> bool {
         self.0.set(self.0.get().saturating_add(steps));
-        !self.are_spent()
+        !self.is_exhausted()
     }
 
-    pub fn are_spent(&self) -> bool {
-        self.0.get() > MOST_STEPS
+    /// Charges the steps for copying or searching `bytes` bytes.
+    fn charge_bytes(&self, bytes: usize) -> bool {
+        self.charge(1 + bytes / STEP_BYTES)
+    }
+
+    pub fn is_exhausted(&self) -> bool {
+        self.0.get() > MAX_STEPS
     }
 }
 
-/// A request while a policy judges it.
-pub struct Trial<'a> {
-    pub request: &'a Request<'a>,
-    pub steps: Steps,
+/// The state of one policy evaluation: the request and its step budget.
+pub struct PolicyEvaluation<'a> {
+    pub request: &'a AccessRequest<'a>,
+    pub steps: StepBudget,
 }
 
-impl<'a> Trial<'a> {
-    pub fn new(request: &'a Request<'a>) -> Self {
-        Self { request, steps: Steps::default() }
+impl<'a> PolicyEvaluation<'a> {
+    pub fn new(request: &'a AccessRequest<'a>) -> Self {
+        Self { request, steps: StepBudget::default() }
     }
 
-    /// The values of a key. None once the steps are spent: the verdict is then certain.
-    pub fn values(&self, key: &Key) -> Vec<String> {
-        if !self.steps.take(key.cost(self.request)) {
+    /// The values of a key. Empty once the budget is spent: the verdict is then `TooCostly` anyway.
+    pub fn values(&self, key: &ConditionKey) -> Vec<String> {
+        if !self.steps.charge(key.cost(self.request)) {
             return Vec::new();
         }
         let values = key.values(self.request);
-        self.steps.take(values.iter().map(String::len).sum());
+        self.steps.charge_bytes(values.iter().map(String::len).sum());
         values
     }
 }
 
 #[derive(Debug, Clone)]
-enum Piece {
+enum PatternPiece {
     Bytes(Vec<u8>),
-    /// A key with its default.
-    Variable(Key, Option<String>),
+    /// A variable `${key, 'default'}`: its condition key, and the default for a request without that key.
+    Variable(ConditionKey, Option<String>),
 }
 
-/// A text of a policy.
+/// A policy string, possibly with wildcards and variables.
 #[derive(Debug, Clone)]
-pub struct Pattern(Vec<Piece>);
+pub struct PolicyPattern(Vec<PatternPiece>);
 
-impl Pattern {
-    /// Reads a text in which `*` and `?` may be `wildcards`, and `${key}` may be `variables`.
+impl PolicyPattern {
+    /// Parses a string. `*` and `?` are special if `wildcards` is set, and `${key}` if `variables` is.
     pub fn parse(mut text: &str, wildcards: bool, variables: bool) -> Result<Self> {
-        let plain = |text: &str| Piece::Bytes(if wildcards { wild(text) } else { text.into() });
+        let plain = |text: &str| {
+            PatternPiece::Bytes(if wildcards { encode_wildcards(text) } else { text.into() })
+        };
         let mut pieces = Vec::new();
         while let Some((before, rest)) = text.split_once("${").filter(|_| variables) {
-            let unclosed = || malformed(format!("the variable in {text:?} lacks its brace"));
+            let unclosed = || malformed(format!("the variable in {text:?} has no closing brace"));
             let (inside, after) = rest.split_once('}').ok_or_else(unclosed)?;
             pieces.extend([plain(before), variable(inside)?]);
             text = after;
@@ -75,77 +85,126 @@ impl Pattern {
         Ok(Self(pieces))
     }
 
-    /// The bytes before the first wildcard or variable, and whether they are all.
-    pub fn fixed(&self) -> (&[u8], bool) {
-        let [Piece::Bytes(bytes), rest @ ..] = &self.0[..] else { return (&[], false) };
-        match bytes.iter().position(|byte| *byte >= ONE) {
+    /// The literal prefix before the first wildcard or variable, and whether it is the whole pattern.
+    pub fn literal_prefix(&self) -> (&[u8], bool) {
+        let [PatternPiece::Bytes(bytes), rest @ ..] = &self.0[..] else { return (&[], false) };
+        match bytes.iter().position(|byte| *byte >= ANY_CHARACTER) {
             Some(at) => (&bytes[..at], false),
             None => (bytes, rest.is_empty()),
         }
     }
 
-    /// The text with the values of its variables, if they all have one.
-    fn expand(&self, trial: &Trial<'_>) -> Option<Cow<'_, [u8]>> {
-        if let [Piece::Bytes(bytes)] = &self.0[..] {
+    /// Whether the pattern, as a resource, can match a bucket.
+    pub fn can_be_bucket(&self) -> bool {
+        !self
+            .0
+            .iter()
+            .any(|piece| matches!(piece, PatternPiece::Bytes(bytes) if bytes.contains(&b'/')))
+    }
+
+    /// Whether the pattern, as a resource, can match an object.
+    pub fn can_be_object(&self) -> bool {
+        let (fixed, is_whole_pattern) = self.literal_prefix();
+        !is_whole_pattern
+            || fixed.iter().position(|byte| *byte == b'/').is_some_and(|at| at + 1 < fixed.len())
+    }
+
+    /// Substitutes the variables; `None` if one has no value.
+    fn expand(&self, evaluation: &PolicyEvaluation<'_>) -> Option<Cow<'_, [u8]>> {
+        if let [PatternPiece::Bytes(bytes)] = &self.0[..] {
             return Some(Cow::Borrowed(bytes));
         }
-        let mut whole = Vec::new();
+        let mut expanded = Vec::new();
         for piece in &self.0 {
             match piece {
-                Piece::Bytes(bytes) => whole.extend(bytes),
-                Piece::Variable(key, default) => {
-                    whole.extend(trial.values(key).first().or(default.as_ref())?.bytes());
+                PatternPiece::Bytes(bytes) => expanded.extend(bytes),
+                PatternPiece::Variable(key, default) => {
+                    expanded.extend(evaluation.values(key).first().or(default.as_ref())?.bytes());
                 }
             }
         }
-        Some(Cow::Owned(whole))
+        Some(Cow::Owned(expanded))
     }
 
-    pub fn matches(&self, trial: &Trial<'_>, text: &str) -> bool {
-        self.expand(trial).is_some_and(|pattern| matches(&pattern, text, &trial.steps))
+    pub fn matches(&self, evaluation: &PolicyEvaluation<'_>, text: &str) -> bool {
+        self.expand(evaluation).is_some_and(|pattern| matches(&pattern, text, &evaluation.steps))
     }
 
-    pub fn equals_in_any_case(&self, trial: &Trial<'_>, text: &str) -> bool {
-        self.expand(trial).is_some_and(|own| {
-            trial.steps.take(own.len() + text.len())
-                && String::from_utf8_lossy(&own).to_lowercase() == text.to_lowercase()
+    pub fn equals_ignoring_case(&self, evaluation: &PolicyEvaluation<'_>, text: &str) -> bool {
+        self.expand(evaluation).is_some_and(|expanded| {
+            // Lowercasing changes a character's length by less than a factor of four, so a longer text cannot be
+            // equal.
+            text.len() <= 4 * expanded.len()
+                && evaluation.steps.charge_bytes(expanded.len() + text.len())
+                && String::from_utf8_lossy(&expanded).to_lowercase() == text.to_lowercase()
         })
     }
 }
 
-fn variable(inside: &str) -> Result<Piece> {
+fn variable(inside: &str) -> Result<PatternPiece> {
     if matches!(inside, "*" | "?" | "$") {
-        return Ok(Piece::Bytes(inside.into()));
+        return Ok(PatternPiece::Bytes(inside.into()));
     }
     let (name, default) = inside.split_once(',').map_or((inside, None), |(a, b)| (a, Some(b)));
     let default = default.map(|text| text.trim().trim_matches('\'').to_owned());
-    Ok(Piece::Variable(Key::parse(name.trim())?, default))
+    Ok(PatternPiece::Variable(ConditionKey::parse(name.trim())?, default))
 }
 
-/// The form of a text with wildcards that [`matches()`] takes.
-pub fn wild(text: &str) -> Vec<u8> {
+/// Encodes a text with wildcards for [`matches()`].
+pub fn encode_wildcards(text: &str) -> Vec<u8> {
     let byte = |byte| match byte {
-        b'*' => ANY,
-        b'?' => ONE,
+        b'*' => ANY_TEXT,
+        b'?' => ANY_CHARACTER,
         other => other,
     };
     text.bytes().map(byte).collect()
 }
 
-/// Whether a pattern matches all of a text. After a mismatch the last `*` takes one more character.
-pub fn matches(pattern: &[u8], text: &str, steps: &Steps) -> bool {
-    let behind = |at: usize| text.ceil_char_boundary(at + 1);
-    let (mut p, mut t, mut star) = (0, 0, None);
-    while steps.take(1) {
-        (p, t) = match (pattern.get(p), text.as_bytes().get(t), star) {
-            (None, None, _) => return true,
-            (Some(&ANY), ..) if p + 1 == pattern.len() => return true,
-            (Some(&ANY), ..) => *star.insert((p + 1, t)),
-            (Some(&ONE), Some(_), _) => (p + 1, behind(t)),
-            (Some(wanted), Some(found), _) if wanted == found => (p + 1, t + 1),
-            (_, Some(_), Some((p, t))) => *star.insert((p, behind(t))),
-            _ => return false,
+/// Whether a pattern matches all of a text. The ends of the pattern are compared in place, and only the
+/// segments between two `*` are searched for, so a long text costs little.
+pub fn matches(pattern: &[u8], text: &str, steps: &StepBudget) -> bool {
+    let mut segments = pattern.split(|byte| *byte == ANY_TEXT);
+    let first = segments.next().filter(|_| steps.charge_bytes(pattern.len()));
+    let Some(rest) = first.and_then(|first| strip_start(first, text, steps)) else { return false };
+    let Some(last) = segments.next_back() else { return rest.is_empty() };
+    let Some(middle) = strip_end(last, rest, steps) else { return false };
+    segments.try_fold(middle, |rest, segment| after_first_match(segment, rest, steps)).is_some()
+}
+
+fn strip_start<'a>(segment: &[u8], text: &'a str, steps: &StepBudget) -> Option<&'a str> {
+    let mut start = 0;
+    for &expected in segment {
+        let actual = *text.as_bytes().get(start).filter(|_| steps.charge(1))?;
+        start = match expected {
+            ANY_CHARACTER => text.ceil_char_boundary(start + 1),
+            _ if expected == actual => start + 1,
+            _ => return None,
         };
     }
-    false
+    text.get(start..)
+}
+
+fn strip_end<'a>(segment: &[u8], text: &'a str, steps: &StepBudget) -> Option<&'a str> {
+    let mut end = text.len();
+    for &expected in segment.iter().rev() {
+        let last = end.checked_sub(1).filter(|_| steps.charge(1))?;
+        end = match expected {
+            ANY_CHARACTER => text.floor_char_boundary(last),
+            _ if expected == text.as_bytes()[last] => last,
+            _ => return None,
+        };
+    }
+    text.get(..end)
+}
+
+/// The text after the first match of a segment.
+fn after_first_match<'a>(segment: &[u8], text: &'a str, steps: &StepBudget) -> Option<&'a str> {
+    let Ok(literal) = str::from_utf8(segment) else {
+        // The segment has a `?`, so each position is tried.
+        let mut positions = text.char_indices().take_while(|_| !steps.is_exhausted());
+        return positions.find_map(|(at, _)| strip_start(segment, &text[at..], steps));
+    };
+    let rest = text.split_once(literal).map(|(_, rest)| rest);
+    steps.charge_bytes(text.len() - rest.map_or(0, str::len));
+    rest
 }

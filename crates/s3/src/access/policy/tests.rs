@@ -1,16 +1,18 @@
 use super::{
     Policy,
-    pattern::{Steps, matches, wild},
+    pattern::{StepBudget, encode_wildcards, matches},
 };
 use crate::{
     Code,
-    access::decide::tests::{Case, GET, LIST, NOBODY, OTHER, PUT, ask, document, statement},
+    access::decide::tests::{
+        ANONYMOUS, AccessCase, GET, LIST, OTHER, PUT, case_for, policy_json, statement,
+    },
     operation::Operation,
 };
 use proptest::{prelude::*, sample::select};
 use serde_json::{Value, json};
 
-/// An Allow of everything for everybody, but for one element.
+/// An Allow of everything for everybody, with one element replaced.
 fn allow_with(name: &str, value: Value) -> Value {
     let mut statement = statement("Allow", "*");
     statement.as_object_mut().unwrap().remove(name.trim_start_matches("Not"));
@@ -18,14 +20,14 @@ fn allow_with(name: &str, value: Value) -> Value {
     statement
 }
 
-/// From `operator key value value …`.
+/// An Allow of everything for everybody, with a condition that is written as `operator key value value …`.
 fn allow_if(condition: &str) -> Value {
     let words: Vec<_> = condition.split(' ').collect();
     allow_with("Condition", json!({ (words[0]): { (words[1]): words[2..] } }))
 }
 
 fn parse(statement: &Value) -> Result<Policy, Code> {
-    Policy::of_bucket(&document(statement)).map_err(|error| error.code)
+    Policy::parse_for_bucket(&policy_json(statement)).map_err(|error| error.code)
 }
 
 #[test]
@@ -51,26 +53,47 @@ fn nothing_unknown_is_accepted() {
     ] {
         assert_eq!(parse(&statement).err(), Some(Code::MalformedPolicy), "{statement}");
     }
-    let good = document(&statement("Allow", "*"));
-    assert!(Policy::of_bucket(&good).is_ok() && Policy::of_key(&good).is_err());
-    let repeated = good.replace(r#""Effect""#, r#""Effect":"Deny","Effect""#);
-    for text in [repeated, good.replace("2012", "2013"), format!("{good:21000}"), "[".repeat(9999)]
+    let valid = policy_json(&statement("Allow", "*"));
+    assert!(Policy::parse_for_bucket(&valid).is_ok() && Policy::parse_for_key(&valid).is_err());
+    let repeated = valid.replace(r#""Effect""#, r#""Effect":"Deny","Effect""#);
+    for text in
+        [repeated, valid.replace("2012", "2013"), format!("{valid:21000}"), "[".repeat(9999)]
     {
-        assert!(Policy::of_bucket(&text).is_err(), "{text:.200}");
+        assert!(Policy::parse_for_bucket(&text).is_err(), "{text:.200}");
+    }
+}
+
+#[test]
+fn a_byte_order_mark_is_dropped_and_other_pasted_characters_are_named() {
+    let valid = policy_json(&statement("Allow", "*"));
+    assert_eq!(Policy::parse_for_bucket(&format!("\u{feff}{valid}")).unwrap().text(), valid);
+    for (from, to, cause) in [
+        ("{", "{\r\n\u{a0}", "line 2 has a no-break space"),
+        (":", ":\u{a0}", "line 1 has a no-break space"),
+        ("\"", "\u{201c}", "typographic quote"),
+    ] {
+        let message = Policy::parse_for_bucket(&valid.replacen(from, to, 1)).unwrap_err().message;
+        assert!(message.contains(cause), "{message}");
     }
 }
 
 #[test]
 fn conditions_hold_as_in_iam() {
-    let get = || ask(OTHER, GET);
-    let list = || ask(OTHER, LIST).by(Operation::ListObjectsV2, "prefix=admin/a&max-keys=10");
-    let tagged = |operation| ask(OTHER, PUT).by(operation, "").header("x-amz-tagging", "a=1&b=2");
+    let get = || case_for(OTHER, GET);
+    let list = || {
+        case_for(OTHER, LIST).with_operation(Operation::ListObjectsV2, "prefix=admin/a&max-keys=10")
+    };
+    let tagged = |operation| {
+        case_for(OTHER, PUT).with_operation(operation, "").header("x-amz-tagging", "a=1&b=2")
+    };
     let put = || tagged(Operation::PutObject);
     let copy =
         || tagged(Operation::CopyObject).header("x-amz-copy-source", "/src/%61?versionId=null");
-    let link = || get().by(Operation::GetObject, "X-Amz-Signature&X-Amz-Date=20270115T075900Z");
+    let presigned = || {
+        get().with_operation(Operation::GetObject, "X-Amz-Signature&X-Amz-Date=20270115T075900Z")
+    };
     let locked = put().header("x-amz-object-lock-retain-until-date", "2027-01-17T00:00:00Z");
-    let rows: Vec<(Case, &str, bool)> = vec![
+    let cases: Vec<(AccessCase, &str, bool)> = vec![
         (get(), "StringEquals AWS:UserName x admin", true),
         (get(), "StringEquals aws:username adm*", false),
         (get(), "StringNotEquals aws:username x admin", false),
@@ -90,12 +113,12 @@ fn conditions_hold_as_in_iam() {
         (get(), "DateEquals aws:EpochTime 2027-01-15T09:00:00+01:00", true),
         (get(), "StringEquals s3:ExistingObjectTag/Color red", true),
         (get(), "StringEquals s3:ExistingObjectTag/color red", false),
-        (link(), "NumericEquals s3:signatureAge 60000", true),
-        (link(), "StringEquals s3:authType REST-HEADER", false),
+        (presigned(), "NumericEquals s3:signatureAge 60000", true),
+        (presigned(), "StringEquals s3:authType REST-HEADER", false),
         (list(), "StringLike s3:prefix ${aws:username}/*", true),
         (list(), "NumericLessThanEquals s3:max-keys 10", true),
         (list(), "NumericLessThan s3:max-keys 9", false),
-        (get().by(Operation::GetObject, "prefix=a"), "StringEquals s3:prefix a", false),
+        (get().with_operation(Operation::GetObject, "prefix=a"), "StringEquals s3:prefix a", false),
         (put(), "StringEquals s3:RequestObjectTag/a 1", true),
         (put(), "ForAnyValue:StringEquals s3:RequestObjectTagKeys a", true),
         (put(), "ForAllValues:StringEquals s3:RequestObjectTagKeys a", false),
@@ -103,11 +126,11 @@ fn conditions_hold_as_in_iam() {
         (copy(), "StringEquals s3:RequestObjectTag/a 1", false),
         (copy(), "StringEquals s3:x-amz-copy-source src/a", true),
         (locked, "NumericEquals s3:object-lock-remaining-retention-days 2", true),
-        (put().begun_by(OTHER), "StringEquals s3:x-amz-acl private", true),
-        (put().begun_by("other:writer"), "StringEquals s3:x-amz-acl private", false),
-        (put().begun_by(OTHER), "Bool aws:SecureTransport true", false),
+        (put().initiated_by(OTHER), "StringEquals s3:x-amz-acl private", true),
+        (put().initiated_by("other:writer"), "StringEquals s3:x-amz-acl private", false),
+        (put().initiated_by(OTHER), "Bool aws:SecureTransport true", false),
     ];
-    for (case, condition, holds) in rows {
+    for (case, condition, holds) in cases {
         assert_eq!(case.policy(&allow_if(condition)).is_allowed(), holds, "{condition}");
     }
 }
@@ -125,7 +148,7 @@ fn resources_have_wildcards_and_variables() {
     ] {
         for (name, allowed) in [("Resource", applies), ("NotResource", !applies)] {
             let statement = allow_with(name, json!(format!("arn:aws:s3:::{resource}")));
-            let case = ask(NOBODY, GET).key(key).header("referer", "*").policy(&statement);
+            let case = case_for(ANONYMOUS, GET).key(key).header("referer", "*").policy(&statement);
             assert_eq!(case.is_allowed(), allowed, "{name} {resource} {key}");
         }
     }
@@ -133,16 +156,61 @@ fn resources_have_wildcards_and_variables() {
         [("ab", true), ("ab/*", true), ("a*", true), ("a", false), ("abc/*", false)]
     {
         let policy = parse(&allow_with("Resource", json!(format!("arn:aws:s3:::{resource}"))));
-        assert_eq!(policy.unwrap().check_resources(&"ab".parse().unwrap()).is_ok(), fits);
+        assert_eq!(policy.unwrap().check_for_bucket(&"ab".parse().unwrap()).is_ok(), fits);
     }
+}
+
+#[test]
+fn inapplicable_statement_parses_but_fails_the_check() {
+    let tagged = json!({"StringEquals": {"s3:ExistingObjectTag/keep": "yes"}});
+    let (no_condition, prefix) = (json!({}), json!({"StringLike": {"s3:prefix": "a/*"}}));
+    let [held, public, version] = ["s3:object-lock-legal-hold", "s3:x-amz-acl", "s3:VersionId"]
+        .map(|key| json!({"StringEquals": {(key): "a"}}));
+    for (principal, action, resource, condition, expected_error) in [
+        ("*", "s3:PutObject", "b/*", &held, None),
+        ("*", "s3:PutBucketAcl", "b", &public, None),
+        ("*", "s3:DeleteObjectVersion", "b/*", &version, None),
+        ("*", "s3:DeleteObjectVersion", "b/*", &held, Some("Condition")),
+        ("*", "s3:GetObject", "b/*", &public, Some("Condition")),
+        ("*", "s3:DeleteObject", "b/*", &version, Some("Condition")),
+        ("*", "s3:ListAllMyBuckets", "b", &no_condition, Some("access key")),
+        ("*", "s3:GetObject", "b/*", &tagged, None),
+        ("*", "s3:*", "b/*", &tagged, None),
+        ("*", "s3:List*", "b", &prefix, None),
+        ("*", "s3:AbortMultipartUpload", "b*", &no_condition, None),
+        ("*", "s3:PutBucketObjectLockConfiguration", "b", &no_condition, None),
+        ("acme:walt", "s3:GetObject", "b/*", &no_condition, Some("arn:aws:iam::acme:user/walt")),
+        ("*", "s3:GetObject", "b", &no_condition, Some("BUCKET/*")),
+        ("*", "s3:GetObject", "b/", &no_condition, Some("BUCKET/*")),
+        ("*", "s3:ListBucket", "b/*", &no_condition, Some("s3:ListBucket")),
+        ("*", "s3:GetObject", "b/*", &prefix, Some("Condition")),
+        ("*", "s3:DeleteObject", "b/*", &tagged, Some("Condition")),
+    ] {
+        let mut deny = statement("Deny", principal);
+        (deny["Action"], deny["Condition"]) = (json!(action), condition.clone());
+        deny["Resource"] = json!(format!("arn:aws:s3:::{resource}"));
+        match (parse(&deny).unwrap().check_for_bucket(&"b".parse().unwrap()), expected_error) {
+            (Ok(()), None) => {}
+            (Err(error), Some(words)) if error.message.contains(words) => {}
+            (outcome, _) => panic!("{deny}: {outcome:?}"),
+        }
+    }
+    let passes_key_check = |effect| {
+        let statement = json!({"Effect": effect, "Action": GET, "Resource": "arn:aws:s3:::b"});
+        Policy::parse_for_key(&policy_json(&statement)).unwrap().check_for_key().is_ok()
+    };
+    assert_eq!(["Allow", "Deny"].map(passes_key_check), [true, false]);
 }
 
 #[test]
 fn not_principal_spares_only_those_named() {
     let mut deny = allow_with("NotPrincipal", json!({"CanonicalUser": "other"}));
     deny["Effect"] = json!("Deny");
-    let both = json!([statement("Allow", "*"), deny]);
-    assert_eq!([OTHER, NOBODY].map(|it| ask(it, GET).policy(&both).is_allowed()), [true, false]);
+    let statements = json!([statement("Allow", "*"), deny]);
+    assert_eq!(
+        [OTHER, ANONYMOUS].map(|user| case_for(user, GET).policy(&statements).is_allowed()),
+        [true, false]
+    );
 }
 
 #[test]
@@ -165,10 +233,42 @@ fn only_fixed_callers_make_a_policy_private() {
 
 #[test]
 fn a_policy_that_takes_too_many_steps_denies() {
-    let slow = format!("arn:aws:s3:::b/*{}b", "a".repeat(500));
-    let both = json!([statement("Allow", "*"), allow_with("Resource", json!(slow))]);
-    assert!(ask(OTHER, GET).policy(&both).is_allowed());
-    assert!(!ask(OTHER, GET).key(&"a".repeat(1024)).policy(&both).is_allowed());
+    let slow = format!("arn:aws:s3:::b/*?{}b*", "a".repeat(500));
+    let statements = json!([statement("Allow", "*"), allow_with("Resource", json!(slow))]);
+    assert!(case_for(OTHER, GET).policy(&statements).is_allowed());
+    let expected_error =
+        case_for("main:admin", GET).key(&"a".repeat(1024)).policy(&statements).decision();
+    assert!(expected_error.unwrap_err().message.contains("too many steps"));
+}
+
+#[test]
+fn long_policy_evaluates_long_keys_and_headers() {
+    let numbered = |count, form: &str| -> Vec<_> {
+        (0..count).map(|number| form.replace('#', &format!("{number:03}"))).collect()
+    };
+    let long = "k".repeat(1000);
+    for (name, value, denied_text) in [
+        ("Resource", json!(numbered(700, "arn:aws:s3:::b/*.x#")), "k.x699"),
+        ("Resource", json!(numbered(700, "arn:aws:s3:::b/*k#*")), "k699k"),
+        (
+            "Condition",
+            json!({"StringLike": {"aws:Referer": numbered(900, "*.#.test/*")}}),
+            "k.899.test/",
+        ),
+        (
+            "Condition",
+            json!({"StringEqualsIgnoreCase": {"aws:Referer": numbered(900, "K#")}}),
+            "k899",
+        ),
+    ] {
+        let mut deny = allow_with(name, value);
+        deny["Effect"] = json!("Deny");
+        let statements = json!([statement("Allow", "*"), deny]);
+        let is_allowed = |text| {
+            case_for(OTHER, GET).key(text).header("referer", text).policy(&statements).is_allowed()
+        };
+        assert_eq!([is_allowed(&long), is_allowed(denied_text)], [true, false], "{denied_text}");
+    }
 }
 
 fn matches_naively(pattern: &[char], text: &[char]) -> bool {
@@ -181,7 +281,7 @@ fn matches_naively(pattern: &[char], text: &[char]) -> bool {
     }
 }
 
-/// Statements of which many are valid.
+/// Generates statements, many of them valid.
 fn statements() -> impl Strategy<Value = Value> {
     let condition = "(ForAnyValue:|ForAllValues:)?(String(Not)?(Like|Equals)|Null|NumericLessThan|\
         DateEquals|IpAddress)(IfExists)? (aws:(userid|SourceIp|PrincipalArn)|s3:RequestObjectTagKeys) \
@@ -195,20 +295,20 @@ fn statements() -> impl Strategy<Value = Value> {
 
 proptest! {
     #[test]
-    fn wildcards_match_as_defined(pattern in "[aéè*?]{0,6}", text in "[aéè]{0,6}") {
-        let [p, t] = [&pattern, &text].map(|it| it.chars().collect::<Vec<_>>());
-        let found = matches(&wild(&pattern), &text, &Steps::default());
-        prop_assert_eq!(found, matches_naively(&p, &t));
+    fn wildcards_match_as_defined(pattern in "[aéè*?]{0,8}", text in "[aéè]{0,8}") {
+        let [p, t] = [&pattern, &text].map(|text| text.chars().collect::<Vec<_>>());
+        let is_match = matches(&encode_wildcards(&pattern), &text, &StepBudget::default());
+        prop_assert_eq!(is_match, matches_naively(&p, &t));
     }
 
     #[test]
-    fn a_damaged_policy_is_kept_as_it_is_or_refused(
-        statement in statements(), at: prop::sample::Index, odd in "[\\[\\]{}\",:\\\\é0]{0,2}",
+    fn damaged_policy_is_kept_verbatim_or_rejected(
+        statement in statements(), at: prop::sample::Index, damage in "[\\[\\]{}\",:\\\\é0]{0,2}",
     ) {
-        let mut text = document(&statement);
+        let mut text = policy_json(&statement);
         let at = text.floor_char_boundary(at.index(text.len()));
-        text.replace_range(at..text.ceil_char_boundary(at + 1), &odd);
-        match Policy::of_bucket(&text) {
+        text.replace_range(at..text.ceil_char_boundary(at + 1), &damage);
+        match Policy::parse_for_bucket(&text) {
             Ok(policy) => prop_assert_eq!(policy.text(), text),
             Err(error) => prop_assert_eq!(error.code, Code::MalformedPolicy),
         }
@@ -217,11 +317,11 @@ proptest! {
     #[test]
     fn deny_mirrors_allow_and_only_public_policies_admit_anybody(allow in statements()) {
         let Ok(policy) = parse(&allow) else { return Ok(()) };
-        let is_allowed = ask(NOBODY, GET).policy(&allow).is_allowed();
+        let is_allowed = case_for(ANONYMOUS, GET).policy(&allow).is_allowed();
         prop_assert!(!is_allowed || policy.is_public());
         let mut deny = allow;
         deny["Effect"] = json!("Deny");
-        let both = json!([deny, statement("Allow", "*")]);
-        prop_assert_ne!(ask(NOBODY, GET).policy(&both).is_allowed(), is_allowed);
+        let deny_and_allow = json!([deny, statement("Allow", "*")]);
+        prop_assert_ne!(case_for(ANONYMOUS, GET).policy(&deny_and_allow).is_allowed(), is_allowed);
     }
 }
