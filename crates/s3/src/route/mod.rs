@@ -1,59 +1,46 @@
 //! Finds the operation, the bucket and the key of a request.
 
 mod names;
+mod other_apis;
 #[cfg(test)]
 mod tests;
+mod unsupported;
 
-pub use names::{bucket_of_host, check_bucket_name, object_name, without_port};
+pub use names::{
+    bucket_of_host, bucket_of_localhost, check_bucket_name, object_name, without_port,
+};
+pub use other_apis::{HealthProbe, OtherApi};
+pub use unsupported::check_headers;
 
 use crate::{
     Code, Error, Result,
-    operation::{Operation, Setting},
+    operation::{BucketSetting, Operation},
     query::{Query, unescape},
 };
 use http::{HeaderMap, Method};
 use model::{ContainerName, ObjectName};
 
-/// The parameters that choose an operation, beside those of [`Setting`].
+/// The parameters that select an operation, besides those of [`BucketSetting`].
 const SUB_RESOURCES: [&str; 7] =
     ["attributes", "delete", "legal-hold", "retention", "uploadId", "uploads", "versions"];
 
-/// The parameters of the features that Cairn does not have. Without this list their requests would
-/// read or replace an object.
-const MISSING: [(&str, &str); 14] = [
-    ("annotation", "annotations of objects"),
-    ("default-storage-class", "default storage classes"),
-    ("max-directory-buckets", "directory buckets"),
-    ("metadataAnnotationTable", "metadata tables"),
-    ("metadataConfiguration", "metadata tables"),
-    ("metadataInventoryTable", "metadata tables"),
-    ("metadataJournalTable", "metadata tables"),
-    ("metadataTable", "metadata tables"),
-    ("part", "GetPart"),
-    ("renameObject", "RenameObject"),
-    ("restore", "RestoreObject"),
-    ("select", "S3 Select"),
-    ("session", "directory buckets"),
-    ("torrent", "torrents"),
-];
-
-/// The meaning of a request's head.
+/// The operation and target of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Route {
+pub struct S3Route {
     /// The operation.
     pub operation: Operation,
-    /// The bucket. Only ListBuckets and a preflight of it have none.
+    /// The bucket. `None` only for ListBuckets and for a preflight of `/`.
     pub bucket: Option<ContainerName>,
-    /// The key, if the URL names an object.
+    /// The key, if the URL addresses an object.
     pub key: Option<ObjectName>,
-    /// Whether the host names the bucket, not the path.
+    /// Whether the request is virtual-hosted-style rather than path-style.
     pub virtual_host: bool,
 }
 
 /// Routes a request. `path` is as it was sent: it is decoded once and never normalised.
 ///
 /// # Errors
-/// The bucket or the key can be no name, or Cairn has no such operation.
+/// The bucket name or the key is invalid, or Cairn has no such operation.
 pub fn route(
     method: &Method,
     host: &str,
@@ -61,34 +48,39 @@ pub fn route(
     query: &Query,
     headers: &HeaderMap,
     domains: &[String],
-) -> Result<Route> {
+) -> Result<S3Route> {
     let path = unescape(path)?;
     let path = (path.strip_prefix('/'))
         .ok_or_else(|| Code::InvalidURI.because("The path must begin with a slash."))?;
-    let hosted = bucket_of_host(host, domains);
+    let hosted = names::hosted_bucket(host, domains);
     let (bucket, key) = match &hosted {
         Some(bucket) => (bucket.as_str(), path),
         None => path.split_once('/').unwrap_or((path, "")),
     };
+    if method != Method::OPTIONS {
+        unsupported::check_parameters(query, !key.is_empty())?;
+    }
     let operation = match (method.as_str(), bucket, key) {
         ("OPTIONS", ..) => Some(Operation::Preflight),
         ("POST", "WriteGetObjectResponse", "") => {
             return Err(Error::not_implemented("Object Lambda"));
         }
         (method, "", "") => {
-            (sub_resource(query)?.is_none() && method == "GET").then_some(Operation::ListBuckets)
+            // Load balancers also use HEAD for health checks.
+            let is_read = matches!(method, "GET" | "HEAD");
+            (sub_resource(query)?.is_none() && is_read).then_some(Operation::ListBuckets)
         }
-        (method, _, "") => on_bucket(method, query)?,
-        (method, ..) => on_object(method, query, headers)?,
+        (method, _, "") => bucket_operation(method, query)?,
+        (method, ..) => object_operation(method, query, headers)?,
     };
     let operation = operation.ok_or_else(|| {
         let message = "The specified method is not allowed against this resource.";
         Code::MethodNotAllowed.because(message).detail("Method", method)
     })?;
-    let named = !(bucket.is_empty() && key.is_empty());
-    Ok(Route {
+    let has_bucket = !(bucket.is_empty() && key.is_empty());
+    Ok(S3Route {
         operation,
-        bucket: named.then(|| names::bucket_name(bucket)).transpose()?,
+        bucket: has_bucket.then(|| names::bucket_name(bucket)).transpose()?,
         key: (!key.is_empty()).then(|| object_name(key)).transpose()?,
         virtual_host: hosted.is_some(),
     })
@@ -96,26 +88,23 @@ pub fn route(
 
 /// The one parameter that chooses the operation.
 pub(crate) fn sub_resource(query: &Query) -> Result<Option<&str>> {
-    let mut found = None;
+    let mut selected = None;
     for (name, _) in query.iter() {
-        if let Some((_, feature)) = MISSING.iter().find(|(parameter, _)| *parameter == name) {
-            return Err(Error::not_implemented(feature));
-        }
         if (SUB_RESOURCES.contains(&name) || setting(name).is_some())
-            && let Some(other) = found.replace(name).filter(|other| *other != name)
+            && let Some(other) = selected.replace(name).filter(|other| *other != name)
         {
             let message = format!("Conflicting query string parameters: {other}, {name}.");
             return Err(Code::InvalidArgument.because(message));
         }
     }
-    Ok(found)
+    Ok(selected)
 }
 
-fn setting(parameter: &str) -> Option<Setting> {
-    Setting::ALL.iter().copied().find(|setting| setting.parameter() == parameter)
+fn setting(parameter: &str) -> Option<BucketSetting> {
+    BucketSetting::ALL.iter().copied().find(|setting| setting.parameter() == parameter)
 }
 
-fn on_bucket(method: &str, query: &Query) -> Result<Option<Operation>> {
+fn bucket_operation(method: &str, query: &Query) -> Result<Option<Operation>> {
     use Operation::*;
     Ok(Some(match (method, sub_resource(query)?) {
         ("GET", None) if query.get("list-type") == Some("2") => ListObjectsV2,
@@ -136,34 +125,39 @@ fn on_bucket(method: &str, query: &Query) -> Result<Option<Operation>> {
     }))
 }
 
-fn on_object(method: &str, query: &Query, headers: &HeaderMap) -> Result<Option<Operation>> {
+fn object_operation(method: &str, query: &Query, headers: &HeaderMap) -> Result<Option<Operation>> {
     use Operation::*;
-    // A link carries headers as parameters.
+    // A presigned URL carries headers as parameters.
     let has = |header: &str| {
         headers.contains_key(header)
-            || (query.is_link() && query.iter().any(|(name, _)| name.eq_ignore_ascii_case(header)))
+            || (query.is_presigned()
+                && query.iter().any(|(name, _)| name.eq_ignore_ascii_case(header)))
     };
-    let copies = has("x-amz-copy-source");
+    let is_copy = has("x-amz-copy-source");
     Ok(Some(match (method, sub_resource(query)?) {
         ("GET", None) => GetObject,
         ("HEAD", None) => HeadObject,
         ("PUT", None) if query.has("partNumber") => {
-            return Err(Code::InvalidArgument.because("A part needs the parameter uploadId."));
+            return Err(
+                Code::InvalidArgument.because("partNumber requires the parameter uploadId.")
+            );
         }
         ("PUT", None) if query.has("append") || has("x-amz-write-offset-bytes") => {
             return Err(Error::not_implemented("appending to objects through S3"));
         }
         ("PUT", None) if query.has("versionId") => {
-            return Err(Code::InvalidArgument.because("A new object takes no versionId."));
+            return Err(
+                Code::InvalidArgument.because("A PUT of an object cannot have a versionId.")
+            );
         }
         ("PUT", None) if has("content-range") => {
             return Err(Error::not_implemented("writing a range of an object with Content-Range"));
         }
-        ("PUT", None) if copies => CopyObject,
+        ("PUT", None) if is_copy => CopyObject,
         ("PUT", None) => PutObject,
         ("DELETE", None) => DeleteObject,
         ("POST", Some("uploads")) => CreateMultipartUpload,
-        ("PUT", Some("uploadId")) if copies => UploadPartCopy,
+        ("PUT", Some("uploadId")) if is_copy => UploadPartCopy,
         ("PUT", Some("uploadId")) => UploadPart,
         ("GET", Some("uploadId")) => ListParts,
         ("POST", Some("uploadId")) => CompleteMultipartUpload,

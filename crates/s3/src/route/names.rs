@@ -1,9 +1,9 @@
-//! The names of buckets and keys, and hosts that name buckets.
+//! Bucket names, keys, and virtual-hosted-style host names.
 
 use crate::{Code, Error, Result};
 use model::{ContainerName, ObjectName};
 
-/// SDKs take names with these beginnings and endings for other services of AWS.
+/// SDKs treat names with these prefixes and suffixes as other AWS services.
 const RESERVED_PREFIXES: [&str; 2] = ["xn--", "sthree-"];
 const RESERVED_SUFFIXES: [&str; 5] = ["-s3alias", "--ol-s3", ".mrap", "--x-s3", "--table-s3"];
 
@@ -17,7 +17,7 @@ pub fn check_bucket_name(name: &str) -> Result<()> {
     let rule = if !(3..=63).contains(&name.len()) {
         "have 3 to 63 characters"
     } else if !name.bytes().all(fits) {
-        "consist of small letters, digits, dots and hyphens"
+        "consist of lowercase letters, digits, dots and hyphens"
     } else if labels().any(|label| label.is_empty() || label.trim_matches('-') != label) {
         "have a letter or a digit at both ends and on both sides of a dot"
     } else if labels().count() == 4 && labels().flat_map(str::bytes).all(|b| b.is_ascii_digit()) {
@@ -29,23 +29,23 @@ pub fn check_bucket_name(name: &str) -> Result<()> {
     } else {
         return Ok(());
     };
-    Err(no_bucket_name(name, rule))
+    Err(invalid_bucket_name(name, rule))
 }
 
-fn no_bucket_name(name: &str, rule: &str) -> Error {
+fn invalid_bucket_name(name: &str, rule: &str) -> Error {
     let message = format!("The name of a bucket must {rule}.");
     Code::InvalidBucketName.because(message).detail("BucketName", name)
 }
 
 pub(super) fn bucket_name(name: &str) -> Result<ContainerName> {
     check_bucket_name(name)?;
-    name.parse().map_err(|_| no_bucket_name(name, "be that of a container"))
+    name.parse().map_err(|_| invalid_bucket_name(name, "be a valid container name"))
 }
 
-/// A decoded key as the name of an object.
+/// Validates a decoded key.
 ///
 /// # Errors
-/// The key is empty, is too long, or has the character 0, which no listing could show.
+/// The key is empty, is too long, or contains NUL, which no listing could represent.
 pub fn object_name(key: &str) -> Result<ObjectName> {
     if key.is_empty() || key.contains('\0') {
         return Err(Code::InvalidArgument.because("A key must not be empty or contain NUL."));
@@ -64,15 +64,37 @@ pub fn without_port(host: &str) -> &str {
     }
 }
 
-/// The part of `host` before the longest of `domains` that it lies below, in small letters. A host
-/// that is one of `domains` names no bucket.
+/// The bucket of a virtual-hosted request: the lowercased part of `host` before the longest matching domain.
+/// `None` if the host is itself one of `domains`.
 pub fn bucket_of_host(host: &str, domains: &[String]) -> Option<String> {
+    let bucket = before_domain(host, domains.iter().map(String::as_str))?;
+    (!bucket.is_empty()).then(|| bucket.to_ascii_lowercase())
+}
+
+/// The bucket of a host below `localhost` that lies in none of `domains`. Such hosts need no DNS record, so
+/// they work without any setup by the operator.
+pub fn bucket_of_localhost(host: &str, domains: &[String]) -> Option<String> {
+    if before_domain(host, domains.iter().map(String::as_str)).is_some() {
+        return None;
+    }
+    let bucket = before_domain(host, ["localhost"])?.to_ascii_lowercase();
+    (!bucket.is_empty() && check_bucket_name(&bucket).is_ok()).then_some(bucket)
+}
+
+/// The bucket in the host of a virtual-hosted-style request.
+pub(super) fn hosted_bucket(host: &str, domains: &[String]) -> Option<String> {
+    bucket_of_host(host, domains).or_else(|| bucket_of_localhost(host, domains))
+}
+
+fn before_domain<'a, 'd>(
+    host: &'a str,
+    domains: impl IntoIterator<Item = &'d str>,
+) -> Option<&'a str> {
     let host = without_port(host).trim_end_matches('.');
-    let before = |domain: &String| {
+    let before = |domain: &str| {
         let (before, rest) = host.split_at_checked(host.len().checked_sub(domain.len())?)?;
         let bucket = if before.is_empty() { before } else { before.strip_suffix('.')? };
         rest.eq_ignore_ascii_case(domain).then_some(bucket)
     };
-    let bucket = domains.iter().filter_map(before).min_by_key(|bucket| bucket.len())?;
-    (!bucket.is_empty()).then(|| bucket.to_ascii_lowercase())
+    domains.into_iter().filter_map(before).min_by_key(|bucket| bucket.len())
 }

@@ -1,0 +1,84 @@
+//! Non-S3 requests on the S3 port: health checks, and other APIs of MinIO and AWS. Their paths are valid
+//! object paths too, so they must not shadow a bucket's objects.
+
+use super::names::hosted_bucket;
+use crate::query::Query;
+use http::{HeaderMap, Method, Uri, header};
+
+const ADMIN: &str = "MinIO's admin API: use `cairn user`, `cairn key`, `cairn bucket set` and `cairn cluster \
+ status`";
+const METRICS: &str = "MinIO's metrics API: scrape /metrics on each daemon's own port";
+
+/// The path prefixes of other APIs.
+const APIS: [(&str, &str); 6] = [
+    ("/minio/admin/v", ADMIN),
+    ("/minio/kms/v", "KMS"),
+    ("/minio/metrics/v3", METRICS),
+    ("/minio/prometheus/metrics", METRICS),
+    ("/minio/v2/metrics/", METRICS),
+    ("/v20180820/", "the S3 Control API"),
+];
+
+/// The kind of a health check.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum HealthProbe {
+    /// Whether the gateway runs.
+    Live,
+    /// Whether the gateway also reaches the metadata nodes.
+    Ready,
+    /// Like `Ready`, and whether enough volumes are up to serve reads.
+    Read,
+    /// Like `Ready`, and whether enough volumes accept chunks to serve writes.
+    Write,
+}
+
+/// A request that is not, or may not be, an S3 request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OtherApi {
+    /// A health check. Signed requests never count as one.
+    Health(HealthProbe),
+    /// A call of STS or IAM.
+    Sts,
+    /// A call of this unsupported feature.
+    Unsupported(&'static str),
+    /// Like `Unsupported`, unless the path is in an existing bucket.
+    UnsupportedOrObject(&'static str),
+}
+
+impl OtherApi {
+    /// Classifies a request to a gateway with these `domains`; `None` for an ordinary S3 request.
+    pub fn of(method: &Method, uri: &Uri, headers: &HeaderMap, domains: &[String]) -> Option<Self> {
+        let text =
+            |name| headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
+        let query = || Query::parse(uri.query().unwrap_or_default()).unwrap_or_default();
+        if let Some((_, api)) = APIS.iter().find(|(start, _)| uri.path().starts_with(start)) {
+            let is_admin_client = text(header::USER_AGENT).contains("madmin-go");
+            return Some(if is_admin_client {
+                Self::Unsupported(api)
+            } else {
+                Self::UnsupportedOrObject(api)
+            });
+        }
+        let kind = match uri.path() {
+            "/" if query().has("Action") => Self::Sts,
+            "/" if method == Method::POST && text(header::CONTENT_TYPE).contains("urlencoded") => {
+                Self::Sts
+            }
+            "/health/live" | "/minio/health/live" => Self::Health(HealthProbe::Live),
+            "/health/ready" | "/minio/health/ready" => Self::Health(HealthProbe::Ready),
+            "/minio/health/cluster" if query().get("maintenance") == Some("true") => {
+                Self::Unsupported(
+                    "MinIO's check for maintenance: use `cairn cluster health --require-tolerance`",
+                )
+            }
+            "/minio/health/cluster" => Self::Health(HealthProbe::Write),
+            "/minio/health/cluster/read" => Self::Health(HealthProbe::Read),
+            _ => return None,
+        };
+        let is_check = matches!(*method, Method::GET | Method::HEAD)
+            && text(header::AUTHORIZATION).is_empty()
+            && !query().is_presigned();
+        let is_hosted = hosted_bucket(text(header::HOST), domains).is_some();
+        (!is_hosted && (kind == Self::Sts || is_check)).then_some(kind)
+    }
+}
