@@ -1,25 +1,25 @@
-//! Refusals, with the codes and statuses of AWS.
+//! S3 errors, with AWS's codes and statuses.
 
 use http::StatusCode;
 use std::{borrow::Cow, fmt};
 
-/// The outcome of a step that can refuse a request.
+/// A result with an S3 error.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 macro_rules! codes {
     ($($status:ident: $($code:ident)+;)+) => {
-        /// The code of a refusal.
+        /// An S3 error code.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         #[allow(missing_docs, reason = "the names are those of AWS")]
         pub enum Code { $($($code,)+)+ }
 
         impl Code {
-            /// Its name in answers.
+            /// Its name in responses.
             pub fn name(self) -> &'static str {
                 match self { $($(Self::$code => stringify!($code),)+)+ }
             }
 
-            /// The status that goes with it.
+            /// The code's HTTP status.
             pub fn status(self) -> StatusCode {
                 match self { $($(Self::$code)|+ => StatusCode::$status,)+ }
             }
@@ -57,41 +57,42 @@ codes! {
     INTERNAL_SERVER_ERROR: InternalError;
     NOT_IMPLEMENTED: NotImplemented;
     SERVICE_UNAVAILABLE: ServiceUnavailable SlowDown;
+    INSUFFICIENT_STORAGE: InsufficientCapacity;
 }
 
-/// A refusal.
+/// An S3 error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Error {
     /// The code, for programs.
     pub code: Code,
     /// The cause and the remedy, for people.
     pub message: Cow<'static, str>,
-    /// More elements of the answer's XML.
+    /// Additional elements of the response's XML.
     pub details: Vec<(&'static str, String)>,
-    /// More headers of the answer.
+    /// Additional response headers.
     pub headers: Vec<(&'static str, String)>,
 }
 
 impl Code {
-    /// A refusal with this code.
+    /// Builds an error with this code.
     pub fn because(self, message: impl Into<Cow<'static, str>>) -> Error {
         Error { code: self, message: message.into(), details: Vec::new(), headers: Vec::new() }
     }
 }
 
 impl Error {
-    /// The refusal of a feature that Cairn does not have.
+    /// The error for an unsupported feature.
     pub fn not_implemented(feature: &str) -> Self {
         Code::NotImplemented.because(format!("Cairn does not implement {feature}."))
     }
 
-    /// Adds an element to the answer's XML.
+    /// Adds an element to the response's XML.
     pub fn detail(mut self, element: &'static str, text: impl fmt::Display) -> Self {
         self.details.push((element, text.to_string()));
         self
     }
 
-    /// Adds a header to the answer.
+    /// Adds a header to the response.
     pub fn header(mut self, name: &'static str, text: impl fmt::Display) -> Self {
         self.headers.push((name, text.to_string()));
         self

@@ -1,15 +1,16 @@
-//! S3's protocol as pure functions: they take values, the time included, and return values. The
-//! gateway does the I/O.
+//! The S3 protocol as pure functions; even the current time is a parameter. The gateway does the I/O.
 #![forbid(unsafe_code)]
 
 pub mod access;
 pub mod body;
 pub mod checksum;
+mod confusables;
 pub mod cors;
 mod error;
 pub mod form;
 pub mod lifecycle;
 pub mod listing;
+mod lock_headers;
 pub mod notification;
 pub mod object;
 pub mod operation;

@@ -4,7 +4,7 @@ use crate::{Code, Result};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use std::{borrow::Cow, fmt};
 
-/// Most parameters of one request. A link can carry each item of user metadata as one.
+/// Maximum number of parameters per request. A presigned URL can carry each user metadata item as one.
 const MAX_PARAMETERS: usize = 256;
 
 /// All characters but the unreserved ones of RFC 3986.
@@ -16,7 +16,7 @@ const ESCAPED_IN_PATHS: &AsciiSet = &ESCAPED.remove(b'/');
 pub struct Query(Vec<(String, String)>);
 
 impl Query {
-    /// Reads the text behind `?`. A plus is a blank, and a name without `=` has an empty value.
+    /// Reads the text after `?`. A plus is a space, and a name without `=` has an empty value.
     ///
     /// # Errors
     /// `InvalidURI`: a parameter is not UTF-8, or there are too many.
@@ -40,8 +40,8 @@ impl Query {
         self.get(name).is_some()
     }
 
-    /// Whether the parameters claim to sign the request, in version 4 or 2.
-    pub fn is_link(&self) -> bool {
+    /// Whether the URL claims to be presigned, with SigV4 or SigV2.
+    pub fn is_presigned(&self) -> bool {
         const MARKS: [&str; 4] =
             ["X-Amz-Algorithm", "X-Amz-Signature", "AWSAccessKeyId", "Signature"];
         self.iter().any(|(name, _)| MARKS.contains(&name))
@@ -53,7 +53,7 @@ impl Query {
     }
 }
 
-/// Shows only the names: the values of a link give access.
+/// Shows only the names: the values of a presigned URL grant access.
 impl fmt::Debug for Query {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_list().entries(self.iter().map(|(name, _)| name)).finish()
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn bad_queries_are_refused() {
+    fn bad_queries_are_rejected() {
         for text in ["a=%ff", &"a&".repeat(MAX_PARAMETERS + 1)] {
             assert_eq!(Query::parse(text).unwrap_err().code, Code::InvalidURI);
         }

@@ -1,5 +1,5 @@
-//! Points in time, as S3 writes them. They are whole seconds since 1970, so that a listing and a
-//! header never disagree.
+//! Formatting and parsing of times for S3. They are whole seconds since 1970, so that a listing and a header never
+//! disagree.
 
 use jiff::{Timestamp, fmt::temporal::Pieces};
 use std::{
@@ -7,13 +7,14 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
-/// The second that a log time lies in.
+/// Truncates microseconds to seconds.
 pub fn seconds(micros: u64) -> u64 {
     micros / 1_000_000
 }
 
 fn timestamp(seconds: u64) -> Timestamp {
-    let exact = i64::try_from(seconds).ok().and_then(|it| Timestamp::from_second(it).ok());
+    let exact =
+        i64::try_from(seconds).ok().and_then(|seconds| Timestamp::from_second(seconds).ok());
     exact.unwrap_or(Timestamp::MAX)
 }
 
@@ -28,15 +29,25 @@ pub fn http(seconds: u64) -> impl Display {
     httpdate::HttpDate::from(UNIX_EPOCH + since)
 }
 
-/// Reads a time of ISO 8601 with its offset. Fractions are cut off; times before 1970 are 0, and
-/// those of the last 26 hours of 9999 are the latest that can be written.
+/// Parses an ISO 8601 time with its offset. Fractions are truncated; times before 1970 yield 0, and those in the last
+/// 26 hours of 9999 yield the latest representable time.
 pub fn parse_iso(text: &str) -> Option<u64> {
+    Some(parse(text)?.as_second().try_into().unwrap_or(0))
+}
+
+/// Like [`parse_iso`], but rounds fractions up, so that a retention never ends early.
+pub fn parse_iso_up(text: &str) -> Option<u64> {
+    let time = parse(text)?;
+    let seconds = time.as_second() + i64::from(time.subsec_nanosecond() > 0);
+    Some(seconds.min(Timestamp::MAX.as_second()).try_into().unwrap_or(0))
+}
+
+fn parse(text: &str) -> Option<Timestamp> {
     let latest = || {
         let pieces = Pieces::parse(text.trim()).ok()?;
         (pieces.date().year() == 9999 && pieces.offset().is_some()).then_some(Timestamp::MAX)
     };
-    let time = text.trim().parse().ok().or_else(latest)?;
-    Some(time.as_second().try_into().unwrap_or(0))
+    text.trim().parse().ok().or_else(latest)
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The encoding `aws-chunked`, as a state machine that holds no data.
+//! The encoding `aws-chunked`, decoded by a state machine that buffers no object data.
 //!
 //! ```text
 //! SIZE[;chunk-signature=HEX] CRLF DATA CRLF     for each chunk
@@ -6,49 +6,49 @@
 //! [NAME:VALUE CRLF [x-amz-trailer-signature:HEX CRLF]] CRLF
 //! ```
 
-use crate::{Code, Error, Result, signature::Chain};
+use crate::{Code, Error, Result, signature::SignatureChain};
 use bytes::{Buf, Bytes};
 use sha2::{Digest, Sha256};
 
 const MAX_LINE_BYTES: usize = 1024;
 const MAX_TRAILER_BYTES: usize = 16 * 1024;
 
-/// A trailer's name in small letters, and its value.
+/// A trailer's name in lowercase, and its value.
 pub type Trailer = (String, String);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum At {
+enum DecoderState {
     Size,
     Data { left: u64 },
     DataEnd,
     Trailers,
 }
 
-/// A body in chunks.
-pub struct Chunks {
-    at: At,
+/// The decoder of an `aws-chunked` body.
+pub struct ChunkDecoder {
+    state: DecoderState,
     /// The current line so far, or all that follows the last chunk.
     text: Vec<u8>,
-    chain: Option<Box<Chain>>,
+    chain: Option<Box<SignatureChain>>,
     /// The current chunk's signature, and the hash of its data so far.
     signature: String,
     sha256: Sha256,
 }
 
 fn malformed(rule: &str) -> Error {
-    Code::IncompleteBody.because(format!("The body is not aws-chunked: {rule}."))
+    Code::IncompleteBody.because(format!("The body is not valid aws-chunked: {rule}."))
 }
 
-/// The refusal of trailers that break `rule`.
+/// The error for trailers that break `rule`.
 pub fn bad_trailer(rule: &str) -> Error {
     Code::MalformedTrailerError.because(format!("The body's trailer is malformed: {rule}."))
 }
 
-impl Chunks {
+impl ChunkDecoder {
     /// With a `chain`, every chunk and the trailer must be signed.
-    pub fn new(chain: Option<Box<Chain>>) -> Self {
+    pub fn new(chain: Option<Box<SignatureChain>>) -> Self {
         Self {
-            at: At::Size,
+            state: DecoderState::Size,
             text: Vec::new(),
             chain,
             signature: String::new(),
@@ -56,59 +56,59 @@ impl Chunks {
         }
     }
 
-    /// Takes the next data out of `input`, as a slice of it. `None` once `input` is used up.
+    /// Splits the next decoded data off `input`, without copying. `None` once `input` is consumed.
     pub fn decode(&mut self, input: &mut Bytes) -> Result<Option<Bytes>> {
         while !input.is_empty() {
-            match self.at {
-                At::Data { left } => return Ok(Some(self.data(input, left))),
-                At::Size | At::DataEnd => self.line(input)?,
-                At::Trailers if self.text.len() + input.len() > MAX_TRAILER_BYTES => {
-                    return Err(bad_trailer("it can have 16 KiB at most"));
+            match self.state {
+                DecoderState::Data { left } => return Ok(Some(self.split_off_data(input, left))),
+                DecoderState::Size | DecoderState::DataEnd => self.read_line(input)?,
+                DecoderState::Trailers if self.text.len() + input.len() > MAX_TRAILER_BYTES => {
+                    return Err(bad_trailer("it can have at most 16 KiB"));
                 }
-                At::Trailers => self.text.extend_from_slice(&std::mem::take(input)),
+                DecoderState::Trailers => self.text.extend_from_slice(&std::mem::take(input)),
             }
         }
         Ok(None)
     }
 
-    fn data(&mut self, input: &mut Bytes, left: u64) -> Bytes {
+    fn split_off_data(&mut self, input: &mut Bytes, left: u64) -> Bytes {
         let data = input.split_to(left.min(input.len() as u64) as usize);
         if self.chain.is_some() {
             self.sha256.update(&data);
         }
-        self.at = match left - data.len() as u64 {
-            0 => At::DataEnd,
-            left => At::Data { left },
+        self.state = match left - data.len() as u64 {
+            0 => DecoderState::DataEnd,
+            left => DecoderState::Data { left },
         };
         data
     }
 
-    fn line(&mut self, input: &mut Bytes) -> Result<()> {
+    fn read_line(&mut self, input: &mut Bytes) -> Result<()> {
         let end = input.iter().position(|byte| *byte == b'\n');
         let taken = end.map_or(input.len(), |end| end + 1);
         if self.text.len() + taken > MAX_LINE_BYTES {
-            return Err(malformed("the line of a size can have 1 KiB at most"));
+            return Err(malformed("a chunk's size line can have at most 1 KiB"));
         }
         self.text.extend_from_slice(&input[..taken]);
         input.advance(taken);
         if end.is_none() {
             return Ok(());
         }
-        self.at = match self.at {
-            At::DataEnd if self.text == b"\r\n" => At::Size,
-            At::DataEnd => return Err(malformed("a chunk must end where its size says")),
+        self.state = match self.state {
+            DecoderState::DataEnd if self.text == b"\r\n" => DecoderState::Size,
+            DecoderState::DataEnd => return Err(malformed("a chunk's data must match its size")),
             _ => self.begin_chunk()?,
         };
         self.text.clear();
-        match (&mut self.chain, self.at) {
-            (Some(chain), At::Size | At::Trailers) => {
+        match (&mut self.chain, self.state) {
+            (Some(chain), DecoderState::Size | DecoderState::Trailers) => {
                 chain.verify_chunk(&self.sha256.finalize_reset(), &self.signature)
             }
             _ => Ok(()),
         }
     }
 
-    fn begin_chunk(&mut self) -> Result<At> {
+    fn begin_chunk(&mut self) -> Result<DecoderState> {
         let line = str::from_utf8(&self.text).ok().and_then(|line| line.strip_suffix("\r\n"));
         let line = line.unwrap_or_default();
         let (size, signature) = match self.chain {
@@ -118,15 +118,15 @@ impl Chunks {
         };
         signature.clone_into(&mut self.signature);
         match u64::from_str_radix(size, 16).ok().filter(|_| !size.starts_with('+')) {
-            Some(0) => Ok(At::Trailers),
-            Some(left) => Ok(At::Data { left }),
+            Some(0) => Ok(DecoderState::Trailers),
+            Some(left) => Ok(DecoderState::Data { left }),
             None => Err(malformed("a chunk must begin with its size in hexadecimal")),
         }
     }
 
-    /// Ends the body, and gives its verified trailer.
+    /// Finishes the body, and returns its verified trailer.
     pub fn end(self) -> Result<Option<Trailer>> {
-        if self.at != At::Trailers || !self.text.ends_with(b"\r\n") {
+        if self.state != DecoderState::Trailers || !self.text.ends_with(b"\r\n") {
             return Err(malformed("it must end with an empty chunk and an empty line"));
         }
         let text = str::from_utf8(&self.text).map_err(|_| bad_trailer("it must be text"))?;

@@ -1,7 +1,7 @@
-//! Decodes the body of a request as it comes, and compares it with all that its head has announced.
+//! Decodes a streaming request body, and verifies it against the request's headers.
 //!
-//! Data is handed on before it is verified. It must take no effect until [`Decoder::end`] and
-//! [`Ended::finish`] have succeeded.
+//! Data is passed on before it is verified. It must take no effect until [`BodyDecoder::end`] and
+//! [`FinishedBody::finish`] have succeeded.
 
 mod chunks;
 mod length;
@@ -10,163 +10,176 @@ pub(crate) mod tests;
 
 use crate::{
     Code, Result,
-    checksum::{self, Announced, Running},
+    checksum::{self, ChecksumHasher, DeclaredChecksum},
     operation::Operation,
-    signature::Framing,
+    signature::BodyFraming,
 };
 use bytes::Bytes;
-use chunks::{Chunks, Trailer, bad_trailer};
+use chunks::{ChunkDecoder, Trailer, bad_trailer};
 use http::HeaderMap;
-use length::Length;
+use length::LengthCheck;
 use model::{Checksum, ChecksumAlgorithm};
 use sha2::{Digest, Sha256};
 use std::ops::RangeInclusive;
 
-/// A body that is being read. It must not be used after an error.
-pub struct Decoder {
-    frame: Frame,
-    length: Length,
+/// The decoder of one body. It must not be used after an error.
+pub struct BodyDecoder {
+    framing: FramingState,
+    length: LengthCheck,
     md5: Option<[u8; 16]>,
-    announced: Option<Announced>,
-    kept: Running,
-    /// The sum of the announced algorithm, if another one is kept.
-    other: Option<Running>,
+    declared: Option<DeclaredChecksum>,
+    stored_hasher: ChecksumHasher,
+    /// Computes the checksum in the client's algorithm, if that differs from the algorithm that is stored.
+    declared_hasher: Option<ChecksumHasher>,
 }
 
-enum Frame {
+enum FramingState {
     Plain,
     Hashed { signed: [u8; 32], sha256: Sha256 },
-    Chunks(Chunks),
+    Chunks(ChunkDecoder),
 }
 
-/// A body that is verified, except for its MD5: the client library computes that anyway.
+/// A body that is verified except for its MD5. The decoder does not compute the MD5, because the client library
+/// computes it anyway for the ETag.
 #[must_use]
-pub struct Ended {
+pub struct FinishedBody {
     md5: Option<[u8; 16]>,
-    sums: Sums,
+    sums: BodyChecksums,
 }
 
 /// The checksums of a verified body.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Sums {
-    /// The one to store.
-    pub kept: Checksum,
-    /// The one that the client has sent.
-    pub announced: Option<Checksum>,
+pub struct BodyChecksums {
+    /// The checksum to store.
+    pub stored: Checksum,
+    /// The checksum that the client sent.
+    pub declared: Option<Checksum>,
 }
 
-impl Decoder {
-    /// For an object or a part of an `allowed` number of bytes. The checksum to `keep` is by default
-    /// the announced one, or else [`checksum::DEFAULT`].
+impl BodyDecoder {
+    /// Creates a decoder for an object or a part whose size must be in `allowed`. `stored_algorithm` is the algorithm
+    /// of the checksum to store; it defaults to the declared one, or else to [`checksum::DEFAULT`].
     ///
     /// # Errors
-    /// The headers announce a bad length or checksum.
-    pub fn of_content(
-        framing: Framing,
+    /// The headers declare an invalid length or checksum.
+    pub fn for_object(
+        framing: BodyFraming,
         headers: &HeaderMap,
         allowed: RangeInclusive<u64>,
-        keep: Option<ChecksumAlgorithm>,
+        stored_algorithm: Option<ChecksumAlgorithm>,
     ) -> Result<Self> {
-        let length = Length::new(&framing, headers, allowed, Code::EntityTooLarge)?;
-        let announced = Announced::read(headers, framing.has_trailers())?;
-        Ok(Self::new(framing, length, checksum::content_md5(headers)?, announced, keep))
+        let length = LengthCheck::new(&framing, headers, allowed, Code::EntityTooLarge)?;
+        let declared = DeclaredChecksum::read(headers, framing.has_trailers())?;
+        Ok(Self::new(framing, length, checksum::content_md5(headers)?, declared, stored_algorithm))
     }
 
-    /// For the XML or JSON of an operation.
+    /// Creates a decoder for the XML or JSON body of an operation.
     ///
     /// # Errors
-    /// The headers announce a bad length or checksum, or none where the operation needs one.
-    pub fn of_document(
-        framing: Framing,
+    /// The headers declare an invalid length or checksum, or no checksum where the operation needs one.
+    pub fn for_xml_or_json(
+        framing: BodyFraming,
         headers: &HeaderMap,
         operation: Operation,
     ) -> Result<Self> {
-        let allowed = 0..=operation.most_bytes();
-        let length = Length::new(&framing, headers, allowed, Code::MaxMessageLengthExceeded)?;
+        let allowed = 0..=operation.max_body_bytes();
+        let length = LengthCheck::new(&framing, headers, allowed, Code::MaxMessageLengthExceeded)?;
         let md5 = checksum::content_md5(headers)?;
-        let announced = match operation {
-            // Its checksum is that of the object.
+        let declared = match operation {
+            // The checksum header of this request applies to the object, not to the body.
             Operation::CompleteMultipartUpload => None,
-            _ => Announced::read(headers, framing.has_trailers())?,
+            _ => DeclaredChecksum::read(headers, framing.has_trailers())?,
         };
-        if operation.needs_checksum() && md5.is_none() && announced.is_none() {
+        if operation.needs_checksum() && md5.is_none() && declared.is_none() {
             let message =
                 "Missing required header for this request: Content-MD5 or x-amz-checksum-*.";
             return Err(Code::InvalidRequest.because(message));
         }
-        Ok(Self::new(framing, length, md5, announced, None))
+        Ok(Self::new(framing, length, md5, declared, None))
     }
 
     fn new(
-        framing: Framing,
-        length: Length,
+        framing: BodyFraming,
+        length: LengthCheck,
         md5: Option<[u8; 16]>,
-        announced: Option<Announced>,
-        keep: Option<ChecksumAlgorithm>,
+        declared: Option<DeclaredChecksum>,
+        stored_algorithm: Option<ChecksumAlgorithm>,
     ) -> Self {
         let frame = match framing {
-            Framing::Unsigned => Frame::Plain,
-            Framing::Hashed(signed) => Frame::Hashed { signed, sha256: Sha256::new() },
-            Framing::Chunks { chain, .. } => Frame::Chunks(Chunks::new(chain)),
+            BodyFraming::Unsigned => FramingState::Plain,
+            BodyFraming::Hashed(signed) => FramingState::Hashed { signed, sha256: Sha256::new() },
+            BodyFraming::Chunks { chain, .. } => FramingState::Chunks(ChunkDecoder::new(chain)),
         };
-        let chosen = announced.as_ref().map(Announced::algorithm);
-        let keep = keep.or(chosen).unwrap_or(checksum::DEFAULT);
-        let other = chosen.filter(|chosen| *chosen != keep).map(Running::new);
-        Self { frame, length, md5, announced, kept: Running::new(keep), other }
+        let declared_algorithm = declared.as_ref().map(DeclaredChecksum::algorithm);
+        let stored_algorithm = stored_algorithm.or(declared_algorithm).unwrap_or(checksum::DEFAULT);
+        let other = declared_algorithm
+            .filter(|algorithm| *algorithm != stored_algorithm)
+            .map(ChecksumHasher::new);
+        Self {
+            framing: frame,
+            length,
+            md5,
+            declared,
+            stored_hasher: ChecksumHasher::new(stored_algorithm),
+            declared_hasher: other,
+        }
     }
 
-    /// The announced number of decoded bytes.
+    /// The declared number of decoded bytes.
     pub fn length(&self) -> Option<u64> {
-        self.length.announced
+        self.length.declared
     }
 
-    /// Takes the next data out of `input`, as a slice of it. `None` once `input` is used up.
+    /// Splits the next decoded data off `input`, without copying. `None` once `input` is consumed.
     ///
     /// # Errors
     /// The framing or a chunk's signature is wrong, or the body is too long.
     pub fn decode(&mut self, input: &mut Bytes) -> Result<Option<Bytes>> {
-        let data = match &mut self.frame {
-            Frame::Chunks(chunks) => chunks.decode(input)?,
+        let data = match &mut self.framing {
+            FramingState::Chunks(chunks) => chunks.decode(input)?,
             _ => Some(std::mem::take(input)).filter(|data| !data.is_empty()),
         };
         let Some(data) = data else { return Ok(None) };
         self.length.add(data.len())?;
-        if let Frame::Hashed { sha256, .. } = &mut self.frame {
+        if let FramingState::Hashed { sha256, .. } = &mut self.framing {
             sha256.update(&data);
         }
-        self.kept.update(&data);
-        if let Some(other) = &mut self.other {
+        self.stored_hasher.update(&data);
+        if let Some(other) = &mut self.declared_hasher {
             other.update(&data);
         }
         Ok(Some(data))
     }
 
-    /// Ends the body.
+    /// Finishes the body.
     ///
     /// # Errors
-    /// Its length, signed hash, trailer or checksum is not as announced.
-    pub fn end(self) -> Result<Ended> {
+    /// Its length, signed hash, trailer or checksum is not as declared.
+    pub fn end(self) -> Result<FinishedBody> {
         self.length.end()?;
-        let announced = match (self.announced, self.frame.end()?) {
+        let declared = match (self.declared, self.framing.end()?) {
             (None, None) => None,
-            (Some(Announced::Header(checksum)), None) => Some(checksum),
-            (Some(Announced::Trailer(algorithm)), Some((name, value)))
+            (Some(DeclaredChecksum::Header(checksum)), None) => Some(checksum),
+            (Some(DeclaredChecksum::Trailer(algorithm)), Some((name, value)))
                 if name == checksum::header(algorithm) =>
             {
                 Some(checksum::decode(algorithm, &value)?)
             }
-            _ => return Err(bad_trailer("it must be the one that x-amz-trailer names")),
+            _ => return Err(bad_trailer("it must be the one declared in x-amz-trailer")),
         };
-        let kept = self.kept.finish();
-        let computed = self.other.map_or_else(|| kept.clone(), Running::finish);
-        if let Some(announced) = &announced {
-            checksum::compare(announced, &computed)?;
+        let stored = self.stored_hasher.finish();
+        let computed = self.declared_hasher.map_or_else(|| stored.clone(), ChecksumHasher::finish);
+        if let Some(declared) = &declared {
+            checksum::compare(declared, &computed)?;
         }
-        Ok(Ended { md5: self.md5, sums: Sums { kept, announced: announced.and(Some(computed)) } })
+        Ok(FinishedBody {
+            md5: self.md5,
+            sums: BodyChecksums { stored, declared: declared.and(Some(computed)) },
+        })
     }
 }
 
-impl Frame {
+impl FramingState {
     fn end(self) -> Result<Option<Trailer>> {
         match self {
             Self::Plain => Ok(None),
@@ -182,13 +195,13 @@ impl Frame {
     }
 }
 
-impl Ended {
-    /// The last check. `md5` gives the MD5 of the decoded body, if it is needed.
+impl FinishedBody {
+    /// The last check. `md5` returns the MD5 of the decoded body, and is called only if needed.
     ///
     /// # Errors
-    /// `BadDigest`: `Content-MD5` is another one.
-    pub fn finish(self, md5: impl FnOnce() -> [u8; 16]) -> Result<Sums> {
-        if self.md5.is_some_and(|announced| announced != md5()) {
+    /// `BadDigest`: `Content-MD5` does not match.
+    pub fn finish(self, md5: impl FnOnce() -> [u8; 16]) -> Result<BodyChecksums> {
+        if self.md5.is_some_and(|declared| declared != md5()) {
             return Err(Code::BadDigest.because("The Content-MD5 is not the MD5 of the body."));
         }
         Ok(self.sums)

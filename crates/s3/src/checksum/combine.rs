@@ -1,8 +1,8 @@
-//! The checksum of an object from those of its parts.
+//! Computes the checksum of a multipart object from the checksums of its parts.
 
 use super::{
+    hasher::{ChecksumHasher, crc_bytes},
     names::{name, width},
-    running::{Running, crc_bytes},
 };
 use crate::{Code, Result};
 use model::{Checksum, ChecksumAlgorithm};
@@ -16,7 +16,7 @@ pub fn is_composite(algorithm: ChecksumAlgorithm, kind: Option<&str>) -> Result<
     match kind.map(str::to_ascii_uppercase).as_deref() {
         None => Ok(composable),
         Some("COMPOSITE") if composable => Ok(true),
-        Some("FULL_OBJECT") if Crc::of(algorithm).is_some() => Ok(false),
+        Some("FULL_OBJECT") if CrcArithmetic::of(algorithm).is_some() => Ok(false),
         Some(kind) => Err(Code::InvalidRequest.because(format!(
             "The checksum type {kind} cannot be used with the algorithm {}.",
             name(algorithm)
@@ -24,35 +24,37 @@ pub fn is_composite(algorithm: ChecksumAlgorithm, kind: Option<&str>) -> Result<
     }
 }
 
-/// The checksum of an object, from the checksum's value and the length of each part. Only CRCs give
-/// that of the full object: the result of any other algorithm is always composite.
+/// Combines the checksum values and lengths of the parts into the object's checksum. Only CRCs can yield a full-object
+/// checksum; the result of any other algorithm is always composite.
 pub fn combine<'a>(
     algorithm: ChecksumAlgorithm,
     composite: bool,
     parts: impl IntoIterator<Item = (&'a [u8], u64)>,
 ) -> Checksum {
     let parts = parts.into_iter();
-    let Some(crc) = Crc::of(algorithm).filter(|_| !composite) else {
-        let mut running = Running::new(algorithm);
-        parts.for_each(|(value, _)| running.update(value));
-        return Checksum { composite: true, ..running.finish() };
+    let Some(crc) = CrcArithmetic::of(algorithm).filter(|_| !composite) else {
+        let mut hasher = ChecksumHasher::new(algorithm);
+        parts.for_each(|(value, _)| hasher.update(value));
+        return Checksum { composite: true, ..hasher.finish() };
     };
-    let number = |value: &[u8]| value.iter().fold(0, |all, byte| all << 8 | u64::from(*byte));
-    let whole = parts.fold(0, |before, (value, bytes)| crc.shift(before, bytes) ^ number(value));
-    Checksum { algorithm, composite: false, value: crc_bytes(algorithm, whole) }
+    let number = |value: &[u8]| {
+        value.iter().fold(0, |number_so_far, byte| number_so_far << 8 | u64::from(*byte))
+    };
+    let full_crc = parts.fold(0, |before, (value, bytes)| crc.shift(before, bytes) ^ number(value));
+    Checksum { algorithm, composite: false, value: crc_bytes(algorithm, full_crc) }
 }
 
 /// Arithmetic modulo the polynomial of a CRC, with the lowest power in the highest bit.
 ///
 /// `crc-fast` combines by squaring matrices, which takes 64 times the steps of squaring polynomials:
 /// too many for 10,000 parts on a request's task.
-struct Crc {
+struct CrcArithmetic {
     polynomial: u64,
     /// The polynomial 1.
     one: u64,
 }
 
-impl Crc {
+impl CrcArithmetic {
     fn of(algorithm: ChecksumAlgorithm) -> Option<Self> {
         let polynomial = match algorithm {
             ChecksumAlgorithm::Crc32 => 0xedb8_8320,
@@ -73,7 +75,7 @@ impl Crc {
         product
     }
 
-    /// Multiplies `crc` by x to the power of the number of bits in `bytes`.
+    /// Multiplies `crc` by x^(8 * `bytes`), which is the effect of appending that many zero bytes.
     fn shift(&self, mut crc: u64, mut bytes: u64) -> u64 {
         let mut power = self.one >> 8;
         while bytes != 0 {

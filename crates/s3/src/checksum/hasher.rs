@@ -1,4 +1,4 @@
-//! Sums over bytes that come in pieces.
+//! Incremental checksums.
 
 use super::names::width;
 use crc_fast::CrcAlgorithm;
@@ -6,13 +6,13 @@ use model::{Checksum, ChecksumAlgorithm};
 use sha2::Digest;
 use xxhash_rust::{xxh3::Xxh3Default, xxh64::Xxh64};
 
-/// A checksum of the bytes so far.
-pub struct Running {
+/// An incremental checksum.
+pub struct ChecksumHasher {
     algorithm: ChecksumAlgorithm,
-    state: State,
+    state: HasherState,
 }
 
-enum State {
+enum HasherState {
     Crc(Box<crc_fast::Digest>),
     Sha1(sha1::Sha1),
     Sha256(sha2::Sha256),
@@ -23,22 +23,22 @@ enum State {
     XxHash128(Box<Xxh3Default>),
 }
 
-impl Running {
-    /// The sum of no bytes.
+impl ChecksumHasher {
+    /// Starts a checksum.
     pub fn new(algorithm: ChecksumAlgorithm) -> Self {
         use ChecksumAlgorithm::*;
-        let crc = |crc| State::Crc(Box::new(crc_fast::Digest::new(crc)));
+        let crc = |crc| HasherState::Crc(Box::new(crc_fast::Digest::new(crc)));
         let state = match algorithm {
             Crc32 => crc(CrcAlgorithm::Crc32IsoHdlc),
             Crc32c => crc(CrcAlgorithm::Crc32Iscsi),
             Crc64Nvme => crc(CrcAlgorithm::Crc64Nvme),
-            Sha1 => State::Sha1(Digest::new()),
-            Sha256 => State::Sha256(Digest::new()),
-            Sha512 => State::Sha512(Box::default()),
-            Md5 => State::Md5(Digest::new()),
-            XxHash64 => State::XxHash64(Xxh64::new(0)),
-            XxHash3 => State::XxHash3(Box::default()),
-            XxHash128 => State::XxHash128(Box::default()),
+            Sha1 => HasherState::Sha1(Digest::new()),
+            Sha256 => HasherState::Sha256(Digest::new()),
+            Sha512 => HasherState::Sha512(Box::default()),
+            Md5 => HasherState::Md5(Digest::new()),
+            XxHash64 => HasherState::XxHash64(Xxh64::new(0)),
+            XxHash3 => HasherState::XxHash3(Box::default()),
+            XxHash128 => HasherState::XxHash128(Box::default()),
         };
         Self { algorithm, state }
     }
@@ -51,27 +51,27 @@ impl Running {
     /// Adds bytes.
     pub fn update(&mut self, bytes: &[u8]) {
         match &mut self.state {
-            State::Crc(sum) => crc_fast::Digest::update(sum, bytes),
-            State::Sha1(sum) => sum.update(bytes),
-            State::Sha256(sum) => sum.update(bytes),
-            State::Sha512(sum) => sum.update(bytes),
-            State::Md5(sum) => sum.update(bytes),
-            State::XxHash64(sum) => sum.update(bytes),
-            State::XxHash3(sum) | State::XxHash128(sum) => sum.update(bytes),
+            HasherState::Crc(sum) => crc_fast::Digest::update(sum, bytes),
+            HasherState::Sha1(sum) => sum.update(bytes),
+            HasherState::Sha256(sum) => sum.update(bytes),
+            HasherState::Sha512(sum) => sum.update(bytes),
+            HasherState::Md5(sum) => sum.update(bytes),
+            HasherState::XxHash64(sum) => sum.update(bytes),
+            HasherState::XxHash3(sum) | HasherState::XxHash128(sum) => sum.update(bytes),
         }
     }
 
     /// The checksum of all bytes.
     pub fn finish(self) -> Checksum {
         let value = match self.state {
-            State::Crc(sum) => crc_bytes(self.algorithm, crc_fast::Digest::finalize(&sum)),
-            State::Sha1(sum) => sum.finalize().to_vec(),
-            State::Sha256(sum) => sum.finalize().to_vec(),
-            State::Sha512(sum) => sum.finalize().to_vec(),
-            State::Md5(sum) => sum.finalize().to_vec(),
-            State::XxHash64(sum) => sum.digest().to_be_bytes().to_vec(),
-            State::XxHash3(sum) => sum.digest().to_be_bytes().to_vec(),
-            State::XxHash128(sum) => sum.digest128().to_be_bytes().to_vec(),
+            HasherState::Crc(sum) => crc_bytes(self.algorithm, crc_fast::Digest::finalize(&sum)),
+            HasherState::Sha1(sum) => sum.finalize().to_vec(),
+            HasherState::Sha256(sum) => sum.finalize().to_vec(),
+            HasherState::Sha512(sum) => sum.finalize().to_vec(),
+            HasherState::Md5(sum) => sum.finalize().to_vec(),
+            HasherState::XxHash64(sum) => sum.digest().to_be_bytes().to_vec(),
+            HasherState::XxHash3(sum) => sum.digest().to_be_bytes().to_vec(),
+            HasherState::XxHash128(sum) => sum.digest128().to_be_bytes().to_vec(),
         };
         Checksum { algorithm: self.algorithm, composite: false, value }
     }
@@ -84,7 +84,7 @@ pub(super) fn crc_bytes(algorithm: ChecksumAlgorithm, crc: u64) -> Vec<u8> {
 
 /// The checksum of `bytes`.
 pub fn sum(algorithm: ChecksumAlgorithm, bytes: &[u8]) -> Checksum {
-    let mut running = Running::new(algorithm);
-    running.update(bytes);
-    running.finish()
+    let mut hasher = ChecksumHasher::new(algorithm);
+    hasher.update(bytes);
+    hasher.finish()
 }

@@ -1,16 +1,18 @@
-//! The ten checksums of S3: their names, running sums, announcements, and sums of parts.
+//! S3's ten checksum algorithms: names, incremental computation, request headers and multipart checksums.
 
-mod announced;
 mod combine;
+mod declared;
+mod hasher;
 mod names;
-mod running;
 #[cfg(test)]
 mod tests;
 
-pub use announced::{Announced, compare, content_md5, in_headers};
 pub use combine::{combine, is_composite};
-pub use names::{algorithm, decode, element, encode, header, kind, name, of_header, shown};
-pub use running::{Running, sum};
+pub use declared::{DeclaredChecksum, compare, content_md5, in_headers};
+pub use hasher::{ChecksumHasher, sum};
+pub use names::{
+    algorithm, algorithm_of_header, decode, element, encode, encode_with_parts, header, kind, name,
+};
 
-/// The checksum that is kept if the client chooses none.
+/// The checksum that is stored if the client chooses none.
 pub const DEFAULT: model::ChecksumAlgorithm = model::ChecksumAlgorithm::Crc64Nvme;

@@ -4,8 +4,8 @@ use crate::{Code, Result};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use model::{Checksum, ChecksumAlgorithm};
 
-/// The element, the header, and the bytes of a value.
-fn row(algorithm: ChecksumAlgorithm) -> (&'static str, &'static str, usize) {
+/// The XML element, the header, and the length of a value in bytes.
+fn names_and_width(algorithm: ChecksumAlgorithm) -> (&'static str, &'static str, usize) {
     use ChecksumAlgorithm::*;
     match algorithm {
         Crc32 => ("ChecksumCRC32", "x-amz-checksum-crc32", 4),
@@ -26,19 +26,19 @@ pub fn name(algorithm: ChecksumAlgorithm) -> &'static str {
     element(algorithm).trim_start_matches("Checksum")
 }
 
-/// The XML element of its values, like `ChecksumCRC32`.
+/// The XML element that holds an algorithm's checksums, like `ChecksumCRC32`.
 pub fn element(algorithm: ChecksumAlgorithm) -> &'static str {
-    row(algorithm).0
+    names_and_width(algorithm).0
 }
 
-/// The header of its values, like `x-amz-checksum-crc32`.
+/// The header that holds an algorithm's checksums, like `x-amz-checksum-crc32`.
 pub fn header(algorithm: ChecksumAlgorithm) -> &'static str {
-    row(algorithm).1
+    names_and_width(algorithm).1
 }
 
-/// The bytes of its values.
+/// The length of the algorithm's values in bytes.
 pub(super) fn width(algorithm: ChecksumAlgorithm) -> usize {
-    row(algorithm).2
+    names_and_width(algorithm).2
 }
 
 /// The algorithm with this [`name`], in any case.
@@ -54,7 +54,7 @@ pub fn algorithm(text: &str) -> Result<ChecksumAlgorithm> {
 }
 
 /// The algorithm with this [`header`], in any case.
-pub fn of_header(text: &str) -> Option<ChecksumAlgorithm> {
+pub fn algorithm_of_header(text: &str) -> Option<ChecksumAlgorithm> {
     ChecksumAlgorithm::ALL.into_iter().find(|known| header(*known).eq_ignore_ascii_case(text))
 }
 
@@ -69,17 +69,17 @@ pub fn encode(checksum: &Checksum) -> String {
 }
 
 /// The value in base64, with `-N` if it is composed of the sums of N `parts`.
-pub fn shown(checksum: &Checksum, parts: Option<u32>) -> String {
+pub fn encode_with_parts(checksum: &Checksum, parts: Option<u32>) -> String {
     match parts.filter(|_| checksum.composite) {
         Some(parts) => format!("{}-{parts}", encode(checksum)),
         None => encode(checksum),
     }
 }
 
-/// Reads a value in base64. With `-N` behind it, it is composite.
+/// Parses a base64 value. A `-N` suffix marks it as composite.
 ///
 /// # Errors
-/// `BadDigest`: the algorithm has no such value.
+/// `BadDigest`: the value is invalid for the algorithm.
 pub fn decode(algorithm: ChecksumAlgorithm, text: &str) -> Result<Checksum> {
     let composed = text.split_once('-').filter(|(_, parts)| parts.parse::<u16>().is_ok());
     let (name, width) = (name(algorithm), width(algorithm));

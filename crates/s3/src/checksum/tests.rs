@@ -25,12 +25,12 @@ fn every_algorithm_gives_its_published_value() {
 fn names_and_values_are_read_as_they_are_written() {
     for known in ChecksumAlgorithm::ALL {
         assert_eq!(algorithm(name(known)), Ok(known));
-        assert_eq!(of_header(header(known)), Some(known));
+        assert_eq!(algorithm_of_header(header(known)), Some(known));
         let part = sum(known, b"part");
-        let whole = combine(known, true, [(&part.value[..], 4); 2]);
-        assert_eq!(whole.value, sum(known, &part.value.repeat(2)).value);
-        assert_eq!(decode(known, &shown(&whole, Some(2))), Ok(whole));
-        assert_eq!(decode(known, &shown(&part, Some(2))), Ok(part));
+        let composite = combine(known, true, [(&part.value[..], 4); 2]);
+        assert_eq!(composite.value, sum(known, &part.value.repeat(2)).value);
+        assert_eq!(decode(known, &encode_with_parts(&composite, Some(2))), Ok(composite));
+        assert_eq!(decode(known, &encode_with_parts(&part, Some(2))), Ok(part));
         assert!(decode(known, "AA==").is_err());
     }
 }

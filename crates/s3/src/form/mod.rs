@@ -6,6 +6,6 @@ mod success;
 #[cfg(test)]
 mod tests;
 
-pub use fields::{Fields, MAX_FIELD_BYTES, too_long};
+pub use fields::{MAX_FIELD_BYTES, PostFields, fields_too_long};
 pub use policy::check_policy;
-pub use success::Success;
+pub use success::PostSuccess;

@@ -5,7 +5,7 @@ use proptest::{collection::btree_map, prelude::*, sample::Index};
 use serde_json::json;
 use std::ops::RangeInclusive;
 
-/// The example of AWS's API reference for S3. Its lines end in CRLF there.
+/// The example POST policy from AWS's API reference for S3. Its lines end in CRLF there.
 const EXAMPLE: &str = r#"{ "expiration": "2015-12-30T12:00:00.000Z",
   "conditions": [
     {"bucket": "sigv4examplebucket"},
@@ -23,13 +23,13 @@ const EXAMPLE: &str = r#"{ "expiration": "2015-12-30T12:00:00.000Z",
   ]
 }"#;
 
-fn fields(pairs: &[(&str, &str)]) -> Fields {
-    let mut fields = Fields::default();
+fn fields(pairs: &[(&str, &str)]) -> PostFields {
+    let mut fields = PostFields::default();
     pairs.iter().for_each(|(name, value)| fields.add(name, value.as_bytes()).unwrap());
     fields
 }
 
-fn checked(conditions: &str, pairs: &[(&str, &str)]) -> Result<RangeInclusive<u64>, Code> {
+fn check_form(conditions: &str, pairs: &[(&str, &str)]) -> Result<RangeInclusive<u64>, Code> {
     let policy = STANDARD.encode(format!(
         r#"{{"expiration": "2030-01-01T00:00:00Z", "conditions": [{{"bucket": "b"}}, {conditions}]}}"#
     ));
@@ -38,7 +38,7 @@ fn checked(conditions: &str, pairs: &[(&str, &str)]) -> Result<RangeInclusive<u6
 }
 
 #[test]
-fn the_form_of_the_example_is_good_for_its_bucket_until_it_expires() {
+fn example_form_is_valid_for_its_bucket_until_it_expires() {
     let page = "http://sigv4examplebucket.s3.amazonaws.com/successful_upload.html";
     let mut fields = fields(&[
         ("key", "user/user1/${filename}"),
@@ -53,21 +53,21 @@ fn the_form_of_the_example_is_good_for_its_bucket_until_it_expires() {
         ("Policy", &STANDARD.encode(EXAMPLE.replace('\n', "\r\n"))),
         ("X-Amz-Signature", "8afdbf4008c03f22c2cd3cdb72e4afbb1f6a588f3255ac628749a66d7f09699e"),
     ]);
-    fields.name_file(r"C:\photos\a b.jpg").unwrap();
-    assert!(fields.proof().unwrap().unwrap().verify(&secret()).is_ok());
+    fields.substitute_filename(r"C:\photos\a b.jpg").unwrap();
+    assert!(fields.signature().unwrap().unwrap().verify(&secret()).is_ok());
     assert!(check_policy(&fields, "sigv4examplebucket", 1_451_476_799).is_ok());
     assert!(check_policy(&fields, "sigv4examplebucket", 1_451_476_800).is_err());
     assert!(check_policy(&fields, "other", 0).is_err());
     let headers = fields.headers().unwrap();
     assert_eq!((headers.len(), headers["x-amz-acl"].as_bytes()), (4, &b"public-read"[..]));
-    let location = Success::of(&fields, "", "b", "\"1\"").location;
+    let location = PostSuccess::of(&fields, "", "b", "\"1\"").location;
     assert_eq!(location, format!("{page}?bucket=b&key=user%2Fuser1%2Fa%20b.jpg&etag=%221%22"));
 }
 
 #[test]
 fn conditions_limit_fields() {
     let images = r#"["starts-with", "$Content-Type", "image/"]"#;
-    for (conditions, field, refusal) in [
+    for (conditions, field, expected) in [
         (images, ("content-type", "image/png, image/gif"), None),
         (images, ("content-type", "image/png, text/html"), Some(Code::AccessDenied)),
         (images, ("x-ignore-me", ""), Some(Code::AccessDenied)),
@@ -76,20 +76,20 @@ fn conditions_limit_fields() {
         (r#"["eq", "key", "k"]"#, ("key", "k"), Some(Code::InvalidPolicyDocument)),
         (r#"["ends-with", "$key", "k"]"#, ("key", "k"), Some(Code::InvalidPolicyDocument)),
     ] {
-        assert_eq!(checked(conditions, &[field]).err(), refusal, "{conditions} {field:?}");
+        assert_eq!(check_form(conditions, &[field]).err(), expected, "{conditions} {field:?}");
     }
 }
 
 #[test]
-fn every_range_of_lengths_counts() {
+fn all_length_ranges_apply() {
     let ranges = r#"["content-length-range", 5, "90"], ["content-length-range", 1, 99999999999]"#;
-    assert_eq!(checked(ranges, &[]), Ok(5..=90));
+    assert_eq!(check_form(ranges, &[]), Ok(5..=90));
 }
 
 #[test]
-fn the_name_of_the_file_cannot_blow_the_fields_up() {
+fn file_name_cannot_expand_fields_beyond_the_limit() {
     let mut fields = fields(&[("key", &"${filename}".repeat(100))]);
-    assert_eq!(fields.name_file(&"n".repeat(300)), Err(too_long()));
+    assert_eq!(fields.substitute_filename(&"n".repeat(300)), Err(fields_too_long()));
 }
 
 proptest! {
@@ -103,11 +103,11 @@ proptest! {
         let conditions = all.iter().map(|(name, value)| json!({name.to_uppercase(): value}));
         let conditions = conditions.map(|json| json.to_string()).collect::<Vec<_>>().join(",");
         let mut sent: Vec<_> = all.iter().map(|(name, value)| (&**name, &**value)).collect();
-        prop_assert!(checked(&conditions, &sent).is_ok());
+        prop_assert!(check_form(&conditions, &sent).is_ok());
         let taken = sent.remove(one.index(sent.len()));
         for instead in [&[][..], &[(taken.0, "other")], &[taken, taken], &[taken, ("acl", "")]] {
             let sent = [&sent[..], instead].concat();
-            prop_assert_eq!(checked(&conditions, &sent), Err(Code::AccessDenied));
+            prop_assert_eq!(check_form(&conditions, &sent), Err(Code::AccessDenied));
         }
     }
 }

@@ -1,52 +1,57 @@
-//! The signatures of chunks and trailers. Each covers the one before it, so that no chunk can be
-//! left out or moved.
+//! The signatures of chunks and trailers. Each signature covers the previous one, so that no chunk can be left out or
+//! moved.
 
-use super::scope::Scope;
+use super::scope::CredentialScope;
 use crate::{Code, Result};
 use hmac::{Hmac, Mac};
 use sha2::{Digest, Sha256};
 
-/// The SHA-256 of no bytes.
-const NOTHING: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+/// The SHA-256 of empty input.
+pub(super) const EMPTY_SHA256: &str =
+    "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
 /// The signing key of a request, and its latest signature.
 #[derive(Clone)]
-pub struct Chain {
+pub struct SignatureChain {
     key: Hmac<Sha256>,
-    scope: Scope,
+    scope: CredentialScope,
     /// In hexadecimal.
-    latest: String,
+    last_signature: String,
 }
 
-impl Chain {
-    pub(super) fn new(key: Hmac<Sha256>, scope: Scope) -> Self {
-        Self { key, scope, latest: String::new() }
+impl SignatureChain {
+    pub(super) fn new(key: Hmac<Sha256>, scope: CredentialScope) -> Self {
+        Self { key, scope, last_signature: String::new() }
     }
 
     /// Signs `text`, and returns the signature.
     pub(super) fn sign(&mut self, text: &str) -> &str {
-        self.latest = hex::encode(self.key.clone().chain_update(text).finalize().into_bytes());
-        &self.latest
+        self.last_signature =
+            hex::encode(self.key.clone().chain_update(text).finalize().into_bytes());
+        &self.last_signature
     }
 
-    /// Compares `signature` with that of `text` in constant time. If it is right, it is the latest.
+    /// Compares `signature` with that of `text` in constant time. On a match, it becomes the latest signature.
     pub(super) fn accepts(&mut self, text: &str, signature: &str) -> bool {
         let mut given = [0; 32];
-        let right = hex::decode_to_slice(signature, &mut given).is_ok()
+        let is_valid = hex::decode_to_slice(signature, &mut given).is_ok()
             && self.key.clone().chain_update(text).verify_slice(&given).is_ok();
-        if right {
-            signature.clone_into(&mut self.latest);
+        if is_valid {
+            signature.clone_into(&mut self.last_signature);
         }
-        right
+        is_valid
     }
 
     fn chunk_text(&self, sha256: &[u8]) -> String {
-        self.scope.text("-PAYLOAD", &format!("{}\n{NOTHING}\n{}", self.latest, hex::encode(sha256)))
+        self.scope.string_to_sign(
+            "-PAYLOAD",
+            &format!("{}\n{EMPTY_SHA256}\n{}", self.last_signature, hex::encode(sha256)),
+        )
     }
 
     fn trailer_text(&self, lines: &str) -> String {
         let sha256 = hex::encode(Sha256::digest(lines));
-        self.scope.text("-TRAILER", &format!("{}\n{sha256}", self.latest))
+        self.scope.string_to_sign("-TRAILER", &format!("{}\n{sha256}", self.last_signature))
     }
 
     fn verify(&mut self, part: &str, text: &str, signature: &str) -> Result<()> {

@@ -1,65 +1,74 @@
-//! Signatures: version 4 in headers, links, forms and chunks, and version 2 in links and forms.
+//! Signatures: SigV4 in headers, presigned URLs, forms and chunks, and SigV2 in presigned URLs and forms.
 //!
-//! [`read`] checks all that needs no secret, and gives a [`Proof`]. The gateway looks its key up and
-//! calls [`Proof::verify`]. Then [`Framing::of`] tells how the body is protected.
+//! [`read`] does all checks that need no secret, and returns an [`UnverifiedSignature`]. The gateway looks up its key
+//! and calls [`UnverifiedSignature::verify`]. Then [`BodyFraming::of`] determines how the body is protected.
 
 mod canonical;
 mod chain;
 mod framing;
 mod header;
-mod link;
-mod proof;
+mod presigned;
 pub(crate) mod scope;
 #[cfg(test)]
 pub(crate) mod tests;
+mod verify;
 mod version2;
 
-pub use chain::Chain;
-pub use framing::Framing;
+pub use chain::SignatureChain;
+pub use framing::BodyFraming;
 pub use header::sign;
-pub use link::presign;
-pub use proof::{Proof, Verifier, unknown_key};
+pub use presigned::presign;
+pub use verify::{SignatureVerifier, UnverifiedSignature, unknown_key};
 pub(crate) use {
-    link::is_header,
-    scope::{ALGORITHM, Scope},
+    presigned::is_header,
+    scope::{ALGORITHM, CredentialScope},
 };
 
-use crate::{Code, Result, query::Query, route::Route};
+use crate::{Code, Result, query::Query, route::S3Route};
 use http::{HeaderMap, header::AUTHORIZATION, request::Parts};
 
-/// Reads the signature of a request at the second `now`; an anonymous request has none. The
-/// `x-amz-*` parameters of a link are added to the headers.
+/// Reads the signature of a request at the second `now`; an anonymous request has none. The `x-amz-*`
+/// parameters of a presigned URL are added to the headers.
 ///
 /// # Errors
-/// The signature is malformed, out of date, or leaves out a header that it must cover.
-pub fn read(head: &mut Parts, query: &Query, route: &Route, now: u64) -> Result<Option<Proof>> {
+/// The signature is malformed, expired, or omits a header that it must cover.
+pub fn read(
+    head: &mut Parts,
+    query: &Query,
+    route: &S3Route,
+    now: u64,
+) -> Result<Option<UnverifiedSignature>> {
     let in_header = head.headers.get(AUTHORIZATION).is_some_and(|value| !value.is_empty());
-    let proof = match (in_header, query.is_link()) {
+    let signature = match (in_header, query.is_presigned()) {
         (false, false) => return Ok(None),
-        (true, false) => header::read(head, query, now)?,
+        (true, false) => {
+            header::imply_empty_body(&mut head.headers);
+            header::read(head, query, now)?
+        }
         (false, true) => {
-            link::add_headers(query, &mut head.headers)?;
-            let proof = match query.has("AWSAccessKeyId") || query.has("Signature") {
+            presigned::add_headers(query, &mut head.headers)?;
+            let signature = match query.has("AWSAccessKeyId") || query.has("Signature") {
                 true => version2::read(head, query, route, now)?,
-                false => link::read(head, query, now)?,
+                false => presigned::read(head, query, now)?,
             };
-            link::drop_checksum_of_nothing(query, &mut head.headers);
-            proof
+            presigned::drop_empty_body_checksum(query, &mut head.headers);
+            signature
         }
         (true, true) => {
             let message = "Only one auth mechanism allowed: sign in Authorization or in the URL.";
             return Err(Code::InvalidArgument.because(message));
         }
     };
-    refuse_tokens(&head.headers)?;
-    Ok(Some(proof))
+    reject_session_token(&head.headers)?;
+    Ok(Some(signature))
 }
 
-/// Refuses the tokens of temporary credentials. Some clients send an empty one for none.
-pub(crate) fn refuse_tokens(headers: &HeaderMap) -> Result<()> {
+/// Rejects the session tokens of temporary credentials. An empty header is accepted: some clients send it when they
+/// have no token.
+pub(crate) fn reject_session_token(headers: &HeaderMap) -> Result<()> {
     if headers.get("x-amz-security-token").is_none_or(|token| token.is_empty()) {
         return Ok(());
     }
-    let message = "Cairn issues no security tokens. Sign with the access key alone.";
+    let message = "Cairn does not support session tokens. Sign with only the access key.";
     Err(Code::InvalidToken.because(message))
 }

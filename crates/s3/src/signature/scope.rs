@@ -1,4 +1,4 @@
-//! The time and the scope of a signature of version 4, and the key that follows from them.
+//! The time and credential scope of a SigV4 signature, and the signing key derived from them.
 
 use crate::{Code, Error, Result};
 use hmac::{Hmac, KeyInit, Mac};
@@ -6,27 +6,27 @@ use jiff::{Timestamp, civil::DateTime, tz::Offset};
 use model::SecretKey;
 use sha2::Sha256;
 
-/// The name of version 4.
+/// The name of the SigV4 algorithm.
 pub const ALGORITHM: &str = "AWS4-HMAC-SHA256";
 
 /// The clock of a client may be off by this much.
 pub const MAX_SKEW_SECONDS: u64 = 15 * 60;
 
-/// The scope is hashed again for each chunk, so its length needs a bound.
+/// The longest region name. The scope is hashed again for each chunk, so its length needs a bound.
 const MAX_REGION_BYTES: usize = 128;
 
 const TIME_FORMAT: &str = "%Y%m%dT%H%M%SZ";
 
 /// The time and the scope of a signature.
 #[derive(Clone)]
-pub struct Scope {
+pub struct CredentialScope {
     /// Like `20130524T000000Z`.
     time: String,
     /// Like `20130524/us-east-1/s3/aws4_request`.
     path: String,
 }
 
-impl Scope {
+impl CredentialScope {
     /// Splits a credential into access key and scope. Any region is accepted.
     pub fn read<'a>(credential: &'a str, time: &str, malformed: Code) -> Result<(&'a str, Self)> {
         let (key, path) = credential.split_once('/').unwrap_or_default();
@@ -37,16 +37,16 @@ impl Scope {
             return Err(malformed.because(message));
         }
         if time.get(..8) != Some(day) {
-            return Err(malformed.because("The credential must have the day of X-Amz-Date."));
+            return Err(malformed.because("The credential's date must match X-Amz-Date."));
         }
         Ok((key, Self { time: time.to_owned(), path: path.to_owned() }))
     }
 
     /// The key that signs in this scope.
     pub fn key(&self, secret: &SecretKey) -> Hmac<Sha256> {
-        let first: Hmac<Sha256> = keyed(format!("AWS4{}", secret.reveal()).as_bytes());
+        let first: Hmac<Sha256> = new_hmac(format!("AWS4{}", secret.reveal()).as_bytes());
         let parts = self.path.split('/');
-        parts.fold(first, |key, part| keyed(&key.chain_update(part).finalize().into_bytes()))
+        parts.fold(first, |key, part| new_hmac(&key.chain_update(part).finalize().into_bytes()))
     }
 
     /// Whether the same key signs in both scopes.
@@ -55,22 +55,22 @@ impl Scope {
     }
 
     /// A string to sign. `kind` follows the name of the algorithm.
-    pub fn text(&self, kind: &str, lines: &str) -> String {
+    pub fn string_to_sign(&self, kind: &str, lines: &str) -> String {
         [ALGORITHM, kind, "\n", &self.time, "\n", &self.path, "\n", lines].concat()
     }
 }
 
 /// An HMAC with this key.
-pub fn keyed<M: KeyInit>(key: &[u8]) -> M {
-    M::new_from_slice(key).expect("an HMAC takes keys of any length")
+pub fn new_hmac<M: KeyInit>(key: &[u8]) -> M {
+    M::new_from_slice(key).expect("an HMAC accepts keys of any length")
 }
 
-/// Refuses every algorithm but that of version 4.
+/// Rejects every algorithm but SigV4's.
 pub fn check_algorithm(name: &str, unknown: Code) -> Result<()> {
     match name {
         ALGORITHM => Ok(()),
-        "AWS4-ECDSA-P256-SHA256" => Err(Error::not_implemented("signatures of version 4A")),
-        // s3cmd changes to version 4 when it reads exactly these words.
+        "AWS4-ECDSA-P256-SHA256" => Err(Error::not_implemented("Signature Version 4A")),
+        // s3cmd switches to SigV4 when it reads exactly this message.
         "AWS" => Err(Code::InvalidRequest.because(
             "The authorization mechanism you have provided is not supported. Please use \
              AWS4-HMAC-SHA256.",

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::{
-    body::tests::{decoded, headers},
+    body::tests::{decode_body, headers},
     route::route,
 };
 use model::SecretKey;
@@ -13,7 +13,7 @@ const EMPTY: &str =
     "x-amz-content-sha256:e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 /// 20130524T000000Z.
 const NOW: u64 = 1_369_353_600;
-const LINK: &str = "GET /test.txt?X-Amz-Algorithm=AWS4-HMAC-SHA256\
+const PRESIGNED: &str = "GET /test.txt?X-Amz-Algorithm=AWS4-HMAC-SHA256\
     &X-Amz-Credential=AKIAIOSFODNN7EXAMPLE%2F20130524%2Fus-east-1%2Fs3%2Faws4_request\
     &X-Amz-Date=20130524T000000Z&X-Amz-Expires=86400&X-Amz-SignedHeaders=host\
     &X-Amz-Signature=aeeed9bbccd4d02ee5c0109b86d86835f995330da4c265957d157751f604d404";
@@ -30,23 +30,23 @@ fn head(line: &str, lines: &[&str]) -> Parts {
     head
 }
 
-pub(crate) fn signed(line: &str, lines: &[&str]) -> (Parts, Chain) {
+pub(crate) fn signed_request(line: &str, lines: &[&str]) -> (Parts, SignatureChain) {
     let mut head = head(line, lines);
     let chain = sign(&mut head, &KEY.parse().unwrap(), &secret(), NOW).unwrap();
     (head, chain)
 }
 
-fn verified(head: &Parts, now: u64) -> Result<Framing> {
+fn verify_request(head: &Parts, now: u64) -> Result<BodyFraming> {
     let mut head = head.clone();
     let query = Query::parse(head.uri.query().unwrap_or_default())?;
     let (host, domains) = (head.headers["host"].to_str().unwrap(), ["s3.amazonaws.com".to_owned()]);
     let route = route(&head.method, host, head.uri.path(), &query, &head.headers, &domains)?;
     let chain = read(&mut head, &query, &route, now)?.unwrap().verify(&secret())?;
-    Framing::of(&head.headers, chain)
+    BodyFraming::of(&head.headers, chain)
 }
 
-fn refusal(head: &Parts, now: u64) -> Option<Code> {
-    verified(head, now).err().map(|error| error.code)
+fn error_code(head: &Parts, now: u64) -> Option<Code> {
+    verify_request(head, now).err().map(|error| error.code)
 }
 
 fn signature(head: &Parts) -> &str {
@@ -71,8 +71,8 @@ fn headers_are_signed_as_in_the_examples() {
         ("GET /?lifecycle", &[HOST, EMPTY], "fea454ca298b7da1c68078a5d1bdbfbb"),
         ("GET /?prefix=J&max-keys=2", &[HOST, EMPTY], "34b48302e7b5fa45bde8084f4b7868a8"),
     ] {
-        let (head, _) = signed(line, lines);
-        assert_eq!((&signature(&head)[..32], refusal(&head, NOW)), (beginning, None), "{line}");
+        let (head, _) = signed_request(line, lines);
+        assert_eq!((&signature(&head)[..32], error_code(&head, NOW)), (beginning, None), "{line}");
     }
 }
 
@@ -97,11 +97,11 @@ fn chunks_and_trailers_are_signed_as_in_the_examples() {
     ] {
         let framing = format!("x-amz-content-sha256:STREAMING-AWS4-HMAC-SHA256-PAYLOAD{suffix}");
         let lines = [&common[..], &[&framing, line]].concat();
-        let (head, chain) = signed("PUT /examplebucket/chunkObject.txt", &lines);
+        let (head, chain) = signed_request("PUT /examplebucket/chunkObject.txt", &lines);
         let body = chain.encode(data.chunks(65_536), trailer);
         assert!(body.ends_with(last.as_bytes()), "{framing}");
         assert_eq!(
-            decoded(verified(&head, NOW).unwrap(), &head.headers, &body, 999).unwrap(),
+            decode_body(verify_request(&head, NOW).unwrap(), &head.headers, &body, 999).unwrap(),
             data
         );
     }
@@ -109,21 +109,24 @@ fn chunks_and_trailers_are_signed_as_in_the_examples() {
 
 #[test]
 fn the_clock_may_be_off_by_a_quarter_of_an_hour() {
-    let (head, _) = signed("GET /", &[HOST]);
+    let (head, _) = signed_request("GET /", &[HOST]);
     let skewed = Some(Code::RequestTimeTooSkewed);
     let times = [NOW - 901, NOW - 900, NOW + 900, NOW + 901];
-    assert_eq!(times.map(|now| refusal(&head, now)), [skewed, None, None, skewed]);
+    assert_eq!(times.map(|now| error_code(&head, now)), [skewed, None, None, skewed]);
 }
 
 #[test]
-fn the_link_of_the_example_is_good_for_its_day() {
+fn example_presigned_url_is_valid_for_one_day() {
     let denied = Some(Code::AccessDenied);
     let times = [NOW - 901, NOW - 900, NOW + 86_399, NOW + 86_400];
-    assert_eq!(times.map(|now| refusal(&head(LINK, &[HOST]), now)), [denied, None, None, denied]);
+    assert_eq!(
+        times.map(|now| error_code(&head(PRESIGNED, &[HOST]), now)),
+        [denied, None, None, denied]
+    );
 }
 
 #[test]
-fn a_changed_link_is_refused() {
+fn changed_presigned_url_is_rejected() {
     for (from, to, code) in [
         ("GET", "PUT", Code::SignatureDoesNotMatch),
         ("?", "?acl&", Code::SignatureDoesNotMatch),
@@ -136,38 +139,64 @@ fn a_changed_link_is_refused() {
         ("HMAC", "ECDSA-P256", Code::NotImplemented),
         ("?", "?X-Amz-Security-Token=t&", Code::InvalidToken),
     ] {
-        assert_eq!(refusal(&head(&LINK.replace(from, to), &[HOST]), NOW), Some(code), "{to}");
+        assert_eq!(
+            error_code(&head(&PRESIGNED.replace(from, to), &[HOST]), NOW),
+            Some(code),
+            "{to}"
+        );
     }
 }
 
 #[test]
-fn the_link_of_version_2_of_the_example_covers_its_parameters() {
-    let with = |more: &str, now| {
+fn example_sigv2_url_covers_its_parameters() {
+    let error_with = |more: &str, now| {
         let line = format!(
             "GET /photos/puppy.jpg?AWSAccessKeyId={KEY}&Expires=1175139620\
              &Signature=NpgCjnDzrM%2BWFzoENXmpNDUsSn8%3D{more}"
         );
-        refusal(&head(&line, &["host:johnsmith.s3.amazonaws.com"]), now)
+        error_code(&head(&line, &["host:johnsmith.s3.amazonaws.com"]), now)
     };
-    assert_eq!(with("", 1_175_139_619), None);
-    assert_eq!(with("", 1_175_139_620), Some(Code::AccessDenied));
+    assert_eq!(error_with("", 1_175_139_619), None);
+    assert_eq!(error_with("", 1_175_139_620), Some(Code::AccessDenied));
     for more in ["&acl", "&%61cl", "&versionId=1", "&X-Amz-Acl=private"] {
-        assert_eq!(with(more, 0), Some(Code::SignatureDoesNotMatch), "{more}");
+        assert_eq!(error_with(more, 0), Some(Code::SignatureDoesNotMatch), "{more}");
     }
     for more in ["&attributes", "&response-expires=0%26versionId=1"] {
-        assert_eq!(with(more, 0), Some(Code::AccessDenied), "{more}");
+        assert_eq!(error_with(more, 0), Some(Code::AccessDenied), "{more}");
     }
 }
 
 #[test]
-fn a_remembered_signing_key_serves_only_its_own_day() {
-    let verifier = Verifier::new(secret());
+fn cached_signing_key_is_used_only_for_its_own_day() {
+    let verifier = SignatureVerifier::new(secret());
     for now in [NOW, NOW + 1, NOW + 86_400, NOW] {
-        for (secret, is_right) in [(secret(), true), ("another-secret".parse().unwrap(), false)] {
+        for (secret, is_valid) in [(secret(), true), ("another-secret".parse().unwrap(), false)] {
             let mut head = head("GET /", &[HOST]);
             sign(&mut head, &KEY.parse().unwrap(), &secret, now).unwrap();
-            let proof = header::read(&head, &Query::parse("").unwrap(), now).unwrap();
-            assert_eq!(proof.verify_by(&verifier).is_ok(), is_right);
+            let signature = header::read(&head, &Query::parse("").unwrap(), now).unwrap();
+            assert_eq!(signature.verify_with(&verifier).is_ok(), is_valid);
         }
     }
+}
+
+#[test]
+fn headers_dropped_by_a_proxy_are_restored() {
+    let lines = [HOST, "expect:100-continue", "transfer-encoding:chunked", "content-type:a/b"];
+    let (mut head, _) = signed_request("PUT /k", &lines);
+    head.headers.remove("expect");
+    head.headers.remove("transfer-encoding");
+    assert_eq!(error_code(&head, NOW), None);
+    head.headers.remove("content-type");
+    assert_eq!(error_code(&head, NOW), Some(Code::SignatureDoesNotMatch));
+}
+
+#[test]
+fn a_wrong_signature_shows_the_canonical_request_without_keys() {
+    let key = "x-amz-server-side-encryption-customer-key:c2VjcmV0";
+    let (mut head, _) = signed_request("GET /k?acl", &[HOST, key]);
+    head.headers.insert("host", "proxy.s3.amazonaws.com".parse().unwrap());
+    let details = verify_request(&head, NOW).err().unwrap().details;
+    let (_, request) = details.iter().find(|(name, _)| *name == "CanonicalRequest").unwrap();
+    assert!(request.starts_with("GET\n/k\nacl=\nhost:proxy.s3.amazonaws.com\n"), "{request}");
+    assert!(!request.contains("c2VjcmV0"), "{request}");
 }

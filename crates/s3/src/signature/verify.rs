@@ -1,8 +1,9 @@
-//! A signature that was read, and its comparison with the right one.
+//! Parsed signatures and their verification.
 
 use super::{
-    chain::Chain,
-    scope::{Scope, keyed},
+    canonical::{self, StringsToSign},
+    chain::SignatureChain,
+    scope::{CredentialScope, new_hmac},
 };
 use crate::{Code, Error, Result};
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -12,71 +13,83 @@ use sha1::Sha1;
 use sha2::Sha256;
 use std::sync::OnceLock;
 
-/// The secret of an access key. It remembers the signing key of the first day and region that it
-/// meets, because deriving one takes four HMACs.
-pub struct Verifier {
+/// The secret of an access key. It caches the signing key of the first day and region that it sees, because
+/// deriving one costs four HMACs.
+pub struct SignatureVerifier {
     secret: SecretKey,
-    first: OnceLock<(Scope, Hmac<Sha256>)>,
+    cached_key: OnceLock<(CredentialScope, Hmac<Sha256>)>,
 }
 
-impl Verifier {
-    /// Of a secret.
+impl SignatureVerifier {
+    /// Creates a verifier for a secret.
     pub fn new(secret: SecretKey) -> Self {
-        Self { secret, first: OnceLock::new() }
+        Self { secret, cached_key: OnceLock::new() }
     }
 
-    fn key(&self, scope: &Scope) -> Hmac<Sha256> {
-        let (first, key) = self.first.get_or_init(|| (scope.clone(), scope.key(&self.secret)));
-        if first.has_key_of(scope) { key.clone() } else { scope.key(&self.secret) }
+    fn key(&self, scope: &CredentialScope) -> Hmac<Sha256> {
+        let (cached_scope, key) =
+            self.cached_key.get_or_init(|| (scope.clone(), scope.key(&self.secret)));
+        if cached_scope.has_key_of(scope) { key.clone() } else { scope.key(&self.secret) }
     }
 }
 
 /// A signature that is not verified yet.
-pub struct Proof {
+pub struct UnverifiedSignature {
     key: AccessKeyId,
-    /// Version 2 has none.
-    scope: Option<Scope>,
+    /// The credential scope; `None` for SigV2.
+    scope: Option<CredentialScope>,
     /// The strings that the client may have signed. All mean the same request.
     texts: Vec<String>,
+    /// The canonical request of the first string. Forms and SigV2 have none.
+    request: Option<Vec<u8>>,
     signature: String,
 }
 
-/// The refusal of an access key that does not exist or is disabled.
+/// The error for an access key that does not exist or is disabled.
 pub fn unknown_key() -> Error {
     Code::InvalidAccessKeyId.because("The access key you provided does not exist or is disabled.")
 }
 
-impl Proof {
+impl UnverifiedSignature {
     pub(crate) fn new(
         key: &str,
-        scope: Option<Scope>,
+        scope: Option<CredentialScope>,
         texts: Vec<String>,
         signature: &str,
     ) -> Result<Self> {
         let key = key.parse().map_err(|_| unknown_key())?;
-        Ok(Self { key, scope, texts, signature: signature.to_owned() })
+        Ok(Self { key, scope, texts, request: None, signature: signature.to_owned() })
     }
 
-    /// The access key that the request names.
+    pub(super) fn of_request(
+        key: &str,
+        scope: CredentialScope,
+        StringsToSign { texts, request }: StringsToSign,
+        signature: &str,
+    ) -> Result<Self> {
+        Ok(Self { request: Some(request), ..Self::new(key, Some(scope), texts, signature)? })
+    }
+
+    /// The ID of the signing access key.
     pub fn key(&self) -> &AccessKeyId {
         &self.key
     }
 
-    /// Verifies the signature in constant time. One of version 4 begins the chain of the chunks.
+    /// Verifies the signature in constant time. For SigV4, returns the signature chain for the body's chunks.
     ///
     /// # Errors
     /// `SignatureDoesNotMatch`.
-    pub fn verify(self, secret: &SecretKey) -> Result<Option<Chain>> {
-        self.verify_by(&Verifier::new(secret.clone()))
+    pub fn verify(self, secret: &SecretKey) -> Result<Option<SignatureChain>> {
+        self.verify_with(&SignatureVerifier::new(secret.clone()))
     }
 
-    /// As [`Proof::verify`], with a secret that verifies many requests.
-    pub fn verify_by(self, verifier: &Verifier) -> Result<Option<Chain>> {
-        let mut chain = self.scope.map(|scope| Chain::new(verifier.key(&scope), scope));
+    /// Like [`UnverifiedSignature::verify`], with a verifier that is reused for many requests.
+    pub fn verify_with(self, verifier: &SignatureVerifier) -> Result<Option<SignatureChain>> {
+        let mut chain = self.scope.map(|scope| SignatureChain::new(verifier.key(&scope), scope));
         let is_signed = |text: &String| match &mut chain {
             Some(chain) => chain.accepts(text, &self.signature),
             None => STANDARD.decode(&self.signature).is_ok_and(|given| {
-                let key: Hmac<Sha1> = keyed(verifier.secret.reveal().as_bytes());
+                let key: Hmac<Sha1> = new_hmac(verifier.secret.reveal().as_bytes());
                 key.chain_update(text).verify_slice(&given).is_ok()
             }),
         };
@@ -86,6 +99,10 @@ impl Proof {
         let message = "The request signature we calculated does not match the signature you \
                        provided. Check your secret key, and that no proxy changes Host or the path.";
         let error = Code::SignatureDoesNotMatch.because(message).detail("AWSAccessKeyId", self.key);
-        Err(error.detail("StringToSign", self.texts.first().map_or("", String::as_str)))
+        let error = error.detail("StringToSign", self.texts.first().map_or("", String::as_str));
+        Err(match self.request {
+            Some(request) => error.detail("CanonicalRequest", canonical::redacted(&request)),
+            None => error,
+        })
     }
 }

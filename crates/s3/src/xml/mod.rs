@@ -1,8 +1,9 @@
-//! The XML of requests and answers.
+//! The XML of requests and responses.
 
 mod element;
 mod read;
 mod write;
 
-pub use element::{Element, malformed};
-pub use write::{DECLARATION, Writer};
+pub use element::{XmlElement, malformed};
+pub(crate) use write::is_forbidden;
+pub use write::{DECLARATION, XmlWriter, lossy};

@@ -7,20 +7,31 @@ pub const DECLARATION: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 
 const NAMESPACE: &str = " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"";
 
+/// Whether XML 1.0 has no way to write a character, not even as a reference.
+pub(crate) fn is_forbidden(character: char) -> bool {
+    matches!(character, '\0'..='\u{8}' | '\u{b}' | '\u{c}' | '\u{e}'..='\u{1f}' | '\u{fffe}' | '\u{ffff}')
+}
+
+/// Replaces with U+FFFD the characters that would make a parser reject the whole response. Use it to echo a key that
+/// the client sent itself. A listing must not change keys, and uses `encoding-type` instead.
+pub fn lossy(text: &str) -> String {
+    text.replace(is_forbidden, "\u{fffd}")
+}
+
 /// A document that is being written.
 #[derive(Debug)]
-pub struct Writer {
+pub struct XmlWriter {
     buffer: String,
     root: &'static str,
 }
 
-impl Writer {
+impl XmlWriter {
     /// A document in S3's namespace.
     pub fn new(root: &'static str) -> Self {
         Self { buffer: [DECLARATION, "<", root, NAMESPACE, ">"].concat(), root }
     }
 
-    /// A document without a namespace, as errors are.
+    /// A document without a namespace, such as an error response.
     pub fn bare(root: &'static str) -> Self {
         Self { buffer: [DECLARATION, "<", root, ">"].concat(), root }
     }
@@ -45,7 +56,7 @@ impl Writer {
         self.close(name)
     }
 
-    /// The same with an `xsi:type`.
+    /// Like `element`, with an `xsi:type`.
     pub fn typed(
         &mut self,
         name: &str,
@@ -68,7 +79,7 @@ impl Writer {
     /// Adds text to the element that is open.
     pub fn content(&mut self, text: impl Display) {
         // Writing to a string does not fail.
-        let _ = write!(Escaped(&mut self.buffer), "{text}");
+        let _ = write!(EscapingWriter(&mut self.buffer), "{text}");
     }
 
     /// The document.
@@ -83,9 +94,9 @@ impl Writer {
     }
 }
 
-struct Escaped<'a>(&'a mut String);
+struct EscapingWriter<'a>(&'a mut String);
 
-impl Write for Escaped<'_> {
+impl Write for EscapingWriter<'_> {
     fn write_str(&mut self, mut text: &str) -> fmt::Result {
         let special = |byte| matches!(byte, ..b' ' | b'&' | b'<' | b'>' | b'"');
         while let Some(at) = text.bytes().position(special) {
