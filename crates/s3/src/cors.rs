@@ -1,30 +1,30 @@
-//! The rules by which pages of other origins may use a bucket.
+//! CORS rules and their evaluation.
 
 use crate::{
     Code, Result,
-    xml::{Element, Writer, malformed},
+    xml::{XmlElement, XmlWriter, malformed},
 };
 use http::{HeaderMap, HeaderName, HeaderValue, Method, header};
 use serde::{Deserialize, Serialize};
 
-const MOST_RULES: usize = 100;
-const MOST_ID_CHARACTERS: usize = 255;
+const MAX_RULES: usize = 100;
+const MAX_ID_CHARACTERS: usize = 255;
 const METHODS: [&str; 5] = ["GET", "PUT", "POST", "DELETE", "HEAD"];
 
-/// Each header that a preflight names is compared with each of the rules', and anybody can send one.
-const MOST_REQUESTED_HEADERS: usize = 128;
+/// Bounds the work of an unauthenticated preflight, which compares each header with all allowed headers.
+const MAX_REQUESTED_HEADERS: usize = 128;
 
-/// The headers of a request that decide about those of its answer.
+/// The request headers that the CORS response headers depend on.
 const VARY: &str = "Origin, Access-Control-Request-Headers, Access-Control-Request-Method";
 
 /// The CORS rules of a bucket. The first that matches a request is used.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Configuration {
-    rules: Vec<Rule>,
+pub struct CorsConfig {
+    rules: Vec<CorsRule>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Rule {
+struct CorsRule {
     id: Option<String>,
     origins: Vec<String>,
     methods: Vec<String>,
@@ -33,76 +33,82 @@ struct Rule {
     max_age_seconds: Option<u32>,
 }
 
-impl Configuration {
+impl CorsConfig {
     /// Reads the body of PutBucketCors.
-    pub fn from_xml(root: &Element) -> Result<Self> {
+    pub fn from_xml(root: &XmlElement) -> Result<Self> {
         let rules = &root.named("CORSConfiguration")?.only(&["CORSRule"])?.children;
-        if !(1..=MOST_RULES).contains(&rules.len()) {
-            return Err(malformed(format_args!("it must have 1 to {MOST_RULES} <CORSRule>")));
+        if !(1..=MAX_RULES).contains(&rules.len()) {
+            return Err(malformed(format_args!(
+                "it must have 1 to {MAX_RULES} <CORSRule> elements"
+            )));
         }
-        Ok(Self { rules: rules.iter().map(Rule::read).collect::<Result<_>>()? })
+        Ok(Self { rules: rules.iter().map(CorsRule::read).collect::<Result<_>>()? })
     }
 
-    /// The answer of GetBucketCors.
+    /// The response to GetBucketCors.
     pub fn to_xml(&self) -> String {
-        let mut xml = Writer::new("CORSConfiguration");
+        let mut xml = XmlWriter::new("CORSConfiguration");
         for rule in &self.rules {
             xml.element("CORSRule", |xml| rule.write(xml));
         }
         xml.finish()
     }
 
-    /// Sets the headers of CORS in the answer to a request, and tells whether a rule allows it.
-    pub fn apply(&self, method: &Method, request: &HeaderMap, answer: &mut HeaderMap) -> bool {
-        // Also without an origin: a cache would give this answer to a later request that has one.
-        answer.insert(header::VARY, HeaderValue::from_static(VARY));
-        let Some(asked) = Asked::of(method, request) else { return false };
-        let rule = self.rules.iter().find(|rule| rule.allows(&asked));
-        rule.inspect(|rule| rule.grant(&asked, answer)).is_some()
+    /// Sets the CORS headers of a response, and returns whether a rule allows the request.
+    pub fn apply(&self, method: &Method, request: &HeaderMap, response: &mut HeaderMap) -> bool {
+        // Set `Vary` even if the request has no Origin: a cache would otherwise serve this response to a later request
+        // that has one.
+        response.insert(header::VARY, HeaderValue::from_static(VARY));
+        let Some(cors) = CorsRequest::of(method, request) else { return false };
+        let rule = self.rules.iter().find(|rule| rule.allows(&cors));
+        rule.inspect(|rule| rule.grant(&cors, response)).is_some()
     }
 }
 
-/// The headers of the answer to a preflight.
-pub fn preflight(rules: Option<&Configuration>, request: &HeaderMap) -> Result<HeaderMap> {
+/// The headers of the response to a preflight.
+pub fn preflight(rules: Option<&CorsConfig>, request: &HeaderMap) -> Result<HeaderMap> {
     let needed = [header::ORIGIN, header::ACCESS_CONTROL_REQUEST_METHOD];
     if let Some(name) = needed.iter().find(|name| !request.contains_key(*name)) {
         return Err(Code::BadRequest.because(format!("A preflight needs the header {name}.")));
     }
-    let mut answer = HeaderMap::new();
-    let why = match rules {
-        Some(rules) if rules.apply(&Method::OPTIONS, request, &mut answer) => return Ok(answer),
+    let mut response = HeaderMap::new();
+    let reason = match rules {
+        Some(rules) if rules.apply(&Method::OPTIONS, request, &mut response) => {
+            return Ok(response);
+        }
         Some(_) => "No CORS rule of the bucket allows this origin, method and headers.",
         None => "CORS is not enabled for this bucket. Set rules with PutBucketCors.",
     };
-    Err(Code::AccessForbidden.because(why))
+    Err(Code::AccessForbidden.because(reason))
 }
 
-/// The request of a page.
-struct Asked<'a> {
+/// The origin, method and headers of a cross-origin request.
+struct CorsRequest<'a> {
     origin: &'a str,
     method: &'a str,
     headers: Vec<&'a str>,
 }
 
-impl<'a> Asked<'a> {
-    /// `None` of a request that no rule can allow.
+impl<'a> CorsRequest<'a> {
+    /// Returns `None` for a request that no rule can allow.
     fn of(method: &'a Method, request: &'a HeaderMap) -> Option<Self> {
         let origin = request.get(header::ORIGIN)?.to_str().ok()?;
         let method = match request.get(header::ACCESS_CONTROL_REQUEST_METHOD) {
-            Some(named) => named.to_str().ok()?,
+            Some(requested) => requested.to_str().ok()?,
             None => method.as_str(),
         };
         let mut headers = Vec::new();
         for list in request.get_all(header::ACCESS_CONTROL_REQUEST_HEADERS) {
-            headers
-                .extend(list.to_str().ok()?.split(',').map(str::trim).filter(|it| !it.is_empty()));
+            headers.extend(
+                list.to_str().ok()?.split(',').map(str::trim).filter(|name| !name.is_empty()),
+            );
         }
-        (headers.len() <= MOST_REQUESTED_HEADERS).then_some(Self { origin, method, headers })
+        (headers.len() <= MAX_REQUESTED_HEADERS).then_some(Self { origin, method, headers })
     }
 }
 
-impl Rule {
-    fn read(element: &Element) -> Result<Self> {
+impl CorsRule {
+    fn read(element: &XmlElement) -> Result<Self> {
         element.only(&[
             "ID",
             "AllowedOrigin",
@@ -126,29 +132,34 @@ impl Rule {
     }
 
     fn check(&self) -> Result<()> {
-        let refuse = |text: &str, why: &str| {
-            Err(Code::InvalidRequest.because(format!("\"{text:.80}\" in a CORS rule {why}.")))
+        let reject = |text: &str, reason: &str| {
+            Err(Code::InvalidRequest.because(format!("\"{text:.80}\" in a CORS rule {reason}.")))
         };
         if self.origins.is_empty() || self.methods.is_empty() {
             return Err(malformed("a <CORSRule> needs an <AllowedOrigin> and an <AllowedMethod>"));
         }
-        if let Some(id) = self.id.as_ref().filter(|id| id.chars().count() > MOST_ID_CHARACTERS) {
-            return refuse(id, &format!("has more than {MOST_ID_CHARACTERS} characters"));
+        if let Some(id) = self.id.as_ref().filter(|id| id.chars().count() > MAX_ID_CHARACTERS) {
+            return reject(id, &format!("has more than {MAX_ID_CHARACTERS} characters"));
         }
-        if let Some(method) = self.methods.iter().find(|it| !METHODS.contains(&it.as_str())) {
-            return refuse(method, &format!("is none of the methods {}", METHODS.join(", ")));
+        if let Some(method) = self.methods.iter().find(|method| !METHODS.contains(&method.as_str()))
+        {
+            return reject(method, &format!("is not one of the methods {}", METHODS.join(", ")));
         }
         let mut patterns = self.origins.iter().chain(&self.headers);
-        if let Some(pattern) = patterns.find(|it| it.matches('*').count() > 1) {
-            return refuse(pattern, "has more than one wildcard");
+        if let Some(pattern) = patterns.find(|pattern| pattern.matches('*').count() > 1) {
+            return reject(pattern, "has more than one wildcard");
         }
-        match self.exposed.iter().find(|it| it.contains('*') || it.parse::<HeaderName>().is_err()) {
-            Some(name) => refuse(name, "cannot be exposed: name each header, without wildcards"),
+        match self
+            .exposed
+            .iter()
+            .find(|name| name.contains('*') || name.parse::<HeaderName>().is_err())
+        {
+            Some(name) => reject(name, "cannot be exposed: name each header, without wildcards"),
             None => Ok(()),
         }
     }
 
-    fn write(&self, xml: &mut Writer) {
+    fn write(&self, xml: &mut XmlWriter) {
         xml.optional("ID", self.id.as_ref());
         for (name, texts) in [
             ("AllowedOrigin", &self.origins),
@@ -163,27 +174,30 @@ impl Rule {
         xml.optional("MaxAgeSeconds", self.max_age_seconds);
     }
 
-    fn allows(&self, asked: &Asked) -> bool {
-        let any = |patterns: &[String], text: &str| patterns.iter().any(|it| fits(it, text));
-        self.methods.iter().any(|method| method == asked.method)
-            && any(&self.origins, asked.origin)
-            && asked.headers.iter().all(|name| any(&self.headers, name))
+    fn allows(&self, cors: &CorsRequest) -> bool {
+        let matches_any = |patterns: &[String], text: &str| {
+            patterns.iter().any(|pattern| matches_pattern(pattern, text))
+        };
+        self.methods.iter().any(|method| method == cors.method)
+            && matches_any(&self.origins, cors.origin)
+            && cors.headers.iter().all(|name| matches_any(&self.headers, name))
     }
 
-    fn grant(&self, asked: &Asked, answer: &mut HeaderMap) {
+    fn grant(&self, cors: &CorsRequest, response: &mut HeaderMap) {
         let mut set = |name, text: &str| {
-            if let Some(value) = HeaderValue::from_str(text).ok().filter(|it| !it.is_empty()) {
-                answer.insert(name, value);
+            if let Some(value) = HeaderValue::from_str(text).ok().filter(|value| !value.is_empty())
+            {
+                response.insert(name, value);
             }
         };
-        if self.origins.iter().any(|origin| origin != "*" && fits(origin, asked.origin)) {
-            set(header::ACCESS_CONTROL_ALLOW_ORIGIN, asked.origin);
+        if self.origins.iter().any(|origin| origin != "*" && matches_pattern(origin, cors.origin)) {
+            set(header::ACCESS_CONTROL_ALLOW_ORIGIN, cors.origin);
             set(header::ACCESS_CONTROL_ALLOW_CREDENTIALS, "true");
         } else {
             set(header::ACCESS_CONTROL_ALLOW_ORIGIN, "*");
         }
         set(header::ACCESS_CONTROL_ALLOW_METHODS, &self.methods.join(", "));
-        set(header::ACCESS_CONTROL_ALLOW_HEADERS, &asked.headers.join(", ").to_ascii_lowercase());
+        set(header::ACCESS_CONTROL_ALLOW_HEADERS, &cors.headers.join(", ").to_ascii_lowercase());
         set(header::ACCESS_CONTROL_EXPOSE_HEADERS, &self.exposed.join(", "));
         if let Some(seconds) = self.max_age_seconds {
             set(header::ACCESS_CONTROL_MAX_AGE, &seconds.to_string());
@@ -191,8 +205,8 @@ impl Rule {
     }
 }
 
-/// Whether a text fits a pattern with one wildcard at most, whatever their case.
-fn fits(pattern: &str, text: &str) -> bool {
+/// Case-insensitive match against a pattern with at most one wildcard.
+fn matches_pattern(pattern: &str, text: &str) -> bool {
     let Some((start, end)) = pattern.split_once('*') else {
         return pattern.eq_ignore_ascii_case(text);
     };
@@ -208,21 +222,27 @@ mod tests {
 
     const ANY_GET: &str = "<AllowedOrigin>*</AllowedOrigin><AllowedMethod>GET</AllowedMethod>";
 
-    fn read(rule: &str) -> Result<Configuration> {
+    fn read(rule: &str) -> Result<CorsConfig> {
         let text = format!("<CORSConfiguration><CORSRule>{rule}</CORSRule></CORSConfiguration>");
-        Configuration::from_xml(&Element::parse(text.as_bytes())?)
+        CorsConfig::from_xml(&XmlElement::parse(text.as_bytes())?)
     }
 
     #[test]
-    fn a_wildcard_stands_for_any_text_between_both_ends() {
-        assert!(fits("https://*.a.test", "https://b.c.A.test") && fits("ab*ba", "abba"));
-        assert!(!fits("https://*.a.test", "https://b.a.test.other") && !fits("ab*ba", "aba"));
+    fn wildcard_matches_any_text_between_its_ends() {
+        assert!(
+            matches_pattern("https://*.a.test", "https://b.c.A.test")
+                && matches_pattern("ab*ba", "abba")
+        );
+        assert!(
+            !matches_pattern("https://*.a.test", "https://b.a.test.other")
+                && !matches_pattern("ab*ba", "aba")
+        );
     }
 
     #[test]
-    fn a_preflight_names_a_bounded_number_of_headers() {
+    fn preflight_headers_are_limited() {
         let rules = read(&format!("{ANY_GET}<AllowedHeader>*</AllowedHeader>")).unwrap();
-        let ask = |headers: usize| {
+        let send = |headers: usize| {
             let request = [
                 (header::ORIGIN, "https://a.test"),
                 (header::ACCESS_CONTROL_REQUEST_METHOD, "GET"),
@@ -231,12 +251,12 @@ mod tests {
             let request = request.map(|(name, text)| (name, text.parse().unwrap()));
             preflight(Some(&rules), &HeaderMap::from_iter(request))
         };
-        assert_eq!(ask(2).unwrap()[header::ACCESS_CONTROL_ALLOW_HEADERS], "a, a");
-        assert_eq!(ask(MOST_REQUESTED_HEADERS + 1).unwrap_err().code, Code::AccessForbidden);
+        assert_eq!(send(2).unwrap()[header::ACCESS_CONTROL_ALLOW_HEADERS], "a, a");
+        assert_eq!(send(MAX_REQUESTED_HEADERS + 1).unwrap_err().code, Code::AccessForbidden);
     }
 
     #[test]
-    fn bad_rules_are_refused() {
+    fn bad_rules_are_rejected() {
         assert_eq!(read("").unwrap_err().code, Code::MalformedXML);
         for (more, code) in [
             ("<Other/>", Code::MalformedXML),

@@ -1,4 +1,4 @@
-//! Ids of versions. They have Swift's form, `1795283017.12345`, so each works in both protocols.
+//! Version IDs. They have Swift's format, `1795283017.12345`, so each works in both protocols.
 
 use crate::{Code, Result};
 use model::{Version, VersionId, Which};
@@ -13,7 +13,7 @@ pub fn text(id: VersionId) -> String {
     text
 }
 
-/// The revision that a request names with an id, or without one.
+/// The version that a request selects: by its ID, or the current one without an ID.
 pub fn parse(id: Option<&str>) -> Result<Which> {
     match id {
         None => Ok(Which::Current),

@@ -1,9 +1,9 @@
-//! The objects that a rule is for.
+//! The filter of a lifecycle rule.
 
 use super::is_default;
 use crate::{
     Code, Result,
-    xml::{Element, Writer, malformed},
+    xml::{XmlElement, XmlWriter, malformed},
 };
 use model::Tags;
 use serde::{Deserialize, Serialize};
@@ -11,15 +11,16 @@ use serde::{Deserialize, Serialize};
 const LARGER: &str = "ObjectSizeGreaterThan";
 const SMALLER: &str = "ObjectSizeLessThan";
 
-/// No key is longer.
-const MOST_PREFIX_BYTES: usize = 1024;
+/// The maximum key length.
+const MAX_PREFIX_BYTES: usize = 1024;
 
-/// Conditions that must all hold. A stored one with unknown conditions is refused: it would match more.
+/// Conditions that must all hold. A stored filter with unknown conditions is rejected: ignoring them would match more
+/// objects.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(super) struct Filter {
+pub(super) struct LifecycleFilter {
     #[serde(skip_serializing_if = "is_default")]
-    form: Form,
+    form: FilterElement,
     #[serde(skip_serializing_if = "is_default")]
     prefix: Option<String>,
     #[serde(skip_serializing_if = "is_default")]
@@ -30,26 +31,33 @@ pub(super) struct Filter {
     smaller: Option<u64>,
 }
 
-/// The element that holds the conditions. Tools compare the rules that they read with those they sent.
+/// The XML element that holds the conditions. It is preserved, because tools compare the rules that they read with
+/// those they sent.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-enum Form {
+enum FilterElement {
     Rule,
     #[default]
     Filter,
     And,
 }
 
-impl Filter {
+impl LifecycleFilter {
     /// Reads the filter of a `<Rule>`.
-    pub fn read(rule: &Element) -> Result<Self> {
+    pub fn read(rule: &XmlElement) -> Result<Self> {
         let (form, holder) = match (rule.child("Filter")?, rule.child("Prefix")?) {
             (Some(_), Some(_)) => return Err(malformed("a <Rule> has both <Filter> and <Prefix>")),
-            (None, _) => (Form::Rule, rule),
-            (Some(filter), None) if filter.child("And")?.is_none() => (Form::Filter, filter),
-            (Some(filter), None) if filter.children.len() == 1 => (Form::And, &filter.children[0]),
-            (Some(_), None) => return Err(malformed("a <Filter> has conditions beside its <And>")),
+            (None, _) => (FilterElement::Rule, rule),
+            (Some(filter), None) if filter.child("And")?.is_none() => {
+                (FilterElement::Filter, filter)
+            }
+            (Some(filter), None) if filter.children.len() == 1 => {
+                (FilterElement::And, &filter.children[0])
+            }
+            (Some(_), None) => {
+                return Err(malformed("a <Filter> has conditions outside its <And>"));
+            }
         };
-        if form != Form::Rule {
+        if form != FilterElement::Rule {
             holder.only(&["Prefix", "Tag", LARGER, SMALLER])?;
         }
         // `<Filter>logs/</Filter>` must not pass for the empty filter, which matches every object.
@@ -67,29 +75,29 @@ impl Filter {
     }
 
     fn check(&self) -> Result<()> {
-        let why = if self.prefix().len() > MOST_PREFIX_BYTES {
-            format!("The prefix of a rule has at most {MOST_PREFIX_BYTES} bytes.")
+        let reason = if self.prefix().len() > MAX_PREFIX_BYTES {
+            format!("The prefix of a rule can have at most {MAX_PREFIX_BYTES} bytes.")
         } else if self.tags.iter().cloned().collect::<Tags>().len() < self.tags.len() {
-            "The filter of a rule names a tag twice.".to_owned()
+            "The filter of a rule has the same tag key twice.".to_owned()
         } else if self.smaller.is_some_and(|smaller| smaller <= self.larger.unwrap_or(0)) {
             format!("{SMALLER} must be more than 0, and more than {LARGER}.")
         } else {
             return Ok(());
         };
-        Err(Code::InvalidRequest.because(why))
+        Err(Code::InvalidRequest.because(reason))
     }
 
-    pub fn write(&self, xml: &mut Writer) {
+    pub fn write(&self, xml: &mut XmlWriter) {
         match self.form {
-            Form::Rule => xml.text("Prefix", self.prefix()),
-            Form::Filter => xml.element("Filter", |xml| self.write_conditions(xml)),
-            Form::And => xml.element("Filter", |xml| {
+            FilterElement::Rule => xml.text("Prefix", self.prefix()),
+            FilterElement::Filter => xml.element("Filter", |xml| self.write_conditions(xml)),
+            FilterElement::And => xml.element("Filter", |xml| {
                 xml.element("And", |xml| self.write_conditions(xml));
             }),
         };
     }
 
-    fn write_conditions(&self, xml: &mut Writer) {
+    fn write_conditions(&self, xml: &mut XmlWriter) {
         xml.optional("Prefix", self.prefix.as_ref());
         for (key, value) in &self.tags {
             xml.element("Tag", |xml| {
@@ -111,15 +119,15 @@ impl Filter {
         self.larger.is_some() || self.smaller.is_some()
     }
 
-    /// Whether it asks for tags or a size, which delete markers and open uploads lack.
-    pub fn needs_content(&self) -> bool {
+    /// Whether the filter has tags or a size, which delete markers and open uploads lack.
+    pub fn needs_size_or_tags(&self) -> bool {
         self.has_tags() || self.has_sizes()
     }
 
-    /// Whether it holds of a key with the size and tags of its version.
-    pub fn matches(&self, key: &str, content: Option<(Option<u64>, &Tags)>) -> bool {
+    /// Whether the filter matches a key. `size_and_tags` is `None` for a delete marker or an open upload.
+    pub fn matches(&self, key: &str, size_and_tags: Option<(Option<u64>, &Tags)>) -> bool {
         key.starts_with(self.prefix())
-            && content.map_or(!self.needs_content(), |(size, tags)| {
+            && size_and_tags.map_or(!self.needs_size_or_tags(), |(size, tags)| {
                 self.larger.is_none_or(|bound| size.is_some_and(|size| size > bound))
                     && self.smaller.is_none_or(|bound| size.is_some_and(|size| size < bound))
                     && self.tags.iter().all(|(key, value)| tags.get(key) == Some(value))
@@ -127,7 +135,7 @@ impl Filter {
     }
 }
 
-fn tag(element: &Element) -> Result<(String, String)> {
+fn tag(element: &XmlElement) -> Result<(String, String)> {
     let key = element.only(&["Key", "Value"])?.required_text("Key")?;
     Ok((key.to_owned(), element.text_of("Value")?.unwrap_or_default().to_owned()))
 }

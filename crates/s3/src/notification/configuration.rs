@@ -3,54 +3,58 @@
 use super::name;
 use crate::{
     Code, Error, Result, rule_id,
-    xml::{Element, Writer, malformed},
+    xml::{XmlElement, XmlWriter, malformed},
 };
 use model::Event;
 use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 
-/// The name of a webhook follows it.
+/// The prefix of a webhook's ARN.
 const ARN: &str = "arn:cairn:sqs:::";
 
 const OTHER_DESTINATIONS: [&str; 3] =
     ["TopicConfiguration", "CloudFunctionConfiguration", "EventBridgeConfiguration"];
 
-const MOST_RULES: usize = 100;
-const MOST_EVENTS: usize = 32;
-const MOST_FILTER_BYTES: usize = 1024;
+const MAX_RULES: usize = 100;
+const MAX_EVENTS: usize = 32;
+const MAX_FILTER_BYTES: usize = 1024;
 
 /// The notifications of a bucket. As at AWS, no event matches two rules.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Configuration {
-    rules: Vec<Rule>,
+pub struct NotificationConfig {
+    rules: Vec<NotificationRule>,
 }
 
 /// A `<QueueConfiguration>`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Rule {
-    /// Its id, which messages carry.
+pub struct NotificationRule {
+    /// The rule's id, which event messages carry.
     pub id: String,
     /// The name of the webhook.
     pub webhook: String,
     events: Vec<String>,
-    /// Both are encoded like the keys in messages: `+` is a blank.
+    /// `prefix` and `suffix` are URL-encoded like the object keys in event messages: `+` is a space.
     prefix: Option<String>,
     suffix: Option<String>,
 }
 
-impl Configuration {
+impl NotificationConfig {
     /// Reads the body of PutBucketNotificationConfiguration.
-    pub fn from_xml(root: &Element) -> Result<Self> {
+    pub fn from_xml(root: &XmlElement) -> Result<Self> {
         root.named("NotificationConfiguration")?;
-        if let Some(other) = OTHER_DESTINATIONS.iter().find(|it| root.all(it).next().is_some()) {
-            let feature = format!("{other}: name a webhook as {ARN}NAME in a QueueConfiguration");
+        if let Some(other) = OTHER_DESTINATIONS.iter().find(|name| root.all(name).next().is_some())
+        {
+            let feature = format!("{other}: use a webhook, as {ARN}NAME in a QueueConfiguration");
             return Err(Error::not_implemented(&feature));
         }
-        if root.only(&["QueueConfiguration"])?.children.len() > MOST_RULES {
-            return Err(invalid(format!("A bucket has at most {MOST_RULES} notifications.")));
+        if root.only(&["QueueConfiguration"])?.children.len() > MAX_RULES {
+            return Err(invalid(format!(
+                "A bucket can have at most {MAX_RULES} notification rules."
+            )));
         }
-        let mut rules = root.children.iter().map(Rule::read).collect::<Result<Vec<_>>>()?;
-        rule_id::settle(rules.iter_mut().map(|rule| &mut rule.id))?;
+        let mut rules =
+            root.children.iter().map(NotificationRule::read).collect::<Result<Vec<_>>>()?;
+        rule_id::validate_and_fill(rules.iter_mut().map(|rule| &mut rule.id))?;
         for (n, rule) in rules.iter().enumerate() {
             if let Some(other) = rules[..n].iter().find(|other| other.overlaps(rule)) {
                 return Err(invalid(format!(
@@ -62,44 +66,49 @@ impl Configuration {
         Ok(Self { rules })
     }
 
-    /// The answer of GetBucketNotificationConfiguration.
+    /// The response to GetBucketNotificationConfiguration.
     pub fn to_xml(&self) -> String {
-        let mut xml = Writer::new("NotificationConfiguration");
+        let mut xml = XmlWriter::new("NotificationConfiguration");
         for rule in &self.rules {
             xml.element("QueueConfiguration", |xml| rule.write(xml));
         }
         xml.finish()
     }
 
-    /// Whether it turns notifications off.
+    /// Whether the configuration turns notifications off.
     pub fn is_empty(&self) -> bool {
         self.rules.is_empty()
     }
 
     /// Its rules.
-    pub fn rules(&self) -> &[Rule] {
+    pub fn rules(&self) -> &[NotificationRule] {
         &self.rules
     }
 
-    /// The rule that asks for an event.
-    pub fn rule_for(&self, event: &Event) -> Option<&Rule> {
+    /// The rule that matches an event.
+    pub fn rule_for(&self, event: &Event) -> Option<&NotificationRule> {
         let key = event.object.as_str().as_bytes();
-        self.rules.iter().filter(|rule| rule.wants(name::of(event))).find(|rule| {
-            let [prefix, suffix] = rule.ends();
+        self.rules.iter().filter(|rule| rule.matches_event(name::of(event))).find(|rule| {
+            let [prefix, suffix] = rule.affixes();
             key.starts_with(&prefix) && key.ends_with(&suffix)
         })
     }
 }
 
-impl Rule {
-    fn read(element: &Element) -> Result<Self> {
+impl NotificationRule {
+    fn read(element: &XmlElement) -> Result<Self> {
         let queue = element.only(&["Id", "Queue", "Event", "Filter"])?.required_text("Queue")?;
         let webhook = queue.trim().strip_prefix(ARN).ok_or_else(|| {
-            invalid(format!("Queue must be {ARN}NAME, with the name of a webhook of the gateway."))
+            invalid(format!(
+                "Queue must be {ARN}NAME, where NAME is one of the gateway's webhooks."
+            ))
         })?;
-        let events: Vec<_> = element.all("Event").map(|it| it.text.trim().to_owned()).collect();
-        if !(1..=MOST_EVENTS).contains(&events.len()) {
-            return Err(malformed(format_args!("a notification has 1 to {MOST_EVENTS} <Event>")));
+        let events: Vec<_> =
+            element.all("Event").map(|event| event.text.trim().to_owned()).collect();
+        if !(1..=MAX_EVENTS).contains(&events.len()) {
+            return Err(malformed(format_args!(
+                "a notification rule must have 1 to {MAX_EVENTS} <Event> elements"
+            )));
         }
         events.iter().try_for_each(|pattern| name::check(pattern))?;
         let [prefix, suffix] =
@@ -108,7 +117,7 @@ impl Rule {
         Ok(Self { id, webhook: webhook.to_owned(), events, prefix, suffix })
     }
 
-    fn write(&self, xml: &mut Writer) {
+    fn write(&self, xml: &mut XmlWriter) {
         xml.text("Id", &self.id).text("Queue", format_args!("{ARN}{}", self.webhook));
         for event in &self.events {
             xml.text("Event", event);
@@ -120,7 +129,7 @@ impl Rule {
         }
     }
 
-    fn write_filter(&self, xml: &mut Writer) {
+    fn write_filter(&self, xml: &mut XmlWriter) {
         for (name, value) in [("prefix", &self.prefix), ("suffix", &self.suffix)] {
             if let Some(value) = value {
                 xml.element("FilterRule", |xml| {
@@ -130,43 +139,51 @@ impl Rule {
         }
     }
 
-    fn wants(&self, name: &str) -> bool {
+    fn matches_event(&self, name: &str) -> bool {
         self.events.iter().any(|pattern| name::includes(pattern, name))
     }
 
     /// Prefix and suffix, decoded.
-    fn ends(&self) -> [Vec<u8>; 2] {
+    fn affixes(&self) -> [Vec<u8>; 2] {
         [&self.prefix, &self.suffix].map(|text| {
             percent_decode_str(&text.as_deref().unwrap_or_default().replace('+', " ")).collect()
         })
     }
 
     fn overlaps(&self, other: &Self) -> bool {
-        let ([prefix, suffix], [other_prefix, other_suffix]) = (self.ends(), other.ends());
+        let ([prefix, suffix], [other_prefix, other_suffix]) = (self.affixes(), other.affixes());
         (prefix.starts_with(&other_prefix) || other_prefix.starts_with(&prefix))
             && (suffix.ends_with(&other_suffix) || other_suffix.ends_with(&suffix))
-            && name::all().any(|name| self.wants(name) && other.wants(name))
+            && name::all().any(|name| self.matches_event(name) && other.matches_event(name))
     }
 }
 
 /// Prefix and suffix of a `<Filter>`.
-fn filter(element: &Element) -> Result<[Option<String>; 2]> {
+fn filter(element: &XmlElement) -> Result<[Option<String>; 2]> {
     let [mut prefix, mut suffix] = [None, None];
     let Some(key) = element.only(&["S3Key"])?.child("S3Key")? else { return Ok([None, None]) };
     for rule in &key.only(&["FilterRule"])?.children {
         let value = rule.only(&["Name", "Value"])?.required_text("Value")?;
-        if value.len() > MOST_FILTER_BYTES {
-            return Err(invalid(format!("A FilterRule has at most {MOST_FILTER_BYTES} bytes.")));
+        if value.len() > MAX_FILTER_BYTES {
+            return Err(invalid(format!(
+                "A FilterRule can have at most {MAX_FILTER_BYTES} bytes."
+            )));
         }
         match rule.required_text("Name")?.to_ascii_lowercase().as_str() {
             "prefix" if prefix.is_none() => prefix = Some(value.to_owned()),
             "suffix" if suffix.is_none() => suffix = Some(value.to_owned()),
-            _ => return Err(invalid("A Filter takes one prefix and one suffix.".to_owned())),
+            _ => {
+                return Err(invalid(
+                    "A FilterRule's Name must be prefix or suffix, and each can occur only \
+                     once."
+                        .to_owned(),
+                ));
+            }
         }
     }
     Ok([prefix, suffix])
 }
 
-fn invalid(why: String) -> Error {
-    Code::InvalidArgument.because(why)
+fn invalid(reason: String) -> Error {
+    Code::InvalidArgument.because(reason)
 }

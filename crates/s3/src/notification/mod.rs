@@ -1,4 +1,4 @@
-//! Notifications: the events of a bucket that go to a webhook, and the messages that tell them.
+//! Event notifications: the rules that select a bucket's events for a webhook, and the messages.
 
 mod configuration;
 mod message;
@@ -6,5 +6,5 @@ mod name;
 #[cfg(test)]
 mod tests;
 
-pub use configuration::{Configuration, Rule};
-pub use message::{Source, signature};
+pub use configuration::{NotificationConfig, NotificationRule};
+pub use message::{EventSource, signature};

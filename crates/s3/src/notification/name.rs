@@ -3,15 +3,27 @@
 use crate::{Code, Error, Result};
 use model::{Event, EventKind, Via};
 
-/// Families of AWS's events that the store does not record.
-const UNRECORDED: [&str; 7] = [
+/// Events of AWS and MinIO, and families of them, that Cairn does not record.
+const UNRECORDED: [&str; 19] = [
+    "s3:BucketCreated",
+    "s3:BucketRemoved",
     "s3:IntelligentTiering",
     "s3:LifecycleTransition",
+    "s3:MultipartUpload",
+    "s3:ObjectAccessed",
     "s3:ObjectAcl",
+    "s3:ObjectAnnotation",
+    "s3:ObjectCreated:DeleteTagging",
+    "s3:ObjectCreated:PutLegalHold",
+    "s3:ObjectCreated:PutRetention",
+    "s3:ObjectCreated:PutTagging",
     "s3:ObjectRestore",
+    "s3:ObjectRetention",
     "s3:ObjectTagging",
+    "s3:ObjectTransition",
     "s3:ReducedRedundancyLostObject",
     "s3:Replication",
+    "s3:Scanner",
 ];
 
 /// The name of an event, without `s3:`.
@@ -32,7 +44,7 @@ fn name(kind: EventKind, via: Via) -> &'static str {
     }
 }
 
-/// The names that events can have, some of them repeatedly.
+/// All possible event names, with duplicates.
 pub(super) fn all() -> impl Iterator<Item = &'static str> {
     let kinds = [EventKind::Stored, EventKind::Completed, EventKind::Removed, EventKind::Marked];
     let ways = [Via::Request, Via::Form, Via::Copy, Via::Lifecycle];
@@ -45,14 +57,15 @@ pub(super) fn includes(pattern: &str, name: &str) -> bool {
     pattern == name || pattern.strip_suffix(":*") == name.split(':').next()
 }
 
-/// Refuses a pattern that no event would ever match.
+/// Rejects a pattern that no event would ever match.
 pub(super) fn check(pattern: &str) -> Result<()> {
     if all().any(|name| includes(pattern, name)) {
         return Ok(());
     }
     Err(match UNRECORDED.iter().find(|family| pattern.starts_with(**family)) {
         Some(family) => Error::not_implemented(&format!("notifications of {family}")),
-        None => Code::InvalidArgument
-            .because(format!("\"{pattern:.80}\" is no event, as s3:ObjectCreated:* is.")),
+        None => Code::InvalidArgument.because(format!(
+            "\"{pattern:.80}\" is not a known event, such as s3:ObjectCreated:*."
+        )),
     })
 }

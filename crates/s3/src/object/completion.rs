@@ -1,16 +1,16 @@
 //! CompleteMultipartUpload: the client's list of parts, compared with the parts that are stored.
 
-use super::header::{invalid, parsed, text};
+use super::header::{invalid, parse_header, text};
 use crate::{
     Code, Error, Result, checksum,
-    xml::{Element, malformed},
+    xml::{XmlElement, malformed},
 };
 use http::HeaderMap;
 use md5::{Digest, Md5};
 use model::{Checksum, ChecksumAlgorithm, MAX_PARTS, Part, Upload};
 
-/// The fewest bytes of every part but the last.
-pub const LEAST_PART_BYTES: u64 = 5 << 20;
+/// The minimum size of every part but the last.
+pub const MIN_PART_BYTES: u64 = 5 << 20;
 
 /// The value of the parameter `partNumber`.
 pub fn part_number(text: &str) -> Result<u32> {
@@ -18,125 +18,138 @@ pub fn part_number(text: &str) -> Result<u32> {
     number.ok_or_else(|| invalid("partNumber", &format!("a number from 1 to {MAX_PARTS}")))
 }
 
-/// The algorithm of the checksums that the parts of an upload keep.
+/// The checksum algorithm of an upload's parts.
 pub fn algorithm(upload: &Upload) -> ChecksumAlgorithm {
     upload.description.checksum.as_ref().map_or(checksum::DEFAULT, |kind| kind.algorithm)
 }
 
 /// A part as the client lists it.
 #[derive(Debug)]
-pub struct Listed<'a> {
+pub struct ListedPart<'a> {
     number: u32,
     etag: &'a str,
-    element: &'a Element,
+    element: &'a XmlElement,
 }
 
 /// Reads the body. Unknown elements are skipped, since SDKs add new ones.
-pub fn listed(root: &Element) -> Result<Vec<Listed<'_>>> {
-    let mut parts: Vec<Listed<'_>> = Vec::new();
+pub fn parse_parts(root: &XmlElement) -> Result<Vec<ListedPart<'_>>> {
+    let mut parts: Vec<ListedPart<'_>> = Vec::new();
     for element in root.named("CompleteMultipartUpload")?.all("Part") {
         let number = element.value_of("PartNumber")?;
-        let number = number.ok_or_else(|| malformed("a Part lacks its PartNumber"))?;
+        let number = number.ok_or_else(|| malformed("a Part has no PartNumber"))?;
         if parts.last().is_some_and(|before| before.number >= number) {
-            let text = "The parts must be listed by ascending number, each of them once.";
+            let text = "The parts must be listed in ascending order, without duplicates.";
             return Err(Code::InvalidPartOrder.because(text));
         }
         let etag = element.required_text("ETag")?.trim().trim_matches('"');
-        parts.push(Listed { number, etag, element });
+        parts.push(ListedPart { number, etag, element });
     }
     if parts.is_empty() {
-        return Err(malformed("an upload is completed with one Part at least"));
+        return Err(malformed("at least one Part is required"));
     }
     Ok(parts)
 }
 
-impl Listed<'_> {
-    /// The part among those that are `stored`. A listed checksum of another algorithm than the
-    /// upload's was verified when the part came, and is not kept.
+impl ListedPart<'_> {
+    /// Finds the part in `stored`, and compares its ETag and checksum. A listed checksum in another algorithm than the
+    /// upload's is not compared: it was verified when the part was uploaded, and is not stored.
     fn find(&self, stored: &[Part]) -> Result<Part> {
         let at = stored.binary_search_by_key(&self.number, |part| part.number);
-        let part = &stored[at.map_err(|_| self.refusal("was not uploaded"))?];
+        let part = &stored[at.map_err(|_| self.invalid_part("was not uploaded"))?];
         if !self.etag.eq_ignore_ascii_case(&hex::encode(part.md5)) {
-            return Err(self.refusal("has another entity tag"));
+            return Err(self.invalid_part("has a different ETag"));
         }
-        if let Some(kept) = &part.checksum
-            && let Some(listed) = self.element.text_of(checksum::element(kept.algorithm))?
-            && ![checksum::encode(kept).as_str(), ""].contains(&listed.trim())
+        if let Some(stored_checksum) = &part.checksum
+            && let Some(listed) =
+                self.element.text_of(checksum::element(stored_checksum.algorithm))?
+            && ![checksum::encode(stored_checksum).as_str(), ""].contains(&listed.trim())
         {
-            return Err(self.refusal("has another checksum"));
+            return Err(self.invalid_part("has a different checksum"));
         }
         Ok(part.clone())
     }
 
-    fn refusal(&self, why: &str) -> Error {
-        let text = format!("Part {} {why}. List the parts, or upload it again.", self.number);
+    fn invalid_part(&self, reason: &str) -> Error {
+        let text = format!("Part {} {reason}. List the parts, or upload it again.", self.number);
         Code::InvalidPart.because(text).detail("PartNumber", self.number)
     }
 }
 
-/// The object that an upload becomes.
+/// The object that completing an upload creates.
 #[derive(Debug)]
-pub struct Completion {
+pub struct CompletedUpload {
     /// Its parts.
     pub parts: Vec<Part>,
-    /// Its bytes.
+    /// Its size.
     pub size: u64,
-    /// Its entity tag: the MD5 of the parts' MD5s, and their number.
+    /// Its ETag: the MD5 of the parts' MD5s, a hyphen, and the number of parts.
     pub etag: String,
-    /// Its checksum, unless a part was stored without one, by the client library.
+    /// Its checksum, unless the client library stored a part without one.
     pub checksum: Option<Checksum>,
 }
 
-impl Completion {
-    /// Of the `listed` ones among the `stored` parts, which are in the order of their numbers. All
-    /// but the last need `least` bytes.
-    pub fn of(upload: &Upload, listed: &[Listed<'_>], stored: &[Part], least: u64) -> Result<Self> {
-        let parts = listed.iter().map(|it| it.find(stored)).collect::<Result<Vec<_>>>()?;
-        if let Some(small) = parts.iter().rev().skip(1).rfind(|it| it.size < least) {
+impl CompletedUpload {
+    /// Validates the `listed` parts against the `stored` ones, which are sorted by number. Every part but the last must
+    /// have at least `min_bytes`.
+    pub fn from_listed_parts(
+        upload: &Upload,
+        listed: &[ListedPart<'_>],
+        stored: &[Part],
+        min_bytes: u64,
+    ) -> Result<Self> {
+        let parts = listed.iter().map(|part| part.find(stored)).collect::<Result<Vec<_>>>()?;
+        if let Some(small) = parts.iter().rev().skip(1).rfind(|part| part.size < min_bytes) {
             return Err(Code::EntityTooSmall
-                .because(format!("Every part but the last must have {least} bytes at least."))
+                .because(format!("Every part but the last must have at least {min_bytes} bytes."))
                 .detail("PartNumber", small.number)
                 .detail("ProposedSize", small.size)
-                .detail("MinSizeAllowed", least));
+                .detail("MinSizeAllowed", min_bytes));
         }
-        Ok(Self::of_parts(upload, parts))
+        Ok(Self::from_parts(upload, parts))
     }
 
-    /// Of these parts, in this order.
-    pub fn of_parts(upload: &Upload, parts: Vec<Part>) -> Self {
-        let md5 = parts.iter().fold(Md5::new(), |all, part| all.chain_update(part.md5));
+    /// Computes the object from these parts, in this order.
+    pub fn from_parts(upload: &Upload, parts: Vec<Part>) -> Self {
+        let md5 = parts.iter().fold(Md5::new(), |hasher, part| hasher.chain_update(part.md5));
         Self {
             size: parts.iter().map(|part| part.size).sum(),
             etag: format!("{}-{}", hex::encode(md5.finalize()), parts.len()),
-            checksum: combined(upload, &parts),
+            checksum: combine_part_checksums(upload, &parts),
             parts,
         }
     }
 
-    /// Compares the object with the size and the checksum that the request's headers announce.
+    /// Compares the object with the size and the checksum that the request's headers declare.
     pub fn check(&self, headers: &HeaderMap) -> Result<()> {
-        let size = parsed(headers, "x-amz-mp-object-size", "a number", |it| it.parse().ok())?;
+        let size =
+            parse_header(headers, "x-amz-mp-object-size", "a number", |text| text.parse().ok())?;
         if size.is_some_and(|size: u64| size != self.size) {
-            let text = format!("The parts have {} bytes, not x-amz-mp-object-size.", self.size);
+            let text = format!(
+                "The parts have {} bytes, which does not match x-amz-mp-object-size.",
+                self.size
+            );
             return Err(Code::InvalidRequest.because(text));
         }
-        let own = self.checksum.as_ref();
+        let computed = self.checksum.as_ref();
         if let Some(kind) = text(headers, "x-amz-checksum-type")?
-            && !own.is_some_and(|own| kind.eq_ignore_ascii_case(checksum::kind(own)))
+            && !computed.is_some_and(|computed| kind.eq_ignore_ascii_case(checksum::kind(computed)))
         {
-            return Err(Code::BadDigest.because("The upload was begun with another checksum type."));
+            return Err(
+                Code::BadDigest.because("The upload was created with a different checksum type.")
+            );
         }
-        let Some(announced) = checksum::in_headers(headers)? else { return Ok(()) };
-        match own.filter(|own| own.algorithm == announced.algorithm) {
-            Some(own) => checksum::compare(&announced, own),
+        let Some(declared) = checksum::in_headers(headers)? else { return Ok(()) };
+        match computed.filter(|computed| computed.algorithm == declared.algorithm) {
+            Some(computed) => checksum::compare(&declared, computed),
             None => Err(Code::InvalidRequest.because(
-                "The checksum cannot be verified: name its algorithm when the upload is begun.",
+                "The checksum cannot be verified: specify its algorithm in \
+                 CreateMultipartUpload.",
             )),
         }
     }
 }
 
-fn combined(upload: &Upload, parts: &[Part]) -> Option<Checksum> {
+fn combine_part_checksums(upload: &Upload, parts: &[Part]) -> Option<Checksum> {
     let algorithm = algorithm(upload);
     let composite = upload.description.checksum.as_ref().is_some_and(|kind| kind.composite);
     let sums = parts.iter().map(|part| {

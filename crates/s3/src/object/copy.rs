@@ -1,30 +1,37 @@
 //! The headers of CopyObject and UploadPartCopy.
 
-use super::header::{invalid, parsed};
-use crate::{Code, Result, query, route, version};
+use super::header::{invalid, parse_header};
+use crate::{Code, Error, Result, query, route, version};
 use http::HeaderMap;
 use model::{ContainerName, ObjectName, Which};
 use std::ops::Range;
 
-/// The revision that the value of `x-amz-copy-source` names.
+/// Parses `x-amz-copy-source` into bucket, key and version.
 pub fn source(text: &str) -> Result<(ContainerName, ObjectName, Which)> {
-    let wrong = || invalid("x-amz-copy-source", "BUCKET/KEY with percent escapes");
+    let invalid_source = || invalid("x-amz-copy-source", "a percent-encoded BUCKET/KEY");
     let (path, id) = match text.rsplit_once("?versionId=") {
         Some((path, id)) => (path, Some(id)),
         None => (text, None),
     };
-    // Some clients escape the slashes too, and a blank as a plus.
+    // Some clients percent-encode the slashes too, and some encode a space as a plus.
     let path = path.replace('+', " ");
-    let path = query::unescape(&path).map_err(|_| wrong())?;
+    let path = query::unescape(&path).map_err(|_| invalid_source())?;
     let names = path.strip_prefix('/').unwrap_or(&path).split_once('/');
-    let (bucket, key) = names.filter(|(_, key)| !key.is_empty()).ok_or_else(wrong)?;
+    let (bucket, key) = names.filter(|(_, key)| !key.is_empty()).ok_or_else(invalid_source)?;
+    if bucket.starts_with("arn:") {
+        return Err(Error::not_implemented("access points: specify the source as BUCKET/KEY"));
+    }
     route::check_bucket_name(bucket)?;
-    Ok((bucket.parse().map_err(|_| wrong())?, route::object_name(key)?, version::parse(id)?))
+    Ok((
+        bucket.parse().map_err(|_| invalid_source())?,
+        route::object_name(key)?,
+        version::parse(id)?,
+    ))
 }
 
-/// The bytes that UploadPartCopy takes of a source of `size` bytes.
+/// The byte range that UploadPartCopy copies from a source of `size` bytes.
 pub fn range(headers: &HeaderMap, size: u64) -> Result<Range<u64>> {
-    let ends = parsed(headers, "x-amz-copy-source-range", "bytes=FIRST-LAST", |text| {
+    let ends = parse_header(headers, "x-amz-copy-source-range", "bytes=FIRST-LAST", |text| {
         let (first, last) = text.strip_prefix("bytes=")?.split_once('-')?;
         let (first, last): (u64, u64) = (first.parse().ok()?, last.parse().ok()?);
         (first <= last).then_some((first, last))
@@ -39,7 +46,7 @@ pub fn range(headers: &HeaderMap, size: u64) -> Result<Range<u64>> {
 
 /// Whether a directive, like `x-amz-metadata-directive`, replaces the values of the source.
 pub fn replaces(headers: &HeaderMap, directive: &str) -> Result<bool> {
-    let replaces = parsed(headers, directive, "COPY or REPLACE", |text| match text {
+    let replaces = parse_header(headers, directive, "COPY or REPLACE", |text| match text {
         "COPY" => Some(false),
         "REPLACE" => Some(true),
         _ => None,

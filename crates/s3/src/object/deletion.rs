@@ -3,44 +3,47 @@
 use super::condition;
 use crate::{
     Result, route, version,
-    xml::{Element, malformed},
+    xml::{XmlElement, malformed},
 };
 use model::{Condition, ObjectName, Which};
 
-/// Most keys of one request.
-const MOST_KEYS: usize = 1000;
+/// Maximum number of keys per request.
+const MAX_KEYS: usize = 1000;
 
 /// A request to delete objects.
 #[derive(Debug)]
-pub struct Deletion<'a> {
-    /// Whether the answer names only the failures.
+pub struct DeleteObjectsBody<'a> {
+    /// Whether the response lists only the failures.
     pub quiet: bool,
     /// The objects.
-    pub items: Vec<Item<'a>>,
+    pub items: Vec<DeleteItem<'a>>,
 }
 
-/// An object as the request names it.
+/// An object in the request.
 #[derive(Debug)]
-pub struct Item<'a> {
+pub struct DeleteItem<'a> {
     /// Its key.
     pub key: &'a str,
-    /// The id of one of its revisions.
+    /// The version ID.
     pub version: Option<&'a str>,
+    /// The ETag that the object must have, or `*`.
+    pub etag: Option<&'a str>,
     /// The conditions of its deletion.
     pub conditions: Vec<Condition>,
 }
 
-impl<'a> Deletion<'a> {
+impl<'a> DeleteObjectsBody<'a> {
     /// Reads the body. Unknown elements are skipped, since SDKs add new ones.
-    pub fn from_xml(root: &'a Element) -> Result<Self> {
-        if !(1..=MOST_KEYS).contains(&root.named("Delete")?.all("Object").count()) {
-            return Err(malformed(format_args!("Delete must have 1 to {MOST_KEYS} objects")));
+    pub fn from_xml(root: &'a XmlElement) -> Result<Self> {
+        if !(1..=MAX_KEYS).contains(&root.named("Delete")?.all("Object").count()) {
+            return Err(malformed(format_args!("Delete must have 1 to {MAX_KEYS} objects")));
         }
-        let item = |object: &'a Element| {
-            Ok(Item {
+        let item = |object: &'a XmlElement| {
+            Ok(DeleteItem {
                 key: object.required_text("Key")?,
                 version: object.text_of("VersionId")?.filter(|id| !id.is_empty()),
-                conditions: condition::of_element(object)?,
+                etag: object.text_of("ETag")?.map(str::trim).filter(|tag| !tag.is_empty()),
+                conditions: condition::for_delete_item(object)?,
             })
         };
         let items = root.all("Object").map(item).collect::<Result<_>>()?;
@@ -48,9 +51,9 @@ impl<'a> Deletion<'a> {
     }
 }
 
-impl Item<'_> {
-    /// The revision that it names. A refusal concerns this item alone.
-    pub fn revision(&self) -> Result<(ObjectName, Which)> {
+impl DeleteItem<'_> {
+    /// Parses the key and version. An error affects only this item.
+    pub fn parse(&self) -> Result<(ObjectName, Which)> {
         Ok((route::object_name(self.key)?, version::parse(self.version)?))
     }
 }

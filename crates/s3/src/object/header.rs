@@ -1,16 +1,16 @@
-//! Headers with values of ASCII.
+//! Parses ASCII header values.
 
 use crate::{Code, Error, Result};
 use http::HeaderMap;
 
-/// The refusal of the value of a header. It does not repeat the value, which may be a key.
+/// The error for an invalid header value. It does not repeat the value, which may be an encryption key.
 pub fn invalid(name: &str, expected: &str) -> Error {
     let error = Code::InvalidArgument.because(format!("The value of {name} must be {expected}."));
     error.detail("ArgumentName", name)
 }
 
 /// The value of a header as `parse` reads it. An empty header counts as absent.
-pub fn parsed<'a, T>(
+pub fn parse_header<'a, T>(
     headers: &'a HeaderMap,
     name: &str,
     expected: &str,
@@ -22,5 +22,5 @@ pub fn parsed<'a, T>(
 
 /// The text of a header.
 pub fn text<'a>(headers: &'a HeaderMap, name: &str) -> Result<Option<&'a str>> {
-    parsed(headers, name, "ASCII", Some)
+    parse_header(headers, name, "ASCII", Some)
 }

@@ -1,26 +1,22 @@
-//! Retention and legal hold of a version, in headers and documents.
+//! Retention and legal hold of a version, in headers and XML.
 
-use super::header::{invalid, parsed};
+use super::header::{invalid, parse_header};
 use crate::{
     Code, Result,
     settings::lock::{mode, mode_name},
     time,
-    xml::{Element, Writer, malformed},
+    xml::{XmlElement, XmlWriter, malformed},
 };
 use http::HeaderMap;
 use model::{Container, Lock, LockMode, Retention};
 
-/// The header with the mode of a retention.
-pub const MODE: &str = "x-amz-object-lock-mode";
-/// The header with its end.
-pub const UNTIL: &str = "x-amz-object-lock-retain-until-date";
-/// The header with the status of a legal hold.
-pub const HOLD: &str = "x-amz-object-lock-legal-hold";
+pub use crate::lock_headers::{HOLD, MODE, UNTIL};
 
-/// Refuses a bucket without object lock.
+/// Rejects a bucket without object lock.
 pub fn check_bucket(bucket: &Container) -> Result<()> {
-    let missing = || Code::InvalidRequest.because("Bucket is missing Object Lock Configuration");
-    bucket.lock.map(drop).ok_or_else(missing)
+    let no_lock_error =
+        || Code::InvalidRequest.because("Bucket is missing Object Lock Configuration");
+    bucket.lock.map(drop).ok_or_else(no_lock_error)
 }
 
 /// The status of a legal hold.
@@ -41,52 +37,56 @@ fn retention(mode: LockMode, until: u64, now: u64) -> Result<Retention> {
 
 /// The lock that the headers of a request give a new version.
 pub fn from_headers(headers: &HeaderMap, bucket: &Container, now: u64) -> Result<Lock> {
-    let mode = parsed(headers, MODE, "GOVERNANCE or COMPLIANCE", mode)?;
-    let retention = match (mode, parsed(headers, UNTIL, "a time of ISO 8601", time::parse_iso)?) {
-        (Some(mode), Some(until)) => Some(retention(mode, until, now)?),
-        (None, None) => None,
-        _ => return Err(Code::InvalidArgument.because(format!("Send both {MODE} and {UNTIL}."))),
-    };
-    let lock = Lock { retention, hold: parsed(headers, HOLD, "ON or OFF", hold)? == Some(true) };
+    let mode = parse_header(headers, MODE, "GOVERNANCE or COMPLIANCE", mode)?;
+    let retention =
+        match (mode, parse_header(headers, UNTIL, "an ISO 8601 time", time::parse_iso_up)?) {
+            (Some(mode), Some(until)) => Some(retention(mode, until, now)?),
+            (None, None) => None,
+            _ => {
+                return Err(Code::InvalidArgument.because(format!("Send both {MODE} and {UNTIL}.")));
+            }
+        };
+    let lock =
+        Lock { retention, hold: parse_header(headers, HOLD, "ON or OFF", hold)? == Some(true) };
     if !lock.is_empty() {
         check_bucket(bucket)?;
     }
     Ok(lock)
 }
 
-/// The headers that show a retention.
+/// The response headers for a retention.
 pub fn retention_headers(retention: Retention) -> [(&'static str, String); 2] {
     [(MODE, mode_name(retention.mode).to_owned()), (UNTIL, time::iso(retention.until))]
 }
 
 /// Reads the body of PutObjectRetention. An empty `Retention` removes the retention.
-pub fn retention_from_xml(root: &Element, now: u64) -> Result<Option<Retention>> {
+pub fn retention_from_xml(root: &XmlElement, now: u64) -> Result<Option<Retention>> {
     if root.named("Retention")?.only(&["Mode", "RetainUntilDate"])?.children.is_empty() {
         return Ok(None);
     }
     let mode = mode(root.required_text("Mode")?.trim());
     let mode = mode.ok_or_else(|| malformed("Mode must be GOVERNANCE or COMPLIANCE"))?;
-    let until = time::parse_iso(root.required_text("RetainUntilDate")?.trim());
-    let until = until.ok_or_else(|| malformed("RetainUntilDate must be a time of ISO 8601"))?;
+    let until = time::parse_iso_up(root.required_text("RetainUntilDate")?.trim());
+    let until = until.ok_or_else(|| malformed("RetainUntilDate must be an ISO 8601 time"))?;
     retention(mode, until, now).map(Some)
 }
 
-/// The answer to GetObjectRetention.
+/// The response to GetObjectRetention.
 pub fn retention_to_xml(retention: Retention) -> String {
-    let mut xml = Writer::new("Retention");
+    let mut xml = XmlWriter::new("Retention");
     xml.text("Mode", mode_name(retention.mode)).text("RetainUntilDate", time::iso(retention.until));
     xml.finish()
 }
 
 /// Reads the body of PutObjectLegalHold.
-pub fn hold_from_xml(root: &Element) -> Result<bool> {
+pub fn hold_from_xml(root: &XmlElement) -> Result<bool> {
     let status = root.named("LegalHold")?.only(&["Status"])?.required_text("Status")?;
     hold(status.trim()).ok_or_else(|| malformed("Status must be ON or OFF"))
 }
 
-/// The answer to GetObjectLegalHold.
+/// The response to GetObjectLegalHold.
 pub fn hold_to_xml(hold: bool) -> String {
-    let mut xml = Writer::new("LegalHold");
+    let mut xml = XmlWriter::new("LegalHold");
     xml.text("Status", hold_name(hold));
     xml.finish()
 }

@@ -1,4 +1,4 @@
-//! The headers and documents of requests about objects and uploads.
+//! The headers and XML bodies of requests about objects and uploads.
 
 pub mod completion;
 pub mod condition;

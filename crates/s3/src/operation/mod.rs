@@ -1,8 +1,8 @@
-//! The table of operations, with their rights and the bounds of their bodies.
+//! The table of operations, with their policy actions and body size limits.
 
 mod setting;
 
-pub use setting::Setting;
+pub use setting::BucketSetting;
 
 const KIB: u64 = 1 << 10;
 const MIB: u64 = 1 << 20;
@@ -15,13 +15,13 @@ macro_rules! operations {
         #[allow(missing_docs, reason = "the names are those of AWS")]
         pub enum Operation {
             $($operation,)+
-            GetSetting(Setting),
-            PutSetting(Setting),
-            DeleteSetting(Setting),
+            GetSetting(BucketSetting),
+            PutSetting(BucketSetting),
+            DeleteSetting(BucketSetting),
         }
 
         impl Operation {
-            fn names(self, with_version: bool) -> setting::Names {
+            fn names(self, with_version: bool) -> setting::OperationNames {
                 match self {
                     $(
                         $(Self::$operation if with_version => {
@@ -72,44 +72,46 @@ operations! {
     PutObjectRetention: PutObjectRetention;
     GetObjectLegalHold: GetObjectLegalHold;
     PutObjectLegalHold: PutObjectLegalHold;
-    // A browser's OPTIONS. It needs no right, so its action is never asked for.
+    // A browser's OPTIONS. It needs no permission, so its action is never checked.
     Preflight: GetBucketCORS;
 }
 
 impl Operation {
-    /// Its name at AWS, like `GetBucketCors`.
+    /// The operation's name at AWS, like `GetBucketCors`.
     pub fn name(self) -> &'static str {
         self.names(false).0
     }
 
-    /// The action that it needs, like `s3:GetObject`. Some differ if a version is named.
+    /// The policy action that the operation needs, like `s3:GetObject`. Some operations need another action if a
+    /// version is specified.
     pub fn action(self, with_version: bool) -> &'static str {
         self.names(with_version).1
     }
 
     /// The longest body, in bytes after decoding.
-    pub fn most_bytes(self) -> u64 {
+    pub fn max_body_bytes(self) -> u64 {
         match self {
             Self::PutObject | Self::PostObject | Self::UploadPart => 5 * GIB,
-            Self::CompleteMultipartUpload => 8 * MIB,
-            Self::DeleteObjects | Self::PutSetting(Setting::Lifecycle) => 2 * MIB,
-            Self::PutSetting(Setting::Policy) => 20 * KIB,
-            Self::PutSetting(Setting::Cors) => 64 * KIB,
+            // XML escapes can make each of a thousand keys six times as long.
+            Self::CompleteMultipartUpload | Self::DeleteObjects => 8 * MIB,
+            Self::PutSetting(BucketSetting::Lifecycle) => 2 * MIB,
+            Self::PutSetting(BucketSetting::Policy) => 20 * KIB,
+            Self::PutSetting(BucketSetting::Cors) => 64 * KIB,
             _ => 256 * KIB,
         }
     }
 
     /// Whether the body must come with `Content-MD5` or another checksum.
     ///
-    /// AWS's model has SDKs send one with most settings. Other clients leave it out for policies,
-    /// access lists and websites, so it is demanded only where a damaged body can delete or lock.
+    /// AWS's SDKs send one with most bucket settings, but other clients omit it for policies, ACLs and websites. So it
+    /// is required only where a damaged body can delete or lock objects.
     pub fn needs_checksum(self) -> bool {
         matches!(
             self,
             Self::DeleteObjects
                 | Self::PutObjectRetention
                 | Self::PutObjectLegalHold
-                | Self::PutSetting(Setting::Lifecycle | Setting::ObjectLock)
+                | Self::PutSetting(BucketSetting::Lifecycle | BucketSetting::ObjectLock)
         )
     }
 }

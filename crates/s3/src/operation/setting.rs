@@ -1,30 +1,31 @@
-//! The table of the settings of a bucket.
+//! The table of bucket settings, with the query parameter, operations and policy actions of each.
 
-/// The name of an operation, and the action that policies know it by.
-pub(super) type Names = (&'static str, &'static str);
+/// The name of an operation, and its policy action.
+pub(super) type OperationNames = (&'static str, &'static str);
 
 /// The operations on one setting.
-pub(super) struct Row {
+pub(super) struct SettingRow {
     pub parameter: &'static str,
-    pub get: Names,
-    pub put: Names,
-    pub delete: Names,
+    pub get: OperationNames,
+    pub put: OperationNames,
+    pub delete: OperationNames,
 }
 
 macro_rules! settings {
     ($($setting:ident: $parameter:literal, $name:literal, $action:literal;)+) => {
-        /// A setting of a bucket. Those from `Accelerate` on always have AWS's default.
+        /// A setting of a bucket. Cairn does not implement `Accelerate` and the later variants, so they always have
+        /// AWS's default.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         #[allow(missing_docs, reason = "the names are those of S3's settings")]
-        pub enum Setting { $($setting,)+ }
+        pub enum BucketSetting { $($setting,)+ }
 
-        impl Setting {
+        impl BucketSetting {
             /// Every setting.
             pub const ALL: &[Self] = &[$(Self::$setting,)+];
 
-            fn regular_row(self) -> Row {
+            fn regular_row(self) -> SettingRow {
                 match self {
-                    $(Self::$setting => Row {
+                    $(Self::$setting => SettingRow {
                         parameter: $parameter,
                         get: (concat!("Get", $name), concat!("s3:Get", $action)),
                         put: (concat!("Put", $name), concat!("s3:Put", $action)),
@@ -63,26 +64,26 @@ settings! {
     Abac: "abac", "BucketAbac", "BucketAbac";
 }
 
-impl Setting {
-    /// The parameter that names it in a URL.
+impl BucketSetting {
+    /// The setting's query parameter.
     pub fn parameter(self) -> &'static str {
         self.regular_row().parameter
     }
 
-    /// Whether S3 has a PUT for it.
+    /// Whether S3 has a PUT for the setting.
     pub fn has_put(self) -> bool {
         !matches!(self, Self::PolicyStatus | Self::Location)
     }
 
-    /// Whether S3 has a DELETE for it.
+    /// Whether S3 has a DELETE for the setting.
     pub fn has_delete(self) -> bool {
-        use Setting::*;
+        use BucketSetting::*;
         self.has_put()
             && !matches!(self, Acl | Notifications | Versioning | ObjectLock)
             && !matches!(self, Accelerate | Logging | RequestPayment | Abac)
     }
 
-    pub(super) fn row(self) -> Row {
+    pub(super) fn row(self) -> SettingRow {
         let mut row = self.regular_row();
         match self {
             Self::Policy => row.delete.1 = "s3:DeleteBucketPolicy",

@@ -2,7 +2,7 @@
 
 use crate::{
     Code, Error, Result,
-    xml::{Element, Writer, malformed},
+    xml::{XmlElement, XmlWriter, malformed},
 };
 use serde::{Deserialize, Serialize};
 
@@ -13,18 +13,18 @@ const BLOCKED: &str = "BlockedEncryptionTypes";
 
 /// The encryption of a bucket's new objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Encryption {
+pub struct EncryptionConfig {
     pub(super) by_default: bool,
-    /// As at AWS, it has a meaning only for keys of KMS.
+    /// `BucketKeyEnabled`, which is only echoed. As on AWS, it would have an effect only with KMS.
     bucket_key: Option<bool>,
     pub(super) blocks_customer_keys: Option<bool>,
 }
 
-impl Encryption {
+impl EncryptionConfig {
     pub(super) const STRICTEST: Self =
         Self { by_default: true, bucket_key: None, blocks_customer_keys: Some(true) };
 
-    pub(super) fn from_xml(root: &Element) -> Result<Self> {
+    pub(super) fn from_xml(root: &XmlElement) -> Result<Self> {
         let rule = root.named(ROOT)?.only(&["Rule"])?.required("Rule")?;
         rule.only(&[BY_DEFAULT, BUCKET_KEY, BLOCKED])?;
         let by_default = rule.child(BY_DEFAULT)?.map(check_algorithm).transpose()?.is_some();
@@ -36,7 +36,7 @@ impl Encryption {
     }
 
     pub(super) fn to_xml(self) -> String {
-        let mut xml = Writer::new(ROOT);
+        let mut xml = XmlWriter::new(ROOT);
         xml.element("Rule", |xml| {
             if self.by_default {
                 xml.element(BY_DEFAULT, |xml| {
@@ -54,17 +54,19 @@ impl Encryption {
     }
 }
 
-fn check_algorithm(default: &Element) -> Result<()> {
+fn check_algorithm(default: &XmlElement) -> Result<()> {
     default.only(&["SSEAlgorithm", "KMSMasterKeyID"])?;
     match (default.required_text("SSEAlgorithm")?.trim(), default.text_of("KMSMasterKeyID")?) {
         ("AES256", None | Some("")) => Ok(()),
-        ("AES256", _) => Err(Code::InvalidArgument.because("AES256 takes no KMSMasterKeyID.")),
+        ("AES256", _) => {
+            Err(Code::InvalidArgument.because("KMSMasterKeyID cannot be used with AES256."))
+        }
         ("aws:kms" | "aws:kms:dsse", _) => Err(Error::not_implemented("encryption with KMS")),
         _ => Err(malformed("<SSEAlgorithm> must be AES256")),
     }
 }
 
-fn blocks_customer_keys(blocked: &Element) -> Result<bool> {
+fn blocks_customer_keys(blocked: &XmlElement) -> Result<bool> {
     match blocked.only(&["EncryptionType"])?.text_of("EncryptionType")?.map(str::trim) {
         Some("SSE-C") => Ok(true),
         Some("NONE") | None => Ok(false),

@@ -2,13 +2,13 @@
 
 use crate::{
     Code, Result,
-    xml::{Element, Writer, malformed},
+    xml::{XmlElement, XmlWriter, malformed},
 };
 use model::{ContainerLock, DefaultRetention, LockMode, Period};
 
 const ROOT: &str = "ObjectLockConfiguration";
 
-/// The mode that has a name.
+/// Parses a mode's name.
 pub fn mode(name: &str) -> Option<LockMode> {
     [LockMode::Governance, LockMode::Compliance].into_iter().find(|mode| mode_name(*mode) == name)
 }
@@ -21,8 +21,8 @@ pub fn mode_name(mode: LockMode) -> &'static str {
     }
 }
 
-/// From the body of a PUT.
-pub fn from_xml(root: &Element) -> Result<ContainerLock> {
+/// Parses the body of a PUT.
+pub fn from_xml(root: &XmlElement) -> Result<ContainerLock> {
     root.named(ROOT)?.only(&["ObjectLockEnabled", "Rule"])?;
     if root.required_text("ObjectLockEnabled")?.trim() != "Enabled" {
         return Err(malformed("<ObjectLockEnabled> must be Enabled"));
@@ -30,25 +30,28 @@ pub fn from_xml(root: &Element) -> Result<ContainerLock> {
     Ok(ContainerLock { default: root.child("Rule")?.map(default_retention).transpose()? })
 }
 
-fn default_retention(rule: &Element) -> Result<DefaultRetention> {
+fn default_retention(rule: &XmlElement) -> Result<DefaultRetention> {
     let default = rule.only(&["DefaultRetention"])?.required("DefaultRetention")?;
     let name = default.only(&["Mode", "Days", "Years"])?.required_text("Mode")?.trim();
     let mode = mode(name).ok_or_else(|| malformed("<Mode> must be GOVERNANCE or COMPLIANCE"))?;
     let period = match (default.value_of::<i64>("Days")?, default.value_of::<i64>("Years")?) {
         (Some(days), None) => days.try_into().map(Period::Days),
         (None, Some(years)) => years.try_into().map(Period::Years),
-        _ => return Err(malformed("<DefaultRetention> has either <Days> or <Years>")),
+        _ => return Err(malformed("<DefaultRetention> must have either <Days> or <Years>")),
     };
-    let odd = || Code::InvalidRetentionPeriod.because("A retention lasts from 1 day to 100 years.");
-    let period = period.ok().filter(|period| period.check().is_ok()).ok_or_else(odd)?;
+    let invalid = || {
+        Code::InvalidRetentionPeriod
+            .because("The retention period must be from 1 day to 100 years.")
+    };
+    let period = period.ok().filter(|period| period.check().is_ok()).ok_or_else(invalid)?;
     Ok(DefaultRetention { mode, period })
 }
 
-/// The answer to a GET.
+/// The response to a GET.
 pub fn to_xml(lock: Option<ContainerLock>) -> Result<String> {
     let message = "Object Lock configuration does not exist for this bucket.";
     let lock = lock.ok_or_else(|| Code::ObjectLockConfigurationNotFoundError.because(message))?;
-    let mut xml = Writer::new(ROOT);
+    let mut xml = XmlWriter::new(ROOT);
     xml.text("ObjectLockEnabled", "Enabled");
     if let Some(DefaultRetention { mode, period }) = lock.default {
         let (unit, count) = match period {

@@ -1,16 +1,16 @@
-//! The settings of a bucket. Versioning and object lock are fields of its container; all others are
-//! its documents.
+//! The settings of a bucket. Versioning and object lock are fields of its container; each of the others is stored as a
+//! separate `S3BucketConfig`.
 
+mod config;
 pub mod creation;
-mod document;
 mod encryption;
-pub mod fixed;
 pub mod lock;
 mod ownership;
 mod public_access;
 pub mod tags;
 #[cfg(test)]
 mod tests;
+pub mod unsupported;
 pub mod versioning;
 
 use crate::{
@@ -21,41 +21,41 @@ use crate::{
 use model::{AccountName, DocumentKind, Grant, Tags};
 use std::collections::BTreeSet;
 
-pub use document::{Document, kind_of};
-pub use encryption::Encryption;
-pub use ownership::Ownership;
+pub use config::{S3BucketConfig, kind_of};
+pub use encryption::EncryptionConfig;
+pub use ownership::ObjectOwnership;
 pub use public_access::PublicAccess;
 
-/// All documents of a bucket.
+/// The parsed configuration of a bucket.
 #[derive(Debug, Clone, Default)]
 #[allow(missing_docs, reason = "the names are those of S3's settings")]
-pub struct Settings {
+pub struct BucketSettings {
     pub acl: Option<Vec<Grant>>,
     pub policy: Option<Policy>,
     pub public_access: Option<PublicAccess>,
-    pub ownership: Option<Ownership>,
-    pub cors: Option<cors::Configuration>,
-    pub lifecycle: Option<lifecycle::Configuration>,
-    pub website: Option<website::Configuration>,
-    pub notifications: Option<notification::Configuration>,
-    pub encryption: Option<Encryption>,
+    pub ownership: Option<ObjectOwnership>,
+    pub cors: Option<cors::CorsConfig>,
+    pub lifecycle: Option<lifecycle::LifecycleConfig>,
+    pub website: Option<website::WebsiteConfig>,
+    pub notifications: Option<notification::NotificationConfig>,
+    pub encryption: Option<EncryptionConfig>,
     pub tags: Option<Tags>,
-    /// The documents that cannot be read. The fields above have the strictest value for these.
+    /// The kinds of configuration that cannot be decoded. Their fields above hold the strictest value.
     pub unreadable: BTreeSet<DocumentKind>,
 }
 
-impl Settings {
+impl BucketSettings {
     /// The kinds of public access that are blocked.
-    pub fn blocks(&self) -> PublicAccess {
+    pub fn public_access_block(&self) -> PublicAccess {
         self.public_access.unwrap_or_default()
     }
 
-    /// Whether access lists and the owners of objects count.
+    /// Whether ACLs and object owners are in effect.
     pub fn uses_acls(&self) -> bool {
-        self.ownership != Some(Ownership::BucketOwnerEnforced)
+        self.ownership != Some(ObjectOwnership::BucketOwnerEnforced)
     }
 
-    /// The owner of an object that has the `stored` one, in a bucket of `account`.
+    /// The effective owner of an object whose recorded owner is `stored`, in a bucket of `account`.
     pub fn owner<'a>(
         &self,
         account: &'a AccountName,
@@ -64,24 +64,24 @@ impl Settings {
         stored.filter(|_| self.uses_acls()).unwrap_or(account)
     }
 
-    /// Whether its policy or its access list makes the bucket public.
+    /// Whether its policy or its ACL makes the bucket public.
     pub fn is_public(&self) -> bool {
         self.policy.as_ref().is_some_and(Policy::is_public)
             || self.acl.as_deref().is_some_and(acl::is_public)
     }
 
-    /// Whether objects are encrypted unless their request brings a key.
+    /// Whether new objects are encrypted with SSE-S3 unless the request has its own key.
     pub fn encrypts_by_default(&self) -> bool {
-        self.encryption.is_some_and(|it| it.by_default)
+        self.encryption.is_some_and(|config| config.by_default)
     }
 
-    /// Whether new objects may not have keys of customers.
+    /// Whether SSE-C is blocked for new objects.
     pub fn blocks_customer_keys(&self) -> bool {
-        self.encryption.is_some_and(|it| it.blocks_customer_keys == Some(true))
+        self.encryption.is_some_and(|config| config.blocks_customer_keys == Some(true))
     }
 
-    /// Refuses a new access list, of the bucket or of an object, that the settings rule out.
-    pub fn admit_acl(&self, grants: &[Grant]) -> Result<()> {
+    /// Rejects a new ACL, of the bucket or of an object, that the settings rule out.
+    pub fn check_new_acl(&self, grants: &[Grant]) -> Result<()> {
         if !self.uses_acls() {
             return Err(Code::AccessControlListNotSupported.because(
                 "The bucket does not allow ACLs: its ownership is BucketOwnerEnforced. Grant rights \
@@ -89,16 +89,16 @@ impl Settings {
                  (rclone: --s3-acl bucket-owner-full-control).",
             ));
         }
-        if self.blocks().block_acls && acl::is_public(grants) {
-            let message = "Access Denied: the access list is public, and BlockPublicAcls is set.";
+        if self.public_access_block().block_acls && acl::is_public(grants) {
+            let message = "Access Denied: the ACL is public, and BlockPublicAcls is set.";
             return Err(Code::AccessDenied.because(message));
         }
         Ok(())
     }
 
-    /// Refuses a new policy that the settings rule out.
-    pub fn admit_policy(&self, policy: &Policy) -> Result<()> {
-        if self.blocks().block_policy && policy.is_public() {
+    /// Rejects a new policy that the settings rule out.
+    pub fn check_new_policy(&self, policy: &Policy) -> Result<()> {
+        if self.public_access_block().block_policy && policy.is_public() {
             let message = "Access Denied: the policy is public, and BlockPublicPolicy is set.";
             return Err(Code::AccessDenied.because(message));
         }

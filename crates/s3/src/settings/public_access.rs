@@ -1,8 +1,8 @@
-//! The block of public access.
+//! Block Public Access settings.
 
 use crate::{
     Result,
-    xml::{Element, Writer},
+    xml::{XmlElement, XmlWriter},
 };
 use serde::{Deserialize, Serialize};
 
@@ -13,11 +13,11 @@ const NAMES: [&str; 4] =
 /// The kinds of public access that a bucket blocks.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PublicAccess {
-    /// New public access lists are refused.
+    /// New public ACLs are rejected.
     pub block_acls: bool,
     /// Grants to the public do not count.
     pub ignore_acls: bool,
-    /// A new public policy is refused.
+    /// A new public policy is rejected.
     pub block_policy: bool,
     /// A public policy allows nothing to callers outside of the bucket's account.
     pub restrict_buckets: bool,
@@ -28,7 +28,7 @@ impl PublicAccess {
     pub const BLOCKED: Self =
         Self { block_acls: true, ignore_acls: true, block_policy: true, restrict_buckets: true };
 
-    pub(super) fn from_xml(root: &Element) -> Result<Self> {
+    pub(super) fn from_xml(root: &XmlElement) -> Result<Self> {
         root.named(ROOT)?.only(&NAMES)?;
         let flag = |index: usize| root.value_of(NAMES[index]).map(|flag| flag.unwrap_or(false));
         Ok(Self {
@@ -41,7 +41,7 @@ impl PublicAccess {
 
     pub(super) fn to_xml(self) -> String {
         let flags = [self.block_acls, self.ignore_acls, self.block_policy, self.restrict_buckets];
-        let mut xml = Writer::new(ROOT);
+        let mut xml = XmlWriter::new(ROOT);
         for (name, flag) in NAMES.into_iter().zip(flags) {
             xml.text(name, flag);
         }

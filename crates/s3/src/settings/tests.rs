@@ -75,49 +75,49 @@ fn owner() -> AccountName {
     "main".parse().unwrap()
 }
 
-fn stored(kind: Kind, body: &str) -> Result<String> {
-    let bytes = Document::parse(kind, body.as_bytes(), &owner())?.stored(&owner())?;
+fn stored_form(kind: Kind, body: &str) -> Result<String> {
+    let bytes = S3BucketConfig::parse(kind, body.as_bytes(), &owner())?.to_stored_form(&owner())?;
     Ok(String::from_utf8(bytes.unwrap()).unwrap())
 }
 
-/// Clusters hold these bytes. Never change `format1.jsonl`: add a format.
+/// Running clusters have stored these bytes. Never change `format1.jsonl`: add a new format instead.
 #[test]
 fn the_stored_form_is_pinned() {
     let mut lines = include_str!("format1.jsonl").lines();
     for kind in Kind::ALL {
         let pinned = format!("\x01{}", lines.next().unwrap());
-        assert_eq!(stored(kind, body(kind)).unwrap(), pinned);
-        let mut settings = Settings::default();
+        assert_eq!(stored_form(kind, body(kind)).unwrap(), pinned);
+        let mut settings = BucketSettings::default();
         assert!(settings.load(kind, Some(pinned.as_bytes())));
-        assert_eq!(stored(kind, &settings.show(kind, &owner()).unwrap()).unwrap(), pinned);
+        assert_eq!(stored_form(kind, &settings.render(kind, &owner()).unwrap()).unwrap(), pinned);
     }
 }
 
 #[test]
-fn an_unreadable_document_is_never_shown_as_absent() {
+fn undecodable_configuration_is_never_reported_as_absent() {
     for kind in Kind::ALL {
-        let good = stored(kind, body(kind)).unwrap();
-        let mut settings = Settings::default();
-        let absent = settings.show(kind, &owner());
-        for bad in ["", &good[..good.len() - 1], &good.replace('\x01', "\x02")] {
+        let valid = stored_form(kind, body(kind)).unwrap();
+        let mut settings = BucketSettings::default();
+        let absent = settings.render(kind, &owner());
+        for bad in ["", &valid[..valid.len() - 1], &valid.replace('\x01', "\x02")] {
             assert!(!settings.load(kind, Some(bad.as_bytes())));
-            assert_eq!(settings.show(kind, &owner()).unwrap_err().code, Code::InternalError);
+            assert_eq!(settings.render(kind, &owner()).unwrap_err().code, Code::InternalError);
         }
         assert!(settings.load(kind, None));
-        assert_eq!(settings.show(kind, &owner()), absent);
+        assert_eq!(settings.render(kind, &owner()), absent);
     }
 }
 
 #[test]
-fn an_unknown_element_is_refused_wherever_it_is() {
+fn an_unknown_element_is_rejected_wherever_it_is() {
     for kind in [Kind::Acl, Kind::PublicAccess, Kind::Ownership, Kind::Encryption, Kind::Tags] {
         for (at, _) in body(kind).match_indices("</") {
-            let mut odd = body(kind).to_owned();
-            odd.insert_str(at, "<Odd>1</Odd>");
+            let mut changed = body(kind).to_owned();
+            changed.insert_str(at, "<Odd>1</Odd>");
             assert_eq!(
-                stored(kind, &odd).map_err(|it| it.code.status().as_u16()),
+                stored_form(kind, &changed).map_err(|error| error.code.status().as_u16()),
                 Err(400),
-                "{odd}"
+                "{changed}"
             );
         }
     }

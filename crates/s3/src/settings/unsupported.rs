@@ -1,47 +1,54 @@
-//! Settings of features that Cairn lacks. Tools like Terraform read all settings of a bucket, so a
-//! GET answers as AWS does where nothing is set.
+//! Settings of unsupported features. Tools like Terraform read all settings of a bucket, so a GET responds as
+//! AWS does if nothing is set.
 
 use crate::{
     Code, Error, Result,
-    operation::Setting,
-    xml::{Element, Writer, malformed},
+    operation::BucketSetting,
+    xml::{XmlElement, XmlWriter, malformed},
 };
 
 const PAYMENT: &str = "RequestPaymentConfiguration";
 
-/// The answer to a GET. `by_id`: it names one configuration of a list.
-pub fn get(setting: Setting, by_id: bool) -> Result<String> {
-    let list =
-        |root| if by_id { Err(no_such()) } else { Ok((root, Some(("IsTruncated", "false")))) };
+/// The response to a GET. `by_id` is whether the request selects one configuration of a list.
+pub fn get(setting: BucketSetting, by_id: bool) -> Result<String> {
+    let list = |root| {
+        if by_id {
+            Err(no_such_configuration())
+        } else {
+            Ok((root, Some(("IsTruncated", "false"))))
+        }
+    };
     let (root, child) = match setting {
-        Setting::Accelerate => ("AccelerateConfiguration", None),
-        Setting::Logging => ("BucketLoggingStatus", None),
-        Setting::RequestPayment => (PAYMENT, Some(("Payer", "BucketOwner"))),
-        Setting::Abac => ("AbacStatus", Some(("Status", "Disabled"))),
-        Setting::Analytics => list("ListBucketAnalyticsConfigurationResult")?,
-        Setting::Inventory => list("ListInventoryConfigurationsResult")?,
-        Setting::Metrics => list("ListMetricsConfigurationsResult")?,
-        Setting::IntelligentTiering => list("ListBucketIntelligentTieringConfigurationsOutput")?,
-        Setting::Replication => {
+        BucketSetting::Accelerate => ("AccelerateConfiguration", None),
+        BucketSetting::Logging => ("BucketLoggingStatus", None),
+        BucketSetting::RequestPayment => (PAYMENT, Some(("Payer", "BucketOwner"))),
+        BucketSetting::Abac => ("AbacStatus", Some(("Status", "Disabled"))),
+        BucketSetting::Analytics => list("ListBucketAnalyticsConfigurationResult")?,
+        BucketSetting::Inventory => list("ListInventoryConfigurationsResult")?,
+        BucketSetting::Metrics => list("ListMetricsConfigurationsResult")?,
+        BucketSetting::IntelligentTiering => {
+            list("ListBucketIntelligentTieringConfigurationsOutput")?
+        }
+        BucketSetting::Replication => {
             let message = "The replication configuration was not found.";
             return Err(Code::ReplicationConfigurationNotFoundError.because(message));
         }
-        other => return Err(lacking(other)),
+        other => return Err(not_implemented(other)),
     };
-    let mut xml = Writer::new(root);
+    let mut xml = XmlWriter::new(root);
     if let Some((name, text)) = child {
         xml.text(name, text);
     }
     Ok(xml.finish())
 }
 
-/// The refusal of a PUT.
-pub fn lacking(setting: Setting) -> Error {
+/// The error for a PUT.
+pub fn not_implemented(setting: BucketSetting) -> Error {
     Error::not_implemented(&format!("the bucket setting \"{}\"", setting.parameter()))
 }
 
-/// Refuses every payer but the bucket's owner.
-pub fn check_payer(root: &Element) -> Result<()> {
+/// Rejects every payer but the bucket's owner.
+pub fn check_payer(root: &XmlElement) -> Result<()> {
     match root.named(PAYMENT)?.only(&["Payer"])?.required_text("Payer")?.trim() {
         "BucketOwner" => Ok(()),
         "Requester" => Err(Error::not_implemented("request payment by the requester")),
@@ -50,10 +57,10 @@ pub fn check_payer(root: &Element) -> Result<()> {
 }
 
 /// The outcome of a DELETE.
-pub fn delete(setting: Setting) -> Result<()> {
-    if setting == Setting::Replication { Ok(()) } else { Err(no_such()) }
+pub fn delete(setting: BucketSetting) -> Result<()> {
+    if setting == BucketSetting::Replication { Ok(()) } else { Err(no_such_configuration()) }
 }
 
-fn no_such() -> Error {
+fn no_such_configuration() -> Error {
     Code::NoSuchConfiguration.because("The specified configuration does not exist.")
 }

@@ -1,15 +1,15 @@
-//! The versioning of a bucket. S3's *Suspended* is the store's [`Versioning::Paused`].
+//! The versioning of a bucket. S3's *Suspended* is Cairn's [`Versioning::Paused`].
 
 use crate::{
     Code, Error, Result,
-    xml::{Element, Writer, malformed},
+    xml::{XmlElement, XmlWriter, malformed},
 };
 use model::{Container, Versioning};
 
 const ROOT: &str = "VersioningConfiguration";
 
-/// The versioning that a PUT gives a container. The number of versions that a purge keeps stays.
-pub fn from_xml(root: &Element, container: &Container) -> Result<Versioning> {
+/// The versioning mode that a PUT gives a container. `Enabled` preserves the limit of [`Versioning::Keep`].
+pub fn from_xml(root: &XmlElement, container: &Container) -> Result<Versioning> {
     root.named(ROOT)?.only(&["Status", "MfaDelete", "MFADelete"])?;
     match root.text_of("MfaDelete")?.or(root.text_of("MFADelete")?).map(str::trim) {
         None | Some("Disabled") => {}
@@ -19,17 +19,17 @@ pub fn from_xml(root: &Element, container: &Container) -> Result<Versioning> {
     match (root.text_of("Status")?.map(str::trim), container.versioning) {
         (Some("Enabled"), Versioning::Newest(count)) => {
             Err(Code::InvalidBucketState.because(format!(
-                "The container keeps only the newest {count} versions of each object. To keep all, \
-                 run `cairn container set {} --versioning unlimited`.",
+                "The bucket keeps only the newest {count} versions of each object. To keep \
+                 all, run `cairn bucket set {} --versioning unlimited`.",
                 container.name
             )))
         }
-        (Some("Enabled"), before) if before.keeps_versions() => Ok(before),
+        (Some("Enabled"), current) if current.keeps_versions() => Ok(current),
         (Some("Enabled"), _) => Ok(Versioning::Unlimited),
         (Some("Suspended"), _) if container.lock.is_some() => Err(Code::InvalidBucketState
             .because("The bucket has object lock, so its versioning cannot be suspended.")),
         (Some("Suspended"), Versioning::Disabled) => Err(Code::InvalidBucketState
-            .because("The container forbids overwrites, which suspended versioning would allow.")),
+            .because("The bucket forbids overwrites, which suspended versioning would allow.")),
         (Some("Suspended"), _) => Ok(Versioning::Paused),
         (Some(_), _) => Err(malformed("<Status> must be Enabled or Suspended")),
         (None, _) => Err(Code::IllegalVersioningConfigurationException
@@ -37,10 +37,10 @@ pub fn from_xml(root: &Element, container: &Container) -> Result<Versioning> {
     }
 }
 
-/// The answer to a GET.
+/// The response to a GET.
 pub fn to_xml(versioning: Versioning) -> String {
     let status = if versioning.keeps_versions() { "Enabled" } else { "Suspended" };
-    let mut xml = Writer::new(ROOT);
+    let mut xml = XmlWriter::new(ROOT);
     xml.optional("Status", versioning.has_ids().then_some(status));
     xml.finish()
 }

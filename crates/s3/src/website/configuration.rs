@@ -1,57 +1,59 @@
 //! The setting that makes a bucket a website.
 
 use super::{
-    redirect::{Origin, Redirect, Visit},
-    routing::Rule,
+    redirect::{RedirectOrigin, WebsiteRedirect, WebsiteRequest},
+    routing::RoutingRule,
 };
 use crate::{
     Code, Result,
     query::escape_path,
-    xml::{Element, Writer},
+    xml::{XmlElement, XmlWriter},
 };
 use http::StatusCode;
 use model::ObjectName;
 use serde::{Deserialize, Serialize};
 
-const ELSEWHERE: &str = "RedirectAllRequestsTo";
-const MOST_RULES: usize = 50;
+const REDIRECT_ALL: &str = "RedirectAllRequestsTo";
+const MAX_RULES: usize = 50;
 
-/// The website of a bucket. It has an index document, or redirects all requests.
+/// The website of a bucket. It has an index document, or redirects all requests to `elsewhere`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Configuration {
-    elsewhere: Option<Origin>,
+pub struct WebsiteConfig {
+    elsewhere: Option<RedirectOrigin>,
     index: Option<ObjectName>,
     error: Option<ObjectName>,
-    rules: Vec<Rule>,
+    rules: Vec<RoutingRule>,
 }
 
-impl Configuration {
+impl WebsiteConfig {
     /// Reads the body of PutBucketWebsite.
-    pub fn from_xml(root: &Element) -> Result<Self> {
+    pub fn from_xml(root: &XmlElement) -> Result<Self> {
         root.named("WebsiteConfiguration")?;
-        root.only(&[ELSEWHERE, "IndexDocument", "ErrorDocument", "RoutingRules"])?;
+        root.only(&[REDIRECT_ALL, "IndexDocument", "ErrorDocument", "RoutingRules"])?;
         let site = Self {
-            elsewhere: root.child(ELSEWHERE)?.map(elsewhere).transpose()?,
+            elsewhere: root.child(REDIRECT_ALL)?.map(redirect_all).transpose()?,
             index: document(root, "IndexDocument", "Suffix")?,
             error: document(root, "ErrorDocument", "Key")?,
             rules: root.child("RoutingRules")?.map(rules).transpose()?.unwrap_or_default(),
         };
-        let why = match (&site.elsewhere, &site.index) {
-            (Some(_), _) if root.children.len() > 1 => format!("{ELSEWHERE} must stand alone."),
-            (None, None) => format!("A website needs an IndexDocument, or {ELSEWHERE}."),
+        let reason = match (&site.elsewhere, &site.index) {
+            (Some(_), _) if root.children.len() > 1 => {
+                format!("{REDIRECT_ALL} cannot be combined with other elements.")
+            }
+            (None, None) => format!("A website needs an IndexDocument, or {REDIRECT_ALL}."),
             (_, Some(index)) if index.as_str().contains('/') => {
                 "The Suffix of the IndexDocument cannot have a slash.".to_owned()
             }
             _ => return Ok(site),
         };
-        Err(Code::InvalidArgument.because(why))
+        Err(Code::InvalidArgument.because(reason))
     }
 
-    /// The answer of GetBucketWebsite.
+    /// The response to GetBucketWebsite.
     pub fn to_xml(&self) -> String {
-        let mut xml = Writer::new("WebsiteConfiguration");
+        let mut xml = XmlWriter::new("WebsiteConfiguration");
         if let Some(origin) = &self.elsewhere {
-            xml.element(ELSEWHERE, |xml| origin.write(xml));
+            xml.element(REDIRECT_ALL, |xml| origin.write(xml));
         }
         let documents =
             [("IndexDocument", "Suffix", &self.index), ("ErrorDocument", "Key", &self.error)];
@@ -70,17 +72,21 @@ impl Configuration {
         xml.finish()
     }
 
-    /// The redirect of a visit: before its object is read, or after reading ended with an `error`.
-    pub fn redirect(&self, visit: &Visit, error: Option<StatusCode>) -> Option<Redirect> {
+    /// The redirect for a request: before its object is read, or after the read failed with `error`.
+    pub fn redirect(
+        &self,
+        request: &WebsiteRequest,
+        error: Option<StatusCode>,
+    ) -> Option<WebsiteRedirect> {
         match &self.elsewhere {
             Some(to) => {
-                Some(to.redirect(visit, StatusCode::MOVED_PERMANENTLY, &escape_path(visit.key)))
+                Some(to.redirect(request, StatusCode::MOVED_PERMANENTLY, &escape_path(request.key)))
             }
-            None => self.rules.iter().find_map(|rule| rule.redirect(visit, error)),
+            None => self.rules.iter().find_map(|rule| rule.redirect(request, error)),
         }
     }
 
-    /// The key of the object that is shown for a path: of a directory, its index document.
+    /// The key of the object to serve for a path; for a directory, its index document.
     pub fn page(&self, path: &str) -> String {
         match &self.index {
             Some(index) if path.is_empty() || path.ends_with('/') => format!("{path}{index}"),
@@ -88,27 +94,29 @@ impl Configuration {
         }
     }
 
-    /// The object that is shown in place of a missing or forbidden one.
+    /// The object to serve in place of a missing or forbidden one.
     pub fn error_document(&self) -> Option<&ObjectName> {
         self.error.as_ref()
     }
 }
 
-fn elsewhere(element: &Element) -> Result<Origin> {
+fn redirect_all(element: &XmlElement) -> Result<RedirectOrigin> {
     element.only(&["HostName", "Protocol"])?.required("HostName")?;
-    Origin::read(element)
+    RedirectOrigin::read(element)
 }
 
-fn document(root: &Element, outer: &str, inner: &str) -> Result<Option<ObjectName>> {
+fn document(root: &XmlElement, outer: &str, inner: &str) -> Result<Option<ObjectName>> {
     let Some(element) = root.child(outer)? else { return Ok(None) };
     let key = element.only(&[inner])?.required_text(inner)?.parse().map(Some);
-    key.map_err(|why| Code::InvalidArgument.because(format!("{outer} names no key: {why}.")))
+    key.map_err(|reason| {
+        Code::InvalidArgument.because(format!("{outer} does not have a valid key: {reason}."))
+    })
 }
 
-fn rules(element: &Element) -> Result<Vec<Rule>> {
-    if element.children.len() > MOST_RULES {
-        let text = format!("A website has at most {MOST_RULES} routing rules.");
+fn rules(element: &XmlElement) -> Result<Vec<RoutingRule>> {
+    if element.children.len() > MAX_RULES {
+        let text = format!("A website can have at most {MAX_RULES} routing rules.");
         return Err(Code::InvalidRequest.because(text));
     }
-    element.only(&["RoutingRule"])?.children.iter().map(Rule::read).collect()
+    element.only(&["RoutingRule"])?.children.iter().map(RoutingRule::read).collect()
 }

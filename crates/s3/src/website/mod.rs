@@ -6,5 +6,5 @@ mod routing;
 #[cfg(test)]
 mod tests;
 
-pub use configuration::Configuration;
-pub use redirect::{Redirect, Visit, check_redirect_location};
+pub use configuration::WebsiteConfig;
+pub use redirect::{WebsiteRedirect, WebsiteRequest, check_redirect_location};

@@ -1,10 +1,10 @@
 //! A routing rule: a redirect of the keys with a prefix, or of an error.
 
-use super::redirect::{Origin, Redirect, Visit};
+use super::redirect::{RedirectOrigin, WebsiteRedirect, WebsiteRequest};
 use crate::{
     Code, Result,
     query::escape_path,
-    xml::{Element, Writer},
+    xml::{XmlElement, XmlWriter},
 };
 use http::StatusCode;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
@@ -16,23 +16,26 @@ const STATUS: &str = "HttpRedirectCode";
 const NEW_KEY: &str = "ReplaceKeyWith";
 const NEW_PREFIX: &str = "ReplaceKeyPrefixWith";
 
-/// Replacements keep `#` and `?`: applications of a single page redirect to `#!/`.
-const IN_REPLACEMENTS: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'\\');
+/// The characters that are escaped in a replacement key. `#` and `?` are not: single-page applications redirect to
+/// `#!/`.
+const ESCAPED_IN_REPLACEMENTS: &AsciiSet =
+    &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'\\');
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Rule {
+pub(super) struct RoutingRule {
     prefix: Option<String>,
     error: Option<u16>,
-    origin: Origin,
+    origin: RedirectOrigin,
     status: Option<u16>,
     new_key: Option<String>,
     new_prefix: Option<String>,
 }
 
-impl Rule {
-    pub fn read(element: &Element) -> Result<Self> {
-        let always = Element::default();
-        let condition = element.child("Condition")?.unwrap_or(&always).only(&[PREFIX, ERROR])?;
+impl RoutingRule {
+    pub fn read(element: &XmlElement) -> Result<Self> {
+        let no_condition = XmlElement::default();
+        let condition =
+            element.child("Condition")?.unwrap_or(&no_condition).only(&[PREFIX, ERROR])?;
         let redirect = element.only(&["Condition", "Redirect"])?.required("Redirect")?;
         redirect.only(&["Protocol", "HostName", STATUS, NEW_KEY, NEW_PREFIX])?;
         if redirect.children.is_empty() {
@@ -41,7 +44,7 @@ impl Rule {
         let rule = Self {
             prefix: condition.text_of(PREFIX)?.map(str::to_owned),
             error: condition.value_of(ERROR)?,
-            origin: Origin::read(redirect)?,
+            origin: RedirectOrigin::read(redirect)?,
             status: redirect.value_of(STATUS)?,
             new_key: redirect.text_of(NEW_KEY)?.map(str::to_owned),
             new_prefix: redirect.text_of(NEW_PREFIX)?.map(str::to_owned),
@@ -50,19 +53,19 @@ impl Rule {
     }
 
     fn check(&self) -> Result<()> {
-        let why = if !matches!(self.error, None | Some(400..600)) {
+        let reason = if !matches!(self.error, None | Some(400..600)) {
             format!("{ERROR} must be from 400 to 599.")
         } else if !matches!(self.status, None | Some(301..400)) {
             format!("{STATUS} must be from 301 to 399.")
         } else if self.new_key.is_some() && self.new_prefix.is_some() {
-            format!("A Redirect takes {NEW_KEY} or {NEW_PREFIX}, not both.")
+            format!("A Redirect can have {NEW_KEY} or {NEW_PREFIX}, but not both.")
         } else {
             return Ok(());
         };
-        Err(Code::InvalidRequest.because(why))
+        Err(Code::InvalidRequest.because(reason))
     }
 
-    pub fn write(&self, xml: &mut Writer) {
+    pub fn write(&self, xml: &mut XmlWriter) {
         if self.prefix.is_some() || self.error.is_some() {
             xml.element("Condition", |xml| {
                 xml.optional(ERROR, self.error).optional(PREFIX, self.prefix.as_ref());
@@ -76,18 +79,23 @@ impl Rule {
         });
     }
 
-    pub fn redirect(&self, visit: &Visit, error: Option<StatusCode>) -> Option<Redirect> {
+    pub fn redirect(
+        &self,
+        request: &WebsiteRequest,
+        error: Option<StatusCode>,
+    ) -> Option<WebsiteRedirect> {
         if self.error != error.map(u16::from) {
             return None;
         }
-        let rest = visit.key.strip_prefix(self.prefix.as_deref().unwrap_or_default())?;
-        let replacement = |text: &str| utf8_percent_encode(text, IN_REPLACEMENTS).to_string();
+        let rest = request.key.strip_prefix(self.prefix.as_deref().unwrap_or_default())?;
+        let replacement =
+            |text: &str| utf8_percent_encode(text, ESCAPED_IN_REPLACEMENTS).to_string();
         let path = match (&self.new_key, &self.new_prefix) {
             (Some(key), _) => replacement(key),
             (None, Some(prefix)) => replacement(prefix) + &escape_path(rest),
-            (None, None) => escape_path(visit.key).into_owned(),
+            (None, None) => escape_path(request.key).into_owned(),
         };
         let status = self.status.and_then(|status| StatusCode::from_u16(status).ok());
-        Some(self.origin.redirect(visit, status.unwrap_or(StatusCode::MOVED_PERMANENTLY), &path))
+        Some(self.origin.redirect(request, status.unwrap_or(StatusCode::MOVED_PERMANENTLY), &path))
     }
 }

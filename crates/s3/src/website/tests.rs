@@ -1,16 +1,16 @@
 use super::*;
-use crate::{Code, Result, xml::Element};
+use crate::{Code, Result, xml::XmlElement};
 
 const INDEX: &str = "<IndexDocument><Suffix>index.html</Suffix></IndexDocument>";
-const VISIT: Visit =
-    Visit { protocol: "http", host: "a.test:81", key: "old/a b", query: Some("q") };
+const REQUEST: WebsiteRequest =
+    WebsiteRequest { protocol: "http", host: "a.test:81", key: "old/a b", query: Some("q") };
 
-fn read(inner: &str) -> Result<Configuration> {
+fn read(inner: &str) -> Result<WebsiteConfig> {
     let text = format!("<WebsiteConfiguration>{inner}</WebsiteConfiguration>");
-    Configuration::from_xml(&Element::parse(text.as_bytes())?)
+    WebsiteConfig::from_xml(&XmlElement::parse(text.as_bytes())?)
 }
 
-fn with_redirect(element: &str, text: &str) -> Result<Configuration> {
+fn with_redirect(element: &str, text: &str) -> Result<WebsiteConfig> {
     read(&format!(
         "{INDEX}<RoutingRules><RoutingRule><Condition><KeyPrefixEquals>old</KeyPrefixEquals>\
          </Condition><Redirect><{element}>{text}</{element}></Redirect></RoutingRule></RoutingRules>"
@@ -27,23 +27,25 @@ fn a_rule_replaces_parts_of_the_url() {
         ("ReplaceKeyPrefixWith", "", "/%2Fa%20b?q"),
     ] {
         let site = with_redirect(element, text).unwrap();
-        assert_eq!(site.redirect(&VISIT, None).unwrap().location, location);
-        assert_eq!(site.redirect(&Visit { key: "other", ..VISIT }, None), None);
+        assert_eq!(site.redirect(&REQUEST, None).unwrap().location, location);
+        assert_eq!(site.redirect(&WebsiteRequest { key: "other", ..REQUEST }, None), None);
     }
 }
 
 #[test]
 fn a_visitor_cannot_choose_the_host_of_a_redirect() {
     for (key, location) in [("/b.test", "/%2Fb.test/?q"), ("\\b.test", "/%5Cb.test/?q")] {
-        assert_eq!(Visit { key, ..VISIT }.to_directory().location, location);
+        assert_eq!(WebsiteRequest { key, ..REQUEST }.to_directory().location, location);
     }
 }
 
 #[test]
-fn bad_websites_are_refused() {
+fn bad_websites_are_rejected() {
     let elsewhere = "<RedirectAllRequestsTo><HostName>b.test</HostName></RedirectAllRequestsTo>";
-    let both = format!("{INDEX}{elsewhere}");
-    for inner in ["", &both, &INDEX.replace('.', "/"), &INDEX.replace("index.html", "")] {
+    let index_and_redirect = format!("{INDEX}{elsewhere}");
+    for inner in
+        ["", &index_and_redirect, &INDEX.replace('.', "/"), &INDEX.replace("index.html", "")]
+    {
         assert_eq!(read(inner).unwrap_err().code, Code::InvalidArgument, "{inner}");
     }
     for (element, text) in [
