@@ -1,22 +1,22 @@
-//! Reading by name: an object, the target of a link, or the content that a manifest describes.
+//! Reading by name: an object, the target of a link, or the data that a manifest describes.
 
 use crate::{
+    env::GatewayEnv,
     objects::{
-        content::{Content, Origin},
-        encryption::{ClearText, Key},
-        entry,
+        address::{FullObjectName, VersionAddress},
+        attributes::{entry, media_params::VersionPointer},
+        encryption::{DecryptionKey, PlaintextSource},
         error::Error,
-        flat::Pointer,
         gateway::Gateway,
         large::{
-            dlo::{self, Manifest},
-            link::{self, Link},
-            slo::{self, Large},
+            dlo::{self, DloManifest},
+            slo::{self, SloSummary},
+            symlink::{self, SwiftSymlink},
         },
-        place::{Names, Place},
-        rights::{Action, Rights},
+        readable_data::{DataSource, ReadableData},
+        rights::{CallerRights, RequestedAction},
+        shared::reservation::{LISTING_BYTES, PARSE_FACTOR},
     },
-    seams::Seams,
 };
 use client::{
     AccountName, Client, ContainerName, Object, ObjectEntry, OpenObject, Rules, VersionId, Which,
@@ -26,312 +26,392 @@ use std::sync::Arc;
 
 /// Reads objects for a caller, with that caller's rights.
 #[derive(Clone)]
-pub struct Reader {
-    /// The store.
+pub struct ResolvingReader {
+    /// The client for the cluster.
     pub(super) client: Client,
-    /// The rights of whom a gateway reads for, which itself may read everything. None for a client
-    /// that has the rights of its user: the store sees to those.
-    pub(super) rights: Option<Arc<dyn Rights>>,
-    seams: Seams,
-    /// The gateway that decrypts. Without one, the client library refuses encrypted contents.
+    /// The caller's rights, which are checked here because the gateway itself may read everything. `None` for a
+    /// user's own client, whose rights the metadata nodes enforce.
+    pub(super) rights: Option<Arc<dyn CallerRights>>,
+    env: GatewayEnv,
+    /// The gateway that decrypts. Without one, the client library rejects encrypted objects.
     gateway: Option<Gateway>,
 }
 
-/// The way in which an object is read.
+/// Read options.
 #[derive(Debug, Clone, Copy)]
-pub struct How {
-    /// Whether the bytes are wanted, not only the head.
-    pub body: bool,
-    /// Whether what manifests name is wanted, not the manifests.
-    pub manifests: bool,
-    /// Whether what links lead to is wanted, not the links.
-    pub links: bool,
-    /// Whether also of links that are not static.
-    pub dynamic_links: bool,
-    /// Manifests that led here.
+pub struct ResolveOptions {
+    /// Whether to read the data as well as the metadata.
+    pub read_data: bool,
+    /// Whether to follow manifests.
+    pub follow_manifests: bool,
+    /// Whether to follow symlinks.
+    pub follow_links: bool,
+    /// Whether to follow dynamic symlinks too, and not only static ones.
+    pub follow_dynamic_links: bool,
+    /// The number of manifests followed so far.
     pub depth: u8,
 }
 
-impl Default for How {
+impl Default for ResolveOptions {
     fn default() -> Self {
-        Self { body: true, manifests: true, links: true, dynamic_links: true, depth: 0 }
+        Self {
+            read_data: true,
+            follow_manifests: true,
+            follow_links: true,
+            follow_dynamic_links: true,
+            depth: 0,
+        }
     }
 }
 
-/// The source of an object's content.
+/// Where an object's data comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
-    /// Its own.
+pub enum DataKind {
+    /// The object's own data.
     Plain,
-    /// That of the segments which its manifest names.
-    Static,
-    /// That of the objects whose names begin as its manifest says.
-    Dynamic,
+    /// The segments listed in its manifest.
+    StaticLarge,
+    /// The objects with its manifest's prefix.
+    DynamicLarge,
 }
 
-/// An object itself, opened if its bytes are wanted.
-pub type Looked = (Object, Option<Arc<OpenObject>>);
+/// An object's own record, with its opened data if that was requested.
+pub type ObjectLookup = (Object, Option<Arc<OpenObject>>);
 
-/// An object that was found.
-pub struct Found {
-    /// Where, behind all links.
-    pub names: Names,
-    /// Whether a link led there.
-    pub linked: bool,
-    /// The object there.
+/// The result of resolving an object.
+pub struct ResolvedObject {
+    /// The object's full name, after following symlinks.
+    pub full_name: FullObjectName,
+    /// Whether a symlink was followed.
+    pub via_symlink: bool,
+    /// The metadata of the object with that name.
     pub object: Object,
-    /// The content that is read.
-    pub content: Content,
-    /// Whose content that is.
-    pub kind: Kind,
-    /// The object with its parts, if the content is its own and its bytes are wanted.
+    /// The data to read.
+    pub data: ReadableData,
+    /// Where the data comes from.
+    pub kind: DataKind,
+    /// The opened object, if the data is its own and was requested.
     pub opened: Option<Arc<OpenObject>>,
 }
 
-impl Found {
-    /// Whether the content is the object's own.
+impl ResolvedObject {
+    /// Whether the data is the object's own.
     pub fn is_plain(&self) -> bool {
-        self.kind == Kind::Plain
+        self.kind == DataKind::Plain
     }
 }
 
-impl Reader {
-    /// A reader on behalf of somebody whose `rights` are not the gateway's.
-    pub(super) fn of_gateway(gateway: &Gateway, rules: Rules, rights: Arc<dyn Rights>) -> Self {
-        let (client, seams) = (gateway.client.with_rules(rules), gateway.seams.clone());
-        Self { client, rights: Some(rights), seams, gateway: Some(gateway.clone()) }
+impl ResolvingReader {
+    /// A reader that uses the gateway's client and enforces the caller's `rights`.
+    pub(super) fn of_gateway(
+        gateway: &Gateway,
+        rules: Rules,
+        rights: Arc<dyn CallerRights>,
+    ) -> Self {
+        let (client, env) = (gateway.client.with_rules(rules), gateway.env.clone());
+        Self { client, rights: Some(rights), env, gateway: Some(gateway.clone()) }
     }
 
     /// A reader with the rights of a client's user.
     pub(super) fn of_client(client: &Client) -> Self {
-        let seams = Seams::of_the_cluster(client);
-        Self { client: client.clone(), rights: None, seams, gateway: None }
+        let env = GatewayEnv::with_cluster_time(client);
+        Self { client: client.clone(), rights: None, env, gateway: None }
     }
 
-    /// The clear text of an object. Reading it fails if that takes a key which the reader lacks.
-    pub(super) fn origin(&self, opened: Arc<OpenObject>) -> Box<dyn Origin> {
+    /// The plaintext of an object. Reading fails if the reader lacks the key.
+    pub(super) fn plaintext(&self, opened: Arc<OpenObject>) -> Box<dyn DataSource> {
         match (&self.gateway, opened.object().encryption.clone()) {
             (Some(gateway), Some(sealed)) => {
-                Box::new(ClearText(opened, Key::Sealed(gateway.clone(), sealed)))
+                Box::new(PlaintextSource(opened, DecryptionKey::Sealed(gateway.clone(), sealed)))
             }
             _ => Box::new(opened),
         }
     }
 
-    /// Whether objects of a container may be read.
+    /// Authorizes reading the objects of a container.
     ///
     /// # Errors
-    /// They may not.
-    pub async fn may_read(
+    /// The caller lacks the right.
+    pub async fn authorize_read(
         &self,
         account: &AccountName,
         container: &ContainerName,
     ) -> Result<(), Error> {
-        self.may(account, container, true).await
+        self.authorize(account, container, true).await
     }
 
-    /// Whether the names with a prefix may be listed.
+    /// Authorizes listing the names with a prefix.
     ///
     /// # Errors
-    /// They may not.
-    pub async fn may_list(
+    /// The caller lacks the right.
+    pub async fn authorize_list(
         &self,
         account: &AccountName,
         container: &ContainerName,
         prefix: &str,
     ) -> Result<(), Error> {
-        self.may(account, container, false).await?;
+        self.authorize(account, container, false).await?;
         let Some(rights) = &self.rights else { return Ok(()) };
         rights.permit_prefix(account, container, prefix).await
     }
 
-    async fn may(
+    async fn authorize(
         &self,
         account: &AccountName,
         container: &ContainerName,
-        in_object: bool,
+        targets_object: bool,
     ) -> Result<(), Error> {
         let Some(rights) = &self.rights else { return Ok(()) };
-        let action =
-            Action { method: &Method::GET, account, container: Some(container), in_object };
+        let action = RequestedAction {
+            method: &Method::GET,
+            account,
+            container: Some(container),
+            targets_object,
+        };
         rights.permit(action).await.map(drop)
     }
 
-    /// The object at a place, which the caller may read. The objects that it names are only read if
-    /// the caller may read them too.
+    /// Resolves an object that the caller is authorized to read. Symlink targets and segments are authorized
+    /// separately.
     ///
     /// # Errors
-    /// There is nothing, manifests and links have objects that are not what they were, or the caller
-    /// may not read what a link leads to.
-    pub async fn find(&self, place: Place<'_>, how: How) -> Result<Found, Error> {
-        let looked = self.look_permitted(place, how.body).await?;
-        self.follow(place, looked, how).await
+    /// The object does not exist, a referenced object has changed, or the caller may not read a symlink's target.
+    pub async fn resolve(
+        &self,
+        address: VersionAddress<'_>,
+        options: ResolveOptions,
+    ) -> Result<ResolvedObject, Error> {
+        let lookup = self.look_up_authorized(address, options.read_data).await?;
+        self.follow(address, lookup, options).await
     }
 
-    /// The same, of an object that was looked up already.
+    /// Like `resolve`, for an object that was already looked up.
     pub async fn follow(
         &self,
-        place: Place<'_>,
-        mut looked: Looked,
-        how: How,
-    ) -> Result<Found, Error> {
-        let mut names = place.names();
-        // The entity tags that static links expect of their target.
-        let (mut expected, mut followed) = (Vec::new(), 0);
+        address: VersionAddress<'_>,
+        mut lookup: ObjectLookup,
+        options: ResolveOptions,
+    ) -> Result<ResolvedObject, Error> {
+        let mut full_name = address.full_name();
+        // The ETags that static links expect of their target.
+        let (mut expected, mut links_followed) = (Vec::new(), 0);
         let (object, mut opened) = loop {
-            let told = |error| match followed {
+            let in_context = |error| match links_followed {
                 0 => error,
-                _ => Error::Target(names.clone(), Box::new(error)),
+                _ => Error::Target(full_name.clone(), Box::new(error)),
             };
-            let (object, opened) = looked;
-            let link = Link::of(&object.properties)
-                .filter(|link| how.links && (how.dynamic_links || link.etag.is_some()));
+            let (object, opened) = lookup;
+            let link = SwiftSymlink::of(&object.properties).filter(|link| {
+                options.follow_links && (options.follow_dynamic_links || link.etag.is_some())
+            });
             let Some(link) = link else {
-                link::check(&expected, object.entry.md5).map_err(told)?;
+                symlink::check_target_md5(&expected, object.entry.md5).map_err(in_context)?;
                 break (object, opened);
             };
             match link.etag {
                 Some(etag) => expected.push(etag.to_owned()),
                 None => {
-                    link::check(&expected, object.entry.md5).map_err(told)?;
+                    symlink::check_target_md5(&expected, object.entry.md5).map_err(in_context)?;
                     expected.clear();
                 }
             }
-            if followed == link::MOST {
-                return Err(told(Error::TooManyLinks(link::MOST)));
+            if links_followed == symlink::MAX_DEPTH {
+                return Err(in_context(Error::TooManyLinks(symlink::MAX_DEPTH)));
             }
-            followed += 1;
-            names = link.names(&names.account)?;
-            let of_target = |error| Error::Target(names.clone(), Box::new(error));
-            self.may_read(&names.account, &names.container).await.map_err(of_target)?;
-            looked =
-                Box::pin(self.look_permitted(names.place(), how.body)).await.map_err(of_target)?;
+            links_followed += 1;
+            full_name = link.target_path(&full_name.account)?;
+            let target_error = |error| Error::Target(full_name.clone(), Box::new(error));
+            self.authorize_read(&full_name.account, &full_name.container)
+                .await
+                .map_err(target_error)?;
+            lookup = Box::pin(self.look_up_authorized(full_name.address(), options.read_data))
+                .await
+                .map_err(target_error)?;
         };
-        let large = Large::of(&object).filter(|_| how.manifests);
-        let dynamic = Manifest::of(&object).filter(|_| how.manifests);
-        let (kind, content) = match (large, dynamic) {
-            (Some(large), _) => {
-                let content =
-                    Box::pin(slo::content(self, &names, &object, opened.take(), large, how))
-                        .await?;
-                (Kind::Static, content)
+        let slo_summary = SloSummary::of(&object).filter(|_| options.follow_manifests);
+        let dlo_manifest = DloManifest::of(&object).filter(|_| options.follow_manifests);
+        // A segment's memory was reserved together with its manifest.
+        let reserving = self.gateway.as_ref().filter(|_| options.read_data && options.depth == 0);
+        if let Some(gateway) = &self.gateway
+            && (reserving.is_some() || (options.read_data && options.follow_manifests))
+            && let Some(bytes) = manifest_bytes(&object)
+        {
+            let policy = &object.entry.policy;
+            gateway.reserve_manifest(&full_name.account, policy, options.depth, bytes).await?;
+        }
+        let (kind, data) = match (slo_summary, dlo_manifest) {
+            (Some(slo_summary), _) => {
+                let data = Box::pin(slo::resolve_data(
+                    self,
+                    &full_name,
+                    &object,
+                    opened.take(),
+                    slo_summary,
+                    options,
+                ))
+                .await?;
+                (DataKind::StaticLarge, data)
             }
             (None, Some(manifest)) => {
-                let content =
-                    Box::pin(dlo::content(self, &names.account, &object, manifest, how)).await?;
-                (Kind::Dynamic, content)
+                let data = Box::pin(dlo::resolve_data(
+                    self,
+                    &full_name.account,
+                    &object,
+                    manifest,
+                    options,
+                ))
+                .await?;
+                (DataKind::DynamicLarge, data)
             }
             (None, None) => {
-                (Kind::Plain, itself(&object, opened.clone().map(|opened| self.origin(opened))))
+                let source = opened.clone().map(|opened| match reserving {
+                    Some(gateway) => gateway.with_reservation(
+                        &full_name.account,
+                        &object.entry,
+                        self.plaintext(opened),
+                    ),
+                    None => self.plaintext(opened),
+                });
+                (DataKind::Plain, own_data(&object, source))
             }
         };
-        let opened = opened.filter(|_| kind == Kind::Plain);
-        Ok(Found { names, linked: followed > 0, object, content, kind, opened })
-    }
-
-    async fn look_permitted(&self, place: Place<'_>, body: bool) -> Result<Looked, Error> {
-        let looked = self.look(place, body).await;
-        let is_down =
-            looked.as_ref().is_err_and(|error| error.kind() == client::ErrorKind::Unavailable);
-        if let Some(rights) = self.rights.as_ref().filter(|_| !is_down) {
-            let found = looked.as_ref().ok().map(|(object, _)| object);
-            rights.permit_object(place, found).await?;
-        }
-        looked
-    }
-
-    pub(super) async fn look(&self, place: Place<'_>, body: bool) -> Result<Looked, Error> {
-        Ok(match body {
-            true => {
-                let (object, opened) = Box::pin(self.open(place)).await?;
-                (object, Some(Arc::new(opened)))
-            }
-            false => (self.head(place).await?, None),
+        let opened = opened.filter(|_| kind == DataKind::Plain);
+        Ok(ResolvedObject {
+            full_name,
+            via_symlink: links_followed > 0,
+            object,
+            data,
+            kind,
+            opened,
         })
     }
 
-    /// The head of an object that readers see, if there is one.
-    pub async fn there(&self, place: Place<'_>) -> Result<Option<Object>, Error> {
-        match self.head(place).await {
+    async fn look_up_authorized(
+        &self,
+        address: VersionAddress<'_>,
+        read_data: bool,
+    ) -> Result<ObjectLookup, Error> {
+        let lookup = self.look_up(address, read_data).await;
+        let is_unavailable =
+            lookup.as_ref().is_err_and(|error| error.kind() == client::ErrorKind::Unavailable);
+        if let Some(rights) = self.rights.as_ref().filter(|_| !is_unavailable) {
+            let object_if_found = lookup.as_ref().ok().map(|(object, _)| object);
+            rights.permit_object(address, object_if_found).await?;
+        }
+        lookup
+    }
+
+    pub(super) async fn look_up(
+        &self,
+        address: VersionAddress<'_>,
+        read_data: bool,
+    ) -> Result<ObjectLookup, Error> {
+        Ok(match read_data {
+            true => {
+                let (object, opened) = Box::pin(self.open(address)).await?;
+                (object, Some(Arc::new(opened)))
+            }
+            false => (self.head(address).await?, None),
+        })
+    }
+
+    /// An object's metadata, or `None` if the object is missing or expired.
+    pub async fn head_if_exists(
+        &self,
+        address: VersionAddress<'_>,
+    ) -> Result<Option<Object>, Error> {
+        match self.head(address).await {
             Ok(object) => Ok(Some(object)),
-            Err(error) if error.is_absent() => Ok(None),
+            Err(error) if error.is_not_found() => Ok(None),
             Err(error) => Err(error),
         }
     }
 
-    /// The head of an object.
+    /// An object's metadata.
     ///
     /// # Errors
-    /// There is none, or it has expired.
-    pub async fn head(&self, place: Place<'_>) -> Result<Object, Error> {
-        let show = || self.client.show_object(place.account, place.container, place.object);
-        let object = self.readable(show().which(place.which).await?, place.which)?;
-        match self.pointed(&object.entry) {
+    /// The object does not exist, or has expired.
+    pub async fn head(&self, address: VersionAddress<'_>) -> Result<Object, Error> {
+        let show = || self.client.show_object(address.account, address.container, address.object);
+        let object = self.check_readable(show().which(address.which).await?, address.which)?;
+        match self.pointer_target(&object.entry) {
             Some(current) => Ok(show().which(current).await?),
             None => Ok(object),
         }
     }
 
-    /// An object to be read.
+    /// Opens an object for reading.
     ///
     /// # Errors
-    /// There is none, or it has expired.
-    pub(super) async fn open(&self, place: Place<'_>) -> Result<(Object, OpenObject), Error> {
+    /// The object does not exist, or has expired.
+    pub(super) async fn open(
+        &self,
+        address: VersionAddress<'_>,
+    ) -> Result<(Object, OpenObject), Error> {
         let get = || {
-            let get = self.client.get_object(place.account, place.container, place.object);
+            let get = self.client.get_object(address.account, address.container, address.object);
             if self.gateway.is_some() { get.cipher_text() } else { get }
         };
-        let opened = match get().which(place.which).open().await {
-            // A delete marker cannot be opened, and has an error of its own.
-            Err(error @ client::Error::NoSuchObject(_)) if place.which != Which::Current => {
-                self.head(place).await?;
+        let opened = match get().which(address.which).open().await {
+            // A delete marker cannot be opened. `head` reports it with an error of its own.
+            Err(error @ client::Error::NoSuchObject(_)) if address.which != Which::Current => {
+                self.head(address).await?;
                 return Err(error.into());
             }
             opened => opened?,
         };
-        let object = self.readable(opened.object().clone(), place.which)?;
-        let Some(current) = self.pointed(&object.entry) else { return Ok((object, opened)) };
+        let object = self.check_readable(opened.object().clone(), address.which)?;
+        let Some(current) = self.pointer_target(&object.entry) else { return Ok((object, opened)) };
         let opened = get().which(current).open().await?;
         Ok((opened.object().clone(), opened))
     }
 
-    /// The version that a pointer of the first release names. Gateways are shown no pointers.
-    pub(super) fn pointed(&self, entry: &ObjectEntry) -> Option<Which> {
+    /// The target of a release 0.1 version pointer. Always `None` in a gateway, because the metadata nodes resolve
+    /// pointers for gateways.
+    pub(super) fn pointer_target(&self, entry: &ObjectEntry) -> Option<Which> {
         match self.rights {
             Some(_) => None,
-            None => Pointer::of(entry).map(|pointer| Which::Number(pointer.version)),
+            None => VersionPointer::of(entry).map(|pointer| Which::Number(pointer.version)),
         }
     }
 
-    /// Refuses revisions that readers do not get: delete markers, and versions that have expired.
-    fn readable(&self, mut object: Object, which: Which) -> Result<Object, Error> {
+    /// Rejects delete markers and expired versions.
+    fn check_readable(&self, mut object: Object, which: Which) -> Result<Object, Error> {
         let entry = &mut object.entry;
         if which != Which::Current {
             if entry.marker {
-                return Err(Error::Deleted(entry.id.unwrap_or(VersionId::Null)));
+                return Err(Error::DeleteMarker(entry.id.unwrap_or(VersionId::Null)));
             }
-            if self.pointed(entry).is_some() {
-                return Err(Error::Absent);
+            if self.pointer_target(entry).is_some() {
+                return Err(Error::NotFound);
             }
-            // By its id a version is read whether it is current or not.
+            // A version that is addressed by its ID is readable whether or not it is current.
             entry.current_until = None;
         }
-        match entry::is_over(entry, self.seams.now_seconds()) {
-            true => Err(Error::Absent),
+        match entry::is_expired(entry, self.env.now_seconds()) {
+            true => Err(Error::NotFound),
             false => Ok(object),
         }
     }
 }
 
-/// An object itself as something to be read.
-pub fn itself(object: &Object, origin: Option<Box<dyn Origin>>) -> Content {
-    Content {
+/// The memory needed for a large object's segment list; `None` for other objects.
+fn manifest_bytes(object: &Object) -> Option<u64> {
+    match SloSummary::of(object) {
+        Some(_) => Some(object.entry.size.min(slo::MAX_STORED_BYTES) * PARSE_FACTOR),
+        None => DloManifest::of(object).map(|_| PARSE_FACTOR * LISTING_BYTES),
+    }
+}
+
+/// An object's own data, without following manifests or symlinks.
+pub fn own_data(object: &Object, source: Option<Box<dyn DataSource>>) -> ReadableData {
+    ReadableData {
         size: object.entry.size,
-        open_ended: false,
+        is_open_ended: false,
         etag: entry::md5(&object.entry),
         modified: object.entry.modified,
-        in_parts: true,
-        parts: Vec::new(),
-        origin,
+        supports_multi_range: true,
+        part_ends: Vec::new(),
+        source,
     }
 }

@@ -1,0 +1,140 @@
+//! How much memory requests reserve, and when.
+
+use crate::objects::{
+    error::Error,
+    gateway::Gateway,
+    readable_data::{DataSource, DataStream},
+    shared::reservation::{LISTING_BYTES, UNRESERVED_BYTES},
+};
+use client::{AccountName, ObjectEntry, PolicyName, UserName};
+use futures::{StreamExt, TryStreamExt, stream};
+use std::{ops::Range, sync::Arc, time::Duration};
+
+/// How long a request waits for memory. A burst of fast transfers passes within this time, so clients need not retry.
+const RESERVE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The memory of a transfer's stripes in flight, plus that of the buffers at both ends of its connection to each
+/// volume.
+const STRIPES_BYTES: u64 = 1 << 20;
+const BYTES_PER_CHUNK: u64 = 512 * 1024;
+
+/// The number of chunks per metachunk assumed for an unknown policy: that of EC42.
+const DEFAULT_WIDTH: u64 = 6;
+
+impl Gateway {
+    /// Counts this request against the account of an authenticated user, not against its address.
+    pub(crate) fn set_user(&self, user: &UserName) {
+        if let Some(reservation) = self.reservation.upgrade() {
+            reservation.user.get_or_init(|| user.clone());
+        }
+    }
+
+    /// Grows this request's reservation to `bytes`. `owner` is the account being accessed.
+    ///
+    /// # Errors
+    /// [`Error::SlowDown`] if the sender's share of memory does not free up in time.
+    pub(crate) async fn reserve(
+        &self,
+        owner: Option<&AccountName>,
+        bytes: u64,
+    ) -> Result<(), Error> {
+        self.reserve_at(0, owner, bytes).await
+    }
+
+    /// Reserves the memory of a large object whose manifest needs `bytes`, nested in `depth` other manifests.
+    pub(super) async fn reserve_manifest(
+        &self,
+        owner: &AccountName,
+        policy: &PolicyName,
+        depth: u8,
+        bytes: u64,
+    ) -> Result<(), Error> {
+        // One segment is opened while the previous one streams.
+        let transfers = match depth {
+            0 => 2,
+            // A nested manifest of ordinary size reserves nothing more, so that it cannot fail in the middle of a
+            // response.
+            1 if bytes <= LISTING_BYTES => return Ok(()),
+            _ => 1,
+        };
+        let segments = transfers * self.transfer_bytes(Some(policy)).await;
+        self.reserve_at(depth, Some(owner), bytes + segments).await
+    }
+
+    async fn reserve_at(
+        &self,
+        depth: u8,
+        owner: Option<&AccountName>,
+        bytes: u64,
+    ) -> Result<(), Error> {
+        let Some(reservation) = self.reservation.upgrade() else { return Ok(()) };
+        if reservation.permits.lock().get(&depth).is_some_and(|permit| permit.covers(bytes)) {
+            return Ok(());
+        }
+        // Release the smaller permit first: requests that held theirs while waiting would block each other.
+        reservation.permits.lock().remove(&depth);
+        let permit =
+            self.config.memory.acquire(reservation.tenant(owner), bytes, RESERVE_TIMEOUT).await;
+        let permit = permit.ok_or_else(|| {
+            metrics::counter!("cairn_transfers_refused_total").increment(1);
+            Error::SlowDown
+        })?;
+        reservation.permits.lock().insert(depth, permit);
+        Ok(())
+    }
+
+    /// Reserves the memory of an upload or download of `length` bytes, which may be unknown.
+    pub(super) async fn reserve_transfer(
+        &self,
+        owner: &AccountName,
+        policy: Option<&PolicyName>,
+        length: Option<u64>,
+    ) -> Result<(), Error> {
+        let mut bytes =
+            length.unwrap_or(u64::MAX).saturating_add(UNRESERVED_BYTES).saturating_mul(4);
+        if bytes > STRIPES_BYTES + BYTES_PER_CHUNK {
+            bytes = bytes.min(self.transfer_bytes(policy).await);
+        }
+        self.reserve(Some(owner), bytes).await
+    }
+
+    /// The memory of a long transfer with a policy, or with the default one.
+    async fn transfer_bytes(&self, policy: Option<&PolicyName>) -> u64 {
+        let map = self.map().await.ok();
+        let policy = map.as_ref().and_then(|map| map.choose_policy(policy, None, None).ok());
+        STRIPES_BYTES
+            + BYTES_PER_CHUNK * policy.map_or(DEFAULT_WIDTH, |policy| policy.method.width() as u64)
+    }
+
+    /// Wraps `source` so that each read first reserves its memory.
+    pub(crate) fn with_reservation(
+        &self,
+        owner: &AccountName,
+        entry: &ObjectEntry,
+        source: Box<dyn DataSource>,
+    ) -> Box<dyn DataSource> {
+        if entry.size <= UNRESERVED_BYTES {
+            return source;
+        }
+        let (gateway, owner, policy) = (self.clone(), owner.clone(), entry.policy.clone());
+        Box::new(Arc::new(ReservingSource { gateway, owner, policy, inner: source }))
+    }
+}
+
+struct ReservingSource {
+    gateway: Gateway,
+    owner: AccountName,
+    policy: PolicyName,
+    inner: Box<dyn DataSource>,
+}
+
+impl DataSource for Arc<ReservingSource> {
+    fn read(&self, range: Range<u64>) -> Result<DataStream, Error> {
+        let (this, length) = (self.clone(), range.end - range.start);
+        let opened = async move {
+            this.gateway.reserve_transfer(&this.owner, Some(&this.policy), Some(length)).await?;
+            this.inner.read(range)
+        };
+        Ok(stream::once(opened).try_flatten().boxed())
+    }
+}
