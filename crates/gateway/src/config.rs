@@ -1,125 +1,129 @@
 //! Settings of a gateway.
 
-use crate::http::{outbound::Outbound, tls::Tls};
+use crate::http::{outbound::OutboundNetwork, tls::TlsCertificate};
 use client::AccountName;
 use std::{fmt, num::NonZeroU32, time::Duration};
-use transport::Keys;
+use transport::{Budget, Keys};
 
-/// What an operator may want to be otherwise.
+/// The gateway's configuration.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// What clients are told to use, `https://storage.example.com`; what they used to log in
-    /// otherwise.
+    /// The URL advertised to clients, such as `https://storage.example.com`. Defaults to the URL of their login.
     pub public_url: Option<String>,
-    /// How long a token is good.
+    /// How long a token is valid.
     pub token_lifetime: Duration,
-    /// How long a client may let us wait: for a request and its head, for more of a body, and to
-    /// take more of an answer.
+    /// The timeout for receiving a request's headers, and for each pause in its body.
     pub idle_timeout: Duration,
-    /// Domains below which names of hosts are those of accounts and containers.
+    /// How long a client may stall before it reads more of a response.
+    pub send_timeout: Duration,
+    /// The memory budget for transfers. A chunk server in the same process shares it.
+    pub memory: Budget,
+    /// Domains whose subdomains identify accounts and containers.
     pub storage_domains: Vec<String>,
-    /// Regions under which clients of OpenStack find the storage, beside `ORD`.
+    /// The regions in the OpenStack service catalog, besides `ORD`.
     pub regions: Vec<String>,
-    /// How fast it may be written.
-    pub rates: Rates,
-    /// With what connections are secured, if they are.
-    pub tls: Option<Tls>,
-    /// Where public containers are served and managed, if they are.
-    pub cdn: Option<Cdn>,
-    /// The settings of S3's API.
-    pub s3: S3,
-    /// The settings of the console, if it is served.
-    pub console: Option<Console>,
+    /// Rate limits for writes.
+    pub rates: RateLimits,
+    /// The TLS certificate and key, if TLS is enabled.
+    pub tls: Option<TlsCertificate>,
+    /// The listener for Swift's public containers (CDN), if enabled.
+    pub cdn: Option<CdnConfig>,
+    /// The settings of the S3 API.
+    pub s3: S3Config,
+    /// The settings of the console, if enabled.
+    pub console: Option<ConsoleConfig>,
 }
 
 /// The settings of the console.
 #[derive(Debug, Clone)]
-pub struct Console {
-    /// The URL under which browsers reach it through a proxy.
+pub struct ConsoleConfig {
+    /// The console's public URL, if it is behind a proxy.
     pub public_url: Option<String>,
-    /// The port at which this gateway serves S3.
+    /// This gateway's S3 port.
     pub s3_port: Option<u16>,
-    /// The port at which it serves Swift.
+    /// This gateway's Swift port.
     pub swift_port: Option<u16>,
-    /// The cluster's keys. The console signs cookies, and makes tokens of its users.
+    /// The cluster's keys, with which the console signs cookies and mints tokens for its users.
     pub keys: Keys,
 }
 
-/// The settings of S3's API.
+/// The settings of the S3 API.
 #[derive(Debug, Clone)]
-pub struct S3 {
-    /// The URL under which clients reach it through a proxy. With `https` their requests count as
-    /// secured.
+pub struct S3Config {
+    /// The public URL, if the gateway is behind a proxy. With `https`, requests count as sent over TLS.
     pub public_url: Option<String>,
-    /// The region of all buckets. Requests may be signed for any.
+    /// The region of all buckets. Requests may be signed for any region.
     pub region: String,
-    /// Domains below which the name of a host is that of a bucket.
+    /// Whether CreateBucket is rejected if it specifies another region.
+    pub enforces_region: bool,
+    /// Domains for virtual-hosted-style bucket addressing.
     pub domains: Vec<String>,
-    /// The same for websites.
+    /// Domains whose subdomains address bucket websites.
     pub website_domains: Vec<String>,
-    /// Whether new buckets block public access and have no access lists, as at AWS since 2023.
+    /// Whether new buckets block public access and have ACLs disabled, as at AWS since 2023.
     pub private_buckets: bool,
-    /// The receivers that buckets can name for their notifications.
-    pub webhooks: Vec<Webhook>,
-    /// The network over which they are reached.
-    pub outbound: Outbound,
-    /// The length of a day in lifecycle rules. A shorter one is for trying rules out.
+    /// The webhooks that bucket notifications can use.
+    pub webhooks: Vec<WebhookConfig>,
+    /// The network for connecting to webhooks.
+    pub outbound: OutboundNetwork,
+    /// The length of a day in lifecycle rules. Shorten it to test rules.
     pub lifecycle_day: Duration,
-    /// The fewest bytes of every part but the last: 5 MiB, except in a simulation.
-    pub least_part_bytes: u64,
+    /// The minimum size of every part but the last: 5 MiB, except in a simulation.
+    pub min_part_bytes: u64,
 }
 
 /// A receiver of notifications.
 #[derive(Clone)]
-pub struct Webhook {
-    /// Buckets name it as `arn:cairn:sqs:::NAME`.
+pub struct WebhookConfig {
+    /// Buckets refer to the webhook as `arn:cairn:sqs:::NAME_ESCAPES`.
     pub name: String,
-    /// Events are posted there, by `http` or `https`.
+    /// The `http` or `https` URL to which events are posted.
     pub url: http::Uri,
     /// The key of the HMAC over each body.
     pub secret: String,
-    /// The accounts whose buckets may name it.
+    /// The accounts whose buckets may use this webhook.
     pub accounts: Vec<AccountName>,
 }
 
-/// The URL may hold a token, so it is left out like the secret.
-impl fmt::Debug for Webhook {
+/// Prints only the name, because the URL may hold a token, and the secret must not be logged.
+impl fmt::Debug for WebhookConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Webhook").field("name", &self.name).finish_non_exhaustive()
+        f.debug_struct("WebhookConfig").field("name", &self.name).finish_non_exhaustive()
     }
 }
 
-impl Default for S3 {
+impl Default for S3Config {
     fn default() -> Self {
         Self {
             public_url: None,
             region: "us-east-1".to_owned(),
+            enforces_region: false,
             domains: Vec::new(),
             website_domains: Vec::new(),
             private_buckets: false,
             webhooks: Vec::new(),
-            outbound: Outbound::default(),
+            outbound: OutboundNetwork::default(),
             lifecycle_day: Duration::from_secs(24 * 3600),
-            least_part_bytes: s3::object::completion::LEAST_PART_BYTES,
+            min_part_bytes: s3::object::completion::MIN_PART_BYTES,
         }
     }
 }
 
-/// How fast may be written, each a second; as fast as it goes otherwise.
+/// Write rate limits, per second. `None` means unlimited.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Rates {
-    /// Containers of an account, made and removed.
+pub struct RateLimits {
+    /// Container creations and deletions per account.
     pub containers: Option<NonZeroU32>,
-    /// Objects of a container, written and removed.
+    /// Object writes and deletions per container.
     pub objects: Option<NonZeroU32>,
 }
 
-/// Where public containers are served and managed.
+/// The listener for Swift's public containers (CDN).
 #[derive(Debug, Clone)]
-pub struct Cdn {
-    /// The port it listens on, which clients are told with the host they came to.
+pub struct CdnConfig {
+    /// The listening port, advertised together with the host that the client connected to.
     pub port: u16,
-    /// What they are told instead.
+    /// The URL to advertise in place of that host and port.
     pub public_url: Option<String>,
 }
 
@@ -129,13 +133,16 @@ impl Default for Config {
             public_url: None,
             token_lifetime: Duration::from_secs(24 * 3600),
             idle_timeout: Duration::from_secs(60),
+            // `curl --limit-rate` reads about 10 MB in a burst, and then sleeps until its average is below the limit.
+            send_timeout: Duration::from_secs(15 * 60),
+            memory: Budget::new(1 << 30),
             storage_domains: Vec::new(),
-            // What OpenStack's installers call the only one.
+            // The default region name of OpenStack's installers.
             regions: vec!["RegionOne".to_owned()],
-            rates: Rates::default(),
+            rates: RateLimits::default(),
             tls: None,
             cdn: None,
-            s3: S3::default(),
+            s3: S3Config::default(),
             console: None,
         }
     }

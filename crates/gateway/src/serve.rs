@@ -1,87 +1,104 @@
-//! Which protocol a listener speaks.
+//! Serves a listener with one of the gateway's APIs.
 
 use crate::{
     console,
     http::{
-        front::Front,
         headers,
-        server::{self, Connection, Settings},
+        request_info::RequestInfo,
+        server::{self, ClientConnection, ListenerSettings},
         time,
     },
-    objects::gateway::Gateway,
+    objects::{gateway::Gateway, shared::reservation::MemoryReservation},
     s3, swift,
 };
 use boxed::boxed;
+use http_body::Body;
 use std::{future::Future, time::Duration};
 use transport::Listener;
 
 /// The API that a listener serves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Face {
-    /// Swift's API.
+pub enum ListenerKind {
+    /// The Swift API.
     Swift,
-    /// Public containers, and their settings.
+    /// Swift's public containers, and their management.
     Cdn,
-    /// S3's API.
+    /// The S3 API.
     S3,
-    /// The websites of buckets.
+    /// Bucket websites.
     Website,
-    /// The pages for browsers.
+    /// The web console.
     Console,
 }
 
-/// [`serve`] without generics, so that this crate compiles the gateway and not its caller.
+/// [`serve`] without generics, so that the gateway's code is compiled in this crate rather than in the caller's.
 #[boxed]
 pub async fn serve_tcp(
     gateway: Gateway,
-    face: Face,
+    kind: ListenerKind,
     listener: tokio::net::TcpListener,
     shutdown: futures::future::BoxFuture<'static, ()>,
-    drain: Duration,
+    drain_timeout: Duration,
 ) {
-    serve(gateway, face, listener, shutdown, drain).await;
+    serve(gateway, kind, listener, shutdown, drain_timeout).await;
 }
 
-/// Serves everyone who connects until `shutdown` is ready, as [`transport::accept`] does.
+/// Serves connections until `shutdown` completes, as [`transport::accept`] does.
 pub async fn serve(
     gateway: Gateway,
-    face: Face,
-    listener: impl Listener<Io: Connection>,
+    kind: ListenerKind,
+    listener: impl Listener<Io: ClientConnection>,
     shutdown: impl Future<Output = ()>,
-    drain: Duration,
+    drain_timeout: Duration,
 ) {
     let config = &gateway.config;
-    let settings = Settings {
-        public_url: match face {
-            Face::Swift => config.public_url.clone(),
-            Face::Cdn => config.cdn.as_ref().and_then(|cdn| cdn.public_url.clone()),
-            Face::S3 => config.s3.public_url.clone(),
-            Face::Website => None,
-            Face::Console => config.console.as_ref().and_then(|it| it.public_url.clone()),
+    let settings = ListenerSettings {
+        public_url: match kind {
+            ListenerKind::Swift => config.public_url.clone(),
+            ListenerKind::Cdn => config.cdn.as_ref().and_then(|cdn| cdn.public_url.clone()),
+            ListenerKind::S3 => config.s3.public_url.clone(),
+            ListenerKind::Website => None,
+            ListenerKind::Console => {
+                config.console.as_ref().and_then(|console| console.public_url.clone())
+            }
         },
-        // boto3 would show the metadata `color` as `Color`.
-        title_case: matches!(face, Face::Swift | Face::Cdn),
+        // Only Swift uses title case. With S3, boto3 would show the metadata `color` as `Color`.
+        title_case: matches!(kind, ListenerKind::Swift | ListenerKind::Cdn),
         tls: config.tls.clone(),
         idle_timeout: config.idle_timeout,
-        seams: gateway.seams.clone(),
+        send_timeout: config.send_timeout,
+        env: gateway.env.clone(),
     };
-    let memory = console::Memory::default();
-    let answer = move |front: Front, request| {
-        let gateway = gateway.traced(&front.transaction);
-        let memory = memory.clone();
+    let console_state = console::ConsoleState::default();
+    let handler = move |info: RequestInfo, request| {
+        let reservation = MemoryReservation::new(info.remote);
+        let gateway = gateway.for_request(&info.transaction_id, &reservation);
+        let console_state = console_state.clone();
         async move {
-            let mut response = match face {
-                Face::Swift => Box::pin(swift::route::answer(&gateway, &front, request)).await,
-                Face::Cdn => Box::pin(swift::web::cdn::answer(&gateway, &front, request)).await,
-                Face::S3 => Box::pin(s3::serve::answer(&gateway, &front, request)).await,
-                Face::Website => Box::pin(s3::site::answer(&gateway, &front, request)).await,
-                Face::Console => Box::pin(console::answer(&gateway, memory, &front, request)).await,
+            let mut response = match kind {
+                ListenerKind::Swift => {
+                    Box::pin(swift::route::handle(&gateway, &info, request)).await
+                }
+                ListenerKind::Cdn => {
+                    Box::pin(swift::web::cdn::handle(&gateway, &info, request)).await
+                }
+                ListenerKind::S3 => Box::pin(s3::serve::handle(&gateway, &info, request)).await,
+                ListenerKind::Website => {
+                    Box::pin(s3::website::handle(&gateway, &info, request)).await
+                }
+                ListenerKind::Console => {
+                    Box::pin(console::handle(&gateway, console_state, &info, request)).await
+                }
             };
-            // Hyper would take the system's clock.
-            let date = time::http_seconds(gateway.seams.now_seconds());
+            // Set the date here, because hyper would use the system clock instead of the injected one.
+            let date = time::format_http_seconds(gateway.env.now_seconds());
             headers::set(response.headers_mut(), "date", &date);
-            response
+            // A streaming body may reserve memory later.
+            match reservation.is_held() || response.body().size_hint().exact().is_none() {
+                true => response.map(|body| transport::guarded_body(body, reservation)),
+                false => response,
+            }
         }
     };
-    server::serve(settings, listener, answer, shutdown, drain).await;
+    server::serve(settings, listener, handler, shutdown, drain_timeout).await;
 }

@@ -1,15 +1,16 @@
-//! The line of every request in the access log, and its place in the metrics.
+//! The access log and per-request metrics.
 
 use crate::http::{
-    front::Front,
     linger::RequestBody,
-    meters::{Kind, Meters},
+    request_info::RequestInfo,
+    request_metrics::{RequestLabels, RequestMetrics},
 };
 use bytes::Bytes;
 use client::{AccessKeyId, AccountName, ContainerName};
-use http::{Method, Request, Response, StatusCode};
+use http::{Method, Request, Response, StatusCode, header::CONTENT_LENGTH};
 use http_body::{Body as HttpBody, Frame, SizeHint};
 use http_body_util::BodyExt;
+use percent_encoding::{CONTROLS, utf8_percent_encode};
 use std::{
     net::IpAddr,
     pin::Pin,
@@ -18,85 +19,92 @@ use std::{
 use tokio::time::Instant;
 use transport::{Body, BoxError};
 
-/// More about a request of S3, for the log and the metrics. Its answer carries it as an extension.
+/// Details of an S3 request for the log and the metrics, carried as an extension of its response.
 #[derive(Debug, Clone, Default)]
-pub struct Details {
-    /// The operation, if the request names one.
+pub struct LogDetails {
+    /// The operation, if the request was routed to one.
     pub operation: Option<&'static str>,
     /// The bucket.
     pub bucket: Option<ContainerName>,
     /// The account of the bucket.
     pub account: Option<AccountName>,
-    /// The key that signed it.
+    /// The access key that signed the request.
     pub key: Option<AccessKeyId>,
-    /// The code of its refusal.
+    /// The S3 error code.
     pub error: Option<&'static str>,
 }
 
-/// Answers a request by `answer`, and takes note of it.
-pub async fn noted<F>(
-    meters: Meters,
-    front: Front,
+/// Calls `handler`, and records the request in the access log and the metrics.
+pub async fn with_access_log<F>(
+    metrics: RequestMetrics,
+    info: RequestInfo,
     request: Request<RequestBody>,
-    answer: impl FnOnce(Front, Request<RequestBody>) -> F,
+    handler: impl FnOnce(RequestInfo, Request<RequestBody>) -> F,
 ) -> Response<Body>
 where
     F: Future<Output = Response<Body>>,
 {
-    let mut note = Note {
-        meters,
+    let mut record = AccessLogRecord {
+        metrics,
         method: request.method().clone(),
         path: request.uri().path().to_owned(),
-        remote: front.remote,
-        transaction: front.transaction.clone(),
+        remote: info.remote,
+        transaction: info.transaction_id.clone(),
         status: StatusCode::OK,
         started: Instant::now(),
-        first: None,
+        first_byte: None,
         bytes: 0,
-        whole: false,
+        complete: false,
         details: None,
     };
-    let (mut parts, body) = answer(front, request).await.into_parts();
-    // Nobody asks for a body that is not to be sent.
-    note.whole = body.is_end_stream() || note.method == Method::HEAD;
-    note.details = parts.extensions.remove();
-    note.status = parts.status;
-    Response::from_parts(parts, Noted { body, note }.boxed_unsync())
+    let (mut parts, body) = handler(info, request).await.into_parts();
+    // Hyper never polls an empty body, or that of a HEAD response.
+    record.complete = body.is_end_stream() || record.method == Method::HEAD;
+    record.details = parts.extensions.remove();
+    record.status = parts.status;
+    let length =
+        parts.headers.get(CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse().ok());
+    Response::from_parts(parts, LoggedBody { body, length, record }.boxed_unsync())
 }
 
-/// The record of a request, logged when the last byte of its answer has gone or cannot go any more.
-struct Note {
-    meters: Meters,
+/// A request's log record, written when the response is fully sent or aborted.
+struct AccessLogRecord {
+    metrics: RequestMetrics,
     method: Method,
     path: String,
     remote: IpAddr,
     transaction: String,
     status: StatusCode,
     started: Instant,
-    first: Option<Instant>,
+    first_byte: Option<Instant>,
     bytes: u64,
-    whole: bool,
-    details: Option<Details>,
+    complete: bool,
+    details: Option<LogDetails>,
 }
 
-impl Drop for Note {
+impl Drop for AccessLogRecord {
     fn drop(&mut self) {
         let total = self.started.elapsed();
-        let first = self.first.map_or(total, |first| first - self.started);
+        let first = self.first_byte.map_or(total, |first| first - self.started);
         let operation = self.details.as_ref().map(|details| details.operation.unwrap_or("other"));
-        self.meters.count(Kind::new(&self.method, operation, self.status), total, self.bytes);
+        self.metrics.record(
+            RequestLabels::new(&self.method, operation, self.status),
+            total,
+            self.bytes,
+        );
         let details = self.details.take().unwrap_or_default();
         tracing::info!(
             target: "access",
             transaction = %self.transaction,
             remote = %self.remote,
             method = %self.method,
-            path = %self.path,
+            // Clients can send unescaped non-ASCII characters, including terminal control codes.
+            path = %utf8_percent_encode(&self.path, CONTROLS),
             status = self.status.as_u16(),
             bytes = self.bytes,
             first_us = first.as_micros() as u64,
             total_us = total.as_micros() as u64,
-            whole = self.whole,
+            whole = self.complete,
             operation = details.operation,
             bucket = details.bucket.as_ref().map(ContainerName::as_str),
             account = details.account.as_ref().map(AccountName::as_str),
@@ -106,13 +114,15 @@ impl Drop for Note {
     }
 }
 
-/// A body that is taken note of.
-struct Noted {
+/// A response body that counts its bytes for the log.
+struct LoggedBody {
     body: Body,
-    note: Note,
+    /// The declared length. Hyper stops polling a body after this many bytes.
+    length: Option<u64>,
+    record: AccessLogRecord,
 }
 
-impl HttpBody for Noted {
+impl HttpBody for LoggedBody {
     type Data = Bytes;
     type Error = BoxError;
 
@@ -123,12 +133,13 @@ impl HttpBody for Noted {
         let frame = ready!(Pin::new(&mut self.body).poll_frame(cx));
         match &frame {
             Some(Ok(frame)) => {
-                self.note.first.get_or_insert_with(Instant::now);
-                self.note.bytes += frame.data_ref().map_or(0, |data| data.len() as u64);
-                self.note.whole = self.body.is_end_stream();
+                self.record.first_byte.get_or_insert_with(Instant::now);
+                self.record.bytes += frame.data_ref().map_or(0, |data| data.len() as u64);
+                self.record.complete =
+                    self.body.is_end_stream() || self.length == Some(self.record.bytes);
             }
             Some(Err(_)) => {}
-            None => self.note.whole = true,
+            None => self.record.complete = true,
         }
         Poll::Ready(frame)
     }

@@ -1,4 +1,4 @@
-//! The body of a request, bounded in time and, where it is read as a whole, in size.
+//! Request bodies, with an idle timeout, and with a size limit when buffered.
 
 use crate::http::linger::RequestBody;
 use bytes::{Bytes, BytesMut};
@@ -8,58 +8,58 @@ use http_body_util::BodyStream;
 use parking_lot::Mutex;
 use std::{pin::Pin, time::Duration};
 
-/// The reason for which the body of a request ended early, inside an I/O error.
+/// Why a request body could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum BodyError {
-    /// Nothing came for too long.
-    #[error("the body of the request did not come in time")]
+    /// The idle timeout elapsed.
+    #[error("timed out waiting for the request body")]
     Timeout,
-    /// The client went away, or sent what is no HTTP.
-    #[error("the body of the request broke off")]
+    /// The client disconnected, or sent invalid HTTP.
+    #[error("the request body was cut off")]
     Broken(#[source] hyper::Error),
-    /// More came than is allowed.
-    #[error("the body of the request is too large")]
+    /// The body exceeds the size limit.
+    #[error("the request body is too large")]
     TooLarge,
 }
 
 /// The body of a request.
-pub struct Payload {
+pub struct RequestPayload {
     body: Option<RequestBody>,
-    /// Bytes that take the place of the body.
-    made: Mutex<Option<Frames>>,
-    idle: Duration,
+    /// A stream that the gateway supplies in place of the client's body.
+    synthetic: Mutex<Option<BodyFrames>>,
+    idle_timeout: Duration,
 }
 
-/// Bytes as they come.
-pub type Frames = Pin<Box<dyn Stream<Item = Result<Bytes, BodyError>> + Send>>;
+/// A stream of body bytes.
+pub type BodyFrames = Pin<Box<dyn Stream<Item = Result<Bytes, BodyError>> + Send>>;
 
-impl Payload {
-    /// A body that must not stop for longer than `idle`.
-    pub fn new(body: RequestBody, idle: Duration) -> Self {
-        Self { body: Some(body), made: Mutex::default(), idle }
+impl RequestPayload {
+    /// A body that fails if no data arrives for `idle_timeout`.
+    pub fn new(body: RequestBody, idle_timeout: Duration) -> Self {
+        Self { body: Some(body), synthetic: Mutex::default(), idle_timeout }
     }
 
     /// No body.
     pub fn none() -> Self {
-        Self { body: None, made: Mutex::default(), idle: Duration::ZERO }
+        Self { body: None, synthetic: Mutex::default(), idle_timeout: Duration::ZERO }
     }
 
-    /// A body that the gateway made of another one.
-    pub fn made(frames: Frames) -> Self {
-        Self { made: Mutex::new(Some(frames)), ..Self::none() }
+    /// A body that the gateway supplies itself, such as one file of a form.
+    pub fn from_stream(frames: BodyFrames) -> Self {
+        Self { synthetic: Mutex::new(Some(frames)), ..Self::none() }
     }
 
-    /// The bytes as they come.
-    pub fn frames(&mut self) -> Frames {
-        if let Some(made) = self.made.get_mut().take() {
-            return made;
+    /// Takes the body as a stream.
+    pub fn frames(&mut self) -> BodyFrames {
+        if let Some(synthetic) = self.synthetic.get_mut().take() {
+            return synthetic;
         }
         let Some(body) = self.body.take() else { return Box::pin(futures::stream::empty()) };
-        let idle = self.idle;
+        let idle_timeout = self.idle_timeout;
         let frames = BodyStream::new(body);
         let next = move |mut frames: BodyStream<RequestBody>| async move {
             loop {
-                let item = match tokio::time::timeout(idle, frames.next()).await {
+                let item = match tokio::time::timeout(idle_timeout, frames.next()).await {
                     Err(_) => Err(BodyError::Timeout),
                     Ok(None) => return None,
                     Ok(Some(Err(error))) => Err(BodyError::Broken(error)),
@@ -72,7 +72,7 @@ impl Payload {
                 return Some((item, frames));
             }
         };
-        // A stream that is read again after its end stays at its end.
+        // Fused, so that polling after the end is safe.
         Box::pin(futures::stream::unfold(frames, next).fuse())
     }
 
@@ -81,10 +81,10 @@ impl Payload {
         Source::stream(self.frames())
     }
 
-    /// Whether it is over before a byte of it came.
+    /// Whether the body is empty. Consumes the body.
     ///
     /// # Errors
-    /// It does not come.
+    /// Reading fails or times out.
     pub async fn is_empty(&mut self) -> Result<bool, BodyError> {
         let mut frames = self.frames();
         while let Some(bytes) = frames.next().await {
@@ -95,20 +95,20 @@ impl Payload {
         Ok(true)
     }
 
-    /// The whole body, which must not be larger than `most` bytes.
+    /// Buffers the whole body, up to `max` bytes.
     ///
     /// # Errors
-    /// It is larger, or does not come.
-    pub async fn collect(&mut self, most: usize) -> Result<Bytes, BodyError> {
+    /// The body is larger, or reading fails or times out.
+    pub async fn collect(&mut self, max: usize) -> Result<Bytes, BodyError> {
         let mut frames = self.frames();
-        let mut all = BytesMut::new();
+        let mut buffer = BytesMut::new();
         while let Some(bytes) = frames.next().await {
             let bytes = bytes?;
-            if all.len() + bytes.len() > most {
+            if buffer.len() + bytes.len() > max {
                 return Err(BodyError::TooLarge);
             }
-            all.extend_from_slice(&bytes);
+            buffer.extend_from_slice(&bytes);
         }
-        Ok(all.freeze())
+        Ok(buffer.freeze())
     }
 }

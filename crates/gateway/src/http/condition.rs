@@ -4,28 +4,32 @@ use crate::http::time;
 use http::{HeaderMap, HeaderName, StatusCode, header};
 use std::borrow::Cow;
 
-/// Whether an entity tag is one of a list, or the list is a star.
+/// Whether a list of ETags contains `etag` or `*`.
 fn matches(list: &str, etag: &str) -> bool {
-    list.split(',').map(str::trim).any(|one| {
-        let one = one.strip_prefix("W/").unwrap_or(one);
-        one == "*" || one.trim_matches('"') == etag
+    list.split(',').map(str::trim).any(|item| {
+        let item = item.strip_prefix("W/").unwrap_or(item);
+        item == "*" || item.trim_matches('"') == etag
     })
 }
 
-/// A header, which is no tag and no date where it is no text.
+/// A header as lossy UTF-8, so that invalid text matches no ETag or date.
 fn text(headers: &HeaderMap, name: HeaderName) -> Option<Cow<'_, str>> {
     headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()))
 }
 
-/// Whether a request is only for something that is there, whatever it is: `If-Match: *`.
-pub fn wants_any(headers: &HeaderMap) -> bool {
+/// Whether the request has `If-Match: *`.
+pub fn requires_existence(headers: &HeaderMap) -> bool {
     let list = text(headers, header::IF_MATCH);
-    list.is_some_and(|list| list.split(',').any(|one| one.trim() == "*"))
+    list.is_some_and(|list| list.split(',').any(|item| item.trim() == "*"))
 }
 
-/// What the conditions of a GET or HEAD make of it, if they do not hold: 304 or 412. `modified`
-/// and `now` are in seconds since 1970.
-pub fn outcome(headers: &HeaderMap, etag: &str, modified: u64, now: u64) -> Option<StatusCode> {
+/// Returns 304 or 412 if a precondition of a GET or HEAD fails. `modified` and `now` are in seconds since 1970.
+pub fn failed_precondition(
+    headers: &HeaderMap,
+    etag: &str,
+    modified: u64,
+    now: u64,
+) -> Option<StatusCode> {
     let text = |name| text(headers, name);
     if let Some(list) = text(header::IF_MATCH)
         && !matches(&list, etag)
@@ -38,8 +42,8 @@ pub fn outcome(headers: &HeaderMap, etag: &str, modified: u64, now: u64) -> Opti
         return Some(StatusCode::NOT_MODIFIED);
     }
     let date = |name| text(name).and_then(|text| time::parse_http(&text));
-    // While log time is ahead of the clocks, objects are dated ahead. They were changed in the past
-    // all the same. The second more is for `modified`, which is rounded up.
+    // While the Raft log's time is ahead of the clocks, objects have future timestamps although they were changed in
+    // the past. The extra second allows for `modified` being rounded up.
     let is_dated_ahead = |since| since >= now && modified > now + 1;
     if let Some(since) = date(header::IF_UNMODIFIED_SINCE)
         && modified > since
@@ -56,8 +60,8 @@ pub fn outcome(headers: &HeaderMap, etag: &str, modified: u64, now: u64) -> Opti
     None
 }
 
-/// Whether an `If-Range` lets ranges stand.
-pub fn ranges_stand(headers: &HeaderMap, etag: &str, modified: u64) -> bool {
+/// Whether `If-Range` is absent or matches, so that `Range` applies.
+pub fn range_applies(headers: &HeaderMap, etag: &str, modified: u64) -> bool {
     let Some(value) = text(headers, header::IF_RANGE) else { return true };
     match time::parse_http(&value) {
         Some(since) => modified <= since,
@@ -72,10 +76,10 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn conditions_are_those_of_http() {
+    fn conditions_follow_http() {
         let at = 1_000_000_000;
-        let date = |seconds| time::http_seconds(seconds);
-        let table: [(header::HeaderName, String, Option<u16>); 14] = [
+        let date = |seconds| time::format_http_seconds(seconds);
+        let cases: [(header::HeaderName, String, Option<u16>); 14] = [
             (header::IF_MATCH, "abc".into(), None),
             (header::IF_MATCH, "\"x\", \"abc\"".into(), None),
             (header::IF_MATCH, "*".into(), None),
@@ -91,33 +95,36 @@ mod tests {
             (header::IF_UNMODIFIED_SINCE, "nonsense".into(), None),
             (header::RANGE, "bytes=0-1".into(), None),
         ];
-        for (name, value, expected) in table {
+        for (name, value, expected) in cases {
             let mut headers = HeaderMap::new();
             headers.insert(&name, HeaderValue::from_str(&value).unwrap());
-            let status = outcome(&headers, "abc", at, at).map(|status| status.as_u16());
+            let status = failed_precondition(&headers, "abc", at, at).map(|status| status.as_u16());
             assert_eq!(status, expected, "{name}: {value}");
         }
         let mut headers = HeaderMap::new();
         headers.insert(header::IF_MATCH, HeaderValue::from_bytes(b"\xff").unwrap());
-        assert_eq!(outcome(&headers, "abc", at, at), Some(StatusCode::PRECONDITION_FAILED));
+        assert_eq!(
+            failed_precondition(&headers, "abc", at, at),
+            Some(StatusCode::PRECONDITION_FAILED)
+        );
         let mut headers = HeaderMap::new();
-        assert!(ranges_stand(&headers, "abc", at));
-        for (value, stand) in
+        assert!(range_applies(&headers, "abc", at));
+        for (value, applies) in
             [("\"abc\"".into(), true), ("x".into(), false), (date(at), true), (date(at - 1), false)]
         {
             headers.insert(header::IF_RANGE, HeaderValue::from_str(&value).unwrap());
-            assert_eq!(ranges_stand(&headers, "abc", at), stand, "{value}");
+            assert_eq!(range_applies(&headers, "abc", at), applies, "{value}");
         }
     }
 
     #[test]
-    fn an_object_that_is_dated_ahead_is_unmodified_since_now() {
+    fn future_dated_object_counts_as_unmodified_since_now() {
         let now = 1_000_000_000;
         let status = |modified, since| {
             let mut headers = HeaderMap::new();
-            let value = HeaderValue::from_str(&time::http_seconds(since)).unwrap();
+            let value = HeaderValue::from_str(&time::format_http_seconds(since)).unwrap();
             headers.insert(header::IF_UNMODIFIED_SINCE, value);
-            outcome(&headers, "abc", modified, now).map(|status| status.as_u16())
+            failed_precondition(&headers, "abc", modified, now).map(|status| status.as_u16())
         };
         let ahead = now + 7200;
         for (modified, since, expected) in [
@@ -132,18 +139,18 @@ mod tests {
     }
 
     #[test]
-    fn a_star_wants_anything_that_is_there() {
+    fn if_match_star_requires_existence() {
         for (value, expected) in [("*", true), ("\"a\", *", true), ("\"*\"", false), ("a", false)] {
             let mut headers = HeaderMap::new();
-            assert!(!wants_any(&headers));
+            assert!(!requires_existence(&headers));
             headers.insert(header::IF_MATCH, HeaderValue::from_static(value));
-            assert_eq!(wants_any(&headers), expected, "{value}");
+            assert_eq!(requires_existence(&headers), expected, "{value}");
         }
     }
 
     proptest! {
         #[test]
-        fn no_condition_does_harm(
+        fn arbitrary_conditions_do_not_panic(
             name in prop::sample::select(vec![
                 header::IF_MATCH,
                 header::IF_NONE_MATCH,
@@ -159,12 +166,12 @@ mod tests {
             if let Ok(value) = HeaderValue::from_bytes(&value) {
                 headers.insert(name, value);
             }
-            let _ = outcome(&headers, "abc", modified, now);
-            let _ = ranges_stand(&headers, "abc", modified);
+            let _ = failed_precondition(&headers, "abc", modified, now);
+            let _ = range_applies(&headers, "abc", modified);
         }
 
         #[test]
-        fn a_tag_is_found_wherever_it_stands(
+        fn etag_is_found_anywhere_in_a_list(
             before in "((W/)?\"[a-z]{0,3}\" ?, ?){0,3}",
             weak in "(W/)?",
             after in "( ?, ?[a-z]{0,3}){0,3}",

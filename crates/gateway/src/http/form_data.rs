@@ -1,150 +1,150 @@
-//! Reading `multipart/form-data` as it comes (RFC 7578, RFC 2046). No I/O.
+//! A streaming parser for `multipart/form-data` (RFC 7578, RFC 2046). No I/O.
 
 use bytes::{Buf, Bytes, BytesMut};
 
-/// The longest boundary, as RFC 2046 has it.
-const BOUNDARY_BYTES: usize = 70;
+/// The maximum boundary length, from RFC 2046.
+const MAX_BOUNDARY_BYTES: usize = 70;
 
-/// The most bytes of one part's headers.
-const HEAD_BYTES: usize = 16 * 1024;
+/// The maximum size of one part's headers.
+const MAX_HEADER_BYTES: usize = 16 * 1024;
 
-/// What comes next of a form.
+/// A parser event.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Event {
-    /// A part begins. Names of headers are in small letters.
+pub enum FormEvent {
+    /// The start of a part, with its headers. Their names are lowercase.
     Part(Vec<(String, String)>),
-    /// Bytes of it.
+    /// Data of the current part.
     Data(Bytes),
-    /// It ends.
+    /// The end of the current part.
     PartEnd,
-    /// The form ends. What comes behind it is nothing.
+    /// The end of the form. Later bytes are ignored.
     End,
-    /// More must be pushed first.
-    More,
+    /// The parser needs more input.
+    NeedInput,
 }
 
-/// What is no form.
+/// A parse error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum Malformed {
-    /// It does not begin with its boundary.
+pub enum FormError {
+    /// The form does not start with its boundary.
     #[error("invalid starting boundary")]
-    Start,
-    /// Something in it is not as it must be.
+    InvalidStart,
+    /// The form's syntax is invalid.
     #[error("the form is malformed")]
-    Form,
+    Malformed,
 }
 
-enum At {
+enum FormState {
     /// Before the first boundary.
     Start,
-    /// Behind a boundary.
+    /// After a boundary.
     Boundary,
-    Head,
+    Headers,
     Data,
     End,
 }
 
-/// A form that is read.
-pub struct Form {
-    /// A line's end, two dashes and the boundary.
+/// The parser state.
+pub struct FormParser {
+    /// CRLF, two dashes and the boundary.
     delimiter: Vec<u8>,
     pending: BytesMut,
-    at: At,
+    state: FormState,
 }
 
-impl Form {
-    /// A form with this boundary, if it can be one.
+impl FormParser {
+    /// Creates a parser; `None` if the boundary is empty or too long.
     pub fn new(boundary: &str) -> Option<Self> {
-        let fits = (1..=BOUNDARY_BYTES).contains(&boundary.len());
+        let is_valid = (1..=MAX_BOUNDARY_BYTES).contains(&boundary.len());
         let delimiter = format!("\r\n--{boundary}").into_bytes();
-        fits.then(|| Self { delimiter, pending: BytesMut::new(), at: At::Start })
+        is_valid.then(|| Self { delimiter, pending: BytesMut::new(), state: FormState::Start })
     }
 
     /// Adds bytes.
     pub fn push(&mut self, bytes: &[u8]) {
-        if !matches!(self.at, At::End) {
+        if !matches!(self.state, FormState::End) {
             self.pending.extend_from_slice(bytes);
         }
     }
 
-    /// What comes next.
+    /// Returns the next event.
     ///
     /// # Errors
-    /// This is no form.
-    pub fn next(&mut self) -> Result<Event, Malformed> {
+    /// The form is malformed.
+    pub fn next(&mut self) -> Result<FormEvent, FormError> {
         loop {
-            match self.at {
-                At::Start => {
+            match self.state {
+                FormState::Start => {
                     let first = &self.delimiter[2..];
-                    let there = self.pending.len().min(first.len());
-                    if self.pending[..there] != first[..there] {
-                        return Err(Malformed::Start);
+                    let available = self.pending.len().min(first.len());
+                    if self.pending[..available] != first[..available] {
+                        return Err(FormError::InvalidStart);
                     }
-                    if there < first.len() {
-                        return Ok(Event::More);
+                    if available < first.len() {
+                        return Ok(FormEvent::NeedInput);
                     }
-                    self.pending.advance(there);
-                    self.at = At::Boundary;
+                    self.pending.advance(available);
+                    self.state = FormState::Boundary;
                 }
-                At::Boundary => match self.pending.get(..2) {
-                    None => return Ok(Event::More),
+                FormState::Boundary => match self.pending.get(..2) {
+                    None => return Ok(FormEvent::NeedInput),
                     Some(b"\r\n") => {
-                        // The line's end stays: it is the empty line of a part without headers.
-                        self.at = At::Head;
+                        // Keep the CRLF: in a part without headers, it is half of the terminating empty line.
+                        self.state = FormState::Headers;
                     }
-                    Some(b"--") => self.at = At::End,
-                    Some(_) => return Err(Malformed::Form),
+                    Some(b"--") => self.state = FormState::End,
+                    Some(_) => return Err(FormError::Malformed),
                 },
-                At::Head => {
-                    let allowed = &self.pending[..self.pending.len().min(HEAD_BYTES)];
+                FormState::Headers => {
+                    let allowed = &self.pending[..self.pending.len().min(MAX_HEADER_BYTES)];
                     let Some(end) = find(allowed, b"\r\n\r\n") else {
-                        return match self.pending.len() > HEAD_BYTES {
-                            true => Err(Malformed::Form),
-                            false => Ok(Event::More),
+                        return match self.pending.len() > MAX_HEADER_BYTES {
+                            true => Err(FormError::Malformed),
+                            false => Ok(FormEvent::NeedInput),
                         };
                     };
-                    let head = head(&self.pending[..end])?;
-                    // The last line's end may begin the delimiter of a part without bytes.
+                    let headers = parse_headers(&self.pending[..end])?;
+                    // The last CRLF may start the delimiter of an empty part.
                     self.pending.advance(end + 2);
-                    self.at = At::Data;
+                    self.state = FormState::Data;
                     self.skip_line()?;
-                    return Ok(Event::Part(head));
+                    return Ok(FormEvent::Part(headers));
                 }
-                At::Data => {
+                FormState::Data => {
                     if let Some(at) = find(&self.pending, &self.delimiter) {
                         if at > 0 {
-                            return Ok(Event::Data(self.pending.split_to(at).freeze()));
+                            return Ok(FormEvent::Data(self.pending.split_to(at).freeze()));
                         }
                         self.pending.advance(self.delimiter.len());
-                        self.at = At::Boundary;
-                        return Ok(Event::PartEnd);
+                        self.state = FormState::Boundary;
+                        return Ok(FormEvent::PartEnd);
                     }
-                    // What may be the beginning of the delimiter waits for the rest.
+                    // Hold back a suffix that may be the start of the delimiter.
                     let keep = (0..self.delimiter.len().min(self.pending.len() + 1))
                         .rev()
                         .find(|n| self.pending.ends_with(&self.delimiter[..*n]))
                         .unwrap_or(0);
                     return Ok(match self.pending.len() - keep {
-                        0 => Event::More,
-                        sure => Event::Data(self.pending.split_to(sure).freeze()),
+                        0 => FormEvent::NeedInput,
+                        length => FormEvent::Data(self.pending.split_to(length).freeze()),
                     });
                 }
-                At::End => {
+                FormState::End => {
                     self.pending.clear();
-                    return Ok(Event::End);
+                    return Ok(FormEvent::End);
                 }
             }
         }
     }
 
-    /// Takes the end of the headers' last line.
-    fn skip_line(&mut self) -> Result<(), Malformed> {
+    /// Consumes the CRLF that ends the headers.
+    fn skip_line(&mut self) -> Result<(), FormError> {
         match self.pending.get(..2) {
             Some(b"\r\n") => {
                 self.pending.advance(2);
                 Ok(())
             }
-            _ => Err(Malformed::Form),
+            _ => Err(FormError::Malformed),
         }
     }
 }
@@ -162,26 +162,26 @@ fn find(haystack: &[u8], needle: &[u8]) -> Option<usize> {
     None
 }
 
-fn head(bytes: &[u8]) -> Result<Vec<(String, String)>, Malformed> {
-    let text = std::str::from_utf8(bytes).map_err(|_| Malformed::Form)?;
+fn parse_headers(bytes: &[u8]) -> Result<Vec<(String, String)>, FormError> {
+    let text = std::str::from_utf8(bytes).map_err(|_| FormError::Malformed)?;
     let mut headers = Vec::new();
     for line in text.split("\r\n").filter(|line| !line.is_empty()) {
-        let (name, value) = line.split_once(':').ok_or(Malformed::Form)?;
+        let (name, value) = line.split_once(':').ok_or(FormError::Malformed)?;
         headers.push((name.trim().to_ascii_lowercase(), value.trim().to_owned()));
     }
     Ok(headers)
 }
 
-/// A header's value and its parameters, `form-data; name="a"`. Names are in small letters.
+/// Parses a header value with parameters, such as `form-data; name="a"`. Names are lowercased.
 pub fn parameters(value: &str) -> (String, Vec<(String, String)>) {
     let (main, mut rest) = value.split_once(';').unwrap_or((value, ""));
     let mut parameters = Vec::new();
     while let Some((name, after)) = rest.split_once('=') {
         let name = name.trim().trim_start_matches(';').trim().to_ascii_lowercase();
         let after = after.trim_start();
-        let (value, left) = match after.strip_prefix('"') {
+        let (value, remainder) = match after.strip_prefix('"') {
             Some(quoted) => {
-                // Browsers escape quotation marks as %22; a backslash before one is older.
+                // Browsers escape quotation marks as %22; older clients use a backslash.
                 let mut end = quoted.len();
                 let mut escaped = false;
                 for (at, c) in quoted.char_indices() {
@@ -194,12 +194,12 @@ pub fn parameters(value: &str) -> (String, Vec<(String, String)>) {
                 (quoted[..end].replace("\\\"", "\""), quoted.get(end + 1..).unwrap_or(""))
             }
             None => {
-                let (value, left) = after.split_once(';').unwrap_or((after, ""));
-                (value.trim().to_owned(), left)
+                let (value, remainder) = after.split_once(';').unwrap_or((after, ""));
+                (value.trim().to_owned(), remainder)
             }
         };
         parameters.push((name, value));
-        rest = left;
+        rest = remainder;
     }
     (main.trim().to_ascii_lowercase(), parameters)
 }
@@ -209,61 +209,62 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    /// Reads a form that comes in pieces of these lengths, again and again.
-    fn read(form: &[u8], pieces: &[usize]) -> Result<Vec<(String, Vec<u8>)>, Malformed> {
-        let mut reader = Form::new("bound").unwrap();
+    /// Parses a form that arrives in pieces, cycling through these lengths.
+    fn read(form: &[u8], pieces: &[usize]) -> Result<Vec<(String, Vec<u8>)>, FormError> {
+        let mut reader = FormParser::new("bound").unwrap();
         let (mut parts, mut rest, mut pieces) = (Vec::new(), form, pieces.iter().cycle());
         loop {
             match reader.next()? {
-                Event::Part(head) => parts.push((format!("{head:?}"), Vec::new())),
-                Event::Data(bytes) => {
+                FormEvent::Part(headers) => parts.push((format!("{headers:?}"), Vec::new())),
+                FormEvent::Data(bytes) => {
                     assert!(!bytes.is_empty());
                     parts.last_mut().unwrap().1.extend_from_slice(&bytes);
                 }
-                Event::PartEnd => {}
-                Event::End => return Ok(parts),
-                Event::More if rest.is_empty() => return Err(Malformed::Form),
-                Event::More => {
-                    let (piece, left) = rest.split_at((*pieces.next().unwrap()).min(rest.len()));
+                FormEvent::PartEnd => {}
+                FormEvent::End => return Ok(parts),
+                FormEvent::NeedInput if rest.is_empty() => return Err(FormError::Malformed),
+                FormEvent::NeedInput => {
+                    let (piece, remainder) =
+                        rest.split_at((*pieces.next().unwrap()).min(rest.len()));
                     reader.push(piece);
-                    rest = left;
+                    rest = remainder;
                 }
             }
         }
     }
 
     #[test]
-    fn long_headers_are_refused_also_if_they_come_at_once() {
-        let form = format!("--bound\r\na: {}\r\n\r\n\r\n--bound--", "b".repeat(HEAD_BYTES));
-        assert_eq!(read(form.as_bytes(), &[form.len()]), Err(Malformed::Form));
+    fn long_headers_are_rejected_even_in_one_piece() {
+        let form = format!("--bound\r\na: {}\r\n\r\n\r\n--bound--", "b".repeat(MAX_HEADER_BYTES));
+        assert_eq!(read(form.as_bytes(), &[form.len()]), Err(FormError::Malformed));
     }
 
     proptest! {
         #[test]
-        fn a_form_is_read_whatever_pieces_it_comes_in(
+        fn parsing_is_independent_of_piece_boundaries(
             contents in prop::collection::vec(
                 prop::collection::vec(prop::sample::select(b"\r\n-bound \0x".to_vec()), 0..40),
                 0..4,
             ),
             pieces in prop::collection::vec(1usize..20, 1..6),
         ) {
-            let has = |content: &Vec<u8>| find(content, b"\r\n--bound").is_some()
-                || content.starts_with(b"--bound");
-            prop_assume!(!contents.iter().any(has));
+            let contains_boundary = |data: &Vec<u8>| find(data, b"\r\n--bound").is_some()
+                || data.starts_with(b"--bound");
+            prop_assume!(!contents.iter().any(contains_boundary));
             let mut form = b"--bound".to_vec();
-            for content in &contents {
+            for data in &contents {
                 form.extend_from_slice(b"\r\nA: b\r\n\r\n");
-                form.extend_from_slice(content);
+                form.extend_from_slice(data);
                 form.extend_from_slice(b"\r\n--bound");
             }
             form.extend_from_slice(b"--\r\n");
             let parts = read(&form, &pieces).unwrap();
-            let read: Vec<_> = parts.into_iter().map(|(_, content)| content).collect();
+            let read: Vec<_> = parts.into_iter().map(|(_, data)| data).collect();
             prop_assert_eq!(read, contents);
         }
 
         #[test]
-        fn nothing_is_too_strange(
+        fn arbitrary_input_does_not_panic(
             form in prop::collection::vec(prop::sample::select(b"\r\n-bound:\0x".to_vec()), 0..200),
             pieces in prop::collection::vec(1usize..20, 1..6),
         ) {
@@ -273,19 +274,19 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_form_is_refused() {
-        assert_eq!(read(b"x", &[1]), Err(Malformed::Start));
-        assert_eq!(read(b"--bounx", &[100]), Err(Malformed::Start));
-        assert_eq!(read(b"--boundx", &[100]), Err(Malformed::Form));
-        assert_eq!(read(b"--bound\r\nno colon\r\n\r\n", &[100]), Err(Malformed::Form));
-        let endless = [b"--bound\r\n".as_slice(), &vec![b'x'; HEAD_BYTES + 1]].concat();
-        assert_eq!(read(&endless, &[1000]), Err(Malformed::Form));
+    fn malformed_forms_are_rejected() {
+        assert_eq!(read(b"x", &[1]), Err(FormError::InvalidStart));
+        assert_eq!(read(b"--bounx", &[100]), Err(FormError::InvalidStart));
+        assert_eq!(read(b"--boundx", &[100]), Err(FormError::Malformed));
+        assert_eq!(read(b"--bound\r\nno colon\r\n\r\n", &[100]), Err(FormError::Malformed));
+        let endless = [b"--bound\r\n".as_slice(), &vec![b'x'; MAX_HEADER_BYTES + 1]].concat();
+        assert_eq!(read(&endless, &[1000]), Err(FormError::Malformed));
         assert_eq!(read(b"--bound--", &[3]), Ok(vec![]));
-        assert!(Form::new("").is_none() && Form::new(&"x".repeat(71)).is_none());
+        assert!(FormParser::new("").is_none() && FormParser::new(&"x".repeat(71)).is_none());
     }
 
     #[test]
-    fn parameters_are_taken_apart() {
+    fn parameters_are_parsed() {
         let pairs = |value: &str| {
             let (main, pairs) = parameters(value);
             format!("{main} {pairs:?}")
@@ -305,7 +306,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn parameters_come_back(pairs in prop::collection::vec(("[a-z]{1,5}", "[^\\\\]{0,12}"), 0..4)) {
+        fn parameters_round_trip(pairs in prop::collection::vec(("[a-z]{1,5}", "[^\\\\]{0,12}"), 0..4)) {
             let mut header = "form-data".to_owned();
             for (name, value) in &pairs {
                 header.push_str(&format!("; {name}=\"{}\"", value.replace('"', "\\\"")));
@@ -314,7 +315,7 @@ mod tests {
         }
 
         #[test]
-        fn no_header_does_harm(header in "\\PC{0,30}|[a;=\"\\\\ ]{0,20}") {
+        fn arbitrary_headers_do_not_panic(header in "\\PC{0,30}|[a;=\"\\\\ ]{0,20}") {
             let _ = parameters(&header);
         }
     }

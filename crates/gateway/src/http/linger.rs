@@ -1,11 +1,10 @@
-//! Answers that are given before the request has come to its end.
+//! Lingering close, for responses sent before the request body was read.
 //!
-//! Many clients send a whole body before they read the answer. Closing a socket with unread bytes
-//! in it resets the connection, and such a client then finds an error instead of the status. So
-//! what is left of a small body is read, and the connection goes on. With a larger one the answer
-//! says that the connection closes, and [`close`] closes it slowly: it ends its own direction, then
-//! drops the rest of the body until the client has ended as well. Requests that the parser of HTTP
-//! refuses end in the same way: nobody knows how much of them is still to come.
+//! Many clients send the whole body before they read the response. Closing a socket with unread bytes resets
+//! the connection, and such a client then sees an error instead of the status. So a small remainder is read,
+//! and the connection is kept. With a larger one, the response has `Connection: close`, and [`close`] shuts down
+//! the write side, then discards input until the client closes too. Requests that the HTTP parser rejects are
+//! handled the same way, since their remaining length is unknown.
 
 use bytes::Bytes;
 use http::{HeaderValue, Request, Response, header};
@@ -13,7 +12,8 @@ use http_body::{Body as HttpBody, Frame, SizeHint};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use std::{
-    future::Future,
+    cell::RefCell,
+    future::{Future, poll_fn},
     io,
     pin::Pin,
     sync::{
@@ -24,74 +24,76 @@ use std::{
     time::Duration,
 };
 use tokio::{
-    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf},
+    io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf},
     sync::oneshot,
     time::timeout,
 };
 use transport::Body;
 
-/// The largest rest of a body that is read to keep the connection.
-const SMALL_BYTES: u64 = 64 * 1024;
+/// The largest remainder of a body that is read and discarded (drained) to keep the connection open.
+const MAX_DRAIN_BYTES: u64 = 64 * 1024;
 
-/// How long reading it may take; the answer waits for it.
-const SMALL_TIME: Duration = Duration::from_secs(1);
+/// The timeout for draining that remainder, which delays the response.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The most bytes that a closed connection drops. One request may bring 5 GiB: a client that sends
-/// more learns from the answer that it is too much, and a body without an end is cut off. A smaller
-/// bound would spare no traffic, since the client can repeat its request.
-const DROPPED_BYTES: u64 = 64 << 30;
+/// The maximum number of bytes discarded while closing. It is above the request limit of 5 GiB, so a client that
+/// exceeds that limit still receives the error, while an endless body is cut off. A lower bound would save no traffic,
+/// since the client can repeat its request.
+const MAX_DISCARD_BYTES: u64 = 64 << 30;
 
-/// Bytes dropped at once.
-const BUFFER_BYTES: usize = 64 * 1024;
+thread_local! {
+    /// A shared discard buffer, so that thousands of rejected uploads do not need one each.
+    static DISCARD_BUFFER: RefCell<Vec<u8>> = RefCell::new(vec![0; 64 * 1024]);
+}
 
 /// Whether the client of a connection may still be sending a body that nobody reads. A connection
 /// and its requests share it.
 #[derive(Clone, Default)]
-pub struct Unread(Arc<AtomicBool>);
+pub struct UnreadFlag(Arc<AtomicBool>);
 
-impl Unread {
+impl UnreadFlag {
     fn set(&self) {
         self.0.store(true, Ordering::Release);
     }
 
-    /// Whether a request of the connection was answered before its end.
+    /// Whether a response was sent before its request was fully read.
     pub fn get(&self) -> bool {
         self.0.load(Ordering::Acquire)
     }
 }
 
-/// The body of a request. If it is dropped before its end, its rest goes back to [`answer`].
+/// The body of a request. If it is dropped before its end, the remainder is passed back to [`handle`].
 pub struct RequestBody {
-    /// None once it has ended.
+    /// `None` once the body has ended.
     incoming: Option<Incoming>,
-    /// Whether the client waits for `100 Continue` and was not told to go on.
-    is_held: bool,
-    back: Option<oneshot::Sender<Incoming>>,
-    unread: Unread,
+    /// Whether the client is still waiting for `100 Continue`.
+    awaits_continue: bool,
+    return_to: Option<oneshot::Sender<Incoming>>,
+    unread: UnreadFlag,
 }
 
-/// Answers a request with `serve`, and sees to what that leaves of the request's body.
-pub async fn answer<F>(
+/// Handles a request with `serve`, then drains the unread body or marks the connection for closing.
+pub async fn handle<F>(
     request: Request<Incoming>,
-    unread: Unread,
+    unread: UnreadFlag,
     serve: impl FnOnce(Request<RequestBody>) -> F,
 ) -> Response<Body>
 where
     F: Future<Output = Response<Body>>,
 {
-    let (back, mut rest) = oneshot::channel();
-    let is_held = request.headers().contains_key(header::EXPECT);
+    let (return_to, mut rest) = oneshot::channel();
+    let awaits_continue = request.headers().contains_key(header::EXPECT);
     let body = |incoming| RequestBody {
         incoming: Some(incoming),
-        is_held,
-        back: Some(back),
+        awaits_continue,
+        return_to: Some(return_to),
         unread: unread.clone(),
     };
     let mut response = serve(request.map(body)).await;
-    // A body that is dropped from here on is not taken back.
+    // A body that is dropped after this point cannot be drained.
     rest.close();
     if let Ok(rest) = rest.try_recv()
-        && !read_small(rest).await
+        && !drain_small(rest).await
     {
         unread.set();
     }
@@ -101,16 +103,16 @@ where
     response
 }
 
-/// Reads what is left of a body, if that is little and comes soon.
-async fn read_small(mut body: Incoming) -> bool {
-    if body.size_hint().exact().is_none_or(|left| left > SMALL_BYTES) {
+/// Drains a small remainder of a body within the timeout, and returns whether that succeeded.
+async fn drain_small(mut body: Incoming) -> bool {
+    if body.size_hint().exact().is_none_or(|left| left > MAX_DRAIN_BYTES) {
         return false;
     }
     let read = async {
         while let Some(Ok(_)) = body.frame().await {}
         body.is_end_stream()
     };
-    timeout(SMALL_TIME, read).await.unwrap_or(false)
+    timeout(DRAIN_TIMEOUT, read).await.unwrap_or(false)
 }
 
 impl HttpBody for RequestBody {
@@ -123,8 +125,8 @@ impl HttpBody for RequestBody {
     ) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
         let Some(incoming) = &mut self.incoming else { return Poll::Ready(None) };
         let frame = Pin::new(incoming).poll_frame(cx);
-        // Asking for it has the client told to go on.
-        self.is_held = false;
+        // Polling the body makes hyper send `100 Continue`.
+        self.awaits_continue = false;
         let frame = ready!(frame);
         match &frame {
             Some(Ok(_)) => {}
@@ -149,44 +151,44 @@ impl HttpBody for RequestBody {
 impl Drop for RequestBody {
     fn drop(&mut self) {
         let Some(rest) = self.incoming.take().filter(|body| !body.is_end_stream()) else { return };
-        let back = self.back.take().filter(|_| !self.is_held);
-        // Nobody takes it back once the request is answered.
-        if back.is_none_or(|back| back.send(rest).is_err()) {
+        let return_to = self.return_to.take().filter(|_| !self.awaits_continue);
+        // After the response, the remainder can no longer be drained.
+        if return_to.is_none_or(|return_to| return_to.send(rest).is_err()) {
             self.unread.set();
         }
     }
 }
 
-/// A stream on loan. Dropping it gives the stream back, so that it can still be closed with
-/// [`close`] after hyper, which keeps a connection until it ends, has dropped it.
-pub struct Lent<S> {
-    /// None once it is given back.
+/// A borrowed stream. Hyper owns a connection until it ends; dropping this wrapper returns the stream, so that it can
+/// still be closed with [`close`].
+pub struct LentStream<S> {
+    /// `None` once the stream was returned.
     stream: Option<S>,
-    back: Option<oneshot::Sender<S>>,
+    return_to: Option<oneshot::Sender<S>>,
 }
 
-/// Lends a stream, which comes back through the receiver.
-pub fn lend<S>(stream: S) -> (Lent<S>, oneshot::Receiver<S>) {
-    let (back, returned) = oneshot::channel();
-    (Lent { stream: Some(stream), back: Some(back) }, returned)
+/// Wraps a stream. The receiver gets it when the wrapper is dropped.
+pub fn lend<S>(stream: S) -> (LentStream<S>, oneshot::Receiver<S>) {
+    let (return_to, returned) = oneshot::channel();
+    (LentStream { stream: Some(stream), return_to: Some(return_to) }, returned)
 }
 
-impl<S: Unpin> Lent<S> {
+impl<S: Unpin> LentStream<S> {
     fn stream(&mut self) -> Pin<&mut S> {
-        Pin::new(self.stream.as_mut().expect("only dropping the loan takes the stream"))
+        Pin::new(self.stream.as_mut().expect("the stream is present until the wrapper is dropped"))
     }
 }
 
-impl<S> Drop for Lent<S> {
+impl<S> Drop for LentStream<S> {
     fn drop(&mut self) {
-        if let (Some(stream), Some(back)) = (self.stream.take(), self.back.take()) {
-            // If nobody wants it back, this closes it.
-            let _ = back.send(stream);
+        if let (Some(stream), Some(return_to)) = (self.stream.take(), self.return_to.take()) {
+            // If the receiver is gone, this closes the stream.
+            let _ = return_to.send(stream);
         }
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Lent<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for LentStream<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -196,7 +198,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Lent<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Lent<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for LentStream<S> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -226,16 +228,21 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Lent<S> {
     }
 }
 
-/// Closes a connection whose client may still be sending: ends our direction, then drops all that
-/// comes until the client ends its own, or sends nothing for `silence`, or has sent
-/// [`DROPPED_BYTES`].
-pub async fn close(mut stream: impl AsyncRead + AsyncWrite + Unpin, silence: Duration) {
-    // After an answer hyper has done so already. Doing it again changes nothing.
+/// Closes a connection whose client may still be sending: shuts down the write side, then discards input until the
+/// client closes, is idle for `idle_timeout`, or has sent [`MAX_DISCARD_BYTES`].
+pub async fn close(mut stream: impl AsyncRead + AsyncWrite + Unpin, idle_timeout: Duration) {
+    // Hyper has already shut down the write side if it sent a response. Repeating that is harmless.
     let _ = stream.shutdown().await;
-    let mut bytes = vec![0; BUFFER_BYTES];
-    let mut left = DROPPED_BYTES;
+    let mut discard = |cx: &mut Context<'_>| {
+        DISCARD_BUFFER.with_borrow_mut(|bytes| {
+            let mut buffer = ReadBuf::new(bytes);
+            let read = Pin::new(&mut stream).poll_read(cx, &mut buffer);
+            read.map_ok(|()| buffer.filled().len())
+        })
+    };
+    let mut left = MAX_DISCARD_BYTES;
     while left > 0
-        && let Ok(Ok(count @ 1..)) = timeout(silence, stream.read(&mut bytes)).await
+        && let Ok(Ok(count @ 1..)) = timeout(idle_timeout, poll_fn(&mut discard)).await
     {
         left = left.saturating_sub(count as u64);
     }
@@ -245,49 +252,49 @@ pub async fn close(mut stream: impl AsyncRead + AsyncWrite + Unpin, silence: Dur
 mod tests {
     use super::*;
     use tokio::{
-        io::{duplex, join, sink},
+        io::{AsyncReadExt, duplex, join, sink},
         time::{Instant, sleep},
     };
 
-    const SILENCE: Duration = Duration::from_secs(60);
+    const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
     #[tokio::test(start_paused = true)]
-    async fn a_client_reads_the_answer_however_long_it_sends_before() {
+    async fn client_receives_the_response_after_a_long_upload() {
         let (server, mut client) = duplex(1000);
         let (mut lent, returned) = lend(server);
         let server = async {
             lent.write_all(b"no").await.unwrap();
             drop(lent);
-            close(returned.await.unwrap(), SILENCE).await;
+            close(returned.await.unwrap(), IDLE_TIMEOUT).await;
         };
         let client = async {
             for _ in 0..100 {
                 client.write_all(&[0; 10_000]).await.unwrap();
-                sleep(SILENCE / 2).await;
+                sleep(IDLE_TIMEOUT / 2).await;
             }
-            let mut answer = Vec::new();
-            client.read_to_end(&mut answer).await.unwrap();
+            let mut response = Vec::new();
+            client.read_to_end(&mut response).await.unwrap();
             drop(client);
-            answer
+            response
         };
         let started = Instant::now();
-        let ((), answer) = tokio::join!(server, client);
-        assert_eq!(answer, b"no");
-        assert_eq!(started.elapsed(), SILENCE * 50, "the connection ends with the client");
+        let ((), response) = tokio::join!(server, client);
+        assert_eq!(response, b"no");
+        assert_eq!(started.elapsed(), IDLE_TIMEOUT * 50, "the connection ends with the client");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_silent_client_keeps_no_connection() {
+    async fn idle_client_is_disconnected() {
         let (server, _client) = duplex(1000);
         let started = Instant::now();
-        close(server, SILENCE).await;
-        assert_eq!(started.elapsed(), SILENCE);
+        close(server, IDLE_TIMEOUT).await;
+        assert_eq!(started.elapsed(), IDLE_TIMEOUT);
     }
 
-    /// A client that sends without an end, and how much of it was read.
-    struct Endless<'a>(&'a mut u64);
+    /// A client that sends forever, with the number of bytes read from it.
+    struct EndlessClient<'a>(&'a mut u64);
 
-    impl AsyncRead for Endless<'_> {
+    impl AsyncRead for EndlessClient<'_> {
         fn poll_read(
             mut self: Pin<&mut Self>,
             _cx: &mut Context<'_>,
@@ -301,9 +308,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_body_without_an_end_is_cut_off() {
+    async fn endless_body_is_cut_off() {
         let mut read = 0;
-        close(join(Endless(&mut read), sink()), SILENCE).await;
-        assert_eq!(read, DROPPED_BYTES);
+        close(join(EndlessClient(&mut read), sink()), IDLE_TIMEOUT).await;
+        assert_eq!(read, MAX_DISCARD_BYTES);
     }
 }

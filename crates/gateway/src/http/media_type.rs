@@ -1,18 +1,17 @@
-//! The media type that the name of an object tells.
+//! Guessing a media type from an object's name.
 
 use std::path::Path;
 
-/// The type of objects whose names tell nothing.
+/// The fallback media type.
 pub const UNKNOWN: &str = "application/octet-stream";
 
-/// The media type of an object of which nobody says it. It depends on nothing but the name, so that
-/// all gateways agree.
+/// The media type of an object uploaded without one. It depends only on the name, so all gateways agree.
 ///
-/// `mime_guess` knows most endings. Some mean something else to most people, or have a registered
-/// type by now, and Python's types of sources and sounds are what clients of Swift expect.
+/// `mime_guess` knows most extensions. The overrides are for extensions with a more common meaning or a newer
+/// registered type, and for source and audio files, where Swift clients expect Python's types.
 pub fn guess(name: &str) -> &'static str {
-    let ending = Path::new(name).extension().and_then(|ending| ending.to_str());
-    match ending.unwrap_or_default().to_ascii_lowercase().as_str() {
+    let extension = Path::new(name).extension().and_then(|extension| extension.to_str());
+    match extension.unwrap_or_default().to_ascii_lowercase().as_str() {
         "deb" => "application/vnd.debian.binary-package",
         "java" => "text/x-java",
         "m3u8" => "application/vnd.apple.mpegurl",
@@ -39,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_tell_what_people_expect() {
+    fn media_type_is_guessed_from_the_extension() {
         for (name, expected) in [
             ("a.rpm", "application/x-redhat-package-manager"),
             ("a.xml", "application/xml"),

@@ -1,4 +1,4 @@
-//! Names in the paths of URLs.
+//! Percent-encoding of names in URL paths.
 
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
@@ -33,24 +33,24 @@ const ESCAPED: &AsciiSet = &CONTROLS
     .add(b'=')
     .add(b':');
 
-/// Text of a URL that can be no name.
+/// A URL path does not decode to a valid name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("a URL has a name that is no UTF-8 or has a NUL")]
-pub struct NoName;
+#[error("a name in the URL is not valid UTF-8 or contains NUL")]
+pub struct InvalidPathName;
 
-/// A name as it stands in the path of a URL.
+/// Percent-encodes a name for a URL path.
 pub fn escape(name: &str) -> String {
     utf8_percent_encode(name, ESCAPED).to_string()
 }
 
-/// A name from the path of a URL.
+/// Decodes a name from a URL path.
 ///
 /// # Errors
-/// It is no UTF-8 or has a NUL.
-pub fn unescape(text: &str) -> Result<String, NoName> {
+/// The name is not valid UTF-8, or contains NUL.
+pub fn unescape(text: &str) -> Result<String, InvalidPathName> {
     match percent_decode_str(text).decode_utf8() {
         Ok(name) if !name.contains('\0') => Ok(name.into_owned()),
-        _ => Err(NoName),
+        _ => Err(InvalidPathName),
     }
 }
 
@@ -61,7 +61,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn names_come_through_urls(name in any::<String>()) {
+        fn names_round_trip_through_urls(name in any::<String>()) {
             match name.contains('\0') {
                 true => prop_assert!(unescape(&escape(&name)).is_err()),
                 false => prop_assert_eq!(unescape(&escape(&name)).unwrap(), name),

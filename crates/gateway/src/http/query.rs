@@ -2,32 +2,32 @@
 
 use percent_encoding::percent_decode;
 
-/// A query of which something is no UTF-8.
+/// A query string is not valid UTF-8.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the query is no UTF-8")]
-pub struct NotUtf8;
+#[error("the query string is not valid UTF-8")]
+pub struct InvalidQueryText;
 
 /// The parameters of a request, decoded, in their order.
 #[derive(Debug, Clone, Default)]
 pub struct Query(Vec<(String, String)>);
 
 impl Query {
-    /// The most parameters that are looked at.
-    pub const MOST: usize = 256;
+    /// The maximum number of parameters. Further ones are ignored.
+    pub const MAX_PARAMETERS: usize = 256;
 
-    /// From what stands behind the question mark.
+    /// Parses a query string.
     ///
     /// # Errors
-    /// Something in it is no UTF-8. A NUL is allowed: markers that end in one are right behind a name.
-    pub fn parse(text: &str) -> Result<Self, NotUtf8> {
+    /// It is not UTF-8. NUL is allowed: a marker ending in NUL sorts directly after a name.
+    pub fn parse(text: &str) -> Result<Self, InvalidQueryText> {
         let decode = |text: &str| {
             let spaced = text.replace('+', " ");
             percent_decode(spaced.as_bytes()).decode_utf8().ok().map(|text| text.into_owned())
         };
         let mut pairs = Vec::new();
-        for pair in text.split('&').filter(|pair| !pair.is_empty()).take(Self::MOST) {
+        for pair in text.split('&').filter(|pair| !pair.is_empty()).take(Self::MAX_PARAMETERS) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-            let pair = decode(name).zip(decode(value)).ok_or(NotUtf8)?;
+            let pair = decode(name).zip(decode(value)).ok_or(InvalidQueryText)?;
             pairs.push(pair);
         }
         Ok(Self(pairs))
@@ -44,22 +44,22 @@ impl Query {
     }
 
     /// The last value of a parameter, if it is not empty.
-    pub fn filled(&self, name: &str) -> Option<&str> {
+    pub fn non_empty(&self, name: &str) -> Option<&str> {
         self.get(name).filter(|value| !value.is_empty())
     }
 
-    /// Whether a parameter is there, with or without a value.
+    /// Whether a parameter is present, with or without a value.
     pub fn has(&self, name: &str) -> bool {
         self.get(name).is_some()
     }
 
-    /// Whether a parameter says yes.
+    /// Whether a parameter has a true value.
     pub fn is_true(&self, name: &str) -> bool {
         self.get(name).is_some_and(is_true)
     }
 }
 
-/// Whether a value says yes, as Swift reads it.
+/// Whether Swift reads a value as true.
 pub fn is_true(value: &str) -> bool {
     ["true", "1", "yes", "on", "t", "y"].iter().any(|yes| value.eq_ignore_ascii_case(yes))
 }
@@ -74,29 +74,29 @@ mod tests {
     fn parameters_are_decoded_and_the_last_one_counts() {
         let query = Query::parse("a=1&b&a=x%2Fy+z&&reverse=True").unwrap();
         assert_eq!(query.get("a"), Some("x/y z"));
-        assert!(query.has("b") && query.filled("b").is_none() && !query.has("c"));
+        assert!(query.has("b") && query.non_empty("b").is_none() && !query.has("c"));
         assert!(query.is_true("reverse") && !query.is_true("b"));
         assert!(Query::parse("a=%ff").is_err());
     }
 
     proptest! {
         #[test]
-        fn parameters_come_through_urls(pairs in prop::collection::vec(any::<(String, String)>(), 0..6)) {
+        fn parameters_round_trip_through_urls(pairs in prop::collection::vec(any::<(String, String)>(), 0..6)) {
             let encode = |text: &str| utf8_percent_encode(text, NON_ALPHANUMERIC).to_string();
-            let filled = pairs.iter();
-            let text: Vec<_> = filled.clone().map(|(n, v)| format!("{}={}", encode(n), encode(v))).collect();
+            let entries = pairs.iter();
+            let text: Vec<_> = entries.clone().map(|(n, v)| format!("{}={}", encode(n), encode(v))).collect();
             let query = Query::parse(&text.join("&")).unwrap();
-            prop_assert!(query.0.iter().eq(filled.clone()));
-            for (name, _) in filled {
+            prop_assert!(query.0.iter().eq(entries.clone()));
+            for (name, _) in entries {
                 let last = pairs.iter().rfind(|(n, _)| n == name);
                 prop_assert_eq!(query.get(name), last.map(|(_, value)| value.as_str()));
             }
         }
 
         #[test]
-        fn no_query_does_harm(text in "[a&=%0-9f+]{0,40}|\\PC{0,40}") {
+        fn arbitrary_queries_do_not_panic(text in "[a&=%0-9f+]{0,40}|\\PC{0,40}") {
             if let Ok(query) = Query::parse(&text) {
-                prop_assert!(query.0.len() <= Query::MOST);
+                prop_assert!(query.0.len() <= Query::MAX_PARAMETERS);
             }
         }
     }

@@ -1,56 +1,61 @@
-//! The facts about a request that are known before it is parsed further.
+//! Protocol-independent information about a request.
 
-use crate::seams::Seams;
+use crate::env::GatewayEnv;
 use http::{HeaderMap, header};
 use std::{fmt::Write, net::IpAddr};
 
-/// The facts about a request that are known before it is parsed further.
+/// A request's ID, client address and base URL.
 #[derive(Debug, Clone)]
-pub struct Front {
-    /// The id of the transaction.
-    pub transaction: String,
-    /// Where the request comes from.
+pub struct RequestInfo {
+    /// The transaction (request) ID.
+    pub transaction_id: String,
+    /// The client's address.
     pub remote: IpAddr,
     /// Scheme and host under which the client reaches this gateway.
-    pub base: String,
+    pub base_url: String,
 }
 
-/// The bytes of an id without a suffix.
+/// The length of an ID without a suffix.
 const ID_BYTES: usize = 34;
 
-/// The most bytes of a suffix that a client adds to the id of its transaction.
-const SUFFIX_BYTES: usize = 32;
+/// The maximum length of the suffix that a client can add to its transaction ID.
+const MAX_SUFFIX_BYTES: usize = 32;
 
-impl Front {
-    /// Of a request with these headers. Clients are told to use `public_url`, if there is one, and
-    /// otherwise the host that they came to.
-    pub fn of(
+impl RequestInfo {
+    /// Creates the information for a request. The base URL is `public_url` if set, and otherwise comes from the `Host`
+    /// header.
+    pub fn new(
         headers: &HeaderMap,
         remote: IpAddr,
-        (public_url, is_secured): (Option<&str>, bool),
-        seams: &Seams,
+        (public_url, uses_tls): (Option<&str>, bool),
+        env: &GatewayEnv,
     ) -> Self {
         let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
-        let scheme = if is_secured { "https" } else { "http" };
+        let scheme = if uses_tls { "https" } else { "http" };
         let base = match (public_url, text(header::HOST.as_str())) {
             (Some(url), _) => url.to_owned(),
             (None, Some(host)) => [scheme, "://", host].concat(),
             (None, None) => format!("{scheme}://localhost"),
         };
-        Self { transaction: transaction(text("x-trans-id-extra"), seams), remote, base }
+        Self {
+            transaction_id: transaction_id(text("x-trans-id-extra"), env),
+            remote,
+            base_url: base,
+        }
     }
 }
 
-/// A new id: random, then the second in which it was made, so that logs are found by it.
-fn transaction(suffix: Option<&str>, seams: &Seams) -> String {
-    let random = seams.bytes::<11>().iter().fold(0, |all, byte| all << 8 | u128::from(*byte));
+/// Generates a transaction ID: random digits, then the current second, which helps to find it in logs.
+fn transaction_id(suffix: Option<&str>, env: &GatewayEnv) -> String {
+    let random =
+        env.random_bytes::<11>().iter().fold(0, |value, byte| value << 8 | u128::from(*byte));
     let mut id = String::with_capacity(ID_BYTES);
     // Writing to a string cannot fail.
-    let _ = write!(id, "tx{:021x}-{:010x}", random >> 4, seams.now_seconds());
+    let _ = write!(id, "tx{:021x}-{:010x}", random >> 4, env.now_seconds());
     if let Some(suffix) = suffix {
         let harmless = |c: &char| c.is_ascii_alphanumeric() || "-_.".contains(*c);
         id.push('-');
-        id.extend(suffix.chars().filter(harmless).take(SUFFIX_BYTES));
+        id.extend(suffix.chars().filter(harmless).take(MAX_SUFFIX_BYTES));
     }
     id
 }
@@ -62,18 +67,20 @@ mod tests {
     use std::sync::Arc;
 
     #[test]
-    fn a_client_is_told_how_it_came() {
-        let seams =
-            Seams { clock: Arc::new(|| 0xabc_000_000), random: Arc::new(|bytes| bytes.fill(0x5a)) };
-        let sent = headers::of(&[("host", "h:80"), ("x-trans-id-extra", "a b/c\"-1")]);
-        let front = |public: Option<&str>, secured| {
-            Front::of(&sent, [127, 0, 0, 1].into(), (public, secured), &seams)
+    fn base_url_and_transaction_id_follow_the_request() {
+        let env = GatewayEnv {
+            clock: Arc::new(|| 0xabc_000_000),
+            random: Arc::new(|bytes| bytes.fill(0x5a)),
         };
-        assert_eq!(front(None, false).base, "http://h:80");
-        assert_eq!(front(None, true).base, "https://h:80");
-        assert_eq!(front(Some("https://public"), false).base, "https://public");
+        let sent = headers::from_pairs(&[("host", "h:80"), ("x-trans-id-extra", "a b/c\"-1")]);
+        let info = |public: Option<&str>, secured| {
+            RequestInfo::new(&sent, [127, 0, 0, 1].into(), (public, secured), &env)
+        };
+        assert_eq!(info(None, false).base_url, "http://h:80");
+        assert_eq!(info(None, true).base_url, "https://h:80");
+        assert_eq!(info(Some("https://public"), false).base_url, "https://public");
         let second = format!("{:010x}", 0xabc_000_000_u64 / 1_000_000);
         let expected = format!("tx5a5a5a5a5a5a5a5a5a5a5-{second}-abc-1");
-        assert_eq!(front(None, false).transaction, expected);
+        assert_eq!(info(None, false).transaction_id, expected);
     }
 }

@@ -1,31 +1,31 @@
-//! The metrics of requests.
+//! Request metrics.
 
 use http::{Method, StatusCode};
 use metrics::{Counter, Histogram, Label};
 use parking_lot::Mutex;
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
-/// The kinds of requests whose metrics a connection remembers.
-const MOST_KINDS: usize = 8;
+/// The maximum number of label sets that a connection caches.
+const MAX_LABEL_SETS: usize = 8;
 
 /// The labels of a request.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub struct Kind {
+pub struct RequestLabels {
     status: StatusCode,
     method: &'static str,
     operation: Option<&'static str>,
 }
 
-impl Kind {
-    /// Only requests of S3 have an `operation`.
+impl RequestLabels {
+    /// Only S3 requests have an `operation`.
     pub fn new(method: &Method, operation: Option<&'static str>, status: StatusCode) -> Self {
-        // Unknown methods are counted as one: clients do not name our metrics.
+        // Unknown methods share one label, so that clients cannot create new series.
         let known = ["GET", "HEAD", "PUT", "POST", "DELETE", "COPY", "OPTIONS"];
         let method = known.into_iter().find(|known| method == *known).unwrap_or("other");
         Self { status, method, operation }
     }
 
-    fn look_up(self) -> Series {
+    fn look_up(self) -> MetricHandles {
         let mut labels = vec![Label::new("method", self.method)];
         if let Some(operation) = self.operation {
             labels.extend([Label::new("protocol", "s3"), Label::new("operation", operation)]);
@@ -34,33 +34,32 @@ impl Kind {
         labels.push(Label::new("status", self.status.as_str().to_owned()));
         let requests = metrics::counter!("cairn_gateway_requests_total", labels);
         let sent = metrics::counter!("cairn_gateway_sent_bytes_total");
-        Series { kind: self, seconds, requests, sent }
+        MetricHandles { labels: self, seconds, requests, sent }
     }
 }
 
-struct Series {
-    kind: Kind,
+struct MetricHandles {
+    labels: RequestLabels,
     seconds: Histogram,
     requests: Counter,
     sent: Counter,
 }
 
-/// The metrics that the latest requests of a connection used. Looking them up by their labels costs
-/// more than counting. Cheap to clone.
+/// A connection's cache of metric handles: a look-up by labels costs more than the update. Cheap to clone.
 #[derive(Clone, Default)]
-pub struct Meters(Arc<Mutex<VecDeque<Series>>>);
+pub struct RequestMetrics(Arc<Mutex<VecDeque<MetricHandles>>>);
 
-impl Meters {
-    /// Counts a request that took `time` and whose answer had so many `bytes`.
-    pub fn count(&self, kind: Kind, time: Duration, bytes: u64) {
-        let mut known = self.0.lock();
-        let at = known.iter().position(|series| series.kind == kind).unwrap_or_else(|| {
-            known.truncate(MOST_KINDS - 1);
-            known.push_front(kind.look_up());
+impl RequestMetrics {
+    /// Records a request's duration and response size.
+    pub fn record(&self, labels: RequestLabels, duration: Duration, bytes: u64) {
+        let mut cache = self.0.lock();
+        let index = cache.iter().position(|series| series.labels == labels).unwrap_or_else(|| {
+            cache.truncate(MAX_LABEL_SETS - 1);
+            cache.push_front(labels.look_up());
             0
         });
-        known[at].seconds.record(time);
-        known[at].requests.increment(1);
-        known[at].sent.increment(bytes);
+        cache[index].seconds.record(duration);
+        cache[index].requests.increment(1);
+        cache[index].sent.increment(bytes);
     }
 }

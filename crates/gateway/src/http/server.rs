@@ -1,14 +1,14 @@
-//! Accepting connections until told to stop.
+//! The HTTP server loop.
 
 use crate::{
+    env::GatewayEnv,
     http::{
         access_log,
-        front::Front,
-        linger::{self, RequestBody, Unread},
-        meters::Meters,
-        tls::Tls,
+        linger::{self, RequestBody, UnreadFlag},
+        request_info::RequestInfo,
+        request_metrics::RequestMetrics,
+        tls::TlsCertificate,
     },
-    seams::Seams,
 };
 use futures::FutureExt;
 use http::{Request, Response};
@@ -26,139 +26,150 @@ use tokio_util::task::TaskTracker;
 use transport::{Body, Io, Listener};
 
 /// The connection of a client.
-pub trait Connection: Io {
-    /// Where it comes from.
+pub trait ClientConnection: Io {
+    /// The client's address.
     ///
     /// # Errors
-    /// It is gone already.
+    /// The connection is already closed.
     fn remote(&self) -> io::Result<IpAddr>;
 
-    /// Breaks it when the client takes nothing of an answer for so long.
+    /// Aborts the connection if the client accepts no response data for `timeout`.
     ///
     /// # Errors
-    /// It is gone already.
-    fn limit_silence(&self, most: Duration) -> io::Result<()>;
+    /// The connection is already closed.
+    fn set_send_timeout(&self, timeout: Duration) -> io::Result<()>;
 }
 
-impl Connection for TcpStream {
+impl ClientConnection for TcpStream {
     fn remote(&self) -> io::Result<IpAddr> {
         Ok(self.peer_addr()?.ip())
     }
 
-    /// This is the kernel's to say: it knows what the client took, where we only see whether there is
-    /// room to write more, which a client that reads slowly makes once in a megabyte. It watches what
-    /// is left of a connection that we have closed, too.
-    fn limit_silence(&self, most: Duration) -> io::Result<()> {
-        // Zero is what the system thinks is long enough.
-        let millis = u32::try_from(most.as_millis()).unwrap_or(u32::MAX).max(1);
+    /// Uses `TCP_USER_TIMEOUT`. A timer in the gateway would cut off slow readers, whose socket becomes writable only
+    /// about once per megabyte; the kernel sees every acknowledgement. The timeout also applies after the close.
+    fn set_send_timeout(&self, timeout: Duration) -> io::Result<()> {
+        // Zero would select the system default.
+        let millis = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX).max(1);
         Ok(rustix::net::sockopt::set_tcp_user_timeout(self, millis)?)
     }
 }
 
 /// How the connections of a listener are served.
-pub struct Settings {
-    /// The URL that clients are told to use; if there is none, the one that they used.
+pub struct ListenerSettings {
+    /// The URL advertised to clients. Defaults to the one that they used.
     pub public_url: Option<String>,
-    /// Whether the names of headers are sent as `Content-Type`, not in small letters.
+    /// Whether header names are sent as `Content-Type` instead of in lowercase.
     pub title_case: bool,
-    /// With what connections are secured, if they are.
-    pub tls: Option<Tls>,
-    /// How long a client may let us wait.
+    /// The TLS certificate and key, if TLS is enabled.
+    pub tls: Option<TlsCertificate>,
+    /// The timeout for receiving from a client.
     pub idle_timeout: Duration,
+    /// How long a client may stall before it reads more of a response.
+    pub send_timeout: Duration,
     /// Clock and randomness.
-    pub seams: Seams,
+    pub env: GatewayEnv,
 }
 
-/// Bytes a connection reads at once.
+/// The maximum size of a connection's read buffer.
 const BUFFER_BYTES: usize = 256 * 1024;
 
-/// Headers of one request. Swift's limit of metadata is 90 items, beside what else there is.
-const MOST_HEADERS: usize = 256;
+/// The maximum size of a request's headers. It is small because any client can send unfinished headers on thousands of
+/// connections.
+const MAX_HEADER_BYTES: usize = 64 * 1024;
 
-/// Has `answer` answer everyone who connects until `shutdown` is ready, as [`transport::accept`] does.
+/// The maximum number of headers per request. Swift allows 90 metadata items besides other headers.
+const MAX_HEADERS: usize = 256;
+
+/// Serves connections with `handler` until `shutdown` completes, as [`transport::accept`] does.
 pub async fn serve<L, A, F>(
-    settings: Settings,
+    settings: ListenerSettings,
     listener: L,
-    answer: A,
+    handler: A,
     shutdown: impl Future<Output = ()>,
-    drain: Duration,
+    drain_timeout: Duration,
 ) where
-    L: Listener<Io: Connection>,
-    A: Fn(Front, Request<RequestBody>) -> F + Clone + Send + Sync + 'static,
+    L: Listener<Io: ClientConnection>,
+    A: Fn(RequestInfo, Request<RequestBody>) -> F + Clone + Send + Sync + 'static,
     F: Future<Output = Response<Body>> + Send + 'static,
 {
     let settings = Arc::new(settings);
     let serve =
-        move |stream, watcher| connection(settings.clone(), stream, answer.clone(), watcher);
-    transport::accept(transport::MAX_CONNECTIONS, listener, serve, shutdown, drain).await;
+        move |stream, watcher| serve_connection(settings.clone(), stream, handler.clone(), watcher);
+    transport::accept(transport::MAX_CONNECTIONS, listener, serve, shutdown, drain_timeout).await;
 }
 
-async fn connection<A, F>(
-    settings: Arc<Settings>,
-    stream: impl Connection,
-    answer: A,
+async fn serve_connection<A, F>(
+    settings: Arc<ListenerSettings>,
+    stream: impl ClientConnection,
+    handler: A,
     watcher: Watcher,
 ) where
-    A: Fn(Front, Request<RequestBody>) -> F + Clone + Send + Sync + 'static,
+    A: Fn(RequestInfo, Request<RequestBody>) -> F + Clone + Send + Sync + 'static,
     F: Future<Output = Response<Body>> + Send + 'static,
 {
-    let idle = settings.idle_timeout;
-    let remote = match stream.limit_silence(idle).and_then(|()| stream.remote()) {
+    let idle_timeout = settings.idle_timeout;
+    let remote = match stream.set_send_timeout(settings.send_timeout).and_then(|()| stream.remote())
+    {
         Ok(remote) => remote,
         Err(error) => {
-            tracing::debug!(%error, "a connection was gone before it began");
+            tracing::debug!(%error, "a connection was closed before it could be served");
             return;
         }
     };
     let (stream, returned) = linger::lend(stream);
-    let still_sends = match settings.tls.clone() {
-        None => requests(settings, stream, remote, answer, watcher).await,
-        Some(tls) => match tokio::time::timeout(idle, tls.0.accept(stream)).await {
-            Ok(Ok(stream)) => requests(settings, stream, remote, answer, watcher).await,
-            Ok(Err(error)) => {
-                tracing::debug!(%error, "a client did not agree on TLS");
-                false
+    let is_still_sending = match settings.tls.clone() {
+        None => serve_requests(settings, stream, remote, handler, watcher).await,
+        Some(tls) => {
+            match tokio::time::timeout(idle_timeout, tls.acceptor().accept(stream)).await {
+                Ok(Ok(stream)) => serve_requests(settings, stream, remote, handler, watcher).await,
+                Ok(Err(error)) => {
+                    tracing::debug!(%error, "the TLS handshake with a client failed");
+                    false
+                }
+                Err(_) => {
+                    tracing::debug!("the TLS handshake with a client timed out");
+                    false
+                }
             }
-            Err(_) => {
-                tracing::debug!("a client did not say what it wants of TLS in time");
-                false
-            }
-        },
+        }
     };
-    if still_sends && let Ok(stream) = returned.await {
-        linger::close(stream, idle).await;
+    if is_still_sending && let Ok(stream) = returned.await {
+        linger::close(stream, idle_timeout).await;
     }
 }
 
-/// Answers the requests of a connection, one after the other. A request that has to wait moves to a
-/// task of its own and finishes even if the client disconnects, so that nothing is left half done.
-/// Until then the connection counts against the limit. Returns whether the client may still be
-/// sending a request that was answered.
-async fn requests<S, A, F>(
-    settings: Arc<Settings>,
+/// Serves a connection's requests in order. A handler that is not ready at its first poll moves to its own task and
+/// finishes even if the client disconnects, so that nothing is left half done. The connection counts against the
+/// connection limit until these tasks end.
+///
+/// Returns whether the client may still be sending a request that already has its response.
+async fn serve_requests<S, A, F>(
+    settings: Arc<ListenerSettings>,
     stream: S,
     remote: IpAddr,
-    answer: A,
+    handler: A,
     watcher: Watcher,
 ) -> bool
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    A: Fn(Front, Request<RequestBody>) -> F + Clone + Send + Sync + 'static,
+    A: Fn(RequestInfo, Request<RequestBody>) -> F + Clone + Send + Sync + 'static,
     F: Future<Output = Response<Body>> + Send + 'static,
 {
-    let idle = settings.idle_timeout;
+    let idle_timeout = settings.idle_timeout;
     let tasks = TaskTracker::new();
-    let meters = Meters::default();
-    let unread = Unread::default();
+    let metrics = RequestMetrics::default();
+    let unread = UnreadFlag::default();
     let service = service_fn(|request: Request<Incoming>| {
         let url = (settings.public_url.as_deref(), settings.tls.is_some());
-        let front = Front::of(request.headers(), remote, url, &settings.seams);
-        let (answer, meters) = (answer.clone(), meters.clone());
-        let serve = move |request| access_log::noted(meters, front, request, answer);
-        let mut answering = Box::pin(linger::answer(request, unread.clone(), serve));
-        let answered = answering.as_mut().now_or_never().ok_or_else(|| tasks.spawn(answering));
+        let info = RequestInfo::new(request.headers(), remote, url, &settings.env);
+        let (handler, metrics) = (handler.clone(), metrics.clone());
+        let serve = move |request| access_log::with_access_log(metrics, info, request, handler);
+        let mut handling = Box::pin(linger::handle(request, unread.clone(), serve));
+        // `Err` is not a failure: it holds the task of a handler that is still running.
+        let ready_or_spawned =
+            handling.as_mut().now_or_never().ok_or_else(|| tasks.spawn(handling));
         async move {
-            match answered {
+            match ready_or_spawned {
                 Ok(response) => Ok(response),
                 Err(task) => task.await,
             }
@@ -166,23 +177,24 @@ where
     });
     let served = http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(idle)
+        .header_read_timeout(idle_timeout)
         .max_buf_size(BUFFER_BYTES)
-        .max_headers(MOST_HEADERS)
+        .max_header_size(MAX_HEADER_BYTES)
+        .max_headers(MAX_HEADERS)
         .title_case_headers(settings.title_case)
-        // A client that has ended its own direction may still read the answer.
+        // A client that has closed its write side may still read the response.
         .half_close(true)
         .serve_connection(TokioIo::new(stream), service);
-    let still_sends = match watcher.watch(served).await {
+    let is_still_sending = match watcher.watch(served).await {
         Ok(()) => unread.get(),
         Err(error) => {
-            // A client that goes away is its own business.
+            // A client's disconnect is not a server error.
             tracing::debug!(%error, "a connection ended early");
-            // Hyper answers by itself where its parser refuses a request.
+            // Hyper itself responds to a request that its parser rejects.
             error.is_parse()
         }
     };
     tasks.close();
     tasks.wait().await;
-    still_sends
+    is_still_sending
 }
