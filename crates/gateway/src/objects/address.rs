@@ -1,11 +1,11 @@
-//! Where objects are.
+//! Addresses of objects and versions.
 
 use client::{AccountName, ContainerName, ObjectName, Which};
 use std::fmt;
 
-/// An object by its names.
+/// An object's account, container and name.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Names {
+pub struct FullObjectName {
     /// The account.
     pub account: AccountName,
     /// The container.
@@ -14,38 +14,42 @@ pub struct Names {
     pub object: ObjectName,
 }
 
-impl fmt::Display for Names {
+impl fmt::Display for FullObjectName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { account, container, object } = self;
         write!(f, "{container}/{object} of account {account}")
     }
 }
 
-impl Names {
-    /// Where its current version is.
-    pub fn place(&self) -> Place<'_> {
+impl FullObjectName {
+    /// The address of the object's current version.
+    pub fn address(&self) -> VersionAddress<'_> {
         let Self { account, container, object } = self;
-        Place { account, container, object, which: Which::Current }
+        VersionAddress { account, container, object, which: Which::Current }
     }
 }
 
-/// Where an object is.
+/// The address of an object's version.
 #[derive(Debug, Clone, Copy)]
-pub struct Place<'a> {
+pub struct VersionAddress<'a> {
     /// The account.
     pub account: &'a AccountName,
     /// The container.
     pub container: &'a ContainerName,
     /// The object.
     pub object: &'a ObjectName,
-    /// The revision.
+    /// The version.
     pub which: Which,
 }
 
-impl Place<'_> {
-    /// The names alone.
-    pub fn names(self) -> Names {
+impl VersionAddress<'_> {
+    /// An owned copy of the object's full name, without the version.
+    pub fn full_name(self) -> FullObjectName {
         let Self { account, container, object, .. } = self;
-        Names { account: account.clone(), container: container.clone(), object: object.clone() }
+        FullObjectName {
+            account: account.clone(),
+            container: container.clone(),
+            object: object.clone(),
+        }
     }
 }

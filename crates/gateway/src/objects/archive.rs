@@ -1,50 +1,55 @@
-//! Versions in another container.
+//! Swift's legacy versioning, which keeps old versions in an archive container.
 //!
-//! The content of an object goes into an archive container before it is overwritten, as a link,
-//! under `<length of its name in 3 hexadecimal digits><name>/<time>`. A DELETE brings the newest
-//! back (a stack), or archives the deleted content, with a mark behind it (a history).
+//! Before an object is overwritten, it is hard-linked into the archive as
+//! `<length of its name in 3 hexadecimal digits><name>/<time>`. A DELETE either restores the newest archived
+//! version (stack mode), or archives the object followed by a delete marker (history mode).
 //!
-//! These are sequences of commands, because the two containers can be on two partitions.
+//! These operations need several commands, because the two containers can be in different partitions.
 
 pub mod deletion;
 
 use crate::{
     http::time,
-    objects::{authority::Authority, entry, error::Error, place::Place, properties},
+    objects::{
+        address::VersionAddress,
+        attributes::{entry, properties},
+        cluster_access::ClusterAccess,
+        error::Error,
+    },
 };
 use client::{
-    Container, ContainerName, Error as StoreError, ErrorKind, ListedName, ObjectEntry, ObjectName,
-    Version, VersionId, Which,
+    Client, Container, ContainerName, Error as ClientError, ErrorKind, ListedName, ObjectEntry,
+    ObjectName, Version, VersionId, Which,
 };
 
 /// The effect of a DELETE.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Mode {
-    /// It brings back what was before.
+pub enum ArchiveMode {
+    /// Restores the previous version.
     Stack,
-    /// It archives what is deleted.
+    /// Archives the deleted version.
     History,
 }
 
-/// Archived versions that are looked at in one go.
-const PAGE: u32 = 100;
+/// The page size for listing archived versions.
+const PAGE_SIZE: u32 = 100;
 
-/// The properties that name an archive, which are also the headers that Swift has for them.
-pub const MODES: [(Mode, &str); 2] =
-    [(Mode::Stack, "x-versions-location"), (Mode::History, "x-history-location")];
+/// The container properties that set an archive. They have the names of Swift's headers.
+pub const MODES: [(ArchiveMode, &str); 2] =
+    [(ArchiveMode::Stack, "x-versions-location"), (ArchiveMode::History, "x-history-location")];
 
 /// The archive of a container.
-pub struct Archive {
-    /// The way of deletions.
-    pub mode: Mode,
+pub struct VersionArchive {
+    /// The effect of a DELETE.
+    pub mode: ArchiveMode,
     container: ContainerName,
 }
 
-impl Archive {
-    /// Of a container, if it has one.
+impl VersionArchive {
+    /// The container's archive, if it has one.
     pub fn of(container: &Container) -> Option<Self> {
         MODES.into_iter().find_map(|(mode, header)| {
-            let name = properties::own(&container.properties, header)?;
+            let name = properties::internal(&container.properties, header)?;
             Some(Self { mode, container: name.parse().ok()? })
         })
     }
@@ -54,154 +59,174 @@ fn prefix(object: &ObjectName) -> String {
     format!("{:03x}{object}/", object.as_str().len())
 }
 
-/// The name under which a replaced content is archived.
+/// The name under which a version is archived.
 ///
 /// # Errors
-/// It is too long.
+/// The name would be too long.
 fn archived_name(object: &ObjectName, micros: u64) -> Result<ObjectName, Error> {
-    // Too long a name is none that the archive has room for.
-    format!("{}{}", prefix(object), time::swift(micros)).parse().map_err(|_| Error::NoArchive)
+    // A name that is too long cannot be archived.
+    format!("{}{}", prefix(object), time::format_swift(micros))
+        .parse()
+        .map_err(|_| Error::NoArchive)
 }
 
-/// Times what is there is looked for again when it was overwritten meanwhile.
-const TRIES: u32 = 16;
+/// The maximum number of attempts when the object is overwritten concurrently.
+const MAX_ATTEMPTS: u32 = 16;
 
-impl Archive {
-    /// Where a content of the object at `of` is archived under a name.
-    fn place<'a>(&'a self, of: Place<'a>, object: &'a ObjectName) -> Place<'a> {
-        Place { account: of.account, container: &self.container, object, which: Which::Current }
+impl VersionArchive {
+    /// The location of the archived version `object`, in the account of `original`.
+    fn archived_address<'a>(
+        &'a self,
+        original: VersionAddress<'a>,
+        object: &'a ObjectName,
+    ) -> VersionAddress<'a> {
+        VersionAddress {
+            account: original.account,
+            container: &self.container,
+            object,
+            which: Which::Current,
+        }
     }
 
-    /// Archives the present content, if there is one, and returns its entry.
+    /// Archives the current version, if any, and returns its entry.
     ///
     /// # Errors
-    /// The archive is not there.
-    async fn save_latest(
+    /// The archive does not exist, or the link would exceed a quota.
+    async fn archive_current(
         &self,
-        authority: &Authority,
-        place: Place<'_>,
+        access: &ClusterAccess,
+        address: VersionAddress<'_>,
     ) -> Result<Option<ObjectEntry>, Error> {
-        for _ in 0..TRIES {
-            let Some(object) = authority.reader.there(place).await? else { return Ok(None) };
-            match self.save(authority, place, &object.entry).await {
-                Err(error) if error.is_absent() => {}
+        // The link counts against quotas, because the original version stays too, even if the overwrite fails.
+        let client = access.within_quotas();
+        for _ in 0..MAX_ATTEMPTS {
+            let Some(object) = access.reader.head_if_exists(address).await? else {
+                return Ok(None);
+            };
+            match self.archive_version(&client, address, &object.entry).await {
+                Err(error) if error.is_not_found() => {}
                 saved => return saved.map(|()| Some(object.entry)),
             }
         }
         Err(Error::Busy)
     }
 
-    /// Archives a version, which may be archived already.
+    /// Archives a version. Idempotent.
     ///
     /// # Errors
-    /// It is gone, or the archive is not there.
-    async fn save(
+    /// The version or the archive does not exist.
+    async fn archive_version(
         &self,
-        authority: &Authority,
-        place: Place<'_>,
+        client: &Client,
+        address: VersionAddress<'_>,
         entry: &ObjectEntry,
     ) -> Result<(), Error> {
-        let account = place.account;
-        let name = archived_name(place.object, entry.version.0)?;
-        let link = authority
-            .client()
-            .link_object(account, place.container, place.object)
+        let account = address.account;
+        let name = archived_name(address.object, entry.version.0)?;
+        let link = client
+            .link_object(account, address.container, address.object)
             .version(entry.version)
             .to(account, &self.container, &name)
             .autocreate(false)
             .delete_at(entry::readable_until(entry));
         match link.await {
             Ok(_) => Ok(()),
-            Err(StoreError::NoSuchContainer(_)) => Err(Error::NoArchive),
+            Err(ClientError::NoSuchContainer(_)) => Err(Error::NoArchive),
             Err(error) => Err(error.into()),
         }
     }
 }
 
-/// An upload into a container with an archive. Two uploads may overlap, so each leaves the contents
-/// below it in place, and moves them to the archive after its commit.
-pub struct Overwrite {
-    archive: Archive,
-    /// The content that was archived before the upload.
+/// An upload into a container with an archive. Uploads may overlap, so each keeps the older versions in place
+/// and moves them to the archive after its commit.
+pub struct ArchivingOverwrite {
+    archive: VersionArchive,
+    /// The version that was archived before the upload.
     archived: Option<ObjectEntry>,
 }
 
-impl Overwrite {
-    /// Archives the present content. None if nothing is to be moved after the commit: the container has
-    /// no archive, or has versions of its own.
+impl ArchivingOverwrite {
+    /// Archives the current version. Returns `None` if nothing needs to be moved after the commit: the container has no
+    /// archive, or has native versioning.
     ///
     /// # Errors
-    /// The archive is not there.
+    /// The archive does not exist.
     pub async fn begin(
-        authority: &Authority,
+        access: &ClusterAccess,
         container: &Container,
-        place: Place<'_>,
+        address: VersionAddress<'_>,
     ) -> Result<Option<Self>, Error> {
-        let Some(archive) = Archive::of(container) else { return Ok(None) };
-        let archived = Box::pin(archive.save_latest(authority, place)).await?;
+        let Some(archive) = VersionArchive::of(container) else { return Ok(None) };
+        let archived = Box::pin(archive.archive_current(access, address)).await?;
         Ok((!container.versioning.has_ids()).then_some(Self { archive, archived }))
     }
 
-    /// Moves the contents below the version that was `written`, unless that got an `id`: versions were
-    /// enabled meanwhile then. A failure does not undo the upload.
+    /// Moves the versions older than `new_version` to the archive. Does nothing if the new version has an `id`, which
+    /// means that versioning was enabled meanwhile. A failure does not undo the upload.
     pub async fn finish(
         self,
-        authority: &Authority,
-        place: Place<'_>,
-        written: Version,
+        access: &ClusterAccess,
+        address: VersionAddress<'_>,
+        new_version: Version,
         id: Option<VersionId>,
     ) {
-        let below = (written, self.archived.as_ref());
+        let below = (new_version, self.archived.as_ref());
         if id.is_none()
-            && let Err(error) =
-                Box::pin(archive_below(authority, &self.archive, place, below)).await
+            && let Err(error) = Box::pin(archive_older(access, &self.archive, address, below)).await
         {
-            let object = place.names();
-            tracing::warn!(%error, %object, "an overwritten content is left as an older version");
+            let object = address.full_name();
+            tracing::warn!(%error, %object, "cannot move an overwritten version to the archive; it stays as an older \
+             version");
         }
     }
 }
 
-/// Archives and removes all versions below a given one where no versions are kept: contents that
-/// were overwritten, and whose last state is not in the archive yet.
-async fn archive_below(
-    authority: &Authority,
-    archive: &Archive,
-    place: Place<'_>,
+/// In an unversioned container, archives and removes all versions older than `below`. These were overwritten, and the
+/// archive may not have their last state yet. `archived` is a version that the caller has archived already.
+async fn archive_older(
+    access: &ClusterAccess,
+    archive: &VersionArchive,
+    address: VersionAddress<'_>,
     (below, archived): (Version, Option<&ObjectEntry>),
 ) -> Result<(), Error> {
-    let mut next = Some((place.object.to_string(), Some(below)));
+    let mut next = Some((address.object.to_string(), Some(below)));
     while let Some(from) = next {
-        let list = authority.client().list_objects(place.account, place.container);
-        let page =
-            list.prefix(place.object.as_str()).versions(true).resume(from).limit(PAGE).await?;
+        let list = access.client().list_objects(address.account, address.container);
+        let page = list
+            .prefix(address.object.as_str())
+            .versions(true)
+            .resume(from)
+            .limit(PAGE_SIZE)
+            .await?;
         for entry in page.items.into_iter().filter_map(ListedName::entry) {
-            if entry.name != *place.object {
+            if entry.name != *address.object {
                 return Ok(());
             }
-            let over = entry::is_over(&entry, authority.gateway.seams.now_seconds());
-            // A POST may have changed it since.
-            let known = |e: &ObjectEntry| (e.version, e.modified, e.delete_at);
-            let is_archived = archived.is_some_and(|archived| known(archived) == known(&entry));
-            if !entry.marker && !over && !is_archived {
-                match archive.save(authority, place, &entry).await {
-                    // Somebody else archived and removed it.
-                    Err(error) if error.is_absent() => {}
-                    // There is no archive for it.
+            let expired = entry::is_expired(&entry, access.gateway.env.now_seconds());
+            // A POST may have changed the version since it was archived.
+            let identity = |e: &ObjectEntry| (e.version, e.modified, e.delete_at);
+            let is_archived =
+                archived.is_some_and(|archived| identity(archived) == identity(&entry));
+            if !entry.marker && !expired && !is_archived {
+                match archive.archive_version(access.client(), address, &entry).await {
+                    // A concurrent request archived and removed it.
+                    Err(error) if error.is_not_found() => {}
+                    // The archive does not exist, or the archived name is too long.
                     Err(error) if error.kind() == ErrorKind::Precondition => {}
                     saved => saved?,
                 }
             }
-            remove(authority, Place { which: Which::Number(entry.version), ..place }).await?;
+            remove(access, VersionAddress { which: Which::Number(entry.version), ..address })
+                .await?;
         }
         next = page.next;
     }
     Ok(())
 }
 
-/// Removes an object or a version, if it is there.
-async fn remove(authority: &Authority, place: Place<'_>) -> Result<(), Error> {
-    let Place { account, container, object, which } = place;
-    authority.client().remove_object(account, container, object).which(which).await?;
+/// Removes an object or a version.
+async fn remove(access: &ClusterAccess, address: VersionAddress<'_>) -> Result<(), Error> {
+    let VersionAddress { account, container, object, which } = address;
+    access.client().remove_object(account, container, object).which(which).await?;
     Ok(())
 }

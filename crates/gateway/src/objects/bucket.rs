@@ -1,76 +1,108 @@
-//! A container as a bucket: the claim of its global name, and changes of its documents.
+//! A container as an S3 bucket: reserving its global name, and changing its configuration.
 
-use crate::objects::{archive::Archive, authority::Authority, error::Error};
+use crate::objects::{archive::VersionArchive, cluster_access::ClusterAccess, error::Error};
 use client::{AccountName, Container, ContainerName, DocumentKind, SYSTEM_ACCOUNT};
 use s3::{
     Code,
-    settings::{Document, Settings},
+    access::{Policy, Principal},
+    settings::{BucketSettings, S3BucketConfig},
 };
 
-impl Authority {
-    /// Claims a name or renews the claim; tells whether the account has it now. A claim without a
-    /// container is left over from a failure or from a deletion outside of S3. The store lets it be
-    /// replaced once it is a minute old.
-    pub async fn claim(&self, account: &AccountName, name: &ContainerName) -> Result<bool, Error> {
+impl ClusterAccess {
+    /// Reserves a bucket name or renews the reservation, and returns whether the account now holds it. A failure or
+    /// a deletion outside S3 can leave a reservation without a container, which can be replaced after a minute.
+    pub async fn reserve_bucket_name(
+        &self,
+        account: &AccountName,
+        name: &ContainerName,
+    ) -> Result<bool, Error> {
         let names = self.client().buckets();
-        let mut claim = names.claim(account, name, None).await?;
-        if claim.account != *account
-            && self.gateway.container_now(&claim.account, name).await?.is_none()
+        let mut reservation = names.claim(account, name, None).await?;
+        if reservation.account != *account
+            && self.gateway.container_uncached(&reservation.account, name).await?.is_none()
         {
-            claim = names.claim(account, name, Some(&claim)).await?;
+            reservation = names.claim(account, name, Some(&reservation)).await?;
         }
-        Ok(claim.account == *account)
+        Ok(reservation.account == *account)
     }
 
-    /// Claims a container's name if it is free; tells whether the name leads to this container.
-    pub async fn secure_name(&self, container: &Container) -> Result<bool, Error> {
+    /// Reserves a container's name if it is free. Returns whether the name resolves to this container.
+    pub async fn ensure_bucket_name(&self, container: &Container) -> Result<bool, Error> {
         let Container { account, name, .. } = container;
-        // By a claim, resellers would reach the backups through S3.
+        // The system account gets no reservations: with one, resellers could reach the metadata backups through S3.
         if account.as_str() == SYSTEM_ACCOUNT {
             return Ok(false);
         }
-        Ok(self.gateway.claimed(name).await?.is_some_and(|it| it.account == *account)
-            || self.claim(account, name).await?)
+        Ok(self
+            .gateway
+            .bucket_by_name(name)
+            .await?
+            .is_some_and(|claimed| claimed.account == *account)
+            || self.reserve_bucket_name(account, name).await?)
     }
 
-    /// Stores a document, unless it does not go with the container and its other `settings`.
-    pub async fn put_document<E: From<s3::Error> + From<Error>>(
+    /// The first principal of a policy that does not exist. A Deny for it would apply to nobody, and an Allow would
+    /// apply to whoever later gets that name.
+    async fn unknown_principal(&self, policy: &Policy) -> Result<Option<Principal>, Error> {
+        let principals: Vec<_> = policy.principals().cloned().collect();
+        for (index, principal) in principals.iter().enumerate() {
+            let exists = match principal {
+                _ if principals[..index].contains(principal) => true,
+                Principal::Everybody => true,
+                Principal::Account(account) => self.gateway.account_exists(account).await?,
+                Principal::User(user) => self.gateway.user_uncached(user).await?.is_some(),
+            };
+            if !exists {
+                return Ok(Some(principal.clone()));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Stores a bucket configuration, unless it conflicts with the container or its other `settings`.
+    pub async fn put_bucket_config<E: From<s3::Error> + From<Error>>(
         &self,
         container: &Container,
-        settings: &Settings,
-        document: &Document,
+        settings: &BucketSettings,
+        config: &S3BucketConfig,
     ) -> Result<(), E> {
         use DocumentKind::{Acl, Cors, Policy, Website};
-        let (owner, kind) = (&container.account, document.kind());
-        let stored = document.stored(owner)?;
-        match document {
-            Document::Policy(policy) => {
-                policy.check_resources(&container.name)?;
-                settings.admit_policy(policy)?;
+        let (owner, kind) = (&container.account, config.kind());
+        let encoded = config.to_stored_form(owner)?;
+        match config {
+            S3BucketConfig::Policy(policy) => {
+                policy.check_for_bucket(&container.name)?;
+                settings.check_new_policy(policy)?;
+                if let Some(principal) = self.unknown_principal(policy).await? {
+                    return Err(principal.not_found_error().into());
+                }
             }
-            Document::Lifecycle(it) if it.prefix_of_revisions().is_some() => {
+            S3BucketConfig::Lifecycle(rules) if rules.prefix_of_versions().is_some() => {
                 check_no_archive(container)?
             }
-            Document::Ownership(it) => it.check_acl(settings.acl.as_deref(), owner)?,
+            S3BucketConfig::Ownership(ownership) => {
+                ownership.check_acl(settings.acl.as_deref(), owner)?
+            }
             _ => {}
         }
-        // These are meant for strangers, who find a container that S3 did not create only by its claim.
+        // These settings serve other accounts, which find a container only through its name reservation.
         if matches!(kind, Acl | Policy | Cors | Website)
-            && !self.secure_name(container).await?
-            && document.is_for_outsiders(owner)
+            && !self.ensure_bucket_name(container).await?
+            && config.exposes_bucket(owner)
         {
-            let message = "Another account has a bucket of this name, so only your own account can \
-                           reach this one. Share the objects from a bucket with another name.";
+            let message = "Another account has a bucket with this name, so only your own account can \
+             access this one. To share the objects, use a bucket with another name.";
             return Err(Code::InvalidBucketState.because(message).into());
         }
-        Ok(self.client().put_document(container, kind, stored).await.map_err(Error::from)?)
+        Ok(self.client().put_document(container, kind, encoded).await.map_err(Error::from)?)
     }
 }
 
-/// Refuses a container whose versions Swift keeps elsewhere.
+/// Rejects a container that has a Swift archive container.
 pub fn check_no_archive(container: &Container) -> s3::Result<()> {
-    let message = "Swift keeps this bucket's versions in another container. Turn that off first.";
-    match Archive::of(container) {
+    let message = "This bucket uses Swift's legacy versioning, which keeps old versions in another bucket. \
+     Turn that off first.";
+    match VersionArchive::of(container) {
         Some(_) => Err(Code::InvalidBucketState.because(message)),
         None => Ok(()),
     }

@@ -1,39 +1,41 @@
-//! The store, for a caller whose rights were checked.
+//! Access to the cluster for an authorized caller.
 
 use crate::objects::{
+    address::VersionAddress,
     error::Error,
     gateway::Gateway,
-    place::Place,
-    reader::{Looked, Reader},
-    rights::{Action, NothingNamed, OfTheStore, Privileges, Rights},
+    reader::{ObjectLookup, ResolvingReader},
+    rights::{
+        CallerPrivileges, CallerRights, ClusterEnforcedRights, NoTargetRights, RequestedAction,
+    },
 };
 use client::{Client, Rules, User};
-use s3::{access::Request, settings::Settings};
+use s3::{access::AccessRequest, settings::BucketSettings};
 use std::sync::Arc;
 use transport::{Claims, TokenKey};
 
-/// The life of a token that is made for one request. A transfer may take that long.
+/// The lifetime of a per-request token. A transfer may last that long.
 const TOKEN_SECONDS: u64 = 2 * 24 * 3600;
 
-/// Access to the store. A handler gets it once the caller's rights are checked; the gateway's own
-/// jobs and look-ups get it from [`Authority::of_gateway`].
+/// A client for the cluster, with the privileges of an authorized caller. A handler gets it after authorization; the
+/// gateway's own jobs and look-ups get it from [`ClusterAccess::of_gateway`].
 #[derive(Clone)]
-pub struct Authority {
-    /// Reads for the caller, also the objects that links and manifests name.
-    pub reader: Reader,
+pub struct ClusterAccess {
+    /// Reads on the caller's behalf, including symlink targets and segments.
+    pub reader: ResolvingReader,
     pub(super) gateway: Gateway,
-    pub(super) privileges: Privileges,
+    pub(super) privileges: CallerPrivileges,
 }
 
-impl Authority {
-    /// Checks the right to an action. The store then follows the `rules` of the caller's protocol.
+impl ClusterAccess {
+    /// Authorizes an action. The metadata nodes then follow the `rules` of the caller's protocol.
     ///
     /// # Errors
     /// The caller lacks the right.
-    pub async fn check(
+    pub async fn authorize(
         gateway: &Gateway,
-        rights: Arc<dyn Rights>,
-        action: Action<'_>,
+        rights: Arc<dyn CallerRights>,
+        action: RequestedAction<'_>,
         rules: Rules,
     ) -> Result<Self, Error> {
         let privileges = rights.permit(action).await?;
@@ -42,94 +44,104 @@ impl Authority {
 
     fn new(
         gateway: &Gateway,
-        rights: Arc<dyn Rights>,
+        rights: Arc<dyn CallerRights>,
         rules: Rules,
-        privileges: Privileges,
+        privileges: CallerPrivileges,
     ) -> Self {
-        let reader = Reader::of_gateway(gateway, rules, rights);
+        let reader = ResolvingReader::of_gateway(gateway, rules, rights);
         Self { reader, gateway: gateway.clone(), privileges }
     }
 
-    /// Checks the right to an action of S3, in a bucket with these settings.
+    /// Authorizes an S3 action in a bucket with these settings.
     ///
     /// # Errors
     /// The caller lacks the right.
-    pub fn decide(
+    pub fn authorize_s3(
         gateway: &Gateway,
-        request: &Request<'_>,
-        settings: &Settings,
+        request: &AccessRequest<'_>,
+        settings: &BucketSettings,
     ) -> s3::Result<Self> {
         s3::access::decide(request, settings)?;
         Ok(Self::of_gateway(gateway).for_caller(request))
     }
 
-    /// The store with S3's rules, for the gateway's own jobs and for look-ups that a check needs.
+    /// Unrestricted access under S3's rules, for the gateway's own jobs and for look-ups that authorization needs.
     pub fn of_gateway(gateway: &Gateway) -> Self {
-        let privileges = Privileges { owner: true, exceeds_quotas: true };
-        Self::new(gateway, Arc::new(NothingNamed), Rules::S3, privileges)
+        let privileges = CallerPrivileges { is_owner: true, is_quota_exempt: true };
+        Self::new(gateway, Arc::new(NoTargetRights), Rules::S3, privileges)
     }
 
-    /// The store with S3's rules and with the rights of a user, which the store checks itself. `tokens` is
-    /// the key of its tokens.
+    /// Access under S3's rules with a user's rights, which the metadata nodes enforce. `tokens` signs the user's token.
     pub fn of_user(gateway: &Gateway, user: &User, tokens: &TokenKey) -> Self {
         let User { name, role, revision, .. } = user.clone();
-        let expires = gateway.seams.now_seconds() + TOKEN_SECONDS;
-        let privileges = Privileges { owner: false, exceeds_quotas: !role.is_of_account() };
-        let mut authority =
-            Self::new(gateway, Arc::new(OfTheStore(privileges)), Rules::S3, privileges);
+        let expires = gateway.env.now_seconds() + TOKEN_SECONDS;
+        let privileges =
+            CallerPrivileges { is_owner: false, is_quota_exempt: !role.is_of_account() };
+        let mut access =
+            Self::new(gateway, Arc::new(ClusterEnforcedRights(privileges)), Rules::S3, privileges);
         let token = tokens.mint(&Claims { user: name, role, expires, revision });
-        authority.reader.client = authority.reader.client.with_token(&token);
-        authority
+        access.reader.client = access.reader.client.with_token(&token);
+        access
     }
 
-    /// The store as the gateway reaches it, with this caller's quotas.
+    /// The gateway's unrestricted access, but subject to this caller's quotas.
     pub fn as_gateway(&self) -> Self {
         Self { privileges: self.privileges, ..Self::of_gateway(&self.gateway) }
     }
 
-    fn for_caller(self, request: &Request<'_>) -> Self {
+    fn for_caller(self, request: &AccessRequest<'_>) -> Self {
         let signer = request.context.caller.signer();
-        let exceeds_quotas = signer.is_some_and(|signer| !signer.role.is_of_account());
-        Self { privileges: Privileges { owner: false, exceeds_quotas }, ..self }
+        let is_quota_exempt = signer.is_some_and(|signer| !signer.role.is_of_account());
+        Self { privileges: CallerPrivileges { is_owner: false, is_quota_exempt }, ..self }
     }
 
-    /// Gives the rights with which links and manifests are followed.
-    pub fn read_named_with(&mut self, rights: Arc<dyn Rights>) {
+    /// Sets the rights with which symlinks and manifests are followed.
+    pub fn set_target_rights(&mut self, rights: Arc<dyn CallerRights>) {
         self.reader.rights = Some(rights);
     }
 
-    /// Whether settings that are the owner's business may be seen and changed.
+    /// Whether the caller may read and change owner-only settings.
     pub fn is_owner(&self) -> bool {
-        self.privileges.owner
+        self.privileges.is_owner
     }
 
-    /// The store.
+    /// The client for the cluster.
     pub fn client(&self) -> &Client {
         &self.reader.client
     }
+
+    /// The client for a write that counts against the account's quota, unless the caller is exempt.
+    pub fn within_quotas(&self) -> Client {
+        let client = self.client();
+        if self.privileges.is_quota_exempt { client.clone() } else { client.within_quotas() }
+    }
 }
 
-/// An object that was looked up because the rights to it depend on its owner, grants and tags. It
-/// shows nothing until they are decided.
-pub struct Undecided {
-    authority: Authority,
-    looked: Looked,
+/// An object that was looked up before authorization, because access depends on its owner, grants and tags.
+/// Only `authorize` exposes the object.
+pub struct PendingAuthorization {
+    access: ClusterAccess,
+    lookup: ObjectLookup,
 }
 
-impl Undecided {
-    /// Looks an object up, and opens it if its `body` is wanted.
-    pub async fn look(gateway: &Gateway, place: Place<'_>, body: bool) -> Result<Self, Error> {
-        let authority = Authority::of_gateway(gateway);
-        Ok(Self { looked: authority.reader.look(place, body).await?, authority })
+impl PendingAuthorization {
+    /// Looks up an object, and opens its data if `with_data` is set.
+    pub async fn look_up(
+        gateway: &Gateway,
+        address: VersionAddress<'_>,
+        with_data: bool,
+    ) -> Result<Self, Error> {
+        let access = ClusterAccess::of_gateway(gateway);
+        Ok(Self { lookup: access.reader.look_up(address, with_data).await?, access })
     }
 
-    /// The store and the object, if the caller may do as requested with it.
-    pub fn decide(
+    /// Authorizes the request, and returns access to the cluster with the object.
+    pub fn authorize(
         self,
-        request: Request<'_>,
-        settings: &Settings,
-    ) -> s3::Result<(Authority, Looked)> {
-        s3::access::decide(&Request { facts: (&self.looked.0).into(), ..request }, settings)?;
-        Ok((self.authority.for_caller(&request), self.looked))
+        request: AccessRequest<'_>,
+        settings: &BucketSettings,
+    ) -> s3::Result<(ClusterAccess, ObjectLookup)> {
+        s3::access::decide(&AccessRequest { facts: (&self.lookup.0).into(), ..request }, settings)?;
+        Ok((self.access.for_caller(&request), self.lookup))
     }
 }

@@ -1,56 +1,58 @@
 //! Deleting objects and versions.
 
 use crate::objects::{
-    archive::{Archive, deletion},
-    authority::Authority,
+    address::VersionAddress,
+    archive::{VersionArchive, deletion},
+    cluster_access::ClusterAccess,
     error::Error,
-    place::Place,
 };
 use client::{Condition, Container, ObjectName, Removal, Which};
 
-/// Deletes an object or one of its revisions; with `ends_at`, only if it is to end then. An object
-/// that is not there is not [found](Removal::found), and gets a delete marker where versions are kept.
+/// Deletes an object or one version; with `expected_expiry`, only if it expires at that time. If the object does not
+/// exist, [`Removal::found`] is false, and a versioned container still gets a delete marker.
 ///
 /// # Errors
-/// The version is locked, or ends at another time.
+/// The version is locked, or expires at another time.
 pub async fn delete(
-    authority: &Authority,
+    access: &ClusterAccess,
     container: &Container,
-    place: Place<'_>,
-    ends_at: Option<u64>,
+    address: VersionAddress<'_>,
+    expected_expiry: Option<u64>,
 ) -> Result<Removal, Error> {
-    if let Some(archive) = Archive::of(container).filter(|_| place.which.number().is_none()) {
-        Box::pin(deletion::delete(authority, container, &archive, place, ends_at)).await?;
+    if let Some(archive) =
+        VersionArchive::of(container).filter(|_| address.which.number().is_none())
+    {
+        Box::pin(deletion::delete(access, container, &archive, address, expected_expiry)).await?;
         return Ok(Removal { found: true, ..Removal::default() });
     }
-    let remove = authority.client().remove_object(place.account, place.container, place.object);
-    let mut remove = remove.which(place.which).mark_missing();
-    if let Some(at) = ends_at {
+    let remove = access.client().remove_object(address.account, address.container, address.object);
+    let mut remove = remove.which(address.which).mark_missing();
+    if let Some(at) = expected_expiry {
         remove = remove.condition(Condition::EndsAt(at));
     }
     match remove.await {
-        Err(client::Error::Precondition(_)) => Err(Error::ExpiresOtherwise),
+        Err(client::Error::Precondition(_)) => Err(Error::ExpiryMismatch),
         removal => Ok(removal?),
     }
 }
 
-/// Deletes objects as [`delete`] does, a thousand in one call unless the container has an archive.
-/// The outcomes are in the order of the objects.
+/// Deletes objects as [`delete`] does, in batches of a thousand unless the container has an archive. The results are in
+/// the order of the objects.
 pub async fn delete_many(
-    authority: &Authority,
+    access: &ClusterAccess,
     container: &Container,
     objects: Vec<(ObjectName, Which)>,
 ) -> Result<Vec<Result<Removal, Error>>, Error> {
     let Container { account, name, .. } = container;
-    if Archive::of(container).is_none() {
+    if VersionArchive::of(container).is_none() {
         let outcomes =
-            authority.client().remove_objects(account, name, objects).mark_missing().await?;
+            access.client().remove_objects(account, name, objects).mark_missing().await?;
         return Ok(outcomes.into_iter().map(|outcome| Ok(outcome?)).collect());
     }
     let mut outcomes = Vec::with_capacity(objects.len());
     for (object, which) in objects {
-        let place = Place { account, container: name, object: &object, which };
-        outcomes.push(delete(authority, container, place, None).await);
+        let address = VersionAddress { account, container: name, object: &object, which };
+        outcomes.push(delete(access, container, address, None).await);
     }
     Ok(outcomes)
 }

@@ -1,16 +1,16 @@
-//! Contents that gateways encrypt.
+//! Server-side encryption of object data.
 //!
-//! Each has a random data key, which is kept with it, sealed under the customer's key or the master
-//! key. The cipher is ChaCha20 at the content's own length, so sizes, ranges and links stay as they
-//! are. A part may be sent again with other bytes, so each has a salt and a key stream of its own.
+//! Each object has a random data key, stored with it and sealed under the customer's key or the master key. The
+//! cipher is ChaCha20, which preserves length, so sizes, ranges and links are unaffected. A part can be uploaded
+//! again with different bytes, so each part has its own salt and key stream.
 
 use crate::{
+    env::GatewayEnv,
     objects::{
-        content::{Flow, Origin},
         error::Error,
         gateway::Gateway,
+        readable_data::{DataSource, DataStream},
     },
-    seams::Seams,
 };
 use bytes::{Bytes, BytesMut};
 use chacha20::{
@@ -22,144 +22,188 @@ use futures::{
     StreamExt, TryStreamExt,
     stream::{self, BoxStream},
 };
+use sha2::{Digest, Sha256};
 use std::{ops::Range, sync::Arc};
 use transport::SealingKey;
 
-/// Sets the seals of data keys apart from all others under the master key.
+/// Domain separation for data keys sealed under the master key.
 const CONTEXT: &[u8] = b"cairn data key";
 
-/// Bytes that are encrypted under one nonce: half of the reach of ChaCha20's counter.
+/// Domain separation for ETags derived from a customer's key.
+const ETAG_CONTEXT: &[u8] = b"cairn etag";
+
+/// The number of bytes encrypted under one nonce: half the range of ChaCha20's counter.
 const SECTION_BYTES: u64 = 128 << 30;
 
-/// The key of one content.
+/// The data key of one object.
 #[derive(Clone)]
-pub struct DataKey([u8; 32]);
+pub struct DataKey {
+    bytes: [u8; 32],
+    /// The customer's key, if a new object is stored with SSE-C.
+    customer_key: Option<[u8; 32]>,
+}
 
 impl DataKey {
     /// A new key.
-    pub fn random(seams: &Seams) -> Self {
-        Self(seams.bytes())
+    pub fn random(env: &GatewayEnv) -> Self {
+        Self::new(env.random_bytes())
     }
 
-    /// The key as it is kept with an object.
-    pub fn seal(&self, by: KeyHolder, under: &SealingKey, seams: &Seams) -> Encryption {
-        Encryption { by, key: under.seal(seams.bytes(), CONTEXT, &self.0) }
+    fn new(bytes: [u8; 32]) -> Self {
+        Self { bytes, customer_key: None }
     }
 
-    /// The key of an object; none if it is sealed under another key.
-    pub fn open(encryption: &Encryption, under: &SealingKey) -> Option<Self> {
-        under.open(CONTEXT, &encryption.key)?.try_into().ok().map(Self)
+    /// Attaches the SSE-C key, so that only its holder can compare the stored MD5 with a guess.
+    pub fn for_customer(self, customer_key: Option<[u8; 32]>) -> Self {
+        Self { customer_key, ..self }
     }
 
-    /// The key as it is kept with an object that the cluster can decrypt by itself.
-    pub async fn seal_for_cluster(&self, gateway: &Gateway) -> Result<Encryption, Error> {
-        let master = gateway.master_key().await?;
-        Ok(self.seal(KeyHolder::Cluster, master, &gateway.seams))
+    /// The value stored in place of the plaintext's MD5, which becomes the ETag. It cannot depend on the data key:
+    /// each attempt of a retried request has a different key, but must store the same value.
+    pub fn stored_md5(&self, md5: [u8; 16]) -> [u8; 16] {
+        let Some(customer_key) = self.customer_key else { return md5 };
+        // The input has a fixed length and the output is truncated, so no HMAC is needed.
+        let hash = Sha256::digest([ETAG_CONTEXT, &customer_key, &md5].concat());
+        std::array::from_fn(|index| hash[index])
     }
 
-    /// The key of an object that the cluster can decrypt by itself.
-    pub async fn of_cluster(gateway: &Gateway, encryption: &Encryption) -> Result<Self, Error> {
+    /// Seals the key for storage with an object.
+    pub fn seal(
+        &self,
+        key_holder: KeyHolder,
+        sealing_key: &SealingKey,
+        env: &GatewayEnv,
+    ) -> Encryption {
+        Encryption {
+            by: key_holder,
+            key: sealing_key.seal(env.random_bytes(), CONTEXT, &self.bytes),
+        }
+    }
+
+    /// Unseals an object's key; `None` if it is sealed under another key.
+    pub fn open(encryption: &Encryption, sealing_key: &SealingKey) -> Option<Self> {
+        sealing_key.open(CONTEXT, &encryption.key)?.try_into().ok().map(Self::new)
+    }
+
+    /// Seals the key under the cluster's master key (SSE-S3).
+    pub async fn seal_with_master_key(&self, gateway: &Gateway) -> Result<Encryption, Error> {
+        let master_key = gateway.master_key().await?;
+        Ok(self.seal(KeyHolder::Cluster, master_key, &gateway.env))
+    }
+
+    /// Unseals an object's key with the cluster's master key.
+    pub async fn open_with_master_key(
+        gateway: &Gateway,
+        encryption: &Encryption,
+    ) -> Result<Self, Error> {
         if encryption.by == KeyHolder::Customer {
             return Err(Error::NeedsKey);
         }
-        let master = gateway.master_key().await?;
-        Self::open(encryption, master).ok_or(Error::WrongSeal)
+        let master_key = gateway.master_key().await?;
+        Self::open(encryption, master_key).ok_or(Error::WrongMasterKey)
     }
 
-    /// The key stream of a content, or of the part with a salt, from a byte of it on.
-    pub fn cipher(&self, salt: Option<[u8; 12]>, offset: u64) -> Cipher {
-        Cipher { key: self.clone(), salt: salt.unwrap_or_default(), offset }
+    /// The key stream of an object, or of the part with `salt`, starting at `offset`.
+    pub fn cipher(&self, salt: Option<[u8; 12]>, offset: u64) -> KeyStream {
+        KeyStream { key: self.clone(), salt: salt.unwrap_or_default(), offset }
     }
 }
 
-/// A place in a key stream.
-pub struct Cipher {
+/// A position in a key stream.
+pub struct KeyStream {
     key: DataKey,
     salt: [u8; 12],
     offset: u64,
 }
 
-impl Cipher {
+impl KeyStream {
     /// Encrypts or decrypts the next bytes.
     pub fn apply(&mut self, mut bytes: &mut [u8]) {
         while !bytes.is_empty() {
-            let (section, within) = (self.offset / SECTION_BYTES, self.offset % SECTION_BYTES);
-            let count = (SECTION_BYTES - within).min(bytes.len() as u64);
-            let (now, later) = bytes.split_at_mut(count as usize);
+            let (section, section_offset) =
+                (self.offset / SECTION_BYTES, self.offset % SECTION_BYTES);
+            let count = (SECTION_BYTES - section_offset).min(bytes.len() as u64);
+            let (current, remaining) = bytes.split_at_mut(count as usize);
             let mut nonce = self.salt;
-            nonce.iter_mut().zip(section.to_le_bytes()).for_each(|(byte, with)| *byte ^= with);
-            let mut stream = ChaCha20::new(&self.key.0.into(), &nonce.into());
-            stream.seek(within);
-            stream.apply_keystream(now);
+            nonce
+                .iter_mut()
+                .zip(section.to_le_bytes())
+                .for_each(|(byte, section_byte)| *byte ^= section_byte);
+            let mut stream = ChaCha20::new(&self.key.bytes.into(), &nonce.into());
+            stream.seek(section_offset);
+            stream.apply_keystream(current);
             self.offset += count;
-            bytes = later;
+            bytes = remaining;
         }
     }
 }
 
-/// The way to the data key of an object.
+/// An object's data key, unsealed or still sealed.
 #[derive(Clone)]
-pub enum Key {
-    /// It is open.
+pub enum DecryptionKey {
+    /// An unsealed key.
     Open(DataKey),
-    /// This gateway opens it when the first bytes are read.
+    /// A key that the gateway unseals on the first read.
     Sealed(Gateway, Encryption),
 }
 
-/// The clear text of an encrypted object.
-pub struct ClearText(pub Arc<OpenObject>, pub Key);
+/// The plaintext of an encrypted object.
+pub struct PlaintextSource(pub Arc<OpenObject>, pub DecryptionKey);
 
-impl Origin for ClearText {
-    fn read(&self, range: Range<u64>) -> Result<Flow, Error> {
+impl DataSource for PlaintextSource {
+    fn read(&self, range: Range<u64>) -> Result<DataStream, Error> {
         let (opened, key) = (self.0.clone(), self.1.clone());
-        let flow = async move {
+        let stream = async move {
             let key = match key {
-                Key::Open(key) => key,
-                Key::Sealed(gateway, sealed) => DataKey::of_cluster(&gateway, &sealed).await?,
+                DecryptionKey::Open(key) => key,
+                DecryptionKey::Sealed(gateway, sealed) => {
+                    DataKey::open_with_master_key(&gateway, &sealed).await?
+                }
             };
             let (parts, end) = match opened.object().entry.parts {
                 Some(_) => (opened.parts(range.clone()), range.start),
                 None => (stream::empty().boxed(), range.end),
             };
             let (at, cipher) = (range.start, key.cipher(None, range.start));
-            let flow = Origin::read(&opened, range)?;
-            let decryption = Decryption { flow, parts, key, cipher, at, end };
-            Ok::<_, Error>(stream::try_unfold(decryption, Decryption::next))
+            let stream = DataSource::read(&opened, range)?;
+            let decryption =
+                DecryptingReader { ciphertext: stream, parts, key, cipher, offset: at, end };
+            Ok::<_, Error>(stream::try_unfold(decryption, DecryptingReader::next))
         };
-        Ok(stream::once(flow).try_flatten().boxed())
+        Ok(stream::once(stream).try_flatten().boxed())
     }
 }
 
 /// A range of an object that is being decrypted.
-struct Decryption {
-    flow: Flow,
-    /// The parts that are still to come, each with its offset in the object.
+struct DecryptingReader {
+    ciphertext: DataStream,
+    /// The remaining parts, each with its offset in the object.
     parts: BoxStream<'static, Result<(u64, Part), client::Error>>,
     key: DataKey,
-    cipher: Cipher,
+    cipher: KeyStream,
     /// The offset of the next byte in the object.
-    at: u64,
+    offset: u64,
     /// The offset at which `cipher` ceases to apply.
     end: u64,
 }
 
-impl Decryption {
+impl DecryptingReader {
     async fn next(mut self) -> Result<Option<(Bytes, Self)>, Error> {
-        let Some(bytes) = self.flow.try_next().await? else { return Ok(None) };
+        let Some(bytes) = self.ciphertext.try_next().await? else { return Ok(None) };
         let mut bytes = BytesMut::from(bytes);
         let mut rest = &mut bytes[..];
         while !rest.is_empty() {
-            while self.end <= self.at {
-                let next = self.parts.try_next().await?.filter(|(start, _)| *start <= self.at);
+            while self.end <= self.offset {
+                let next = self.parts.try_next().await?.filter(|(start, _)| *start <= self.offset);
                 let (start, part) = next.ok_or(Error::Changed)?;
-                self.cipher = self.key.cipher(part.salt, self.at - start);
+                self.cipher = self.key.cipher(part.salt, self.offset - start);
                 self.end = start + part.size;
             }
-            let count = (self.end - self.at).min(rest.len() as u64);
-            let (now, later) = rest.split_at_mut(count as usize);
-            self.cipher.apply(now);
-            self.at += count;
-            rest = later;
+            let count = (self.end - self.offset).min(rest.len() as u64);
+            let (current, remaining) = rest.split_at_mut(count as usize);
+            self.cipher.apply(current);
+            self.offset += count;
+            rest = remaining;
         }
         Ok(Some((bytes.freeze(), self)))
     }
@@ -170,13 +214,13 @@ mod tests {
     use super::*;
 
     fn key_stream(salt: Option<[u8; 12]>, offset: u64, step: usize) -> [u8; 200] {
-        let (mut bytes, mut cipher) = ([0; 200], DataKey([0; 32]).cipher(salt, offset));
+        let (mut bytes, mut cipher) = ([0; 200], DataKey::new([0; 32]).cipher(salt, offset));
         bytes.chunks_mut(step).for_each(|piece| cipher.apply(piece));
         bytes
     }
 
     #[test]
-    fn the_key_stream_is_that_of_rfc_8439() {
+    fn key_stream_matches_rfc_8439() {
         assert_eq!(hex::encode(&key_stream(None, 0, 200)[..8]), "76b8e0ada0f13d90");
     }
 

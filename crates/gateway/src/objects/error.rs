@@ -1,89 +1,96 @@
-//! Why something cannot be done with an object. Each protocol says it in its own words.
+//! Errors of object operations. Each protocol maps them to its own responses.
 
-use crate::objects::place::Names;
+use crate::objects::address::FullObjectName;
 use client::{AccountName, ContainerName, ErrorKind, VersionId};
 use std::sync::Arc;
 
-/// Why something cannot be done with an object.
+/// Why an operation on an object failed.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum Error {
-    /// The store says so.
+    /// An error from the client library.
     #[error(transparent)]
-    Store(Arc<client::Error>),
+    Client(Arc<client::Error>),
     /// The object or its container does not exist, or has expired.
-    #[error("it does not exist")]
-    Absent,
-    /// The revision is a delete marker.
+    #[error("the object or its bucket does not exist")]
+    NotFound,
+    /// The version is a delete marker.
     #[error("the version is a delete marker")]
-    Deleted(VersionId),
-    /// Nobody may do this in the account without saying who it is.
-    #[error("account {0} does not let everybody do this")]
+    DeleteMarker(VersionId),
+    /// The action requires authentication in this account.
+    #[error("this request to account {0} requires authentication")]
     Unauthenticated(AccountName),
     /// The caller may not do this.
-    #[error("the caller may not do this")]
+    #[error("access denied")]
     Denied,
-    /// It changed again whenever it was looked at.
-    #[error("others change it at the same time")]
+    /// Every attempt conflicted with a concurrent change.
+    #[error("the object is being changed concurrently: try again")]
     Busy,
-    /// It is not what it was when it was referred to.
-    #[error("it was changed")]
+    /// The sender's share of the memory for transfers is used up.
+    #[error("too many transfers are under way: run fewer at a time")]
+    SlowDown,
+    /// The object changed after it was referenced.
+    #[error("the object has changed since it was referenced")]
     Changed,
-    /// It refers to its content in a way that leads to none.
+    /// A manifest or symlink is invalid.
     #[error("{0}")]
     Unreadable(&'static str),
-    /// Manifests lead to manifests, and so on.
-    #[error("manifests are nested too deep")]
+    /// Manifests are nested too deeply.
+    #[error("manifests are nested too deeply")]
     TooDeep,
-    /// Links lead to links, and so on.
-    #[error("it leads to more than {0} symbolic links")]
+    /// A chain of symlinks is too long.
+    #[error("more than {0} levels of symbolic links")]
     TooManyLinks(u8),
-    /// A static link leads to an object that is not the one it was made for.
-    #[error("its MD5 is '{found}', and the link to it was made for '{expected}'")]
-    OtherTarget {
-        /// The MD5 that the link insists on.
+    /// The target of a static symlink has another MD5 than the link expects.
+    #[error("the target's MD5 is '{found}', but the static symlink expects '{expected}'")]
+    TargetMismatch {
+        /// The MD5 that the symlink expects.
         expected: String,
-        /// That of the object which is there.
+        /// The target's actual MD5.
         found: String,
     },
-    /// The target of a link cannot be read.
-    #[error("{0} cannot be read: {1}")]
-    Target(Names, Box<Error>),
+    /// The target of a symlink cannot be read.
+    #[error("cannot read the symlink's target {0}: {1}")]
+    Target(FullObjectName, Box<Error>),
     /// A segment of a large object cannot be read.
-    #[error("the segment {0} cannot be read: {1}")]
-    Segment(Names, Box<Error>),
+    #[error("cannot read the segment {0}: {1}")]
+    Segment(FullObjectName, Box<Error>),
     /// The segments of a large object cannot be listed.
-    #[error("container {0} cannot be read: {1}")]
-    Segments(ContainerName, Box<Error>),
-    /// The task that opened a segment is gone.
-    #[error("a segment could not be opened")]
+    #[error("cannot list the segments in bucket {0}: {1}")]
+    SegmentListing(ContainerName, Box<Error>),
+    /// The task that was opening a segment was cancelled or panicked.
+    #[error("opening a segment was interrupted")]
     Interrupted,
     /// A quota of the container or its account is used up.
     #[error("the upload exceeds a quota")]
     QuotaExceeded,
-    /// The container that older versions go to does not exist, or has no room for the name.
-    #[error("there is no archive for what is overwritten")]
+    /// The archive container does not exist, or the archived name would be too long.
+    #[error("cannot archive the old version: the archive does not exist, or the name is too long")]
     NoArchive,
-    /// The object does not expire when the request says.
-    #[error("it expires at another time")]
-    ExpiresOtherwise,
-    /// Only the customer has the key of the content.
-    #[error("it is encrypted with a customer's key: read it through S3, with that key")]
+    /// The object's expiry differs from the one in the request.
+    #[error("the object has a different expiry time")]
+    ExpiryMismatch,
+    /// The object is encrypted with SSE-C, and the key was not provided.
+    #[error(
+        "the object is encrypted with a customer-provided key (SSE-C): read it through S3, with \
+     that key"
+    )]
     NeedsKey,
-    /// The data key of the content is not sealed under this cluster's master key.
-    #[error("the cluster's master key does not open its data key")]
-    WrongSeal,
+    /// The object's data key is not sealed under this cluster's master key.
+    #[error("the cluster's master key cannot decrypt the object's data key")]
+    WrongMasterKey,
 }
 
 impl Error {
-    /// The kind of the failure. A content of which a part is missing is corrupt.
+    /// The error's kind. A missing segment or symlink target counts as corruption.
     pub fn kind(&self) -> ErrorKind {
         match self {
-            Self::Store(error) => error.kind(),
-            Self::Absent | Self::Deleted(_) => ErrorKind::NotFound,
+            Self::Client(error) => error.kind(),
+            Self::NotFound | Self::DeleteMarker(_) => ErrorKind::NotFound,
             Self::Unauthenticated(_) => ErrorKind::Unauthenticated,
             Self::Denied | Self::NeedsKey => ErrorKind::Denied,
             Self::Busy => ErrorKind::Conflict,
-            Self::Target(_, error) | Self::Segment(_, error) | Self::Segments(_, error) => {
+            Self::SlowDown => ErrorKind::Unavailable,
+            Self::Target(_, error) | Self::Segment(_, error) | Self::SegmentListing(_, error) => {
                 match error.kind() {
                     ErrorKind::NotFound => ErrorKind::Corrupt,
                     kind => kind,
@@ -91,36 +98,40 @@ impl Error {
             }
             Self::Changed
             | Self::Unreadable(_)
-            | Self::WrongSeal
+            | Self::WrongMasterKey
             | Self::TooDeep
             | Self::TooManyLinks(_)
-            | Self::OtherTarget { .. } => ErrorKind::Corrupt,
+            | Self::TargetMismatch { .. } => ErrorKind::Corrupt,
             Self::Interrupted => ErrorKind::Internal,
             Self::QuotaExceeded => ErrorKind::Exhausted,
-            Self::NoArchive | Self::ExpiresOtherwise => ErrorKind::Precondition,
+            Self::NoArchive | Self::ExpiryMismatch => ErrorKind::Precondition,
         }
     }
 
-    /// Whether a link leads to nothing.
+    /// Whether a symlink's target is missing.
     pub fn is_dangling(&self) -> bool {
-        matches!(self, Self::Target(_, error) if error.is_absent())
+        matches!(self, Self::Target(_, error) if error.is_not_found())
     }
 
-    /// Whether there is nothing.
-    pub fn is_absent(&self) -> bool {
+    /// Whether this is a not-found error.
+    pub fn is_not_found(&self) -> bool {
         self.kind() == ErrorKind::NotFound
     }
 }
 
 impl From<client::Error> for Error {
     fn from(error: client::Error) -> Self {
-        Self::Store(Arc::new(error))
+        Self::Client(Arc::new(error))
     }
 }
 
-/// The error behind one of the store's, if a source that was read here failed.
-pub fn behind(error: &client::Error) -> Option<&Error> {
+/// The gateway error behind a client error: a failed read of the upload's source, or an exceeded quota.
+pub fn gateway_cause(error: &client::Error) -> Option<&Error> {
+    static EXCEEDED: Error = Error::QuotaExceeded;
     match error {
+        client::Error::Exhausted(cause) if model::Quota::is_exceeded_error(cause) => {
+            Some(&EXCEEDED)
+        }
         client::Error::Source(source) => source.get_ref()?.downcast_ref(),
         _ => None,
     }

@@ -2,110 +2,114 @@
 
 use crate::{
     config::Config,
-    objects::{
-        level::{self, Level, NotReady},
-        pace::Pace,
-        remembered::{Md5s, Memory},
+    env::GatewayEnv,
+    objects::shared::{
+        caches::{LookupCaches, Md5Cache},
+        level::{self, FeatureLevelCheck, NotReadyError},
+        rate_limiter::WriteRateLimiter,
+        reservation::MemoryReservation,
     },
-    seams::Seams,
 };
 use client::Client;
-use std::{ops::Deref, sync::Arc};
-use tokio::sync::Semaphore;
+use std::{
+    ops::Deref,
+    sync::{Arc, Weak},
+};
 use transport::TokenKey;
-
-/// Bytes of large XML bodies that are read at a time. Other requests with such a body wait.
-const DOCUMENT_BUDGET_BYTES: usize = 256 << 20;
-
-/// The same for callers outside of a bucket's account. Rights can depend on the body, so anybody can
-/// use this budget up.
-const OUTSIDER_BUDGET_BYTES: usize = 32 << 20;
 
 /// A gateway. Cheap to clone.
 #[derive(Clone)]
 pub struct Gateway {
-    shared: Arc<Inner>,
-    /// The store, asked as a daemon: callers get an authority only after their rights were checked.
+    shared: Arc<GatewayState>,
+    /// A client with a daemon's rights. Handlers reach it only through an `ClusterAccess`, after authorization.
     pub(super) client: Client,
+    /// The memory reservation of the request that this clone serves. Weak, so that tasks which outlive the request do
+    /// not hold it.
+    pub(super) reservation: Weak<MemoryReservation>,
 }
 
 /// The shared state.
-pub struct Inner {
+pub struct GatewayState {
     /// Settings.
     pub(crate) config: Config,
     /// Clock and randomness.
-    pub(crate) seams: Seams,
+    pub(crate) env: GatewayEnv,
     /// The key that signs tokens.
     pub(crate) tokens: TokenKey,
-    /// Accounts, containers, users and the map, as they were looked up last.
-    pub(crate) memory: Memory,
-    /// MD5s that were computed of contents stored without one.
-    pub(crate) md5s: Md5s,
-    /// Whose turn it is to write.
-    pub(crate) pace: Pace,
-    /// A permit for each byte of the bodies that S3 reads whole.
-    pub(crate) document_budget: Arc<Semaphore>,
-    /// The same for callers outside of a bucket's account.
-    pub(crate) outsider_budget: Arc<Semaphore>,
-    level: Level,
-    s3_level: Level,
+    /// The cache of accounts, containers, users and the cluster map.
+    pub(crate) caches: LookupCaches,
+    /// The computed MD5s of objects that were stored without one.
+    pub(crate) md5s: Md5Cache,
+    /// The write rate limiter.
+    pub(crate) rate_limiter: WriteRateLimiter,
+    swift_level: FeatureLevelCheck,
+    s3_level: FeatureLevelCheck,
+    quota_level: FeatureLevelCheck,
 }
 
 impl Gateway {
-    /// A gateway to the store of `client`, which must be allowed everything.
-    pub fn new(config: Config, client: Client, tokens: TokenKey, seams: Seams) -> Self {
-        let shared = Inner {
+    /// Creates a gateway. `client` must have a daemon's rights.
+    pub fn new(config: Config, client: Client, tokens: TokenKey, env: GatewayEnv) -> Self {
+        let shared = GatewayState {
             config,
-            seams,
+            env,
             tokens,
-            memory: Memory::default(),
-            md5s: Md5s::default(),
-            pace: Pace::default(),
-            document_budget: Arc::new(Semaphore::new(DOCUMENT_BUDGET_BYTES)),
-            outsider_budget: Arc::new(Semaphore::new(OUTSIDER_BUDGET_BYTES)),
-            level: Level::new(level::SWIFT),
-            s3_level: Level::new(level::S3),
+            caches: LookupCaches::default(),
+            md5s: Md5Cache::default(),
+            rate_limiter: WriteRateLimiter::default(),
+            swift_level: FeatureLevelCheck::new(level::SWIFT),
+            s3_level: FeatureLevelCheck::new(level::S3),
+            quota_level: FeatureLevelCheck::new(level::QUOTAS),
         };
-        Self { shared: Arc::new(shared), client }
+        Self { shared: Arc::new(shared), client, reservation: Weak::new() }
     }
 
-    /// Whether the cluster is known to be at the level that the gateway needs. Until then every
-    /// request is answered with 503.
+    /// Whether the cluster is known to be at the feature level that the gateway needs. Until then, every request
+    /// fails with 503.
     ///
     /// # Errors
     /// The reason, for the operator.
-    pub fn ready(&self) -> Result<(), NotReady> {
-        self.level.known()
+    pub fn ready(&self) -> Result<(), NotReadyError> {
+        self.swift_level.last_result()
     }
 
-    /// Waits until the gateway is [ready](Self::ready). Without this call, the first request finds
-    /// that out.
+    /// Waits until the gateway is [ready](Self::ready). Without this call, the first request checks the feature level.
     pub async fn wait_for_level(&self) {
-        self.level.wait(&self.client).await;
+        self.swift_level.wait(&self.client).await;
     }
 
-    /// Whether a request can be served now.
-    pub(crate) async fn check_level(&self) -> Result<(), NotReady> {
-        self.level.check(&self.client).await
+    /// Checks that the cluster's feature level suffices for Swift.
+    pub(crate) async fn check_swift_level(&self) -> Result<(), NotReadyError> {
+        self.swift_level.check(&self.client).await
     }
 
-    /// Whether a request of S3 can be served now.
-    pub(crate) async fn check_s3_level(&self) -> Result<(), NotReady> {
+    /// Checks that the cluster's feature level suffices for S3.
+    pub(crate) async fn check_s3_level(&self) -> Result<(), NotReadyError> {
         self.s3_level.check(&self.client).await
     }
 
-    /// The same gateway for one transaction, whose id the servers of the store log too.
-    pub(crate) fn traced(&self, transaction: &str) -> Self {
-        match transaction.parse() {
-            Ok(trace) => Self { shared: self.shared.clone(), client: self.client.traced(trace) },
-            Err(_) => self.clone(),
-        }
+    /// Whether the cluster is at the feature level at which it enforces all quotas itself.
+    pub(crate) async fn cluster_enforces_quotas(&self) -> bool {
+        self.quota_level.check(&self.client).await.is_ok()
+    }
+
+    /// A clone for one request. The metadata nodes and chunk servers log its transaction ID too.
+    pub(crate) fn for_request(
+        &self,
+        transaction_id: &str,
+        reservation: &Arc<MemoryReservation>,
+    ) -> Self {
+        let client = match transaction_id.parse() {
+            Ok(trace) => self.client.traced(trace),
+            Err(_) => self.client.clone(),
+        };
+        Self { shared: self.shared.clone(), client, reservation: Arc::downgrade(reservation) }
     }
 }
 
 impl Deref for Gateway {
-    type Target = Inner;
-    fn deref(&self) -> &Inner {
+    type Target = GatewayState;
+    fn deref(&self) -> &GatewayState {
         &self.shared
     }
 }

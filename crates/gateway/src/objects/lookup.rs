@@ -1,164 +1,190 @@
-//! Accounts, containers and users that were looked up some seconds ago: the next request needs them
-//! too.
+//! Cached look-ups of accounts, containers, users, keys and the cluster map.
 //!
-//! Swift keeps such things for a minute. Changes through this gateway are seen at once; another
-//! gateway of the cluster sees them after [`FRESH`] at the latest.
+//! Swift caches these for a minute. Changes made through this gateway are visible immediately; other gateways see them
+//! after [`CACHE_TTL`] at the latest.
 
 use crate::objects::{
     error::Error,
     gateway::Gateway,
-    known_key::KnownKey,
-    remembered::{FRESH, Seen},
+    shared::{
+        access_key::CachedAccessKey,
+        caches::{CACHE_TTL, CachedLookup},
+    },
 };
 use client::{
-    AccessKeyId, Account, AccountName, ClusterMap, Container, ContainerName, Error as StoreError,
+    AccessKeyId, Account, AccountName, ClusterMap, Container, ContainerName, Error as ClientError,
     User, UserKey, UserName,
 };
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
 use transport::SealingKey;
 
-/// The thing that was found, or `None` if there certainly is nothing.
-fn absent_is_none<T>(outcome: Result<T, StoreError>) -> Result<Option<T>, Error> {
-    use StoreError::{NoSuchAccount, NoSuchContainer, NotFound};
+/// The minimum interval between the metadata queries of health checks.
+const PROBE_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Longer than a leader election, and shorter than the timeout of most health checks.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Maps a not-found error to `None`.
+fn absent_is_none<T>(outcome: Result<T, ClientError>) -> Result<Option<T>, Error> {
+    use ClientError::{NoSuchAccount, NoSuchContainer, NotFound};
     match outcome {
-        Ok(found) => Ok(Some(found)),
+        Ok(value) => Ok(Some(value)),
         Err(NoSuchAccount(_) | NoSuchContainer(_) | NotFound(_)) => Ok(None),
         Err(error) => Err(error.into()),
     }
 }
 
 impl Gateway {
-    /// An account as it is now.
-    pub async fn account_now(&self, account: &AccountName) -> Result<Option<Arc<Account>>, Error> {
-        let found = absent_is_none(self.client.show_account(account).await)?.map(Arc::new);
-        let seen = Seen(Instant::now(), found.clone());
-        self.memory.accounts.insert(account.clone(), seen);
-        Ok(found)
+    /// Looks up an account, bypassing the cache.
+    pub async fn account_uncached(
+        &self,
+        account: &AccountName,
+    ) -> Result<Option<Arc<Account>>, Error> {
+        let value = absent_is_none(self.client.show_account(account).await)?.map(Arc::new);
+        let cached = CachedLookup(Instant::now(), value.clone());
+        self.caches.accounts.insert(account.clone(), cached);
+        Ok(value)
     }
 
-    /// An account as it was seconds ago.
+    /// Looks up an account through the cache.
     pub async fn account(&self, account: &AccountName) -> Result<Option<Arc<Account>>, Error> {
-        match self.memory.accounts.get(account).and_then(Seen::fresh) {
-            Some(found) => Ok(found),
-            None => Box::pin(self.account_now(account)).await,
+        match self.caches.accounts.get(account).and_then(CachedLookup::fresh) {
+            Some(value) => Ok(value),
+            None => Box::pin(self.account_uncached(account)).await,
         }
     }
 
-    /// A container as it is now.
-    pub async fn container_now(
+    /// Looks up a container, bypassing the cache.
+    pub async fn container_uncached(
         &self,
         account: &AccountName,
         container: &ContainerName,
     ) -> Result<Option<Arc<Container>>, Error> {
-        let before = *self.memory.changes.lock();
-        let found =
+        let changes_before = *self.caches.container_changes.lock();
+        let value =
             absent_is_none(self.client.show_container(account, container).await)?.map(Arc::new);
         let key = (account.clone(), container.clone());
-        let changes = self.memory.changes.lock();
-        match &found {
-            Some(_) if *changes == before => {
-                self.memory.containers.insert(key, Seen(Instant::now(), found.clone()))
+        let changes = self.caches.container_changes.lock();
+        match &value {
+            Some(_) if *changes == changes_before => {
+                self.caches.containers.insert(key, CachedLookup(Instant::now(), value.clone()))
             }
-            // It may be made in a moment, by somebody else.
+            // Absence is not cached: another client may be about to create the container.
             _ => {
-                self.memory.containers.remove(&key);
+                self.caches.containers.remove(&key);
             }
         }
-        Ok(found)
+        Ok(value)
     }
 
-    /// A container as it was seconds ago.
+    /// Looks up a container through the cache.
     pub async fn container(
         &self,
         account: &AccountName,
         container: &ContainerName,
     ) -> Result<Option<Arc<Container>>, Error> {
         let key = (account.clone(), container.clone());
-        match self.memory.containers.get(&key).and_then(Seen::fresh) {
-            Some(found) => Ok(found),
-            None => Box::pin(self.container_now(account, container)).await,
+        match self.caches.containers.get(&key).and_then(CachedLookup::fresh) {
+            Some(value) => Ok(value),
+            None => Box::pin(self.container_uncached(account, container)).await,
         }
     }
 
-    /// The same, of a container that must exist.
+    /// Like `container`, but fails if the container does not exist.
     pub async fn existing_container(
         &self,
         account: &AccountName,
         container: &ContainerName,
     ) -> Result<Arc<Container>, Error> {
-        self.container(account, container).await?.ok_or(Error::Absent)
+        self.container(account, container).await?.ok_or(Error::NotFound)
     }
 
-    /// The cluster's map as it was seconds ago: which policies there are.
+    /// The cached cluster map, which lists the policies.
     pub async fn map(&self) -> Result<Arc<ClusterMap>, Error> {
-        let seen = self.memory.map.lock().clone();
-        if let Some((_, map)) = seen.filter(|(at, _)| at.elapsed() < FRESH) {
+        let cached = self.caches.map.lock().clone();
+        if let Some((_, map)) = cached.filter(|(at, _)| at.elapsed() < CACHE_TTL) {
             return Ok(map);
         }
         let map = Box::pin(self.client.cluster().map()).await?;
-        *self.memory.map.lock() = Some((Instant::now(), map.clone()));
+        *self.caches.map.lock() = Some((Instant::now(), map.clone()));
         Ok(map)
     }
 
-    /// A user as it was seconds ago.
-    pub async fn user(&self, user: &UserName) -> Result<Option<Arc<User>>, Error> {
-        if let Some(found) = self.memory.users.get(user).and_then(Seen::fresh) {
-            return Ok(found);
+    /// A recent map from the leader of the cluster partition, or `None` if the leader does not respond.
+    /// Unauthenticated clients can trigger this call, so callers share one request.
+    pub(crate) async fn probe(&self) -> Option<Arc<ClusterMap>> {
+        let mut last = self.caches.probe.lock().await;
+        if let Some(CachedLookup(_, map)) =
+            last.as_ref().filter(|cached| cached.0.elapsed() < PROBE_INTERVAL)
+        {
+            return map.clone();
         }
-        Box::pin(self.user_now(user)).await
+        let result = tokio::time::timeout(PROBE_TIMEOUT, self.client.cluster().map()).await;
+        let map = result.ok().and_then(Result::ok);
+        *last = Some(CachedLookup(Instant::now(), map.clone()));
+        map
     }
 
-    /// A user as it is now.
-    pub async fn user_now(&self, user: &UserName) -> Result<Option<Arc<User>>, Error> {
-        let found = absent_is_none(Box::pin(self.client.users().show(user)).await)?.map(Arc::new);
-        self.memory.users.insert(user.clone(), Seen(Instant::now(), found.clone()));
-        Ok(found)
+    /// Looks up a user through the cache.
+    pub async fn user(&self, user: &UserName) -> Result<Option<Arc<User>>, Error> {
+        if let Some(value) = self.caches.users.get(user).and_then(CachedLookup::fresh) {
+            return Ok(value);
+        }
+        Box::pin(self.user_uncached(user)).await
+    }
+
+    /// Looks up a user, bypassing the cache.
+    pub async fn user_uncached(&self, user: &UserName) -> Result<Option<Arc<User>>, Error> {
+        let value = absent_is_none(Box::pin(self.client.users().show(user)).await)?.map(Arc::new);
+        self.caches.users.insert(user.clone(), CachedLookup(Instant::now(), value.clone()));
+        Ok(value)
     }
 
     /// The key that seals the secrets of access keys and the data keys of objects.
     pub(crate) async fn master_key(&self) -> Result<&SealingKey, Error> {
-        let ask = async || self.client.access_keys().master_key(&self.tokens.sealing_key()).await;
-        match self.memory.master_key.get_or_try_init(|| Box::pin(ask())).await {
-            // The cluster's secret was replaced. That is no fault of the caller.
-            Err(StoreError::Conflict(why)) => Err(StoreError::Unavailable(why).into()),
+        let fetch = async || self.client.access_keys().master_key(&self.tokens.sealing_key()).await;
+        match self.caches.master_key.get_or_try_init(|| Box::pin(fetch())).await {
+            // The master key cannot be unsealed because the cluster secret was replaced. That is not the caller's
+            // fault, so report it as an outage.
+            Err(ClientError::Conflict(why)) => Err(ClientError::Unavailable(why).into()),
             key => Ok(key?),
         }
     }
 
-    /// An access key with its secret, as it was seconds ago. A new one is found at once.
+    /// Looks up an access key and its secret through the cache. Misses are not cached, so new keys work immediately.
     pub(crate) async fn access_key(
         &self,
         id: &AccessKeyId,
-    ) -> Result<Option<Arc<KnownKey>>, Error> {
-        if let Some(found) = self.memory.access_keys.get(id).and_then(Seen::fresh) {
-            return Ok(found);
+    ) -> Result<Option<Arc<CachedAccessKey>>, Error> {
+        if let Some(value) = self.caches.access_keys.get(id).and_then(CachedLookup::fresh) {
+            return Ok(value);
         }
         let master = self.master_key().await?;
-        let found = Box::pin(self.client.access_keys().open(id, master)).await?;
-        let found = found.map(|(info, secret)| Arc::new(KnownKey::new(info, secret)));
-        if found.is_some() {
-            self.memory.access_keys.insert(id.clone(), Seen(Instant::now(), found.clone()));
+        let value = Box::pin(self.client.access_keys().open(id, master)).await?;
+        let value = value.map(|(info, secret)| Arc::new(CachedAccessKey::new(info, secret)));
+        if value.is_some() {
+            self.caches.access_keys.insert(id.clone(), CachedLookup(Instant::now(), value.clone()));
         }
-        Ok(found)
+        Ok(value)
     }
 
-    /// The user whose key this is.
+    /// Checks a user's key.
     ///
     /// # Errors
-    /// [`client::Error::Denied`] if it is nobody's.
-    pub async fn authenticate(&self, user: &UserName, key: &UserKey) -> Result<User, StoreError> {
+    /// [`client::Error::Denied`] if the user or the key is wrong.
+    pub async fn authenticate(&self, user: &UserName, key: &UserKey) -> Result<User, ClientError> {
         self.client.users().authenticate(user, key).await
     }
 
-    /// Forgets an account that was changed.
-    pub fn forget_account(&self, account: &AccountName) {
-        self.memory.accounts.remove(account);
+    /// Evicts a changed account from the cache.
+    pub fn invalidate_account(&self, account: &AccountName) {
+        self.caches.accounts.remove(account);
     }
 
-    /// Forgets a container that was changed.
-    pub fn forget_container(&self, account: &AccountName, container: &ContainerName) {
-        *self.memory.changes.lock() += 1;
-        self.memory.containers.remove(&(account.clone(), container.clone()));
+    /// Evicts a changed container from the cache.
+    pub fn invalidate_container(&self, account: &AccountName, container: &ContainerName) {
+        *self.caches.container_changes.lock() += 1;
+        self.caches.containers.remove(&(account.clone(), container.clone()));
     }
 }

@@ -1,53 +1,53 @@
-//! MD5s of contents that were stored without one: by an append, say, or by a program that asked for
-//! none. Clients of Swift take an object without an entity tag for a damaged one.
+//! MD5s of objects that were stored without one, for example by an append. Swift clients treat an object
+//! without an ETag as corrupt.
 //!
-//! They are computed when such a content is read, and remembered by this gateway. They are not
-//! stored: that would change when the object was last modified.
+//! The MD5 is computed on read and cached in this gateway. Storing it would change the modification time.
 
 use crate::objects::{
-    authority::Authority,
+    address::{FullObjectName, VersionAddress},
+    cluster_access::ClusterAccess,
     error::Error,
-    place::{Names, Place},
-    remembered::Key,
+    shared::caches::Md5Key,
 };
 use client::{ObjectEntry, Which};
 use futures::TryStreamExt;
 use std::time::Duration;
+use transport::{AccountTag, Tenant};
 
-/// How long an answer waits for an MD5. Clients wait for a minute at least; some 10 GB are read and
-/// hashed in this time.
-const PATIENCE: Duration = Duration::from_secs(20);
+/// How long a response waits for an MD5: enough to hash about 10 GB. Clients wait at least a minute.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Bytes that are read and hashed for requests that do not read all of a content themselves: as many
-/// as take a moment.
-const MOMENT_BYTES: u64 = 4 << 20;
+/// How long a computation waits for a free slot.
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(600);
 
-impl Authority {
-    /// The MD5 of an object that was stored without one, in hexadecimal. None if that would take
-    /// longer than an answer can wait: it is there for later requests then, if this one reads the
-    /// whole content.
-    pub async fn missing_md5(
+/// The largest object that is hashed for a request that does not read all of it.
+const MAX_EAGER_BYTES: u64 = 4 << 20;
+
+impl ClusterAccess {
+    /// The hexadecimal MD5 of an object that was stored without one. Returns `None` if hashing is too slow for
+    /// this response; if `reads_all`, hashing continues in the background for later requests.
+    pub async fn compute_missing_md5(
         &self,
-        names: &Names,
+        full_name: &FullObjectName,
         entry: &ObjectEntry,
         reads_all: bool,
     ) -> Option<String> {
         let key = (entry.content, entry.version, entry.modified, entry.size);
-        if let Some(md5) = self.gateway.md5s.known.get(&key) {
+        if let Some(md5) = self.gateway.md5s.values.get(&key) {
             return Some(hex::encode(md5));
         }
-        if !reads_all && entry.size > MOMENT_BYTES {
+        if !reads_all && entry.size > MAX_EAGER_BYTES {
             return None;
         }
-        let (authority, names) = (self.clone(), names.clone());
+        let (access, full_name) = (self.clone(), full_name.clone());
         let computing = tokio::spawn(async move {
-            let computing = compute(&authority, &names, key);
-            authority.gateway.md5s.known.get_or_insert_async(&key, computing).await
+            let computing = compute(&access, &full_name, key);
+            access.gateway.md5s.values.get_or_insert_async(&key, computing).await
         });
-        match tokio::time::timeout(PATIENCE, computing).await {
+        match tokio::time::timeout(RESPONSE_TIMEOUT, computing).await {
             Ok(Ok(Ok(md5))) => Some(hex::encode(md5)),
             Ok(Ok(Err(error))) => {
-                tracing::info!(%error, "the MD5 of an object cannot be computed");
+                tracing::info!(%error, "cannot compute the MD5 of an object");
                 None
             }
             Ok(Err(_)) | Err(_) => None,
@@ -55,18 +55,24 @@ impl Authority {
     }
 }
 
-async fn compute(authority: &Authority, names: &Names, key: Key) -> Result<[u8; 16], Error> {
-    let _turn = authority.gateway.md5s.turns.acquire().await;
+async fn compute(
+    access: &ClusterAccess,
+    full_name: &FullObjectName,
+    key: Md5Key,
+) -> Result<[u8; 16], Error> {
+    let tenant = Tenant::account(AccountTag::of(full_name.account.as_str()));
+    let _slot =
+        access.gateway.md5s.slots.acquire(tenant, 1, QUEUE_TIMEOUT).await.ok_or(Error::SlowDown)?;
     let (_, version, modified, _) = key;
-    let place = Place { which: Which::Number(version), ..names.place() };
-    let (object, opened) = authority.reader.open(place).await?;
+    let address = VersionAddress { which: Which::Number(version), ..full_name.address() };
+    let (object, opened) = access.reader.open(address).await?;
     if object.entry.modified != modified {
         return Err(Error::Changed);
     }
-    let mut parts = authority.reader.origin(opened.into()).read(0..object.entry.size)?;
-    let mut md5 = authority.client().hashers().md5();
-    while let Some(part) = parts.try_next().await? {
-        md5.update(part).await;
+    let mut stream = access.reader.plaintext(opened.into()).read(0..object.entry.size)?;
+    let mut md5 = access.client().hashers().md5();
+    while let Some(bytes) = stream.try_next().await? {
+        md5.update(bytes).await;
     }
     Ok(md5.finish().await)
 }

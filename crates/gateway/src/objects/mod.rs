@@ -1,40 +1,40 @@
-//! Objects and their versions, as any protocol finds, reads, writes and deletes them.
+//! Protocol-independent operations on objects and versions.
 //!
-//! The handler of a request first has the caller's rights checked, and gets an [`Authority`]. Only
-//! that reaches objects, lists or changes anything: the gateway's client is private to this module.
-//! Without one there are only the look-ups of `cache` and `documents`, which the check needs.
+//! A handler first authorizes the caller and receives an [`ClusterAccess`], the only way to read, list or change objects:
+//! the gateway's client is private to this module. Only `lookup` and `bucket_lookup`, which authorization needs, work
+//! without one.
 //!
-//! The store decides about versions. Each change is one command, unless the container has an archive.
+//! The metadata nodes implement versioning. Each change is one command, unless the container has an archive.
 //!
-//! [`Authority`]: authority::Authority
+//! - State: `gateway`, `shared`, and `reserve` for the memory budget.
+//! - Authorization: `cluster_access` and `rights`.
+//! - Reading: `reader`, `readable_data`, `large`, `md5` and `listing`.
+//! - Changing: `write`, `write_context`, `delete`, `archive` and `bucket`.
+//! - Common to both: `address`, `attributes`, `encryption` and `error`.
+//! - For the command line: `resolve` and `internal_metadata`.
+//!
+//! [`ClusterAccess`]: cluster_access::ClusterAccess
 
+pub mod address;
 pub mod archive;
-pub mod authority;
+pub mod attributes;
 pub mod bucket;
-pub mod cache;
-pub mod content;
+pub mod bucket_lookup;
+pub mod cluster_access;
 pub mod delete;
-pub mod documents;
 pub mod encryption;
-pub mod entry;
 pub mod error;
-pub mod flat;
 pub mod gateway;
-pub mod inflow;
-pub mod kept;
-pub mod known_key;
+pub mod internal_metadata;
 pub mod large;
-pub mod level;
 pub mod listing;
+pub mod lookup;
 pub mod md5;
-pub mod pace;
-pub mod parts;
-pub mod place;
-pub mod properties;
-pub mod quota;
+pub mod readable_data;
 pub mod reader;
-pub mod remembered;
-pub mod request;
+mod reserve;
+pub mod resolve;
 pub mod rights;
-pub mod whole;
+pub mod shared;
 pub mod write;
+pub mod write_context;

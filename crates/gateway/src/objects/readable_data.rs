@@ -1,5 +1,4 @@
-//! The content that a reader gets: its size, the values that conditions compare, and its bytes on
-//! demand.
+//! Readable object data: its size, the validators for conditional requests, and a lazy byte stream.
 
 use crate::objects::error::Error;
 use bytes::Bytes;
@@ -10,72 +9,71 @@ use http_body_util::{BodyExt, StreamBody};
 use std::{ops::Range, sync::Arc};
 use transport::{Body, BoxError};
 
-/// Bytes on their way, or why they end.
-pub type Flow = BoxStream<'static, Result<Bytes, Error>>;
+/// A fallible stream of bytes.
+pub type DataStream = BoxStream<'static, Result<Bytes, Error>>;
 
-/// A body of bytes that are read on demand. An error before the first byte is a refusal. A later
-/// one breaks the connection, so that nobody takes a part for the whole.
-pub async fn flowing(mut flow: Flow) -> Result<Body, Error> {
-    let first = flow.next().await.transpose()?;
+/// Builds a streaming response body. An error before the first byte is returned. A later error aborts the
+/// connection, so that the client cannot mistake a truncated body for a complete one.
+pub async fn streaming_body(mut stream: DataStream) -> Result<Body, Error> {
+    let first = stream.next().await.transpose()?;
     let first = futures::stream::iter(first.map(Ok));
-    let frames = first.chain(flow).map(|item| match item {
+    let frames = first.chain(stream).map(|item| match item {
         Ok(bytes) => Ok(Frame::data(bytes)),
         Err(error) => {
-            tracing::warn!(%error, "an answer is broken off");
+            tracing::warn!(%error, "reading failed after the response had started; closing the connection");
             Err(BoxError::from(error))
         }
     });
     Ok(StreamBody::new(frames).boxed_unsync())
 }
 
-/// Where the bytes come from.
-pub trait Origin: Send + Sync {
-    /// Starts to read a part, which lies within the content and is not empty. An open-ended content
-    /// is read to its end by a part that ends at `u64::MAX`.
+/// A source of object data.
+pub trait DataSource: Send + Sync {
+    /// Starts reading a non-empty range within the data. Open-ended data is read to its end by a range that ends at
+    /// `u64::MAX`.
     ///
     /// # Errors
-    /// As reading an object.
-    fn read(&self, range: Range<u64>) -> Result<Flow, Error>;
+    /// The object cannot be read.
+    fn read(&self, range: Range<u64>) -> Result<DataStream, Error>;
 
-    /// Where in it the parts end that other objects have, as far as they are known; nothing where one
-    /// object has all.
+    /// The end offsets of the known segments; empty if a single object holds all data.
     fn part_ends(&self) -> &[u64] {
         &[]
     }
 }
 
 /// The bytes as they are stored.
-impl Origin for Arc<OpenObject> {
-    fn read(&self, range: Range<u64>) -> Result<Flow, Error> {
+impl DataSource for Arc<OpenObject> {
+    fn read(&self, range: Range<u64>) -> Result<DataStream, Error> {
         let span = ByteRange::Span { first: range.start, last: range.end.saturating_sub(1) };
-        // All of it is verified against its hash at the end; a range of all is all.
-        let wanted = if range == (0..self.object().entry.size) { None } else { Some(span) };
-        Ok(OpenObject::read(self, wanted)?.map_err(Error::from).boxed())
+        // A range that covers the object is read as a full read, which verifies the object's hash.
+        let byte_range = if range == (0..self.object().entry.size) { None } else { Some(span) };
+        Ok(OpenObject::read(self, byte_range)?.map_err(Error::from).boxed())
     }
 }
 
-/// Bytes that are there already.
-impl Origin for Bytes {
-    fn read(&self, range: Range<u64>) -> Result<Flow, Error> {
+/// Data in memory.
+impl DataSource for Bytes {
+    fn read(&self, range: Range<u64>) -> Result<DataStream, Error> {
         let bytes = self.slice(range.start as usize..range.end as usize);
         Ok(futures::stream::once(async move { Ok(bytes) }).boxed())
     }
 }
 
-/// Something to be read.
-pub struct Content {
-    /// Bytes.
+/// The readable data of an object, with its size and validators.
+pub struct ReadableData {
+    /// The size in bytes.
     pub size: u64,
-    /// Whether there are more, nobody knows how many: it is read to `u64::MAX` then.
-    pub open_ended: bool,
-    /// Its entity tag, without quotes.
+    /// Whether an unknown number of bytes follows `size`. Such data is read up to `u64::MAX`.
+    pub is_open_ended: bool,
+    /// The ETag, without quotes.
     pub etag: Option<String>,
-    /// When it was changed, in microseconds since 1970.
+    /// The modification time, in microseconds since 1970.
     pub modified: u64,
-    /// Whether several ranges of it are given at once; otherwise it is then given whole.
-    pub in_parts: bool,
-    /// Where each part ends of what has parts that can be asked for by their numbers.
-    pub parts: Vec<u64>,
-    /// Its bytes; none where only its head was asked for.
-    pub origin: Option<Box<dyn Origin>>,
+    /// Whether multi-range requests are supported. If not, they receive the whole object.
+    pub supports_multi_range: bool,
+    /// The end offset of each part that can be requested by part number.
+    pub part_ends: Vec<u64>,
+    /// The data source; `None` if only metadata was requested.
+    pub source: Option<Box<dyn DataSource>>,
 }

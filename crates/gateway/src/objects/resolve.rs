@@ -1,16 +1,14 @@
-//! The content that objects of Swift's clients stand for, for programs that have a client of the store
-//! themselves: of large objects, of symbolic links, and of older versions that are current.
+//! Resolves Swift's large objects, symlinks and version pointers for programs that use the client library.
 //!
-//! It is read with the rights of that client.
+//! The data is read with that client's rights.
 
 use crate::objects::{
-    content::{Content, Origin},
+    address::VersionAddress,
+    attributes::{media_params::VersionPointer, properties},
     error::Error,
-    flat::Pointer,
-    large::{dlo, link, slo},
-    place::Place,
-    properties,
-    reader::{Found, How, Reader},
+    large::{dlo, slo, symlink},
+    readable_data::{DataSource, ReadableData},
+    reader::{ResolveOptions, ResolvedObject, ResolvingReader},
 };
 use bytes::Bytes;
 use client::{
@@ -24,42 +22,42 @@ use futures::{
 use serde::Serialize;
 use std::{fmt, ops::Range};
 
-/// The kind of an object that has its content in others.
+/// The kind of an object whose data is in other objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Kind {
-    /// It names its segments.
+pub enum IndirectKind {
+    /// A manifest that lists its segments.
     StaticLargeObject,
-    /// It says what the names of its segments begin with.
+    /// A manifest with the name prefix of its segments.
     DynamicLargeObject,
-    /// It names another object.
+    /// A reference to another object.
     SymbolicLink,
-    /// It says which older version is current. Only the first release wrote such pointers.
+    /// A pointer that makes an older version current. Only release 0.1 wrote these.
     CurrentVersion,
 }
 
-impl Kind {
-    /// Of an object with these properties; none for most, which have their content themselves.
-    pub fn of(entry: &ObjectEntry, kept: &Properties) -> Option<Self> {
-        if Pointer::of(entry).is_some() {
+impl IndirectKind {
+    /// The kind of an object with these properties; `None` for an ordinary object.
+    pub fn of(entry: &ObjectEntry, stored: &Properties) -> Option<Self> {
+        if VersionPointer::of(entry).is_some() {
             return Some(Self::CurrentVersion);
         }
-        Self::of_version(kept)
+        Self::of_version(stored)
     }
 
-    /// Of a version with these properties: none also for a pointer to one that has its content itself.
-    pub fn of_version(kept: &Properties) -> Option<Self> {
+    /// Like `of`, but ignores version pointers.
+    pub fn of_version(stored: &Properties) -> Option<Self> {
         let kinds = [
-            (link::TARGET, Self::SymbolicLink),
-            (slo::OWN, Self::StaticLargeObject),
+            (symlink::TARGET, Self::SymbolicLink),
+            (slo::PROPERTY, Self::StaticLargeObject),
             (dlo::HEADER, Self::DynamicLargeObject),
         ];
-        let has = |name: &str| properties::own(kept, name).is_some();
+        let has = |name: &str| properties::internal(stored, name).is_some();
         kinds.into_iter().find_map(|(name, kind)| has(name).then_some(kind))
     }
 }
 
-impl fmt::Display for Kind {
+impl fmt::Display for IndirectKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::StaticLargeObject => "static large object",
@@ -70,10 +68,10 @@ impl fmt::Display for Kind {
     }
 }
 
-/// An entry of a listing with the size of its content, and the entity tag of that. As in Swift's
-/// listings, dynamic large objects and links have no bytes.
-pub fn listed(entry: &ObjectEntry) -> (ObjectEntry, Option<String>) {
-    let pointer = Pointer::of(entry);
+/// A listing entry with its logical size, and its ETag. As in Swift's listings, dynamic large objects and
+/// symlinks have size 0.
+pub fn logical_entry(entry: &ObjectEntry) -> (ObjectEntry, Option<String>) {
+    let pointer = VersionPointer::of(entry);
     let (mime_type, notes) = match &pointer {
         Some(pointer) => Notes::split(pointer.media_type),
         None => (entry.media_type(), entry.notes.clone()),
@@ -81,21 +79,21 @@ pub fn listed(entry: &ObjectEntry) -> (ObjectEntry, Option<String>) {
     let mut listed = ObjectEntry { mime_type: mime_type.to_owned(), ..entry.clone() };
     if let Some(bytes) = notes.bytes {
         listed.size = bytes;
-        // These are the manifest's own.
+        // The stored hashes cover only the manifest.
         (listed.hash, listed.md5) = (None, pointer.and_then(|pointer| pointer.md5));
     }
     let etag = notes.etag.or_else(|| listed.etag());
     (listed, etag)
 }
 
-/// Why a content cannot be read.
+/// Why an object's data cannot be read.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub struct Unreadable(Error);
+pub struct ResolveError(Error);
 
-impl Unreadable {
-    /// The kind of the failure. Only the object itself can be *not found*: a content of which a
-    /// part is missing is corrupt.
+impl ResolveError {
+    /// The error's kind. Only the object itself can be *not found*: a missing segment or symlink target counts as
+    /// corruption.
     pub fn kind(&self) -> ErrorKind {
         match self.0.kind() {
             ErrorKind::Indeterminate => ErrorKind::Unavailable,
@@ -109,58 +107,56 @@ impl Unreadable {
     }
 }
 
-impl From<Error> for Unreadable {
+impl From<Error> for ResolveError {
     fn from(error: Error) -> Self {
         Self(error)
     }
 }
 
-/// The content that an object stands for.
-pub struct Whole {
-    /// The object that has the content itself, or names its segments: behind links, if there are
-    /// any.
+/// An object's logical data, after following symlinks and manifests.
+pub struct LogicalObject {
+    /// The plain object or manifest, after following symlinks.
     pub object: Object,
-    /// Whether it has the content itself.
+    /// Whether `object` holds the data itself.
     pub is_plain: bool,
-    /// Bytes; unknown where there are more segments than a page of a listing has.
+    /// The size; unknown if the segments fill more than one listing page.
     pub size: Option<u64>,
-    /// The entity tag, as Swift's clients see it.
+    /// The ETag, as Swift clients see it.
     pub etag: Option<String>,
-    /// When it was changed, in microseconds since 1970: segments may have been since the object was.
+    /// The modification time in microseconds since 1970. Segments may be newer than their manifest.
     pub modified: u64,
-    origin: Option<Box<dyn Origin>>,
+    source: Option<Box<dyn DataSource>>,
 }
 
-impl Whole {
-    /// Looks at what an object stands for; to read it too, if `to_read`.
+impl LogicalObject {
+    /// Resolves an object, and opens its data if `read_data`.
     ///
     /// # Errors
-    /// Whatever is in the way, with the names of segments and of what links lead to.
+    /// Any failure, with the name of the segment or symlink target concerned.
     pub async fn find(
         client: &Client,
         (account, container, object): (&AccountName, &ContainerName, &ObjectName),
         version: Option<Version>,
-        to_read: bool,
-    ) -> Result<Self, Unreadable> {
-        let place = Place { account, container, object, which: version.into() };
-        let how = How { body: to_read, ..How::default() };
-        let reader = Reader::of_client(client);
-        let found = reader.find(place, how).await?;
-        let is_plain = found.is_plain();
-        let Found { object, content, .. } = found;
-        let Content { size, open_ended, etag, modified, origin, .. } = content;
-        let size = (!open_ended).then_some(size);
-        Ok(Self { object, is_plain, size, etag, modified, origin })
+        read_data: bool,
+    ) -> Result<Self, ResolveError> {
+        let address = VersionAddress { account, container, object, which: version.into() };
+        let options = ResolveOptions { read_data, ..ResolveOptions::default() };
+        let reader = ResolvingReader::of_client(client);
+        let resolved = reader.resolve(address, options).await?;
+        let is_plain = resolved.is_plain();
+        let ResolvedObject { object, data, .. } = resolved;
+        let ReadableData { size, is_open_ended, etag, modified, source, .. } = data;
+        let size = (!is_open_ended).then_some(size);
+        Ok(Self { object, is_plain, size, etag, modified, source })
     }
 
-    /// Reads a byte of every object that has a part of it; of more segments than a page of a listing has,
-    /// of those of the first page.
+    /// Reads one byte of each segment, or of each in the first page of a longer listing.
     ///
     /// # Errors
-    /// The first object that is gone, was changed since, or cannot be read.
-    pub async fn probe(self) -> Result<(), Unreadable> {
-        let parts = self.origin.iter().flat_map(|origin| origin.part_ends());
-        let mut ends: Vec<u64> = parts.copied().filter(|end| *end > 0).collect();
+    /// The first segment that is missing, changed or unreadable.
+    pub async fn probe(self) -> Result<(), ResolveError> {
+        let ranges = self.source.iter().flat_map(|source| source.part_ends());
+        let mut ends: Vec<u64> = ranges.copied().filter(|end| *end > 0).collect();
         if ends.is_empty() {
             ends.extend(self.size.filter(|size| *size > 0));
         }
@@ -168,11 +164,11 @@ impl Whole {
         self.read(bytes).try_for_each(|_| async { Ok(()) }).await
     }
 
-    /// Reads parts of it, one behind the other. Where the size is unknown, `0..u64::MAX` is all.
-    pub fn read(self, parts: Vec<Range<u64>>) -> BoxStream<'static, Result<Bytes, Unreadable>> {
-        let Some(origin) = self.origin else { return stream::empty().boxed() };
-        let parts = parts.into_iter().filter(|part| !part.is_empty());
-        stream::iter(parts).map(move |part| origin.read(part)).try_flatten().err_into().boxed()
+    /// Reads these ranges in order. If the size is unknown, `0..u64::MAX` reads everything.
+    pub fn read(self, ranges: Vec<Range<u64>>) -> BoxStream<'static, Result<Bytes, ResolveError>> {
+        let Some(source) = self.source else { return stream::empty().boxed() };
+        let ranges = ranges.into_iter().filter(|range| !range.is_empty());
+        stream::iter(ranges).map(move |range| source.read(range)).try_flatten().err_into().boxed()
     }
 }
 
@@ -181,7 +177,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn kinds_are_told_by_what_the_gateway_keeps() {
+    fn kind_is_derived_from_internal_metadata() {
         let version = Version(7);
         let mut entry = ObjectEntry {
             name: "o".parse().unwrap(),
@@ -210,22 +206,22 @@ mod tests {
             parts: None,
         };
         let kind = |entry: &ObjectEntry, name: &str| {
-            Kind::of(entry, &Properties::from([(name.to_owned(), "c/o".to_owned())]))
+            IndirectKind::of(entry, &Properties::from([(name.to_owned(), "c/o".to_owned())]))
         };
         assert_eq!(kind(&entry, "slo"), None);
-        assert_eq!(kind(&entry, "swift:slo"), Some(Kind::StaticLargeObject));
-        assert_eq!(kind(&entry, "swift:x-object-manifest"), Some(Kind::DynamicLargeObject));
-        assert_eq!(kind(&entry, "swift:x-symlink-target"), Some(Kind::SymbolicLink));
-        let (same, etag) = listed(&entry);
+        assert_eq!(kind(&entry, "swift:slo"), Some(IndirectKind::StaticLargeObject));
+        assert_eq!(kind(&entry, "swift:x-object-manifest"), Some(IndirectKind::DynamicLargeObject));
+        assert_eq!(kind(&entry, "swift:x-symlink-target"), Some(IndirectKind::SymbolicLink));
+        let (same, etag) = logical_entry(&entry);
         assert_eq!((same.size, etag), (100, entry.etag()));
 
         entry.mime_type = "text/plain;swift_bytes=5000;swift_etag=abc".into();
         entry.notes = Notes::split(&entry.mime_type).1;
-        let (large, etag) = listed(&entry);
+        let (large, etag) = logical_entry(&entry);
         assert_eq!((large.size, &*large.mime_type, large.md5), (5000, "text/plain", None));
         assert_eq!(etag.as_deref(), Some("abc"));
         entry.mime_type = format!("a/b;swift_bytes=3;swift_version=5.{}", "02".repeat(16));
-        assert_eq!(kind(&entry, "swift:slo"), Some(Kind::CurrentVersion));
-        assert_eq!(listed(&entry).1, Some("02".repeat(16)));
+        assert_eq!(kind(&entry, "swift:slo"), Some(IndirectKind::CurrentVersion));
+        assert_eq!(logical_entry(&entry).1, Some("02".repeat(16)));
     }
 }

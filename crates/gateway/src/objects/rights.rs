@@ -1,48 +1,51 @@
-//! The rights of a caller, as its protocol knows them.
+//! The interface through which each protocol authorizes its callers.
 
-use crate::objects::{error::Error, place::Place};
+use crate::objects::{address::VersionAddress, error::Error};
 use client::{AccountName, ContainerName, Object};
 use futures::future::BoxFuture;
 use http::Method;
 
 /// An action that needs a right.
 #[derive(Debug, Clone, Copy)]
-pub struct Action<'a> {
-    /// The method of a request that asks for it.
+pub struct RequestedAction<'a> {
+    /// The HTTP method that stands for the action.
     pub method: &'a Method,
     /// The account.
     pub account: &'a AccountName,
     /// The container, unless the action is about the account itself.
     pub container: Option<&'a ContainerName>,
-    /// Whether the action is about an object of that container.
-    pub in_object: bool,
+    /// Whether the action is on an object of that container, rather than on the container itself.
+    pub targets_object: bool,
 }
 
 /// Rights that come with a permitted action.
 #[derive(Debug, Clone, Copy)]
-pub struct Privileges {
-    /// Whether settings that are the owner's business may be seen and changed.
-    pub owner: bool,
-    /// Whether the quotas of accounts do not hold for the caller.
-    pub exceeds_quotas: bool,
+pub struct CallerPrivileges {
+    /// Whether the caller may read and change owner-only settings.
+    pub is_owner: bool,
+    /// Whether the caller is exempt from account quotas.
+    pub is_quota_exempt: bool,
 }
 
 /// The rights of a caller.
-pub trait Rights: Send + Sync {
-    /// Refuses an action that the caller has no right to.
-    fn permit<'a>(&'a self, action: Action<'a>) -> BoxFuture<'a, Result<Privileges, Error>>;
+pub trait CallerRights: Send + Sync {
+    /// Authorizes an action.
+    fn permit<'a>(
+        &'a self,
+        action: RequestedAction<'a>,
+    ) -> BoxFuture<'a, Result<CallerPrivileges, Error>>;
 
-    /// Refuses an object that a link or a manifest names, or the news that it was not `found`. For
-    /// protocols whose rights differ among the objects of a container.
+    /// Authorizes reading a symlink target or segment or, if `_object` is `None`, learning that it does not exist. Only
+    /// protocols with per-object rights override this.
     fn permit_object<'a>(
         &'a self,
-        _place: Place<'a>,
-        _found: Option<&'a Object>,
+        _address: VersionAddress<'a>,
+        _object: Option<&'a Object>,
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async { Ok(()) })
     }
 
-    /// Likewise, refuses the listing of the segments that have a prefix.
+    /// Authorizes listing the segments with a prefix. Only protocols with per-object rights override this.
     fn permit_prefix<'a>(
         &'a self,
         _account: &'a AccountName,
@@ -53,20 +56,26 @@ pub trait Rights: Send + Sync {
     }
 }
 
-/// The rights of a caller who may read nothing through links and manifests.
-pub struct NothingNamed;
+/// Rights that deny following any symlink or manifest.
+pub struct NoTargetRights;
 
-impl Rights for NothingNamed {
-    fn permit<'a>(&'a self, _: Action<'a>) -> BoxFuture<'a, Result<Privileges, Error>> {
+impl CallerRights for NoTargetRights {
+    fn permit<'a>(
+        &'a self,
+        _: RequestedAction<'a>,
+    ) -> BoxFuture<'a, Result<CallerPrivileges, Error>> {
         Box::pin(async { Err(Error::Denied) })
     }
 }
 
-/// The rights of a caller whose own token goes to the store, which refuses all else.
-pub struct OfTheStore(pub Privileges);
+/// The rights of a caller whose own token is passed to the metadata nodes, which do the authorization.
+pub struct ClusterEnforcedRights(pub CallerPrivileges);
 
-impl Rights for OfTheStore {
-    fn permit<'a>(&'a self, _: Action<'a>) -> BoxFuture<'a, Result<Privileges, Error>> {
+impl CallerRights for ClusterEnforcedRights {
+    fn permit<'a>(
+        &'a self,
+        _: RequestedAction<'a>,
+    ) -> BoxFuture<'a, Result<CallerPrivileges, Error>> {
         Box::pin(async { Ok(self.0) })
     }
 }

@@ -1,53 +1,57 @@
-//! Storing objects, with the quotas, the archive and the encryption of their container.
+//! Storing objects, with the quotas, the archive and the encryption of their container. `multipart` does the same for
+//! multipart uploads; both use `data_stream` and `quota`.
+
+pub mod data_stream;
+pub mod multipart;
+pub mod quota;
 
 use crate::objects::{
-    archive::Overwrite,
-    authority::Authority,
+    address::{FullObjectName, VersionAddress},
+    archive::ArchivingOverwrite,
+    cluster_access::ClusterAccess,
     encryption::DataKey,
     error::Error,
-    inflow::{self, Verify},
-    place::{Names, Place},
-    quota,
-    request::{Request, requested},
+    write::data_stream::VerifyFn,
+    write_context::{ChangeContext, requested},
 };
 use client::{
-    Condition, Container, Description, Error as StoreError, Frozen, Linked, Lock, ObjectEntry,
+    Condition, Container, Description, Error as ClientError, Frozen, Linked, Lock, ObjectEntry,
     PolicyName, Protection, Source, Stored,
 };
 
-/// Something to be stored in the way that its container prescribes.
-pub struct Upload {
-    /// Its bytes.
+/// An object to be stored according to its container's settings.
+pub struct ObjectUpload {
+    /// The data.
     pub source: Source,
-    /// How many there are, if that is known.
-    pub bytes: Option<u64>,
-    /// The MD5 they must have.
+    /// The length, if known.
+    pub length: Option<u64>,
+    /// The expected MD5.
     pub etag: Option<String>,
-    /// Its description.
+    /// The metadata.
     pub description: Description,
-    /// When it expires, in seconds since 1970.
+    /// The expiry, in seconds since 1970.
     pub delete_at: Option<u64>,
-    /// The condition under which it is stored.
+    /// The precondition.
     pub condition: Option<Condition>,
 }
 
-/// All of a new version but its bytes.
+/// A new version's attributes, without its data.
 #[derive(Clone, Default)]
-pub struct Draft {
-    /// Its description.
+pub struct VersionDraft {
+    /// The metadata.
     pub description: Description,
-    /// When it expires, in seconds since 1970.
+    /// The expiry, in seconds since 1970.
     pub delete_at: Option<u64>,
-    /// Its retention and legal hold.
+    /// The retention and legal hold.
     pub lock: Lock,
-    /// Its owner, its access list, and `key` in the sealed form.
+    /// The owner, the ACL, and the sealed form of `key`.
     pub protection: Protection,
-    /// The key that its bytes are encrypted with. A link needs none.
+    /// The data key. A hard link needs none.
     pub key: Option<DataKey>,
-    /// The policy that its bytes are written with; the container's otherwise.
+    /// The storage policy. Defaults to the container's.
     pub policy: Option<PolicyName>,
-    /// The request that stores it.
-    pub request: Request,
+    /// The request's preconditions and sender.
+    pub context: ChangeContext,
 }
 
 /// Stores an object in a container that was looked up, encrypted if that is the container's default.
@@ -55,43 +59,46 @@ pub struct Draft {
 /// # Errors
 /// As [`write()`].
 pub async fn store(
-    authority: &Authority,
+    access: &ClusterAccess,
     container: &Container,
-    place: Place<'_>,
-    upload: Upload,
+    address: VersionAddress<'_>,
+    upload: ObjectUpload,
 ) -> Result<Stored, Error> {
-    let Upload { source, bytes, etag, description, delete_at, condition } = upload;
-    let request = Request { conditions: Vec::from_iter(condition), ..Request::default() };
-    let mut draft = Draft { description, delete_at, request, ..Draft::default() };
-    let gateway = &authority.gateway;
+    let ObjectUpload { source, length, etag, description, delete_at, condition } = upload;
+    let context =
+        ChangeContext { conditions: Vec::from_iter(condition), ..ChangeContext::default() };
+    let mut draft = VersionDraft { description, delete_at, context, ..VersionDraft::default() };
+    let gateway = &access.gateway;
     if gateway.settings(container).await?.encrypts_by_default() {
-        let key = draft.key.insert(DataKey::random(&gateway.seams));
-        draft.protection.encryption = Some(Box::pin(key.seal_for_cluster(gateway)).await?);
+        let key = draft.key.insert(DataKey::random(&gateway.env));
+        draft.protection.encryption = Some(Box::pin(key.seal_with_master_key(gateway)).await?);
     }
-    write(authority, container, place, draft, (source, bytes), inflow::expecting(etag)).await
+    write(access, container, address, draft, (source, length), data_stream::expect_md5(etag)).await
 }
 
-/// Stores a version with the bytes of a source, whose number may be known.
+/// Stores a version from a source and its length, if that is known.
 ///
 /// # Errors
-/// The content is not as announced, a condition does not hold, or there is no room.
+/// The data is not as declared, a condition fails, or space or quota is exhausted.
 pub async fn write(
-    authority: &Authority,
+    access: &ClusterAccess,
     container: &Container,
-    place: Place<'_>,
-    draft: Draft,
-    (source, bytes): (Source, Option<u64>),
-    verify: Verify,
+    address: VersionAddress<'_>,
+    draft: VersionDraft,
+    (source, length): (Source, Option<u64>),
+    verify: VerifyFn,
 ) -> Result<Stored, Error> {
-    let room = quota::check(authority, place.account, container, bytes).await?;
-    let overwrite = Overwrite::begin(authority, container, place).await?;
-    let cipher = draft.key.as_ref().map(|key| key.cipher(None, 0));
-    let (source, at_end) = inflow::prepare(source, cipher, verify, room);
-    let mut put = authority
-        .client()
-        .put_object(place.account, &container.name, place.object, source)
+    let remaining_quota = quota::check(access, address.account, container, length).await?;
+    let policy = draft.policy.as_ref().or(container.policy.as_ref());
+    access.gateway.reserve_transfer(address.account, policy, length).await?;
+    let overwrite = ArchivingOverwrite::begin(access, container, address).await?;
+    let (source, at_end) =
+        data_stream::prepare(source, (draft.key.as_ref(), None), verify, remaining_quota);
+    let mut put = access
+        .within_quotas()
+        .put_object(address.account, &container.name, address.object, source)
         .autocreate(false)
-        .check_first(may_refuse(container, bytes))
+        .check_first(is_likely_rejected(container, length))
         .md5(draft.key.is_none())
         .description(draft.description)
         .lock(draft.lock)
@@ -108,44 +115,44 @@ pub async fn write(
     if let Some(at) = draft.delete_at {
         put = put.delete_at(at);
     }
-    if let Some(bytes) = bytes {
-        put = put.expect_length(bytes);
+    if let Some(length) = length {
+        put = put.expect_length(length);
     }
-    let stored = requested!(put, draft.request).await?;
+    let stored = requested!(put, draft.context).await?;
     if let Some(overwrite) = overwrite {
-        overwrite.finish(authority, place, stored.version, stored.id).await;
+        overwrite.finish(access, address, stored.version, stored.id).await;
     }
     Ok(stored)
 }
 
-/// Whether the container, as last seen, is frozen or lacks the room. The store is then asked before the
-/// body is read, so that a client which waits for `100 Continue` gets the refusal in its place.
-fn may_refuse(container: &Container, bytes: Option<u64>) -> bool {
-    let held = container.bytes.saturating_add(container.uploading);
-    let after = held.saturating_add(bytes.unwrap_or(0));
-    container.frozen != Frozen::No || container.quota.is_some_and(|quota| after > quota)
+/// Whether the cached container is frozen or over quota. If so, the metadata nodes are asked before the body is read,
+/// so that a client waiting for `100 Continue` receives the error instead.
+fn is_likely_rejected(container: &Container, length: Option<u64>) -> bool {
+    let used = container.bytes.saturating_add(container.uploading);
+    let used_after = used.saturating_add(length.unwrap_or(0));
+    container.frozen != Frozen::No || container.quota.is_some_and(|quota| used_after > quota)
 }
 
-/// Stores the content of another object by a link, which moves no bytes: the new version. None where it
-/// has to be written: the other object is gone, or a chunk of it, which reading rebuilds. Without a
-/// protection of its own the link keeps the encryption of the other object.
+/// Copies an object by a hard link, without moving data. Returns `None` if the data must be copied instead: the
+/// source is gone, or lacks a chunk that a read can reconstruct. If the draft has no protection, the link keeps
+/// the source's encryption.
 ///
 /// # Errors
-/// A condition does not hold, or there is no room.
+/// A condition fails, or a quota is exhausted.
 pub async fn link(
-    authority: &Authority,
+    access: &ClusterAccess,
     container: &Container,
-    place: Place<'_>,
-    (from, entry): (&Names, &ObjectEntry),
-    draft: Draft,
+    address: VersionAddress<'_>,
+    (source_name, entry): (&FullObjectName, &ObjectEntry),
+    draft: VersionDraft,
 ) -> Result<Option<Linked>, Error> {
-    quota::check(authority, place.account, container, Some(entry.size)).await?;
-    let overwrite = Overwrite::begin(authority, container, place).await?;
-    let mut link = authority
-        .client()
-        .link_object(&from.account, &from.container, &from.object)
+    quota::check(access, address.account, container, Some(entry.size)).await?;
+    let overwrite = ArchivingOverwrite::begin(access, container, address).await?;
+    let mut link = access
+        .within_quotas()
+        .link_object(&source_name.account, &source_name.container, &source_name.object)
         .version(entry.version)
-        .to(place.account, place.container, place.object)
+        .to(address.account, address.container, address.object)
         .autocreate(false)
         .description(Description { checksum: entry.checksum.clone(), ..draft.description })
         .lock(draft.lock)
@@ -156,19 +163,19 @@ pub async fn link(
     if overwrite.is_some() {
         link = link.keep_latest();
     }
-    let linked = match requested!(link, draft.request).await {
+    let linked = match requested!(link, draft.context).await {
         Ok(linked) => linked,
-        // It was overwritten meanwhile, but can be read yet.
+        // The source was overwritten or lacks a chunk, but may still be readable.
         Err(
-            StoreError::NoSuchObject(_)
-            | StoreError::Unavailable(_)
-            | StoreError::BelowQuorum { .. }
-            | StoreError::Conflict(_),
+            ClientError::NoSuchObject(_)
+            | ClientError::Unavailable(_)
+            | ClientError::BelowQuorum { .. }
+            | ClientError::Conflict(_),
         ) => return Ok(None),
         Err(error) => return Err(error.into()),
     };
     if let Some(overwrite) = overwrite {
-        overwrite.finish(authority, place, linked.version, linked.id).await;
+        overwrite.finish(access, address, linked.version, linked.id).await;
     }
     Ok(Some(linked))
 }

@@ -1,19 +1,19 @@
-//! The facts of a request that go with its command to the store.
+//! The context that a write passes to the metadata nodes with its command.
 
 use client::{Cause, Condition};
 
-/// The request behind a change.
+/// The preconditions, sender and idempotency key of a write.
 #[derive(Debug, Clone, Default)]
-pub struct Request {
-    /// The conditions of the change.
+pub struct ChangeContext {
+    /// The preconditions.
     pub conditions: Vec<Condition>,
-    /// Its sender, for notifications.
+    /// The sender, for notifications.
     pub cause: Option<Cause>,
-    /// A hash that all tries of an SDK's call share, and the number of this try, from 1.
+    /// A hash shared by all attempts of an SDK call, and this attempt's number, from 1.
     pub attempt: Option<([u8; 32], u32)>,
 }
 
-/// Adds a [`Request`] to a call of the client library. The calls share these methods, but no trait.
+/// Adds a [`ChangeContext`] to a call of the client library. The calls share these methods, but no trait.
 macro_rules! requested {
     ($call:expr, $request:expr) => {{
         let (mut call, request) = ($call, $request);

@@ -1,43 +1,52 @@
 //! Deleting an object of a container with an archive.
 
 use crate::objects::{
-    archive::{Archive, Mode, PAGE, TRIES, archive_below, archived_name, prefix, remove},
-    authority::Authority,
-    entry::{self, DELETED},
+    address::VersionAddress,
+    archive::{
+        ArchiveMode, MAX_ATTEMPTS, PAGE_SIZE, VersionArchive, archive_older, archived_name, prefix,
+        remove,
+    },
+    attributes::entry::{self, DELETE_MARKER_TYPE},
+    cluster_access::ClusterAccess,
     error::Error,
-    place::Place,
 };
 use client::{
-    Condition, Container, Error as StoreError, ListedName, ObjectEntry, Precondition, Which,
+    Condition, Container, Error as ClientError, ListedName, ObjectEntry, Precondition, Which,
 };
 
-/// Deletes an object of a container with an archive, or brings back what it was before; only what
-/// ends when it is `asked` to, where that is said.
+/// Deletes an object of a container with an archive, or restores its previous version. If `expected_expiry` is set, the
+/// object must expire at that time.
 pub async fn delete(
-    authority: &Authority,
+    access: &ClusterAccess,
     container: &Container,
-    archive: &Archive,
-    place: Place<'_>,
-    asked: Option<u64>,
+    archive: &VersionArchive,
+    address: VersionAddress<'_>,
+    expected_expiry: Option<u64>,
 ) -> Result<(), Error> {
-    for _ in 0..TRIES {
-        let show = authority.client().show_object(place.account, place.container, place.object);
-        let top = match show.await {
-            Err(StoreError::NoSuchObject(_)) => None,
-            shown => Some(shown?.entry),
+    for _ in 0..MAX_ATTEMPTS {
+        let show = access.client().show_object(address.account, address.container, address.object);
+        let latest = match show.await {
+            Err(ClientError::NoSuchObject(_)) => None,
+            result => Some(result?.entry),
         };
-        let now = authority.gateway.seams.now_seconds();
-        let found = top.as_ref().filter(|top| !entry::is_over(top, now));
-        if asked.is_some() && found.is_some_and(|found| entry::ends_at(found) != asked) {
-            return Err(Error::ExpiresOtherwise);
+        let now = access.gateway.env.now_seconds();
+        let current = latest.as_ref().filter(|latest| !entry::is_expired(latest, now));
+        if expected_expiry.is_some()
+            && current.is_some_and(|current| entry::expires_at(current) != expected_expiry)
+        {
+            return Err(Error::ExpiryMismatch);
         }
-        if let Some(top) = top.as_ref().filter(|_| !container.versioning.has_ids()) {
-            // Contents that others have overwritten just now must not show after the deletion.
-            archive_below(authority, archive, place, (top.version, None)).await?;
+        if let Some(latest) = latest.as_ref().filter(|_| !container.versioning.has_ids()) {
+            // Versions that were just overwritten must not reappear after the deletion.
+            archive_older(access, archive, address, (latest.version, None)).await?;
         }
         let done = match archive.mode {
-            Mode::History => move_away(authority, archive, place, found, asked).await?,
-            Mode::Stack => bring_back(authority, archive, place, found, asked).await?,
+            ArchiveMode::History => {
+                archive_and_delete(access, archive, address, current, expected_expiry).await?
+            }
+            ArchiveMode::Stack => {
+                restore_previous(access, archive, address, current, expected_expiry).await?
+            }
         };
         if done {
             return Ok(());
@@ -46,129 +55,133 @@ pub async fn delete(
     Err(Error::Busy)
 }
 
-/// Archives what is deleted, and leaves a mark behind it; whether that was still there.
-async fn move_away(
-    authority: &Authority,
-    archive: &Archive,
-    place: Place<'_>,
-    found: Option<&ObjectEntry>,
-    asked: Option<u64>,
+/// Archives and deletes the object, adding a delete marker to the archive. Returns false to request a retry.
+async fn archive_and_delete(
+    access: &ClusterAccess,
+    archive: &VersionArchive,
+    address: VersionAddress<'_>,
+    current: Option<&ObjectEntry>,
+    expected_expiry: Option<u64>,
 ) -> Result<bool, Error> {
-    let client = authority.client();
-    let account = place.account;
-    if let Some(found) = found {
-        match archive.save(authority, place, found).await {
-            Err(error) if error.is_absent() => return Ok(false),
+    let client = access.client();
+    let account = address.account;
+    if let Some(current) = current {
+        match archive.archive_version(client, address, current).await {
+            Err(error) if error.is_not_found() => return Ok(false),
             saved => saved?,
         }
     }
-    let name = archived_name(place.object, authority.gateway.seams.now_micros())?;
-    let mark = client
+    let name = archived_name(address.object, access.gateway.env.now_micros())?;
+    let put_marker = client
         .put_object(account, &archive.container, &name, "")
         .autocreate(false)
         .md5(true)
-        .mime_type(DELETED)
+        .mime_type(DELETE_MARKER_TYPE)
         .condition(Condition::Absent);
-    match mark.await {
-        Err(StoreError::NoSuchContainer(_)) => return Err(Error::NoArchive),
-        // A version of this moment was archived: the next moment is as good.
-        Err(StoreError::Precondition(_)) => return Ok(false),
+    match put_marker.await {
+        Err(ClientError::NoSuchContainer(_)) => return Err(Error::NoArchive),
+        // The archive already has a version with this timestamp: retry with a later one.
+        Err(ClientError::Precondition(_)) => return Ok(false),
         marked => marked?,
     };
-    // A content that is stored meanwhile counts as stored after the deletion.
-    let found = found.ok_or(Error::Absent)?;
-    // A container that has versions of its own keeps this one too.
-    let which = found.id.map_or(Which::Number(found.version), |_| Which::Current);
+    // A version that is stored concurrently counts as stored after the deletion.
+    let current = current.ok_or(Error::NotFound)?;
+    // With native versioning, the current version is deleted by adding a delete marker, so that it is kept there too.
+    let which = current.id.map_or(Which::Number(current.version), |_| Which::Current);
     let mut removal = client
-        .remove_object(account, place.container, place.object)
+        .remove_object(account, address.container, address.object)
         .which(which)
-        .condition(Condition::Version(found.version));
-    if let Some(at) = asked {
+        .condition(Condition::Version(current.version));
+    if let Some(at) = expected_expiry {
         removal = removal.condition(Condition::EndsAt(at));
     }
     match removal.await {
-        Err(StoreError::Precondition(_)) if asked.is_some() => {
-            remove(authority, archive.place(place, &name)).await?;
+        Err(ClientError::Precondition(_)) if expected_expiry.is_some() => {
+            remove(access, archive.archived_address(address, &name)).await?;
             Ok(false)
         }
-        Ok(_) | Err(StoreError::NoSuchObject(_) | StoreError::Precondition(_)) => Ok(true),
+        Ok(_) | Err(ClientError::NoSuchObject(_) | ClientError::Precondition(_)) => Ok(true),
         Err(error) => Err(error.into()),
     }
 }
 
-/// Puts what was before in the place of what is deleted, if there was anything; whether that was
-/// still there.
-async fn bring_back(
-    authority: &Authority,
-    archive: &Archive,
-    place: Place<'_>,
-    found: Option<&ObjectEntry>,
-    asked: Option<u64>,
+/// Replaces the object with its previous version, or deletes it if there is none. Returns false if the object
+/// changed concurrently.
+async fn restore_previous(
+    access: &ClusterAccess,
+    archive: &VersionArchive,
+    address: VersionAddress<'_>,
+    current: Option<&ObjectEntry>,
+    expected_expiry: Option<u64>,
 ) -> Result<bool, Error> {
-    let client = authority.client();
-    let account = place.account;
-    let same = found.map_or(Precondition::Absent, |found| Precondition::Version(found.version));
-    let mut conditions = vec![Condition::Latest(same)];
-    conditions.extend(found.and(asked).map(Condition::EndsAt));
+    let client = access.client();
+    let account = address.account;
+    let unchanged =
+        current.map_or(Precondition::Absent, |current| Precondition::Version(current.version));
+    let mut conditions = vec![Condition::Latest(unchanged)];
+    conditions.extend(current.and(expected_expiry).map(Condition::EndsAt));
     let list = client
         .list_objects(account, &archive.container)
-        .prefix(prefix(place.object))
+        .prefix(prefix(address.object))
         .reverse(true)
-        .limit(PAGE);
+        .limit(PAGE_SIZE);
     let page = match list.await {
-        Err(StoreError::NoSuchContainer(_)) => Vec::new(),
+        Err(ClientError::NoSuchContainer(_)) => Vec::new(),
         page => page?.items,
     };
     let entries = page.into_iter().filter_map(ListedName::entry);
-    // A PUT that is about to overwrite the object has archived this content already.
-    let itself = found.map(|found| archived_name(place.object, found.version.0));
-    let itself = itself.and_then(Result::ok);
-    let (mut archived, mut unmarked, mut restored) = (None, false, false);
+    // A PUT that is about to overwrite the object may have archived the current version already.
+    let current_name = current.map(|current| archived_name(address.object, current.version.0));
+    let current_name = current_name.and_then(Result::ok);
+    let (mut archived, mut marker_removed, mut restored) = (None, false, false);
     for entry in entries {
-        if itself.as_ref() == Some(&entry.name) {
+        if current_name.as_ref() == Some(&entry.name) {
             archived = Some(entry.name);
             continue;
         }
-        if entry.mime_type == DELETED {
-            // Before what is there now there was nothing; and one deletion is undone, not two.
-            if found.is_some() || unmarked {
+        if entry.mime_type == DELETE_MARKER_TYPE {
+            // Stop at this delete marker if the object exists, because it did not exist before its current version.
+            // Also stop at a second marker: a request undoes at most one deletion.
+            if current.is_some() || marker_removed {
                 break;
             }
-            remove(authority, archive.place(place, &entry.name)).await?;
-            unmarked = true;
+            remove(access, archive.archived_address(address, &entry.name)).await?;
+            marker_removed = true;
             continue;
         }
-        let kept = archive.place(place, &entry.name);
-        let Some(before) = authority.reader.there(kept).await? else { continue };
+        let archived_address = archive.archived_address(address, &entry.name);
+        let Some(previous) = access.reader.head_if_exists(archived_address).await? else {
+            continue;
+        };
         let link = client
             .link_object(account, &archive.container, &entry.name)
-            .version(before.entry.version)
-            .to(account, place.container, place.object)
-            .delete_at(entry::readable_until(&before.entry));
+            .version(previous.entry.version)
+            .to(account, address.container, address.object)
+            .delete_at(entry::readable_until(&previous.entry));
         let link = conditions.iter().cloned().fold(link, client::LinkObject::condition);
         match link.await {
-            // Somebody else brought it back.
-            Err(StoreError::NoSuchObject(_)) => continue,
-            Err(StoreError::Precondition(_)) => return Ok(false),
+            // A concurrent request restored it.
+            Err(ClientError::NoSuchObject(_)) => continue,
+            Err(ClientError::Precondition(_)) => return Ok(false),
             linked => linked?,
         };
-        remove(authority, archive.place(place, &entry.name)).await?;
+        remove(access, archive.archived_address(address, &entry.name)).await?;
         restored = true;
         break;
     }
-    if !restored && !unmarked {
-        if found.is_none() {
-            return Err(Error::Absent);
+    if !restored && !marker_removed {
+        if current.is_none() {
+            return Err(Error::NotFound);
         }
-        let removal = client.remove_object(account, place.container, place.object);
+        let removal = client.remove_object(account, address.container, address.object);
         let removal = conditions.into_iter().fold(removal, client::RemoveObject::condition);
         match removal.await {
-            Err(StoreError::Precondition(_)) => return Ok(false),
+            Err(ClientError::Precondition(_)) => return Ok(false),
             deleted => deleted?,
         };
     }
     if let Some(archived) = archived {
-        remove(authority, archive.place(place, &archived)).await?;
+        remove(access, archive.archived_address(address, &archived)).await?;
     }
     Ok(true)
 }

@@ -1,19 +1,19 @@
-//! The gateways' own properties of objects and containers, beside those of users.
+//! The gateway's internal properties of objects and containers, which are stored beside the user metadata.
 
 use client::Properties;
 
-/// The prefix of the gateways' own properties. No header's name has a colon, so no client sets one.
-pub const OWN: &str = "swift:";
+/// The prefix of internal properties. Header names cannot contain a colon, so no client can set one.
+pub const INTERNAL_PREFIX: &str = "swift:";
 
-/// The value of one of the gateways' own properties.
-pub fn own<'a>(properties: &'a Properties, name: &str) -> Option<&'a str> {
+/// The value of an internal property.
+pub fn internal<'a>(properties: &'a Properties, name: &str) -> Option<&'a str> {
     if properties.is_empty() {
         return None;
     }
-    properties.get(&own_key(name)).map(String::as_str)
+    properties.get(&internal_key(name)).map(String::as_str)
 }
 
-/// The key under which gateways keep something.
-pub fn own_key(name: &str) -> String {
-    [OWN, name].concat()
+/// The key of an internal property.
+pub fn internal_key(name: &str) -> String {
+    [INTERNAL_PREFIX, name].concat()
 }

@@ -1,15 +1,14 @@
-//! Dynamic large objects: all objects of a container whose names begin alike, read as one.
+//! Dynamic large objects: all objects with a given prefix in a container, read as one.
 
 use crate::{
     http::path::unescape,
     objects::{
-        content::{Content, Flow, Origin},
-        entry,
+        address::{FullObjectName, VersionAddress},
+        attributes::{entry, properties},
         error::Error,
-        large::segments::{Segment, Segments},
-        place::{Names, Place},
-        properties,
-        reader::{How, Reader},
+        large::segments::{ObjectSegment, SegmentChain},
+        readable_data::{DataSource, DataStream, ReadableData},
+        reader::{ResolveOptions, ResolvingReader},
     },
 };
 use client::{
@@ -20,153 +19,168 @@ use futures::{StreamExt, TryStreamExt, stream};
 use md5::{Digest, Md5};
 use std::ops::Range;
 
-/// The header that names the segments, which is also the name of the property.
+/// The header, and the property, with the segments' container and prefix.
 pub const HEADER: &str = "x-object-manifest";
 
-/// Segments that are looked for at a time: as many as a listing of Swift has.
-const PAGE: u32 = 10_000;
+/// The page size for listing segments, the same as in Swift.
+const PAGE_SIZE: u32 = 10_000;
 
 /// Where the segments are.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Manifest {
+pub struct DloManifest {
     /// The container.
     pub container: ContainerName,
     /// The prefix of the names of the segments.
     pub prefix: String,
 }
 
-impl Manifest {
-    /// Of an object, if it is a manifest.
+impl DloManifest {
+    /// The object's manifest, if it is a dynamic large object.
     pub fn of(object: &Object) -> Option<Self> {
-        Self::parse(properties::own(&object.properties, HEADER)?)
+        Self::parse(properties::internal(&object.properties, HEADER)?)
     }
 
-    /// From `container/prefix`, escaped.
+    /// Parses a percent-encoded `container/prefix`.
     pub fn parse(text: &str) -> Option<Self> {
         let text = unescape(text).ok()?;
         let (container, prefix) = text.split_once('/').filter(|(_, prefix)| !prefix.is_empty())?;
         Some(Self { container: container.parse().ok()?, prefix: prefix.to_owned() })
     }
 
-    /// Takes from properties what makes them those of a manifest.
+    /// Removes the property that marks a manifest.
     pub fn remove_from(properties: &mut Properties) {
-        properties.remove(&properties::own_key(HEADER));
+        properties.remove(&properties::internal_key(HEADER));
     }
 }
 
-/// The content that a manifest describes. The segments are those that exist now, if the caller may
-/// list them. If there is more than a page of them, neither the size nor an entity tag is known
-/// before they are read.
-pub async fn content(
-    reader: &Reader,
+/// The data that a manifest describes: the segments that exist now, if the caller may list them. With more than
+/// one page of segments, the size and the ETag are not known in advance.
+pub async fn resolve_data(
+    reader: &ResolvingReader,
     account: &AccountName,
     object: &Object,
-    manifest: Manifest,
-    how: How,
-) -> Result<Content, Error> {
-    reader.may_list(account, &manifest.container, &manifest.prefix).await?;
+    manifest: DloManifest,
+    options: ResolveOptions,
+) -> Result<ReadableData, Error> {
+    reader.authorize_list(account, &manifest.container, &manifest.prefix).await?;
     let container = manifest.container.clone();
-    // Manifests among the segments are segments themselves.
-    let inside = How { manifests: false, depth: how.depth + 1, ..How::default() };
-    let pages = Pages { reader: reader.clone(), account: account.clone(), manifest, inside };
-    let page = pages.page(None).await;
-    let (segments, next) = page.map_err(|error| Error::Segments(container, Box::new(error)))?;
+    // Segments that are manifests themselves are not followed.
+    let segment_options = ResolveOptions {
+        follow_manifests: false,
+        depth: options.depth + 1,
+        ..ResolveOptions::default()
+    };
+    let pages = SegmentLister {
+        reader: reader.clone(),
+        account: account.clone(),
+        manifest,
+        segment_options,
+    };
+    let page = pages.list_page(None).await;
+    let (segments, next) =
+        page.map_err(|error| Error::SegmentListing(container, Box::new(error)))?;
     let mut hash = Md5::new();
     for segment in &segments {
         hash.update(&segment.etag);
     }
-    // Segments that were stored without an MD5 have none to be hashed.
+    // The ETag is unknown if a segment was stored without an MD5.
     let is_known = next.is_none() && segments.iter().all(|segment| !segment.etag.is_empty());
     let etag = is_known.then(|| hex::encode(hash.finalize()));
     let modified = segments.iter().map(|segment| segment.modified).max();
-    let first = pages.read_as_one(segments)?;
-    let (size, open_ended) = (first.size(), next.is_some());
-    let origin: Box<dyn Origin> = match next {
+    let first = pages.concatenate(segments)?;
+    let (size, is_open_ended) = (first.size(), next.is_some());
+    let source: Box<dyn DataSource> = match next {
         None => Box::new(first),
-        Some(next) => Box::new(Paged { first, pages, next }),
+        Some(next) => Box::new(PagedSegments { first_page: first, lister: pages, next }),
     };
-    Ok(Content {
+    Ok(ReadableData {
         size,
-        open_ended,
+        is_open_ended,
         etag,
         modified: modified.unwrap_or(object.entry.modified),
-        in_parts: false,
-        parts: Vec::new(),
-        origin: Some(origin).filter(|_| how.body),
+        supports_multi_range: false,
+        part_ends: Vec::new(),
+        source: Some(source).filter(|_| options.read_data),
     })
 }
 
-/// Where a listing goes on.
-type Next = (String, Option<Version>);
+/// The marker of the next listing page.
+type PageMarker = (String, Option<Version>);
 
-/// A segment as a listing has it.
-struct Listed {
+/// A segment in a listing.
+struct ListedSegment {
     object: ObjectName,
     etag: String,
     size: u64,
     modified: u64,
 }
 
-/// The segments of a manifest, a page after the other.
+/// Lists a manifest's segments page by page.
 #[derive(Clone)]
-struct Pages {
-    reader: Reader,
+struct SegmentLister {
+    reader: ResolvingReader,
     account: AccountName,
-    manifest: Manifest,
+    manifest: DloManifest,
     /// How segments are read.
-    inside: How,
+    segment_options: ResolveOptions,
 }
 
-impl Pages {
-    /// As many segments as a listing of Swift has on a page, from `next` on; and where it goes on.
-    async fn page(&self, mut next: Option<Next>) -> Result<(Vec<Listed>, Option<Next>), Error> {
+impl SegmentLister {
+    /// Lists one page of segments from `next`, and returns it with the next marker.
+    async fn list_page(
+        &self,
+        mut next: Option<PageMarker>,
+    ) -> Result<(Vec<ListedSegment>, Option<PageMarker>), Error> {
         let client = &self.reader.client;
         let mut segments = Vec::new();
         loop {
             let mut query = client
                 .list_objects(&self.account, &self.manifest.container)
                 .prefix(&self.manifest.prefix)
-                .limit(PAGE - segments.len() as u32);
+                .limit(PAGE_SIZE - segments.len() as u32);
             if let Some(next) = next.take() {
                 query = query.resume(next);
             }
             let page = query.await?;
             for item in page.items {
                 if let ListedName::Entry(entry) = item {
-                    segments.extend(self.listed(entry).await?);
+                    segments.extend(self.segment_of_entry(entry).await?);
                 }
             }
             next = page.next;
-            if next.is_none() || segments.len() >= PAGE as usize {
+            if next.is_none() || segments.len() >= PAGE_SIZE as usize {
                 return Ok((segments, next));
             }
         }
     }
 
-    /// Unless it is not there any more.
-    async fn listed(&self, mut entry: ObjectEntry) -> Result<Option<Listed>, Error> {
-        if self.reader.pointed(&entry).is_some() {
+    /// Converts a listing entry to a segment; `None` if the object no longer exists.
+    async fn segment_of_entry(
+        &self,
+        mut entry: ObjectEntry,
+    ) -> Result<Option<ListedSegment>, Error> {
+        if self.reader.pointer_target(&entry).is_some() {
             let container = &self.manifest.container;
-            let place = Place {
+            let address = VersionAddress {
                 account: &self.account,
                 container,
                 object: &entry.name,
                 which: Which::Current,
             };
-            entry = match self.reader.there(place).await? {
+            entry = match self.reader.head_if_exists(address).await? {
                 Some(current) => current.entry,
                 None => return Ok(None),
             };
         }
         let etag = entry::md5(&entry).unwrap_or_default();
         let ObjectEntry { name: object, size, modified, .. } = entry;
-        Ok(Some(Listed { object, etag, size, modified }))
+        Ok(Some(ListedSegment { object, etag, size, modified }))
     }
 
-    fn read_as_one(&self, segments: Vec<Listed>) -> Result<Segments, Error> {
-        let segments =
-            segments.into_iter().map(|Listed { object, etag, size, .. }| Segment::Part {
-                named: Names {
+    fn concatenate(&self, segments: Vec<ListedSegment>) -> Result<SegmentChain, Error> {
+        let segments = segments.into_iter().map(|ListedSegment { object, etag, size, .. }| {
+            ObjectSegment::Object {
+                full_name: FullObjectName {
                     account: self.account.clone(),
                     container: self.manifest.container.clone(),
                     object,
@@ -174,45 +188,46 @@ impl Pages {
                 etag,
                 size,
                 range: 0..size,
-            });
-        Segments::new(self.reader.clone(), self.inside, segments.collect())
+            }
+        });
+        SegmentChain::new(self.reader.clone(), self.segment_options, segments.collect())
     }
 }
 
-/// More segments than a page has: the first page, and those that are listed when it was read.
-struct Paged {
-    first: Segments,
-    pages: Pages,
-    next: Next,
+/// A large object with several pages of segments. Later pages are listed on demand.
+struct PagedSegments {
+    first_page: SegmentChain,
+    lister: SegmentLister,
+    next: PageMarker,
 }
 
-impl Origin for Paged {
+impl DataSource for PagedSegments {
     fn part_ends(&self) -> &[u64] {
-        self.first.ends()
+        self.first_page.ends()
     }
 
-    fn read(&self, range: Range<u64>) -> Result<Flow, Error> {
-        let known = self.first.size();
-        if range.end <= known {
-            return self.first.read(range);
+    fn read(&self, range: Range<u64>) -> Result<DataStream, Error> {
+        let known_size = self.first_page.size();
+        if range.end <= known_size {
+            return self.first_page.read(range);
         }
-        let pages = self.pages.clone();
-        let rest = one_after_the_other(self.next.clone(), move |next| {
+        let pages = self.lister.clone();
+        let rest = chain_pages(self.next.clone(), move |next| {
             let pages = pages.clone();
             async move {
-                let (segments, next) = pages.page(Some(next)).await?;
-                let segments = pages.read_as_one(segments)?;
+                let (segments, next) = pages.list_page(Some(next)).await?;
+                let segments = pages.concatenate(segments)?;
                 Ok((segments.read(0..segments.size())?, next))
             }
         });
-        Ok(self.first.read(range.start.min(known)..known)?.chain(rest).boxed())
+        Ok(self.first_page.read(range.start.min(known_size)..known_size)?.chain(rest).boxed())
     }
 }
 
-/// The bytes of pages, each of which is looked for when those of the one before it have gone.
-fn one_after_the_other<F>(first: Next, page: impl Fn(Next) -> F + Send + 'static) -> Flow
+/// Concatenates the data of pages, listing each page after the previous one was read.
+fn chain_pages<F>(first: PageMarker, page: impl Fn(PageMarker) -> F + Send + 'static) -> DataStream
 where
-    F: Future<Output = Result<(Flow, Option<Next>), Error>> + Send + 'static,
+    F: Future<Output = Result<(DataStream, Option<PageMarker>), Error>> + Send + 'static,
 {
     let pages = stream::try_unfold(Some(first), move |next| {
         let page = next.map(&page);
@@ -233,44 +248,44 @@ mod tests {
     use proptest::prelude::*;
     use std::sync::{Arc, atomic::AtomicUsize, atomic::Ordering::Relaxed};
 
-    /// Pages of three bytes each, the last of which fails if `fails`; and how many were asked for.
-    fn pages(count: usize, fails: bool) -> (Flow, Arc<AtomicUsize>) {
-        let asked = Arc::new(AtomicUsize::new(0));
-        let counter = asked.clone();
-        let flow = one_after_the_other(("0".to_owned(), None), move |(at, _)| {
+    /// Pages of three bytes each, of which the last fails if `fails`; and a counter of the pages requested.
+    fn pages(count: usize, fails: bool) -> (DataStream, Arc<AtomicUsize>) {
+        let requested = Arc::new(AtomicUsize::new(0));
+        let counter = requested.clone();
+        let stream = chain_pages(("0".to_owned(), None), move |(at, _)| {
             counter.fetch_add(1, Relaxed);
             async move {
                 let at: usize = at.parse().unwrap();
                 let last = at + 1 == count;
                 if last && fails {
-                    return Err(Error::Absent);
+                    return Err(Error::NotFound);
                 }
                 let bytes = (0..3).map(move |n| Ok(Bytes::from(vec![(3 * at + n) as u8])));
                 let next = (!last).then(|| ((at + 1).to_string(), None));
                 Ok((stream::iter(bytes).boxed(), next))
             }
         });
-        (flow, asked)
+        (stream, requested)
     }
 
     #[tokio::test]
-    async fn pages_are_read_one_after_the_other_and_none_ahead() {
-        let (mut flow, asked) = pages(4, false);
+    async fn pages_are_listed_on_demand() {
+        let (mut stream, requested) = pages(4, false);
         for byte in 0..12_u8 {
-            assert_eq!(flow.try_next().await.unwrap().unwrap()[..], [byte]);
-            assert_eq!(asked.load(Relaxed), usize::from(byte) / 3 + 1);
+            assert_eq!(stream.try_next().await.unwrap().unwrap()[..], [byte]);
+            assert_eq!(requested.load(Relaxed), usize::from(byte) / 3 + 1);
         }
-        assert!(flow.try_next().await.unwrap().is_none());
+        assert!(stream.try_next().await.unwrap().is_none());
         // A later failure does not look like the end.
-        let (flow, _) = pages(4, true);
-        let read: Vec<_> = flow.collect().await;
+        let (stream, _) = pages(4, true);
+        let read: Vec<_> = stream.collect().await;
         assert!(read.len() == 10 && read[..9].iter().all(Result::is_ok) && read[9].is_err());
     }
 
     proptest! {
         #[test]
-        fn no_manifest_does_harm(text in "\\PC{0,40}|[a-c/%0-9?]{0,12}") {
-            if let Some(manifest) = Manifest::parse(&text) {
+        fn arbitrary_manifests_do_not_panic(text in "\\PC{0,40}|[a-c/%0-9?]{0,12}") {
+            if let Some(manifest) = DloManifest::parse(&text) {
                 prop_assert!(!manifest.prefix.is_empty());
             }
         }

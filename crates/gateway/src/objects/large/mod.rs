@@ -1,6 +1,7 @@
-//! Objects whose content is that of others: static and dynamic large objects, symbolic links.
+//! Objects whose data is in other objects: Swift's static (`slo`) and dynamic (`dlo`) large objects, which consist of
+//! `segments`, and symlinks.
 
 pub mod dlo;
-pub mod link;
 pub mod segments;
 pub mod slo;
+pub mod symlink;

@@ -1,67 +1,71 @@
 //! Several objects read as one.
 
 use crate::objects::{
-    content::{Flow, Origin},
+    address::FullObjectName,
     error::Error,
-    place::Names,
-    reader::{How, Reader},
+    readable_data::{DataSource, DataStream},
+    reader::{ResolveOptions, ResolvingReader},
 };
 use bytes::Bytes;
 use futures::{FutureExt, StreamExt, future::BoxFuture, stream};
 use std::{ops::Range, sync::Arc};
 use tokio_util::task::AbortOnDropHandle;
 
-/// Manifests within manifests that are followed.
-pub const MOST_LEVELS: u8 = 10;
+/// The maximum nesting depth of manifests.
+pub const MAX_NESTING: u8 = 10;
 
 /// A part of a large object.
 #[derive(Debug, Clone)]
-pub enum Segment {
-    /// Bytes that the manifest has itself.
+pub enum ObjectSegment {
+    /// Data stored inline in the manifest.
     Data(Bytes),
-    /// A part of an object.
-    Part {
+    /// A range of an object.
+    Object {
         /// The object.
-        named: Names,
-        /// The entity tag it must have.
+        full_name: FullObjectName,
+        /// The expected ETag.
         etag: String,
-        /// The bytes it must have.
+        /// The expected size.
         size: u64,
         /// The part of the object that belongs to the large object.
         range: Range<u64>,
     },
 }
 
-impl Segment {
+impl ObjectSegment {
     fn length(&self) -> u64 {
         match self {
             Self::Data(bytes) => bytes.len() as u64,
-            Self::Part { range, .. } => range.end - range.start,
+            Self::Object { range, .. } => range.end - range.start,
         }
     }
 }
 
-/// Segments, one behind the other.
+/// Concatenated segments.
 #[derive(Clone)]
-pub struct Segments(Arc<Inner>);
+pub struct SegmentChain(Arc<SegmentChainInner>);
 
-struct Inner {
-    reader: Reader,
+struct SegmentChainInner {
+    reader: ResolvingReader,
     /// How segments are read.
-    how: How,
-    segments: Vec<Segment>,
-    /// Where each ends in the whole.
+    options: ResolveOptions,
+    segments: Vec<ObjectSegment>,
+    /// The end offset of each segment.
     ends: Vec<u64>,
 }
 
-impl Segments {
-    /// Segments that `reader` reads. `how.depth` is the number of manifests that led to this one;
-    /// `how.manifests` is whether segments that are manifests stand for what they name.
+impl SegmentChain {
+    /// Segments to be read by `reader`. `options.depth` is the nesting depth of this manifest, and
+    /// `options.follow_manifests` is whether nested manifests are followed.
     ///
     /// # Errors
-    /// These are too many manifests.
-    pub fn new(reader: Reader, how: How, segments: Vec<Segment>) -> Result<Self, Error> {
-        if how.depth > MOST_LEVELS {
+    /// The manifests are nested too deeply.
+    pub fn new(
+        reader: ResolvingReader,
+        options: ResolveOptions,
+        segments: Vec<ObjectSegment>,
+    ) -> Result<Self, Error> {
+        if options.depth > MAX_NESTING {
             return Err(Error::TooDeep);
         }
         let mut end = 0_u64;
@@ -70,29 +74,33 @@ impl Segments {
             end
         });
         let ends = ends.collect();
-        Ok(Self(Arc::new(Inner { reader, how, segments, ends })))
+        Ok(Self(Arc::new(SegmentChainInner { reader, options, segments, ends })))
     }
 
-    /// Bytes of all segments.
+    /// The total size.
     pub fn size(&self) -> u64 {
         self.0.ends.last().copied().unwrap_or(0)
     }
 
-    /// Where each segment ends in the whole.
+    /// The end offset of each segment.
     pub fn ends(&self) -> &[u64] {
         &self.0.ends
     }
 
-    /// Opens a segment in a task of its own, so that it is there when the one before it ends.
-    fn opening(&self, index: usize, part: Range<u64>) -> AbortOnDropHandle<Result<Flow, Error>> {
+    /// Opens a segment in its own task, so that it is ready when the previous one ends.
+    fn spawn_open(
+        &self,
+        index: usize,
+        part: Range<u64>,
+    ) -> AbortOnDropHandle<Result<DataStream, Error>> {
         let this = self.0.clone();
         AbortOnDropHandle::new(tokio::spawn(async move { this.open(index, part).await }))
     }
 }
 
-/// The segments that a range of the whole touches, by where each ends in the whole, and the touched
-/// part of each.
-fn touched(ends: &[u64], range: Range<u64>) -> impl Iterator<Item = (usize, Range<u64>)> {
+/// The index of each segment that `range` overlaps, with the overlap relative to that segment. `ends` are the segments'
+/// end offsets.
+fn overlapping(ends: &[u64], range: Range<u64>) -> impl Iterator<Item = (usize, Range<u64>)> {
     let first = ends.partition_point(|end| *end <= range.start);
     let start = |index: usize| if index == 0 { 0 } else { ends[index - 1] };
     (first..ends.len())
@@ -104,69 +112,69 @@ fn touched(ends: &[u64], range: Range<u64>) -> impl Iterator<Item = (usize, Rang
         })
 }
 
-impl Origin for Segments {
+impl DataSource for SegmentChain {
     fn part_ends(&self) -> &[u64] {
         self.ends()
     }
 
-    fn read(&self, range: Range<u64>) -> Result<Flow, Error> {
-        let parts: Vec<_> = touched(&self.0.ends, range).collect();
+    fn read(&self, range: Range<u64>) -> Result<DataStream, Error> {
+        let parts: Vec<_> = overlapping(&self.0.ends, range).collect();
         let this = self.clone();
-        let flows = stream::unfold((parts.into_iter(), None), move |(mut parts, ahead)| {
+        let streams = stream::unfold((parts.into_iter(), None), move |(mut parts, ahead)| {
             let this = this.clone();
             async move {
                 let opening = match ahead {
                     Some(opening) => opening,
-                    None => parts.next().map(|(index, part)| this.opening(index, part))?,
+                    None => parts.next().map(|(index, part)| this.spawn_open(index, part))?,
                 };
-                let flow = opening.await.unwrap_or(Err(Error::Interrupted));
-                // One is opened while the one before it flows, and no more than one.
-                let ahead = parts.next().map(|(index, part)| this.opening(index, part));
-                Some((flow, (parts, ahead)))
+                let stream = opening.await.unwrap_or(Err(Error::Interrupted));
+                // Prefetch exactly one segment while the current one streams.
+                let ahead = parts.next().map(|(index, part)| this.spawn_open(index, part));
+                Some((stream, (parts, ahead)))
             }
         });
-        let flows = flows.flat_map(|flow| match flow {
-            Ok(flow) => flow,
+        let streams = streams.flat_map(|stream| match stream {
+            Ok(stream) => stream,
             Err(error) => stream::once(async move { Err(error) }).boxed(),
         });
-        Ok(flows.boxed())
+        Ok(streams.boxed())
     }
 }
 
-impl Inner {
+impl SegmentChainInner {
     /// Boxed: a segment can be a large object itself.
-    fn open(&self, index: usize, part: Range<u64>) -> BoxFuture<'_, Result<Flow, Error>> {
+    fn open(&self, index: usize, part: Range<u64>) -> BoxFuture<'_, Result<DataStream, Error>> {
         async move {
             match &self.segments[index] {
-                Segment::Data(bytes) => bytes.read(part),
-                Segment::Part { named, etag, size, range } => {
-                    let opened = self.open_part(named, etag, *size).await;
-                    let origin = opened.map_err(|error| {
-                        tracing::info!(segment = %named, %error, "a segment cannot be read");
-                        Error::Segment(named.clone(), Box::new(error))
+                ObjectSegment::Data(bytes) => bytes.read(part),
+                ObjectSegment::Object { full_name, etag, size, range } => {
+                    let opened = self.open_object(full_name, etag, *size).await;
+                    let source = opened.map_err(|error| {
+                        tracing::info!(segment = %full_name, %error, "cannot read a segment");
+                        Error::Segment(full_name.clone(), Box::new(error))
                     })?;
-                    origin.read(range.start + part.start..range.start + part.end)
+                    source.read(range.start + part.start..range.start + part.end)
                 }
             }
         }
         .boxed()
     }
 
-    async fn open_part(
+    async fn open_object(
         &self,
-        named: &Names,
+        full_name: &FullObjectName,
         etag: &str,
         size: u64,
-    ) -> Result<Box<dyn Origin>, Error> {
-        self.reader.may_read(&named.account, &named.container).await?;
-        let content = self.reader.find(named.place(), self.how).await?.content;
-        if content.open_ended
-            || content.size != size
-            || content.etag.as_deref().unwrap_or_default() != etag
+    ) -> Result<Box<dyn DataSource>, Error> {
+        self.reader.authorize_read(&full_name.account, &full_name.container).await?;
+        let data = self.reader.resolve(full_name.address(), self.options).await?.data;
+        if data.is_open_ended
+            || data.size != size
+            || data.etag.as_deref().unwrap_or_default() != etag
         {
             return Err(Error::Changed);
         }
-        content.origin.ok_or(Error::Changed)
+        data.source.ok_or(Error::Changed)
     }
 }
 
@@ -176,10 +184,10 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn a_range_touches_what_it_covers() {
+    fn range_maps_to_the_segments_it_overlaps() {
         let ends = [3, 3, 7, 10];
         type Case<'a> = (Range<u64>, &'a [(usize, Range<u64>)]);
-        let table: [Case<'_>; 6] = [
+        let cases: [Case<'_>; 6] = [
             (0..10, &[(0, 0..3), (2, 0..4), (3, 0..3)]),
             (0..1, &[(0, 0..1)]),
             (2..4, &[(0, 2..3), (2, 0..1)]),
@@ -187,8 +195,12 @@ mod tests {
             (9..10, &[(3, 2..3)]),
             (7..8, &[(3, 0..1)]),
         ];
-        for (range, expected) in table {
-            assert_eq!(touched(&ends, range.clone()).collect::<Vec<_>>(), expected, "{range:?}");
+        for (range, expected) in cases {
+            assert_eq!(
+                overlapping(&ends, range.clone()).collect::<Vec<_>>(),
+                expected,
+                "{range:?}"
+            );
         }
     }
 
@@ -205,7 +217,7 @@ mod tests {
             }
             let size = bytes.len() as u64;
             let (first, last) = (a.min(b).min(size), a.max(b).min(size));
-            let read: Vec<_> = touched(&ends, first..last)
+            let read: Vec<_> = overlapping(&ends, first..last)
                 .flat_map(|(index, part)| part.map(move |at| (index, at)))
                 .collect();
             prop_assert_eq!(read, bytes[first as usize..last as usize].to_vec());

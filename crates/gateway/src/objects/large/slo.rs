@@ -1,17 +1,16 @@
-//! Static large objects: manifests that name segments.
+//! Static large objects: manifests that list segments.
 //!
-//! A manifest is stored as an object whose content is JSON. The property `swift:slo` says what it
-//! stands for: its entity tag and its bytes.
+//! A manifest is stored as a JSON object. Its property `swift:slo` holds the large object's ETag and size.
 
 use crate::{
-    http::range::Wanted,
+    http::range::RangeSpec,
     objects::{
-        content::Content,
+        address::FullObjectName,
+        attributes::properties,
         error::Error,
-        large::segments::{Segment, Segments},
-        place::Names,
-        properties,
-        reader::{How, Reader, itself},
+        large::segments::{ObjectSegment, SegmentChain},
+        readable_data::ReadableData,
+        reader::{ResolveOptions, ResolvingReader, own_data},
     },
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -20,154 +19,159 @@ use futures::TryStreamExt;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// The gateway's own property that marks a manifest.
-pub const OWN: &str = "slo";
+/// The internal property that marks a manifest.
+pub const PROPERTY: &str = "slo";
 
-/// The most objects that a manifest names.
-pub const MOST_SEGMENTS: usize = 1000;
+/// The maximum number of object segments in a manifest.
+pub const MAX_SEGMENTS: usize = 1000;
 
-/// The largest manifest that clients send, in bytes.
-pub const MOST_BYTES: usize = 8 * 1024 * 1024;
+/// The maximum size of a manifest as a client sends it.
+pub const MAX_BYTES: usize = 8 * 1024 * 1024;
 
-/// The most bytes of a stored manifest. It says more of each segment than the client did.
-const STORED_BYTES: u64 = MOST_BYTES as u64 + 4096 * MOST_SEGMENTS as u64;
+/// The maximum size of a stored manifest, which has more detail per segment than the client's.
+pub const MAX_STORED_BYTES: u64 = MAX_BYTES as u64 + 4096 * MAX_SEGMENTS as u64;
 
-const BROKEN: Error = Error::Unreadable("The manifest cannot be read");
+const INVALID: Error = Error::Unreadable("The manifest is invalid");
 
-/// The content that a manifest describes.
+/// The ETag and size of a static large object.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Large {
-    /// The MD5 over what its segments are, in hexadecimal.
+pub struct SloSummary {
+    /// The MD5 of the segments' ETags, in hexadecimal.
     pub etag: String,
-    /// Bytes of its segments.
+    /// The total size of the segments.
     pub size: u64,
 }
 
-impl Large {
-    /// Of an object, if it is a manifest.
+impl SloSummary {
+    /// Reads the summary of an object, if it is a manifest.
     pub fn of(object: &Object) -> Option<Self> {
-        let (etag, size) = properties::own(&object.properties, OWN)?.split_once(' ')?;
+        let (etag, size) = properties::internal(&object.properties, PROPERTY)?.split_once(' ')?;
         Some(Self { etag: etag.to_owned(), size: size.parse().ok()? })
     }
 
-    /// Takes from properties what makes them those of a manifest.
+    /// Removes the property that marks a manifest.
     pub fn remove_from(properties: &mut Properties) {
-        properties.remove(&properties::own_key(OWN));
+        properties.remove(&properties::internal_key(PROPERTY));
     }
 }
 
 /// A segment of a stored manifest.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
-pub enum Entry {
-    /// Bytes, in base64.
+pub enum SloEntry {
+    /// Inline data, in base64.
     Data { data: String },
-    /// An object, or a part of one.
-    Object(ObjectEntry),
+    /// An object, or a range of one.
+    Object(SloObjectEntry),
 }
 
-/// An object, or a part of one, of a stored manifest.
+/// A manifest entry that refers to an object, or to a range of one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ObjectEntry {
+pub struct SloObjectEntry {
     /// `/container/object`.
     pub name: String,
-    /// Bytes of the object.
+    /// The object's size.
     pub bytes: u64,
-    /// The entity tag of the object.
+    /// The object's ETag.
     pub hash: String,
     /// Its media type.
     pub content_type: String,
-    /// When it was changed.
+    /// Its modification time.
     pub last_modified: String,
-    /// First and last byte of the part.
+    /// The first and last byte of the range.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub range: Option<String>,
-    /// Whether it is a manifest.
+    /// Whether the object is a manifest itself.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub sub_slo: bool,
 }
 
-impl ObjectEntry {
-    /// Where it is: in the manifest's account.
+impl SloObjectEntry {
+    /// The segment's full name, in the manifest's account.
     ///
     /// # Errors
-    /// It can be no object: somebody else wrote the manifest.
-    pub fn named(&self, manifest: &Names) -> Result<Names, Error> {
+    /// The stored name is invalid, because another program wrote the manifest.
+    pub fn path(&self, manifest: &FullObjectName) -> Result<FullObjectName, Error> {
         let (container, object) =
-            self.name.trim_start_matches('/').split_once('/').ok_or(BROKEN)?;
-        Ok(Names {
+            self.name.trim_start_matches('/').split_once('/').ok_or(INVALID)?;
+        Ok(FullObjectName {
             account: manifest.account.clone(),
-            container: container.parse().map_err(|_| BROKEN)?,
-            object: object.parse().map_err(|_| BROKEN)?,
+            container: container.parse().map_err(|_| INVALID)?,
+            object: object.parse().map_err(|_| INVALID)?,
         })
     }
 
     /// The part of the object that belongs to the large object.
-    pub fn part(&self) -> Option<std::ops::Range<u64>> {
+    pub fn byte_range(&self) -> Option<std::ops::Range<u64>> {
         match &self.range {
-            Some(range) => Wanted::parse(range)?.of(self.bytes),
+            Some(range) => RangeSpec::parse(range)?.resolve(self.bytes),
             None => Some(0..self.bytes),
         }
     }
 }
 
-/// The entries of a stored manifest.
+/// Parses the entries of a stored manifest.
 ///
 /// # Errors
-/// It is none, or cannot be read.
-pub async fn read(manifest: &Content) -> Result<Vec<Entry>, Error> {
-    let origin = manifest.origin.as_ref().ok_or(BROKEN)?;
-    if manifest.size == 0 || manifest.size > STORED_BYTES {
-        return Err(BROKEN);
+/// The manifest is invalid or cannot be read.
+pub async fn read_entries(manifest: &ReadableData) -> Result<Vec<SloEntry>, Error> {
+    let source = manifest.source.as_ref().ok_or(INVALID)?;
+    if manifest.size == 0 || manifest.size > MAX_STORED_BYTES {
+        return Err(INVALID);
     }
-    let mut flow = origin.read(0..manifest.size)?;
+    let mut stream = source.read(0..manifest.size)?;
     let mut bytes = Vec::with_capacity(manifest.size as usize);
-    while let Some(more) = flow.try_next().await? {
-        bytes.extend_from_slice(&more);
+    while let Some(frame) = stream.try_next().await? {
+        bytes.extend_from_slice(&frame);
     }
-    serde_json::from_slice(&bytes).map_err(|_| BROKEN)
+    serde_json::from_slice(&bytes).map_err(|_| INVALID)
 }
 
-/// The content that a manifest describes; `opened` is the manifest, if bytes are wanted.
-pub async fn content(
-    reader: &Reader,
-    named: &Names,
+/// The data that a manifest describes. `opened` is the manifest object, if the data is to be read.
+pub async fn resolve_data(
+    reader: &ResolvingReader,
+    full_name: &FullObjectName,
     object: &Object,
     opened: Option<Arc<OpenObject>>,
-    large: Large,
-    how: How,
-) -> Result<Content, Error> {
-    let mut content = Content {
-        size: large.size,
-        open_ended: false,
-        etag: Some(large.etag),
+    summary: SloSummary,
+    options: ResolveOptions,
+) -> Result<ReadableData, Error> {
+    let mut data = ReadableData {
+        size: summary.size,
+        is_open_ended: false,
+        etag: Some(summary.etag),
         modified: object.entry.modified,
-        in_parts: true,
-        parts: Vec::new(),
-        origin: None,
+        supports_multi_range: true,
+        part_ends: Vec::new(),
+        source: None,
     };
     if let Some(opened) = opened {
-        let entries = read(&itself(object, Some(reader.origin(opened)))).await?;
-        let segments = entries.iter().map(|entry| segment(entry, named));
-        let how = How { depth: how.depth + 1, ..How::default() };
-        let segments = Segments::new(reader.clone(), how, segments.collect::<Result<_, Error>>()?)?;
-        if segments.size() != content.size {
-            return Err(Error::Unreadable("The manifest contradicts itself"));
+        let entries = read_entries(&own_data(object, Some(reader.plaintext(opened)))).await?;
+        let segments = entries.iter().map(|entry| segment(entry, full_name));
+        let options = ResolveOptions { depth: options.depth + 1, ..ResolveOptions::default() };
+        let segments =
+            SegmentChain::new(reader.clone(), options, segments.collect::<Result<_, Error>>()?)?;
+        if segments.size() != data.size {
+            return Err(Error::Unreadable(
+                "The manifest's size differs from the total of its segments",
+            ));
         }
-        content.parts = segments.ends().to_vec();
-        content.origin = Some(Box::new(segments));
+        data.part_ends = segments.ends().to_vec();
+        data.source = Some(Box::new(segments));
     }
-    Ok(content)
+    Ok(data)
 }
 
-fn segment(entry: &Entry, manifest: &Names) -> Result<Segment, Error> {
+fn segment(entry: &SloEntry, manifest: &FullObjectName) -> Result<ObjectSegment, Error> {
     Ok(match entry {
-        Entry::Data { data } => Segment::Data(STANDARD.decode(data).map_err(|_| BROKEN)?.into()),
-        Entry::Object(object) => Segment::Part {
-            named: object.named(manifest)?,
+        SloEntry::Data { data } => {
+            ObjectSegment::Data(STANDARD.decode(data).map_err(|_| INVALID)?.into())
+        }
+        SloEntry::Object(object) => ObjectSegment::Object {
+            full_name: object.path(manifest)?,
             etag: object.hash.clone(),
             size: object.bytes,
-            range: object.part().ok_or(BROKEN)?,
+            range: object.byte_range().ok_or(INVALID)?,
         },
     })
 }

@@ -1,85 +1,90 @@
-//! Symbolic links: objects without content that stand for another.
+//! Symbolic links: empty objects that refer to another object.
 
 use crate::{
     http::path::unescape,
-    objects::{error::Error, place::Names, properties},
+    objects::{address::FullObjectName, attributes::properties, error::Error},
 };
 use client::{AccountName, Properties};
 
-/// The property that names the target of a link, which is also the header that Swift has for it.
+/// The property with a symlink's target. It has the name of Swift's header.
 pub const TARGET: &str = "x-symlink-target";
 /// The account of the target.
 pub const ACCOUNT: &str = "x-symlink-target-account";
-/// The entity tag of the target of a static link.
+/// The ETag of a static link's target.
 pub const ETAG: &str = "x-symlink-target-etag";
-/// Its bytes.
+/// The size of a static link's target.
 pub const BYTES: &str = "x-symlink-target-bytes";
-/// The entity tag of a large object that is linked to. No header shows it.
+/// The ETag of a target that is a large object. No header exposes it.
 pub const SLO_ETAG: &str = "symlink-slo-etag";
 
-/// Links that are followed, one after the other.
-pub const MOST: u8 = 2;
+/// The maximum length of a symlink chain.
+pub const MAX_DEPTH: u8 = 2;
 
-/// Where a link leads.
+/// A symlink's stored attributes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Link<'a> {
+pub struct SwiftSymlink<'a> {
     /// `container/object`, escaped.
     pub target: &'a str,
-    /// The account as URLs of Swift show it; the link's own otherwise.
+    /// The target's account, as in Swift's URLs. Defaults to the link's account.
     pub account: Option<&'a str>,
-    /// The entity tag that the target must have: the link is static.
+    /// The ETag that the target must have, if the link is static.
     pub etag: Option<&'a str>,
-    /// Bytes that the target of a static link had.
+    /// The size that a static link's target had.
     pub bytes: Option<u64>,
-    /// The entity tag that the target had, if it was a large object.
+    /// The target's ETag, if it was a large object.
     pub slo_etag: Option<&'a str>,
 }
 
-impl<'a> Link<'a> {
-    /// Of an object, if it is a link.
-    pub fn of(kept: &'a Properties) -> Option<Self> {
+impl<'a> SwiftSymlink<'a> {
+    /// Reads a symlink from an object's properties, if it is one.
+    pub fn of(stored: &'a Properties) -> Option<Self> {
         Some(Self {
-            target: properties::own(kept, TARGET)?,
-            account: properties::own(kept, ACCOUNT),
-            etag: properties::own(kept, ETAG),
-            bytes: properties::own(kept, BYTES).and_then(|bytes| bytes.parse().ok()),
-            slo_etag: properties::own(kept, SLO_ETAG),
+            target: properties::internal(stored, TARGET)?,
+            account: properties::internal(stored, ACCOUNT),
+            etag: properties::internal(stored, ETAG),
+            bytes: properties::internal(stored, BYTES).and_then(|bytes| bytes.parse().ok()),
+            slo_etag: properties::internal(stored, SLO_ETAG),
         })
     }
 
-    /// The target; `own` is the link's account.
+    /// The target's full name.
     ///
     /// # Errors
-    /// It can be no object: somebody else wrote the link.
-    pub fn names(&self, own: &AccountName) -> Result<Names, Error> {
-        self.read(own).ok_or(Error::Unreadable("The symbolic link cannot be read"))
+    /// The stored target is invalid, because another program wrote the link.
+    pub fn target_path(&self, link_account: &AccountName) -> Result<FullObjectName, Error> {
+        self.parse_target(link_account)
+            .ok_or(Error::Unreadable("The symbolic link has an invalid target"))
     }
 
-    fn read(&self, own: &AccountName) -> Option<Names> {
+    fn parse_target(&self, link_account: &AccountName) -> Option<FullObjectName> {
         let target = unescape(self.target).ok()?;
         let (container, object) = target.trim_start_matches('/').split_once('/')?;
         let account = match self.account {
-            None => own.clone(),
-            // Only accounts of services have the prefix in the store.
+            None => link_account.clone(),
+            // Only service accounts keep their Swift prefix in Cairn's account name.
             Some(account) => match account.strip_prefix("AUTH_") {
                 Some(name) => name.parse().ok()?,
                 None if account.starts_with("SERVICE_") => account.parse().ok()?,
                 None => return None,
             },
         };
-        Some(Names { account, container: container.parse().ok()?, object: object.parse().ok()? })
+        Some(FullObjectName {
+            account,
+            container: container.parse().ok()?,
+            object: object.parse().ok()?,
+        })
     }
 }
 
-/// Whether a target is the one that static links were made for.
+/// Checks a target's MD5 against the ETags that static links expect.
 ///
 /// # Errors
-/// It is not.
-pub fn check(expected: &[String], md5: Option<[u8; 16]>) -> Result<(), Error> {
-    let found = md5.map(hex::encode).unwrap_or_default();
-    match expected.iter().find(|expected| **expected != found) {
+/// One of them differs.
+pub fn check_target_md5(expected: &[String], md5: Option<[u8; 16]>) -> Result<(), Error> {
+    let actual = md5.map(hex::encode).unwrap_or_default();
+    match expected.iter().find(|expected| **expected != actual) {
         None => Ok(()),
-        Some(expected) => Err(Error::OtherTarget { expected: expected.clone(), found }),
+        Some(expected) => Err(Error::TargetMismatch { expected: expected.clone(), found: actual }),
     }
 }
 
@@ -88,29 +93,36 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_link_says_where_it_leads() {
-        let own: AccountName = "a".parse().unwrap();
+    fn symlink_resolves_its_target() {
+        let link_account: AccountName = "a".parse().unwrap();
         let target = |account: Option<&str>, target: &str| {
-            let mut kept = Properties::from([(properties::own_key(TARGET), target.to_owned())]);
-            kept.extend(account.map(|name| (properties::own_key(ACCOUNT), name.to_owned())));
-            Link::of(&kept).unwrap().names(&own).map(|names| names.to_string())
+            let mut stored =
+                Properties::from([(properties::internal_key(TARGET), target.to_owned())]);
+            stored.extend(account.map(|name| (properties::internal_key(ACCOUNT), name.to_owned())));
+            SwiftSymlink::of(&stored)
+                .unwrap()
+                .target_path(&link_account)
+                .map(|full_name| full_name.to_string())
         };
         assert_eq!(target(None, "c%20d/o/%25").unwrap(), "c d/o/% of account a");
         assert_eq!(target(Some("AUTH_b"), "c/o").unwrap(), "c/o of account b");
         assert_eq!(target(Some("SERVICE_b"), "c/o").unwrap(), "c/o of account SERVICE_b");
-        assert!(Link::of(&Properties::new()).is_none());
+        assert!(SwiftSymlink::of(&Properties::new()).is_none());
         for (account, broken) in [(None, "c"), (None, "/o"), (None, "c/"), (Some("b"), "c/o")] {
             assert!(matches!(target(account, broken), Err(Error::Unreadable(_))), "{broken}");
         }
     }
 
     #[test]
-    fn static_links_insist_on_their_target() {
+    fn static_links_check_the_target_etag() {
         let md5 = [0xab; 16];
-        let good = hex::encode(md5);
-        assert!(check(&[], None).is_ok() && check(std::slice::from_ref(&good), Some(md5)).is_ok());
-        let error = check(&[good, "x".into()], Some(md5)).unwrap_err();
-        assert!(matches!(error, Error::OtherTarget { expected, .. } if expected == "x"));
-        assert!(check(&["x".into()], None).is_err());
+        let matching = hex::encode(md5);
+        assert!(
+            check_target_md5(&[], None).is_ok()
+                && check_target_md5(std::slice::from_ref(&matching), Some(md5)).is_ok()
+        );
+        let error = check_target_md5(&[matching, "x".into()], Some(md5)).unwrap_err();
+        assert!(matches!(error, Error::TargetMismatch { expected, .. } if expected == "x"));
+        assert!(check_target_md5(&["x".into()], None).is_err());
     }
 }

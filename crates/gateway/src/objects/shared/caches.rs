@@ -1,108 +1,109 @@
-//! Look-ups and MD5s that later requests use again.
+//! The gateway's caches of look-ups and MD5s.
 
-use crate::objects::known_key::KnownKey;
+use crate::objects::shared::access_key::CachedAccessKey;
 use client::{
     AccessKeyId, Account, AccountName, ClusterMap, Container, ContainerId, ContainerName,
     ContentId, Documents, User, UserName, Version,
 };
 use parking_lot::Mutex;
 use quick_cache::sync::Cache;
-use s3::settings::Settings;
+use s3::settings::BucketSettings;
 use std::{sync::Arc, time::Duration};
-use tokio::{
-    sync::{OnceCell, Semaphore},
-    time::Instant,
-};
-use transport::SealingKey;
+use tokio::{sync::OnceCell, time::Instant};
+use transport::{Budget, SealingKey};
 
-/// How long what was looked up is taken for what is.
-pub const FRESH: Duration = Duration::from_secs(5);
+/// The time to live of a cached look-up.
+pub const CACHE_TTL: Duration = Duration::from_secs(5);
 
-/// Things of each kind that are remembered.
-const MOST: usize = 4096;
+/// The capacity of each cache.
+const CACHE_CAPACITY: usize = 4096;
 
-/// Something with when it was looked up.
-pub struct Seen<T>(pub Instant, pub Option<Arc<T>>);
+/// A cached look-up with its timestamp.
+pub struct CachedLookup<T>(pub Instant, pub Option<Arc<T>>);
 
-impl<T> Clone for Seen<T> {
+impl<T> Clone for CachedLookup<T> {
     fn clone(&self) -> Self {
         Self(self.0, self.1.clone())
     }
 }
 
-impl<T> Seen<T> {
-    /// The thing, unless it was looked up too long ago.
+impl<T> CachedLookup<T> {
+    /// The cached value, unless it has expired.
     pub fn fresh(self) -> Option<Option<Arc<T>>> {
-        (self.0.elapsed() < FRESH).then_some(self.1)
+        (self.0.elapsed() < CACHE_TTL).then_some(self.1)
     }
 }
 
-/// The documents of a container.
+/// A container's parsed bucket configurations.
 #[derive(Default)]
-pub struct Parsed {
+pub struct ParsedConfigs {
     /// The revision of each.
     pub revisions: Documents,
     /// Their values.
-    pub settings: Arc<Settings>,
+    pub settings: Arc<BucketSettings>,
 }
 
-/// Things that were looked up.
-pub struct Memory {
+/// The look-up caches.
+pub struct LookupCaches {
     /// Accounts.
-    pub accounts: Cache<AccountName, Seen<Account>>,
-    /// Containers that there are.
-    pub containers: Cache<(AccountName, ContainerName), Seen<Container>>,
-    /// Their documents, by id and incarnation.
-    pub documents: Cache<(ContainerId, u64), Arc<Parsed>>,
-    /// The accounts that have claimed names of buckets.
-    pub claims: Cache<ContainerName, Seen<AccountName>>,
+    pub accounts: Cache<AccountName, CachedLookup<Account>>,
+    /// Existing containers.
+    pub containers: Cache<(AccountName, ContainerName), CachedLookup<Container>>,
+    /// Bucket configurations, by container ID and incarnation.
+    pub bucket_configs: Cache<(ContainerId, u64), Arc<ParsedConfigs>>,
+    /// The account that has reserved each bucket name.
+    pub bucket_owners: Cache<ContainerName, CachedLookup<AccountName>>,
     /// Users.
-    pub users: Cache<UserName, Seen<User>>,
-    /// Counts changes of containers. A look-up that a change overtook is not remembered.
-    pub changes: Mutex<u64>,
-    /// Access keys that there are.
-    pub access_keys: Cache<AccessKeyId, Seen<KnownKey>>,
+    pub users: Cache<UserName, CachedLookup<User>>,
+    /// Counts container changes, so that a look-up that raced with a change is not cached.
+    pub container_changes: Mutex<u64>,
+    /// Existing access keys.
+    pub access_keys: Cache<AccessKeyId, CachedLookup<CachedAccessKey>>,
     /// The master key, which never changes.
     pub master_key: OnceCell<SealingKey>,
     /// The cluster's map.
     pub map: Mutex<Option<(Instant, Arc<ClusterMap>)>>,
+    /// The map from the last health check, if it succeeded. The lock is held during the query.
+    pub probe: tokio::sync::Mutex<Option<CachedLookup<ClusterMap>>>,
 }
 
-impl Default for Memory {
+impl Default for LookupCaches {
     fn default() -> Self {
         Self {
-            accounts: Cache::new(MOST),
-            containers: Cache::new(MOST),
-            documents: Cache::new(MOST),
-            claims: Cache::new(MOST),
-            users: Cache::new(MOST),
-            changes: Mutex::default(),
-            access_keys: Cache::new(MOST),
+            accounts: Cache::new(CACHE_CAPACITY),
+            containers: Cache::new(CACHE_CAPACITY),
+            bucket_configs: Cache::new(CACHE_CAPACITY),
+            bucket_owners: Cache::new(CACHE_CAPACITY),
+            users: Cache::new(CACHE_CAPACITY),
+            container_changes: Mutex::default(),
+            access_keys: Cache::new(CACHE_CAPACITY),
             master_key: OnceCell::new(),
             map: Mutex::default(),
+            probe: None.into(),
         }
     }
 }
 
-/// MD5s that are remembered.
-const MOST_MD5S: usize = 65_536;
+/// The capacity of the MD5 cache.
+const MAX_MD5S: usize = 65_536;
 
-/// Contents that are read at a time to be hashed.
-const AT_A_TIME: usize = 4;
+/// The maximum number of concurrent MD5 computations. One account can use half of them.
+const MAX_CONCURRENT_MD5S: u64 = 8;
 
-/// A content of a version: an append changes its size and its time.
-pub type Key = (ContentId, Version, u64, u64);
+/// The MD5 cache key: content ID, version, modification time and size. The last two are needed because an append
+/// changes them.
+pub type Md5Key = (ContentId, Version, u64, u64);
 
 /// The MD5s that were computed.
-pub struct Md5s {
-    /// Those that are done.
-    pub known: Cache<Key, [u8; 16]>,
-    /// A turn for each MD5 that is being computed.
-    pub turns: Semaphore,
+pub struct Md5Cache {
+    /// The finished computations.
+    pub values: Cache<Md5Key, [u8; 16]>,
+    /// One permit for each running computation.
+    pub slots: Budget,
 }
 
-impl Default for Md5s {
+impl Default for Md5Cache {
     fn default() -> Self {
-        Self { known: Cache::new(MOST_MD5S), turns: Semaphore::new(AT_A_TIME) }
+        Self { values: Cache::new(MAX_MD5S), slots: Budget::new(MAX_CONCURRENT_MD5S) }
     }
 }

@@ -1,93 +1,101 @@
-//! A gateway serves only once its cluster has the commands that it sends.
+//! A gateway serves requests only once the cluster's feature level supports the commands that it sends.
 
 use client::{Client, PartitionId};
 use parking_lot::Mutex;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
-/// The feature level from which the store decides about versions.
-pub const SWIFT: u32 = 2;
+/// The feature level that Swift needs: from it on, the metadata nodes implement versioning.
+pub const SWIFT: u32 = model::level::VERSIONS;
 
-/// The feature level from which it has access keys, uploads, documents and jobs.
-pub const S3: u32 = 8;
+/// The feature level that S3 needs: it adds access keys, multipart uploads, bucket configurations and jobs.
+pub const S3: u32 = model::level::EVENTS;
 
-/// The cluster is asked at most this often, however many requests come.
-const ASK_EVERY: Duration = Duration::from_millis(250);
+/// The feature level from which the metadata nodes enforce the quotas set in properties.
+pub const QUOTAS: u32 = model::level::QUOTAS;
 
-/// Longer than the client waits for the status of a silent node.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// The minimum interval between level queries, regardless of the request rate.
+const QUERY_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Why a gateway does not serve yet.
+/// The timeout of a level query; longer than the client's timeout for an unresponsive node's status.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Why a gateway does not serve requests yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum NotReady {
-    /// No metadata node has told the cluster's level.
-    #[error("the metadata nodes do not answer")]
-    Unanswered,
-    /// The cluster was not raised to this level.
+pub enum NotReadyError {
+    /// No metadata node has reported the cluster's feature level.
+    #[error("no metadata node is responding")]
+    Unreachable,
+    /// The cluster was not upgraded to this feature level.
     #[error(
         "this gateway needs a cluster at level {0}: run `cairn cluster upgrade` once all \
          metadata nodes have this release"
     )]
-    NotRaised(u32),
+    NotUpgraded(u32),
 }
 
-/// The gateway's knowledge of the cluster's level. A level never falls.
-pub struct Level {
+/// Tracks whether the cluster's feature level suffices. The level never decreases.
+pub struct FeatureLevelCheck {
     needed: u32,
-    known: Mutex<Result<(), NotReady>>,
-    /// When the cluster was last asked. It is held while the cluster is asked.
-    asked: tokio::sync::Mutex<Option<Instant>>,
+    last_result: Mutex<Result<(), NotReadyError>>,
+    /// When the cluster was last queried. The lock is held during the query.
+    last_query: tokio::sync::Mutex<Option<Instant>>,
 }
 
-impl Level {
-    /// Of a protocol that needs this level.
+impl FeatureLevelCheck {
+    /// Creates a check for a protocol that needs this feature level.
     pub fn new(needed: u32) -> Self {
-        Self { needed, known: Mutex::new(Err(NotReady::Unanswered)), asked: None.into() }
+        Self {
+            needed,
+            last_result: Mutex::new(Err(NotReadyError::Unreachable)),
+            last_query: None.into(),
+        }
     }
 
-    /// Whether the level sufficed when the cluster was last asked.
-    pub fn known(&self) -> Result<(), NotReady> {
-        *self.known.lock()
+    /// The result of the last query.
+    pub fn last_result(&self) -> Result<(), NotReadyError> {
+        *self.last_result.lock()
     }
 
-    /// Whether the level suffices. Asks the cluster, unless that is known or was asked just now.
-    pub async fn check(&self, client: &Client) -> Result<(), NotReady> {
-        if self.known().is_ok() {
+    /// Checks the level. Queries the cluster, unless the level is known to suffice or the last query was recent.
+    pub async fn check(&self, client: &Client) -> Result<(), NotReadyError> {
+        if self.last_result().is_ok() {
             return Ok(());
         }
-        let mut asked = self.asked.lock().await;
-        let before = self.known();
-        if before.is_ok() || asked.is_some_and(|at| at.elapsed() < ASK_EVERY) {
-            return before;
+        let mut last_query = self.last_query.lock().await;
+        let previous = self.last_result();
+        if previous.is_ok() || last_query.is_some_and(|at| at.elapsed() < QUERY_INTERVAL) {
+            return previous;
         }
-        let now = match timeout(PATIENCE, Box::pin(ask(client))).await {
+        let result = match timeout(QUERY_TIMEOUT, Box::pin(query_level(client))).await {
             Ok(Some(level)) if level >= self.needed => Ok(()),
-            Ok(Some(_)) => Err(NotReady::NotRaised(self.needed)),
-            Ok(None) | Err(_) => Err(NotReady::Unanswered),
+            Ok(Some(_)) => Err(NotReadyError::NotUpgraded(self.needed)),
+            Ok(None) | Err(_) => Err(NotReadyError::Unreachable),
         };
-        match (before, now) {
-            (Err(NotReady::Unanswered), Err(why @ NotReady::NotRaised(_))) => {
-                tracing::warn!("{why}")
+        match (previous, result) {
+            (Err(NotReadyError::Unreachable), Err(error @ NotReadyError::NotUpgraded(_))) => {
+                tracing::warn!("{error}")
             }
-            (Err(NotReady::NotRaised(_)), Ok(())) => {
-                tracing::info!("the cluster was raised: the gateway serves")
+            (Err(NotReadyError::NotUpgraded(_)), Ok(())) => {
+                tracing::info!("the cluster was upgraded; the gateway now serves requests")
             }
             _ => {}
         }
-        (*self.known.lock(), *asked) = (now, Some(Instant::now()));
-        now
+        (*self.last_result.lock(), *last_query) = (result, Some(Instant::now()));
+        result
     }
 
     /// Waits until the level suffices.
     pub async fn wait(&self, client: &Client) {
         while self.check(client).await.is_err() {
-            sleep(ASK_EVERY).await;
+            sleep(QUERY_INTERVAL).await;
         }
     }
 }
 
-/// The directory is raised last, so any one of its replicas proves the level of all partitions.
-async fn ask(client: &Client) -> Option<u32> {
+/// Queries the cluster's feature level. The cluster partition is upgraded last, so any of its replicas proves the
+/// feature level of all partitions.
+async fn query_level(client: &Client) -> Option<u32> {
     let reports = client.cluster().status().await.ok()?;
     let nodes = reports.into_iter().filter_map(|report| report.status.ok());
     let replicas = nodes.flat_map(|node| node.replicas);

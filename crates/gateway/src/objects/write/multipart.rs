@@ -1,37 +1,39 @@
-//! Uploads made of parts, with the quotas, the archive and the encryption of their container.
+//! Multipart uploads, applying the container's quotas, archive and encryption.
 
 use crate::objects::{
-    archive::Overwrite,
-    authority::Authority,
+    address::VersionAddress,
+    archive::ArchivingOverwrite,
+    cluster_access::ClusterAccess,
     encryption::DataKey,
     error::Error,
-    inflow::{self, Verify},
-    place::Place,
-    quota,
-    request::{Request, requested},
+    write::{
+        data_stream::{self, VerifyFn},
+        quota,
+    },
+    write_context::{ChangeContext, requested},
 };
 use client::{Changed, Container, MAX_PARTS, Part, PartsPage, Source, Upload, Which};
-use s3::object::completion::Completion;
+use s3::object::completion::CompletedUpload;
 
-/// Stores the bytes of a source, whose number may be known, as a part. `key` is the upload's data key.
+/// Stores a part from a source and its length, if that is known. `key` is the upload's data key.
 pub async fn put(
-    authority: &Authority,
+    access: &ClusterAccess,
     container: &Container,
     (upload, number): (&Upload, u32),
     key: Option<&DataKey>,
-    (source, bytes): (Source, Option<u64>),
-    verify: Verify,
+    (source, length): (Source, Option<u64>),
+    verify: VerifyFn,
 ) -> Result<Part, Error> {
-    let room = quota::check(authority, &container.account, container, bytes).await?;
-    let salt = key.map(|_| authority.gateway.seams.bytes());
-    let (source, at_end) =
-        inflow::prepare(source, key.map(|key| key.cipher(salt, 0)), verify, room);
-    let mut put = authority
-        .client()
+    let remaining_quota = quota::check(access, &container.account, container, length).await?;
+    access.gateway.reserve_transfer(&container.account, Some(&upload.policy), length).await?;
+    let salt = key.map(|_| access.gateway.env.random_bytes());
+    let (source, at_end) = data_stream::prepare(source, (key, salt), verify, remaining_quota);
+    let mut put = access
+        .within_quotas()
         .put_part(&container.account, &container.name, upload, number, source)
         .at_end(at_end);
-    if let Some(bytes) = bytes {
-        put = put.expect_length(bytes);
+    if let Some(length) = length {
+        put = put.expect_length(length);
     }
     if let Some(salt) = salt {
         put = put.salt(salt);
@@ -39,13 +41,13 @@ pub async fn put(
     Ok(put.await?)
 }
 
-/// An upload as it is now, with all its parts.
-pub async fn all(
-    authority: &Authority,
+/// Reads an upload's current state with all its parts.
+pub async fn list_all_parts(
+    access: &ClusterAccess,
     container: &Container,
     upload: &Upload,
 ) -> Result<PartsPage, Error> {
-    let (client, Container { account, name, .. }) = (authority.client(), container);
+    let (client, Container { account, name, .. }) = (access.client(), container);
     let (mut parts, mut after) = (Vec::new(), 0);
     loop {
         let mut page =
@@ -59,25 +61,26 @@ pub async fn all(
     }
 }
 
-/// The version that an upload became; none if one of its parts has changed since it was read.
+/// Completes an upload and returns the new version, or `None` if a part changed since it was listed.
 pub async fn complete(
-    authority: &Authority,
+    access: &ClusterAccess,
     container: &Container,
     upload: &Upload,
-    completion: &Completion,
-    request: Request,
+    completion: &CompletedUpload,
+    context: ChangeContext,
 ) -> Result<Option<Changed>, Error> {
     let Container { account, name, .. } = container;
-    let place = Place { account, container: name, object: &upload.object, which: Which::Current };
+    let address =
+        VersionAddress { account, container: name, object: &upload.object, which: Which::Current };
     let mut overwrite = None;
     if !upload.completed {
-        // The bytes of the parts count already.
-        quota::check(authority, account, container, Some(0)).await?;
-        overwrite = Overwrite::begin(authority, container, place).await?;
+        // The parts already count against the quota.
+        quota::check(access, account, container, Some(0)).await?;
+        overwrite = ArchivingOverwrite::begin(access, container, address).await?;
     }
-    let mut complete = authority
-        .client()
-        .complete_upload(account, name, place.object, upload.id, &completion.parts)
+    let mut complete = access
+        .within_quotas()
+        .complete_upload(account, name, address.object, upload.id, &completion.parts)
         .etag(completion.etag.clone());
     if let Some(checksum) = &completion.checksum {
         complete = complete.checksum(checksum.clone());
@@ -85,12 +88,12 @@ pub async fn complete(
     if overwrite.is_some() {
         complete = complete.keep_latest();
     }
-    let stored = match requested!(complete, request).await {
+    let stored = match requested!(complete, context).await {
         Err(error @ client::Error::Conflict(_)) if !error.is_frozen() => return Ok(None),
         stored => stored?,
     };
     if let Some(overwrite) = overwrite {
-        overwrite.finish(authority, place, stored.version, stored.id).await;
+        overwrite.finish(access, address, stored.version, stored.id).await;
     }
     Ok(Some(stored))
 }

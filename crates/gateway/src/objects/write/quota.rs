@@ -1,65 +1,62 @@
-//! Quotas of accounts and containers.
+//! Account and container quotas. From feature level 12 the metadata nodes enforce them; below that, gateways check them
+//! before each upload.
 
-use crate::objects::{authority::Authority, error::Error};
-use client::{AccountName, Container, Properties};
+use crate::objects::{cluster_access::ClusterAccess, error::Error};
+use client::{AccountName, Container};
+use model::Quota;
 
-/// The property with the most bytes of a container or an account.
-pub const BYTES: &str = "quota-bytes";
-/// The property with the most objects of a container.
-pub const COUNT: &str = "quota-count";
-/// The property with the most objects of an account.
-pub const ACCOUNT_COUNT: &str = "swift:x-account-quota-count";
+/// The property with the byte limit of a container or an account.
+pub const BYTE_LIMIT_PROPERTY: &str = Quota::CONTAINER_PROPERTIES[0];
+/// The property with the object limit of a container.
+pub const CONTAINER_OBJECT_LIMIT_PROPERTY: &str = Quota::CONTAINER_PROPERTIES[1];
+/// The property with the object limit of an account.
+pub const ACCOUNT_OBJECT_LIMIT_PROPERTY: &str = Quota::ACCOUNT_PROPERTIES[1];
 
-fn limit(properties: &Properties, name: &str) -> Option<u64> {
-    properties.get(name).and_then(|text| text.parse().ok())
+/// The remaining quota for one more object, in bytes.
+fn remaining(Quota(limits): Quota, bytes: u64, objects: u64) -> Result<u64, Error> {
+    limits.bytes.checked_sub(bytes).filter(|_| objects < limits.objects).ok_or(Error::QuotaExceeded)
 }
 
-/// The most bytes and objects of a container or an account.
-struct Limits {
-    bytes: u64,
-    objects: u64,
-}
-
-impl Limits {
-    /// None without a quota. `count` names the property with the most objects.
-    fn of(properties: &Properties, count: &str) -> Option<Self> {
-        let (bytes, objects) = (limit(properties, BYTES), limit(properties, count));
-        bytes.or(objects)?;
-        Some(Self { bytes: bytes.unwrap_or(u64::MAX), objects: objects.unwrap_or(u64::MAX) })
-    }
-
-    /// The bytes that a further object can have.
-    fn room(&self, bytes: u64, objects: u64) -> Result<u64, Error> {
-        self.bytes.checked_sub(bytes).filter(|_| objects < self.objects).ok_or(Error::QuotaExceeded)
-    }
-}
-
-/// Refuses an upload of `bytes`, as far as they are known, that does not fit into a container or its
-/// account; tells how many bytes fit. The parts of the container's open uploads count.
+/// Below feature level 12, rejects an upload that exceeds the container's or the account's quota, and returns the bytes
+/// remaining. Parts of the container's incomplete multipart uploads count.
 pub async fn check(
-    authority: &Authority,
+    access: &ClusterAccess,
     account: &AccountName,
     container: &Container,
     bytes: Option<u64>,
 ) -> Result<u64, Error> {
-    let gateway = &authority.gateway;
-    let found = gateway.account(account).await?.filter(|_| !authority.privileges.exceeds_quotas);
-    let of_account = found.and_then(|found| Limits::of(&found.properties, ACCOUNT_COUNT));
-    let of_container = Limits::of(&container.properties, COUNT);
-    let mut room = u64::MAX;
-    if of_container.is_none() && of_account.is_none() {
-        return Ok(room);
-    }
-    // Sums of some seconds ago would let too much in.
-    let now =
-        Box::pin(gateway.container_now(account, &container.name)).await?.ok_or(Error::Absent)?;
-    if let Some(limits) = of_container {
-        room = limits.room(now.bytes.saturating_add(now.uploading), now.live_objects)?;
-    }
-    if let Some(limits) = of_account
-        && let Some(all) = Box::pin(gateway.account_now(account)).await?
+    let gateway = &access.gateway;
+    let cached_account =
+        gateway.account(account).await?.filter(|_| !access.privileges.is_quota_exempt);
+    let account_quota = cached_account.and_then(|cached_account| {
+        Quota::of(&cached_account.properties, Quota::ACCOUNT_PROPERTIES)
+    });
+    let container_quota = Quota::of(&container.properties, Quota::CONTAINER_PROPERTIES);
+    let mut available = u64::MAX;
+    if container_quota.or(account_quota).is_none()
+        || Box::pin(gateway.cluster_enforces_quotas()).await
     {
-        room = room.min(limits.room(all.bytes.saturating_add(now.uploading), all.live_objects)?);
+        return Ok(available);
     }
-    if bytes.unwrap_or(0) > room { Err(Error::QuotaExceeded) } else { Ok(room) }
+    // Cached totals may be too low, and would admit uploads that exceed the quota.
+    let fresh_container = Box::pin(gateway.container_uncached(account, &container.name))
+        .await?
+        .ok_or(Error::NotFound)?;
+    if let Some(quota) = container_quota {
+        available = remaining(
+            quota,
+            fresh_container.bytes.saturating_add(fresh_container.uploading),
+            fresh_container.live_objects,
+        )?;
+    }
+    if let Some(quota) = account_quota
+        && let Some(fresh_account) = Box::pin(gateway.account_uncached(account)).await?
+    {
+        available = available.min(remaining(
+            quota,
+            fresh_account.bytes.saturating_add(fresh_container.uploading),
+            fresh_account.live_objects,
+        )?);
+    }
+    if bytes.unwrap_or(0) > available { Err(Error::QuotaExceeded) } else { Ok(available) }
 }
