@@ -1,117 +1,118 @@
-//! Actions whose rights depend on the object: it is looked up once, then the rights are decided.
+//! Authorization that depends on the object: the object is looked up once, then access is decided.
 
 use crate::{
     objects::{
-        authority::{Authority, Undecided},
+        address::VersionAddress,
+        cluster_access::{ClusterAccess, PendingAuthorization},
         error::Error,
-        place::Place,
-        reader::{Found, How, Looked},
-        whole::Kind,
+        reader::{ObjectLookup, ResolveOptions, ResolvedObject},
+        resolve::IndirectKind,
     },
     s3::{
-        buckets::Bucket,
-        call::Call,
-        named::Named,
-        refusal::{Refusal, Result},
+        bucket_lookup::S3Bucket,
+        call::S3Call,
+        error::{Result, S3Error},
+        target_rights::TargetRights,
     },
 };
 use client::{Object, ObjectEntry, ObjectName, VersionId, Which};
-use s3::{Code, access::Request, time, version};
+use s3::{Code, access::AccessRequest, time, version};
 use std::sync::Arc;
 
-impl Call {
-    /// An object with its content, behind Swift's links and manifests, if the caller may do `action`.
-    pub async fn locate(
+impl S3Call {
+    /// Looks up an object and its data, following Swift symlinks and manifests, if the caller may do `action`.
+    pub async fn resolve_object(
         &self,
-        bucket: &Bucket,
+        bucket: &S3Bucket,
         action: &'static str,
         key: &ObjectName,
         which: Which,
-        how: How,
-    ) -> Result<(Authority, Found)> {
-        let request = Request { which, ..self.asking(bucket, action, Some(key), None) };
-        let (mut authority, looked) = self.look(bucket, key, request, how.body).await?;
-        if Kind::of_version(&looked.0.properties).is_some() {
-            authority.read_named_with(Arc::new(Named::of(self)));
+        options: ResolveOptions,
+    ) -> Result<(ClusterAccess, ResolvedObject)> {
+        let request =
+            AccessRequest { which, ..self.access_request(bucket, action, Some(key), None) };
+        let (mut access, lookup) = self.look_up(bucket, key, request, options.read_data).await?;
+        if IndirectKind::of_version(&lookup.0.properties).is_some() {
+            access.set_target_rights(Arc::new(TargetRights::of(self)));
         }
-        let found = authority.reader.follow(bucket.place(key, which), looked, how).await?;
-        Ok((authority, found))
+        let resolved = access.reader.follow(bucket.address(key, which), lookup, options).await?;
+        Ok((access, resolved))
     }
 
-    /// The head of the object itself, if the caller may do `action`.
-    pub async fn locate_head(
+    /// Looks up the object's own version record, if the caller may do `action`.
+    pub async fn find_version(
         &self,
-        bucket: &Bucket,
+        bucket: &S3Bucket,
         action: &'static str,
         key: &ObjectName,
         which: Which,
-    ) -> Result<(Authority, Object)> {
-        self.locate_for(
+    ) -> Result<(ClusterAccess, Object)> {
+        self.find_version_for(
             bucket,
             key,
-            Request { which, ..self.asking(bucket, action, Some(key), None) },
+            AccessRequest { which, ..self.access_request(bucket, action, Some(key), None) },
         )
         .await
     }
 
-    /// The same, for a request with values from the body.
-    pub async fn locate_for(
+    /// Like `find_version`, for a request with values from the body.
+    pub async fn find_version_for(
         &self,
-        bucket: &Bucket,
+        bucket: &S3Bucket,
         key: &ObjectName,
-        request: Request<'_>,
-    ) -> Result<(Authority, Object)> {
-        let (authority, (object, _)) = self.look(bucket, key, request, false).await?;
-        Ok((authority, object))
+        request: AccessRequest<'_>,
+    ) -> Result<(ClusterAccess, Object)> {
+        let (access, (object, _)) = self.look_up(bucket, key, request, false).await?;
+        Ok((access, object))
     }
 
-    async fn look(
+    async fn look_up(
         &self,
-        bucket: &Bucket,
+        bucket: &S3Bucket,
         key: &ObjectName,
-        request: Request<'_>,
-        body: bool,
-    ) -> Result<(Authority, Looked)> {
-        let place = bucket.place(key, request.which);
-        let error = match Undecided::look(&self.gateway, place, body).await {
-            Ok(found) => return Ok(found.decide(request, &bucket.settings)?),
+        request: AccessRequest<'_>,
+        read_data: bool,
+    ) -> Result<(ClusterAccess, ObjectLookup)> {
+        let address = bucket.address(key, request.which);
+        let error = match PendingAuthorization::look_up(&self.gateway, address, read_data).await {
+            Ok(pending) => return Ok(pending.authorize(request, &bucket.settings)?),
             Err(error) => error,
         };
-        if error.is_absent() {
-            return Err(Box::pin(self.absent(bucket, place, request, error)).await?);
+        if error.is_not_found() {
+            return Err(Box::pin(self.not_found_error(bucket, address, request, error)).await?);
         }
         if error.kind() == client::ErrorKind::Drained {
-            // This failure tells that the object exists.
-            Box::pin(Undecided::look(&self.gateway, place, false))
+            // This error reveals that the object exists, so authorize first.
+            Box::pin(PendingAuthorization::look_up(&self.gateway, address, false))
                 .await?
-                .decide(request, &bucket.settings)?;
+                .authorize(request, &bucket.settings)?;
         }
         Err(error.into())
     }
 
-    /// The answer where there is no object. Only callers who may list its name learn that.
-    async fn absent(
+    /// The error for a missing object. Only callers who may list the key learn that it is missing.
+    async fn not_found_error(
         &self,
-        bucket: &Bucket,
-        place: Place<'_>,
-        request: Request<'_>,
+        bucket: &S3Bucket,
+        address: VersionAddress<'_>,
+        request: AccessRequest<'_>,
         error: Error,
-    ) -> Result<Refusal> {
-        let listing = self.asking(bucket, "s3:ListBucket", None, None);
-        let listing = Request { prefix: Some(place.object.as_str()), ..listing };
-        let authority = self.permit_request(bucket, &listing).or_else(|refusal| {
-            // The refusal must read like that for an object which exists.
-            self.permit_request(bucket, &request).and(Err(refusal))
+    ) -> Result<S3Error> {
+        let listing = self.access_request(bucket, "s3:ListBucket", None, None);
+        let listing = AccessRequest { prefix: Some(address.object.as_str()), ..listing };
+        let access = self.authorize_request(bucket, &listing).or_else(|failure| {
+            // The denial must be identical to that for an existing object.
+            self.authorize_request(bucket, &request).and(Err(failure))
         })?;
-        let Refusal(error) = error.into();
-        let marker = marker(&authority, bucket, place).await?;
-        Ok(Refusal(match (error.code, place.which, marker) {
+        let S3Error(error) = error.into();
+        let marker = find_delete_marker(&access, bucket, address).await?;
+        Ok(S3Error(match (error.code, address.which, marker) {
             (Code::MethodNotAllowed, _, Some(marker)) => error
                 .header("allow", "DELETE")
                 .header("last-modified", time::http(time::seconds(marker.modified))),
             (Code::NoSuchKey, Which::Current, marker) => {
                 let error = error
-                    .detail("Key", place.object)
+                    .detail("Key", address.object)
                     .header("x-amz-delete-marker", marker.is_some());
                 match marker.map(|marker| marker.id.unwrap_or(VersionId::Null)) {
                     Some(id) => error.header("x-amz-version-id", version::text(id)),
@@ -120,23 +121,23 @@ impl Call {
             }
             (Code::NoSuchKey, ..) => Code::NoSuchVersion
                 .because("The specified version does not exist.")
-                .detail("Key", place.object),
+                .detail("Key", address.object),
             _ => error,
         }))
     }
 }
 
-/// The delete marker at a place, if there is one.
-async fn marker(
-    authority: &Authority,
-    bucket: &Bucket,
-    place: Place<'_>,
+/// The delete marker at an address, if there is one.
+async fn find_delete_marker(
+    access: &ClusterAccess,
+    bucket: &S3Bucket,
+    address: VersionAddress<'_>,
 ) -> Result<Option<ObjectEntry>> {
     if !bucket.container.versioning.has_ids() {
         return Ok(None);
     }
-    let show = authority.client().show_object(place.account, place.container, place.object);
-    match show.which(place.which).markers(true).await {
+    let show = access.client().show_object(address.account, address.container, address.object);
+    match show.which(address.which).markers(true).await {
         Ok(object) => Ok(Some(object.entry).filter(|entry| entry.marker)),
         Err(client::Error::NoSuchObject(_)) => Ok(None),
         Err(error) => Err(error.into()),

@@ -1,96 +1,101 @@
 //! CompleteMultipartUpload.
 
 use crate::{
-    objects::parts,
+    objects::write::multipart,
     s3::{
-        buckets::Bucket,
-        call::Call,
+        bucket_lookup::S3Bucket,
+        call::S3Call,
+        error::{Result, S3Error, S3Result},
+        multipart::find,
         object::{
-            keys, request,
-            shown::{self, Current},
+            data_keys,
+            fields::{self, LifecycleSubject},
+            write_context,
         },
-        refusal::{Outcome, Refusal, Result},
-        reply,
-        upload::find,
+        response,
     },
 };
 use client::{Changed, PartsPage, Upload};
-use http::header;
 use s3::{
     Code,
     object::{
-        completion::{self, Completion, Listed},
+        completion::{self, CompletedUpload, ListedPart},
         condition,
-        encryption::KEY,
+        encryption::CUSTOMER_KEY_HEADERS,
     },
-    xml::Writer,
+    xml::{XmlWriter, lossy},
 };
 
-/// Times the parts are read, if others send them again between the reading and the command.
-const TRIES: u32 = 4;
+/// Maximum number of attempts if parts are uploaded again between the read and the commit.
+const MAX_ATTEMPTS: u32 = 4;
 
-/// Makes an object of the listed parts. A repeated request gets the answer of the first.
-pub async fn complete(call: &mut Call, bucket: &Bucket) -> Outcome {
-    let (authority, PartsPage { upload, .. }) = find::any(call, bucket, 0, 0).await?;
-    if call.headers.contains_key(header::IF_MATCH) {
-        call.allow(bucket, "s3:GetObject", Some(&upload.object), None)?;
-    }
-    check_key(call, &upload).await?;
-    let document = call.xml().await?;
-    let listed = completion::listed(&document)?;
-    for _ in 0..TRIES {
-        let page = parts::all(&authority, &bucket.container, &upload).await?;
-        let completion = compare(&listed, &page, call.gateway.config.s3.least_part_bytes)?;
+/// Assembles the listed parts into an object. A retry gets the same response.
+pub async fn complete(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
+    let (access, PartsPage { upload, .. }) = find::open_or_completed(call, bucket, 0, 0).await?;
+    call.authorize_write_conditions(bucket, &upload.object)?;
+    check_customer_key(call, &upload).await?;
+    let document = call.read_xml().await?;
+    let listed = completion::parse_parts(&document)?;
+    for _ in 0..MAX_ATTEMPTS {
+        let page = multipart::list_all_parts(&access, &bucket.container, &upload).await?;
+        let completion = validate_parts(&listed, &page, call.gateway.config.s3.min_part_bytes)?;
         completion.check(&call.headers)?;
-        let request = request::of(call, bucket, condition::of_write(&call.headers)?);
+        let context =
+            write_context::from_request(call, bucket, condition::for_write(&call.headers)?);
         let stored =
-            parts::complete(&authority, &bucket.container, &page.upload, &completion, request);
+            multipart::complete(&access, &bucket.container, &page.upload, &completion, context);
         if let Some(stored) = stored.await? {
-            return answer(call, bucket, &upload, &completion, &stored);
+            return completed_response(call, bucket, &upload, &completion, &stored);
         }
     }
-    let text = "Parts were sent again while the upload was completed. Complete it after the last.";
+    let text = "Parts were uploaded again during completion. Complete the upload after all parts have \
+     been sent.";
     Err(Code::ConditionalRequestConflict.because(text).into())
 }
 
-/// As on AWS, a customer's key may be left out unless the upload has chosen a checksum.
-async fn check_key(call: &Call, upload: &Upload) -> Result<()> {
+/// As on AWS, the SSE-C key may be omitted unless the upload has a checksum algorithm.
+async fn check_customer_key(call: &S3Call, upload: &Upload) -> Result<()> {
     let is_needed = upload.description.checksum.is_some() && !upload.completed;
-    if is_needed || KEY.into_iter().any(|name| call.headers.contains_key(name)) {
-        keys::open(call, upload.protection.encryption.as_ref(), KEY).await?;
+    if is_needed || CUSTOMER_KEY_HEADERS.into_iter().any(|name| call.headers.contains_key(name)) {
+        data_keys::open(call, upload.protection.encryption.as_ref(), CUSTOMER_KEY_HEADERS).await?;
     }
     Ok(())
 }
 
-/// An upload that is completed exists only for a request that lists the same parts.
-fn compare(listed: &[Listed<'_>], page: &PartsPage, least: u64) -> Result<Completion> {
-    let completion = Completion::of(&page.upload, listed, &page.parts, least);
+/// Validates the part list. A completed upload exists only for a request that lists the same parts.
+fn validate_parts(
+    listed: &[ListedPart<'_>],
+    page: &PartsPage,
+    min_part_bytes: u64,
+) -> Result<CompletedUpload> {
+    let completion =
+        CompletedUpload::from_listed_parts(&page.upload, listed, &page.parts, min_part_bytes);
     if page.upload.completed && (completion.is_err() || listed.len() != page.parts.len()) {
-        return Err(Refusal::no_upload());
+        return Err(S3Error::no_upload());
     }
     Ok(completion?)
 }
 
-fn answer(
-    call: &Call,
-    bucket: &Bucket,
+fn completed_response(
+    call: &S3Call,
+    bucket: &S3Bucket,
     upload: &Upload,
-    completion: &Completion,
+    completion: &CompletedUpload,
     stored: &Changed,
-) -> Outcome {
+) -> S3Result {
     let (key, tags) = (&upload.object, &upload.description.tags);
-    let mut told = keys::shown(call, upload.protection.encryption.as_ref());
-    reply::set_version(&mut told, shown::VERSION, stored.id);
-    let current = Current { key, size: completion.size, tags, modified: stored.time };
-    current.set_expiration(&mut told, bucket);
+    let mut headers = data_keys::response_headers(call, upload.protection.encryption.as_ref());
+    response::set_version(&mut headers, fields::VERSION, stored.id);
+    let current = LifecycleSubject { key, size: completion.size, tags, modified: stored.time };
+    current.set_expiration(&mut headers, bucket);
 
-    let mut xml = Writer::new("CompleteMultipartUploadResult");
+    let mut xml = XmlWriter::new("CompleteMultipartUploadResult");
     let path = s3::query::escape_path(key.as_str());
     xml.text("Location", format_args!("{}/{path}", call.bucket_url(bucket.name())));
-    xml.text("Bucket", bucket.name()).text("Key", key);
-    xml.text("ETag", shown::quoted(&completion.etag));
-    let sum = completion.checksum.as_ref();
-    shown::write_checksum(&mut xml, sum, Some(completion.parts.len() as u32));
-    xml.optional("ChecksumType", sum.map(s3::checksum::kind));
-    Ok(reply::with(reply::xml(xml.finish()), told))
+    xml.text("Bucket", bucket.name()).text("Key", lossy(key.as_str()));
+    xml.text("ETag", fields::quoted(&completion.etag));
+    let checksum = completion.checksum.as_ref();
+    fields::write_checksum(&mut xml, checksum, Some(completion.parts.len() as u32));
+    xml.optional("ChecksumType", checksum.map(s3::checksum::kind));
+    Ok(response::with_headers(response::xml(xml.finish()), headers))
 }

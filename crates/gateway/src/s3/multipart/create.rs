@@ -2,38 +2,42 @@
 
 use crate::{
     http::headers,
-    objects::write::Draft,
+    objects::write::VersionDraft,
     s3::{
-        buckets::Bucket,
-        call::Call,
-        object::{draft, keys, shown::set_checksum_type},
-        refusal::{Outcome, Result},
-        reply,
-        upload::shown::set_abort,
+        bucket_lookup::S3Bucket,
+        call::S3Call,
+        error::{Result, S3Result},
+        multipart::upload_fields::set_abort_headers,
+        object::{data_keys, draft, fields::set_checksum_type},
+        response,
     },
 };
 use client::{Checksum, Description};
-use s3::{Code, checksum, xml::Writer};
+use s3::{
+    Code, checksum,
+    xml::{XmlWriter, lossy},
+};
 
-/// Begins an upload.
-pub async fn create(call: &mut Call, bucket: &Bucket) -> Outcome {
+/// Creates a multipart upload.
+pub async fn create(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let key = call.key()?;
-    let authority = call.permit_put(bucket, key)?;
-    let Draft { description, lock, protection, policy, request, .. } =
-        draft::of(call, bucket).await?;
-    if !request.conditions.is_empty() {
-        let text = "An upload keeps no conditions. Send them with CompleteMultipartUpload.";
+    let access = call.authorize_put(bucket, key)?;
+    let VersionDraft { description, lock, protection, policy, context, .. } =
+        draft::from_request(call, bucket).await?;
+    if !context.conditions.is_empty() {
+        let text = "CreateMultipartUpload does not support preconditions. Send them with \
+         CompleteMultipartUpload.";
         return Err(Code::NotImplemented.because(text).into());
     }
-    let kind = kind_of_checksum(call)?;
-    let mut told = keys::shown(call, protection.encryption.as_ref());
+    let kind = requested_checksum(call)?;
+    let mut headers = data_keys::response_headers(call, protection.encryption.as_ref());
     if let Some(kind) = &kind {
-        headers::set(&mut told, "x-amz-checksum-algorithm", checksum::name(kind.algorithm));
-        set_checksum_type(&mut told, kind);
+        headers::set(&mut headers, "x-amz-checksum-algorithm", checksum::name(kind.algorithm));
+        set_checksum_type(&mut headers, kind);
     }
-    set_abort(&mut told, bucket, key, call.gateway.seams.now_micros());
+    set_abort_headers(&mut headers, bucket, key, call.gateway.env.now_micros());
 
-    let mut create = authority
+    let mut create = access
         .client()
         .create_upload(bucket.account(), bucket.name(), key)
         .description(Description { checksum: kind, ..description })
@@ -46,13 +50,13 @@ pub async fn create(call: &mut Call, bucket: &Bucket) -> Outcome {
         create = create.initiator(user.clone());
     }
     let id = create.await?;
-    let mut xml = Writer::new("InitiateMultipartUploadResult");
-    xml.text("Bucket", bucket.name()).text("Key", key).text("UploadId", id);
-    Ok(reply::with(reply::xml(xml.finish()), told))
+    let mut xml = XmlWriter::new("InitiateMultipartUploadResult");
+    xml.text("Bucket", bucket.name()).text("Key", lossy(key.as_str())).text("UploadId", id);
+    Ok(response::with_headers(response::xml(xml.finish()), headers))
 }
 
-/// The checksum that the request chooses, without a value.
-fn kind_of_checksum(call: &Call) -> Result<Option<Checksum>> {
+/// The checksum algorithm and type that the request selects, without a value.
+fn requested_checksum(call: &S3Call) -> Result<Option<Checksum>> {
     match (draft::checksum_algorithm(call)?, call.header("x-amz-checksum-type")?) {
         (Some(algorithm), kind) => {
             let composite = checksum::is_composite(algorithm, kind)?;

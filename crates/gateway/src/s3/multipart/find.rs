@@ -1,31 +1,34 @@
-//! The upload that a request names, and the caller's right to it.
+//! Looks up a request's multipart upload and authorizes access to it.
 
 use crate::{
-    objects::authority::Authority,
+    objects::cluster_access::ClusterAccess,
     s3::{
-        buckets::Bucket,
-        call::Call,
-        object::keys,
-        refusal::{Refusal, Result},
+        bucket_lookup::S3Bucket,
+        call::S3Call,
+        error::{Result, S3Error},
+        object::data_keys,
     },
 };
 use client::{PartsPage, Upload};
-use s3::object::encryption::BY_CLUSTER;
+use s3::{
+    Code,
+    object::{encryption::SSE_S3_HEADER, lock},
+};
 
-/// The upload, open or completed, with up to `limit` parts behind the number `after`. Its initiator
-/// and its owner have rights of their own, so it is read before the decision.
-pub async fn any(
-    call: &Call,
-    bucket: &Bucket,
+/// The upload, open or completed, with up to `limit` parts after the number `after`. Its initiator and owner
+/// have permissions of their own, so it is read before authorization.
+pub async fn open_or_completed(
+    call: &S3Call,
+    bucket: &S3Bucket,
     after: u32,
     limit: u32,
-) -> Result<(Authority, PartsPage)> {
+) -> Result<(ClusterAccess, PartsPage)> {
     let key = call.key()?;
     let page = match call.query.get("uploadId").and_then(|id| id.parse().ok()) {
         Some(id) => {
-            let own = Authority::of_gateway(&call.gateway);
+            let gateway_access = ClusterAccess::of_gateway(&call.gateway);
             let (account, name) = (bucket.account(), bucket.name());
-            match own.client().list_parts(account, name, key, id, after, limit).await {
+            match gateway_access.client().list_parts(account, name, key, id, after, limit).await {
                 Err(client::Error::NoSuchUpload(_)) => None,
                 page => Some(page?),
             }
@@ -33,31 +36,48 @@ pub async fn any(
         None => None,
     };
     let Some(page) = page else {
-        call.allow(bucket, call.action(), Some(key), None)?;
-        return Err(Refusal::no_upload());
+        call.require(bucket, call.action(), Some(key), None)?;
+        return Err(S3Error::no_upload());
     };
-    Ok((permit(call, bucket, &page.upload)?, page))
+    let access = authorize_upload(call, bucket, &page.upload)?;
+    check_lock(call, bucket, &page.upload)?;
+    Ok((access, page))
 }
 
-/// Policies see the encryption, the tags and the lock that the upload was begun with: clients do not
-/// send them again.
-fn permit(call: &Call, bucket: &Bucket, upload: &Upload) -> Result<Authority> {
+/// Later requests may repeat the lock that the upload was created with, but cannot set one.
+fn check_lock(call: &S3Call, bucket: &S3Bucket, upload: &Upload) -> Result<()> {
+    let (requested, stored) =
+        (lock::from_headers(&call.headers, &bucket.container, call.now())?, upload.lock);
+    if (requested.hold && !stored.hold)
+        || (requested.retention.is_some() && requested.retention != stored.retention)
+    {
+        let text = "The upload was created without this lock. Send the lock with \
+         CreateMultipartUpload.";
+        return Err(Code::InvalidRequest.because(text).into());
+    }
+    Ok(())
+}
+
+/// Policies see the encryption, the tags and the lock that the upload was created with, because clients do not send
+/// them again.
+fn authorize_upload(call: &S3Call, bucket: &S3Bucket, upload: &Upload) -> Result<ClusterAccess> {
     let mut headers = call.headers.clone();
-    headers.remove(BY_CLUSTER);
-    headers.extend(keys::shown(call, upload.protection.encryption.as_ref()));
-    let mut request = call.asking(bucket, call.action(), Some(&upload.object), Some(upload.into()));
+    headers.remove(SSE_S3_HEADER);
+    headers.extend(data_keys::response_headers(call, upload.protection.encryption.as_ref()));
+    let mut request =
+        call.access_request(bucket, call.action(), Some(&upload.object), Some(upload.into()));
     request.context.headers = &headers;
     (request.tags, request.lock) = (Some(&upload.description.tags), Some(upload.lock));
-    call.permit_request(bucket, &request)
+    call.authorize_request(bucket, &request)
 }
 
-/// The same, of an upload that is still open.
-pub async fn open(
-    call: &Call,
-    bucket: &Bucket,
+/// Like `open_or_completed`, but rejects a completed upload.
+pub async fn open_upload(
+    call: &S3Call,
+    bucket: &S3Bucket,
     after: u32,
     limit: u32,
-) -> Result<(Authority, PartsPage)> {
-    let (authority, page) = any(call, bucket, after, limit).await?;
-    if page.upload.completed { Err(Refusal::no_upload()) } else { Ok((authority, page)) }
+) -> Result<(ClusterAccess, PartsPage)> {
+    let (access, page) = open_or_completed(call, bucket, after, limit).await?;
+    if page.upload.completed { Err(S3Error::no_upload()) } else { Ok((access, page)) }
 }

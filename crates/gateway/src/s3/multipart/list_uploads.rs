@@ -1,24 +1,24 @@
 //! ListMultipartUploads.
 
 use crate::{
-    objects::authority::Authority,
+    objects::cluster_access::ClusterAccess,
     s3::{
-        buckets::Bucket,
-        call::Call,
-        refusal::{Outcome, Result},
-        reply,
-        upload::shown,
+        bucket_lookup::S3Bucket,
+        call::S3Call,
+        error::{Result, S3Result},
+        multipart::upload_fields,
+        response,
     },
 };
 use client::{ListedName, UploadId, UploadsPage, UploadsQuery};
-use s3::{Code, listing::Wanted, time, xml::Writer};
+use s3::{Code, listing::S3ListParams, time, xml::XmlWriter};
 
-/// Answers with a page of the open uploads of a bucket.
-pub async fn list(call: &mut Call, bucket: &Bucket) -> Outcome {
-    let authority = call.permit(bucket, call.action(), None, None)?;
-    let wanted = Wanted::of(&call.query, "max-uploads")?;
+/// Responds with a page of a bucket's open uploads.
+pub async fn list(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
+    let access = call.authorize(bucket, call.action(), None, None)?;
+    let params = S3ListParams::parse(&call.query, "max-uploads")?;
     let (key, id) = markers(call)?;
-    let page = read(&authority, bucket, wanted, (key.to_owned(), id)).await?;
+    let page = read(&access, bucket, params, params.start((key.to_owned(), id))).await?;
     let map = call.gateway.map().await?;
 
     let (next_key, next_id) = match page.items.last() {
@@ -27,55 +27,55 @@ pub async fn list(call: &mut Call, bucket: &Bucket) -> Outcome {
         None => ("", None),
     };
     let text = |id: Option<UploadId>| id.map(|id| id.to_string()).unwrap_or_default();
-    let mut xml = Writer::new("ListMultipartUploadsResult");
-    xml.text("Bucket", bucket.name()).text("Prefix", wanted.shown(wanted.prefix));
-    xml.text("KeyMarker", wanted.shown(key)).text("UploadIdMarker", text(id));
-    xml.text("NextKeyMarker", wanted.shown(next_key)).text("NextUploadIdMarker", text(next_id));
-    xml.text("MaxUploads", wanted.limit).text("IsTruncated", page.next.is_some());
-    wanted.repeat(&mut xml);
+    let mut xml = XmlWriter::new("ListMultipartUploadsResult");
+    xml.text("Bucket", bucket.name()).text("Prefix", params.encode(params.prefix));
+    xml.text("KeyMarker", params.encode(key)).text("UploadIdMarker", text(id));
+    xml.text("NextKeyMarker", params.encode(next_key)).text("NextUploadIdMarker", text(next_id));
+    xml.text("MaxUploads", params.limit).text("IsTruncated", page.next.is_some());
+    params.echo(&mut xml);
     let mut prefixes = Vec::new();
     for item in &page.items {
         match item {
             ListedName::Prefix(prefix) => prefixes.push(prefix),
             ListedName::Entry(upload) => {
                 xml.element("Upload", |xml| {
-                    xml.text("Key", wanted.shown(upload.object.as_str()));
-                    shown::describe(xml, upload, bucket, &map);
+                    xml.text("Key", params.encode(upload.object.as_str()));
+                    upload_fields::write_upload(xml, upload, bucket, &map);
                     xml.text("Initiated", time::iso(time::seconds(upload.created)));
                 });
             }
         }
     }
-    prefixes.into_iter().for_each(|prefix| wanted.common_prefix(&mut xml, prefix));
-    Ok(reply::xml(xml.finish()))
+    prefixes.into_iter().for_each(|prefix| params.common_prefix(&mut xml, prefix));
+    Ok(response::xml(xml.finish()))
 }
 
-/// The key and the upload behind which the page begins. The upload counts only with a key.
-fn markers(call: &Call) -> Result<(&str, Option<UploadId>)> {
+/// The key and upload ID after which the page begins. The ID is ignored without a key.
+fn markers(call: &S3Call) -> Result<(&str, Option<UploadId>)> {
     let key = call.query.get("key-marker").unwrap_or_default();
     let id = call.query.get("upload-id-marker").filter(|id| !id.is_empty() && !key.is_empty());
-    let wrong = |_| Code::InvalidArgument.because("upload-id-marker must be the id of an upload.");
-    Ok((key, id.map(str::parse).transpose().map_err(wrong)?))
+    let invalid = |_| Code::InvalidArgument.because("upload-id-marker must be an upload ID.");
+    Ok((key, id.map(str::parse).transpose().map_err(invalid)?))
 }
 
-/// Reads pages of the store until the client's page is full or the listing ends.
+/// Reads pages from the metadata nodes until the client's page is full or the listing ends.
 async fn read(
-    authority: &Authority,
-    bucket: &Bucket,
-    wanted: Wanted<'_>,
+    access: &ClusterAccess,
+    bucket: &S3Bucket,
+    params: S3ListParams<'_>,
     markers: (String, Option<UploadId>),
 ) -> Result<UploadsPage> {
-    let (mut items, mut next) = (Vec::new(), (wanted.limit > 0).then_some(markers));
-    while let Some((marker, marker_upload)) = next.take_if(|_| items.len() < wanted.limit as usize)
+    let (mut items, mut next) = (Vec::new(), (params.limit > 0).then_some(markers));
+    while let Some((marker, marker_upload)) = next.take_if(|_| items.len() < params.limit as usize)
     {
         let query = UploadsQuery {
-            prefix: wanted.prefix.to_owned(),
-            delimiter: wanted.delimiter.to_owned(),
+            prefix: params.prefix.to_owned(),
+            delimiter: params.delimiter.to_owned(),
             marker,
             marker_upload,
-            limit: wanted.limit - items.len() as u32,
+            limit: params.limit - items.len() as u32,
         };
-        let page = authority.client().list_uploads(bucket.account(), bucket.name(), query).await?;
+        let page = access.client().list_uploads(bucket.account(), bucket.name(), query).await?;
         items.extend(page.items);
         next = page.next;
     }

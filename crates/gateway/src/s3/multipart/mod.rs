@@ -1,10 +1,10 @@
-//! Uploads made of parts.
+//! Multipart uploads.
 
 pub mod abort;
 pub mod complete;
 pub mod create;
 mod find;
-pub mod part;
-pub mod parts;
-mod shown;
-pub mod uploads;
+pub mod list_parts;
+pub mod list_uploads;
+mod upload_fields;
+pub mod upload_part;

@@ -2,69 +2,71 @@
 
 use crate::{
     http::headers,
-    objects::{authority::Authority, encryption::DataKey, parts},
+    objects::{cluster_access::ClusterAccess, encryption::DataKey, write::multipart},
     s3::{
-        buckets::Bucket,
-        call::Call,
-        object::{
-            intake::{Intake, MOST_BYTES},
-            keys, patient, shown,
-            source::CopySource,
-        },
-        refusal::{Outcome, Result},
-        reply,
-        upload::{
+        bucket_lookup::S3Bucket,
+        call::S3Call,
+        error::{Result, S3Result},
+        multipart::{
             find,
-            shown::{chosen_checksum, describe_part},
+            upload_fields::{chosen_checksum, write_part},
         },
+        object::{
+            copy_source::CopySource,
+            data_keys, fields,
+            input::{MAX_BYTES, UploadInput},
+            keep_alive,
+        },
+        response,
     },
 };
 use client::{Container, Part, PartsPage, Upload};
 use http::{HeaderMap, StatusCode};
 use s3::{
     object::{completion, encryption},
-    xml::Writer,
+    xml::XmlWriter,
 };
 use std::sync::Arc;
 
 /// Stores the body as a part.
-pub async fn put(call: &mut Call, bucket: &Bucket) -> Outcome {
-    let slot = Slot::of(call, bucket).await?;
-    let keep = Some(completion::algorithm(&slot.upload));
-    let intake = Intake::of_body(call.body.stream(&call.headers, MOST_BYTES, keep)?);
-    let sums = intake.sums.clone();
-    let part = slot.fill(intake).await?;
-    let mut told = keys::shown(call, slot.upload.protection.encryption.as_ref());
-    headers::set(&mut told, "etag", &shown::quoted(&hex::encode(part.md5)));
-    let announced = sums.get().and_then(|sums| sums.announced.as_ref());
-    for sum in announced.into_iter().chain(chosen_checksum(&slot.upload, &part)) {
-        shown::set_checksum(&mut told, sum, None);
+pub async fn put(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
+    let slot = PartSlot::of(call, bucket).await?;
+    let stored_algorithm = Some(completion::algorithm(&slot.upload));
+    let input =
+        UploadInput::of_body(call.body.stream(&call.headers, MAX_BYTES, stored_algorithm)?);
+    let checksums = input.checksums.clone();
+    let part = slot.store(input).await?;
+    let mut headers = data_keys::response_headers(call, slot.upload.protection.encryption.as_ref());
+    headers::set(&mut headers, "etag", &fields::quoted(&hex::encode(part.md5)));
+    let declared = checksums.get().and_then(|checksums| checksums.declared.as_ref());
+    for checksum in declared.into_iter().chain(chosen_checksum(&slot.upload, &part)) {
+        fields::set_checksum(&mut headers, checksum, None);
     }
-    Ok(reply::with(reply::empty(StatusCode::OK), told))
+    Ok(response::with_headers(response::empty(StatusCode::OK), headers))
 }
 
 /// Stores a range of an object as a part.
-pub async fn copy(call: &mut Call, bucket: &Bucket) -> Outcome {
-    let slot = Slot::of(call, bucket).await?;
+pub async fn copy(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
+    let slot = PartSlot::of(call, bucket).await?;
     let source = Box::pin(CopySource::find(call)).await?;
-    let content = &source.found.content;
-    let range = s3::object::copy::range(&call.headers, content.size)?;
+    let data = &source.resolved.data;
+    let range = s3::object::copy::range(&call.headers, data.size)?;
     source.check_size(range.end - range.start)?;
-    let intake = Intake::of_content(content, range, completion::algorithm(&slot.upload))?;
-    let mut told = keys::shown(call, slot.upload.protection.encryption.as_ref());
-    source.set_version(&mut told);
+    let input = UploadInput::of_range(data, range, completion::algorithm(&slot.upload))?;
+    let mut headers = data_keys::response_headers(call, slot.upload.protection.encryption.as_ref());
+    source.set_version(&mut headers);
     let work = async move {
-        let part = slot.fill(intake).await?;
-        let mut xml = Writer::new("CopyPartResult");
-        describe_part(&mut xml, &slot.upload, &part);
+        let part = slot.store(input).await?;
+        let mut xml = XmlWriter::new("CopyPartResult");
+        write_part(&mut xml, &slot.upload, &part);
         Ok((HeaderMap::new(), xml.finish()))
     };
-    patient::answer(&call.front.transaction, told, Box::pin(work)).await
+    keep_alive::respond(&call.info.transaction_id, headers, Box::pin(work)).await
 }
 
-/// The place of a part in an open upload.
-struct Slot {
-    authority: Authority,
+/// A part number in an open upload, with everything needed to store the part.
+struct PartSlot {
+    access: ClusterAccess,
     container: Arc<Container>,
     upload: Upload,
     number: u32,
@@ -72,19 +74,24 @@ struct Slot {
     key: Option<DataKey>,
 }
 
-impl Slot {
-    async fn of(call: &Call, bucket: &Bucket) -> Result<Self> {
+impl PartSlot {
+    async fn of(call: &S3Call, bucket: &S3Bucket) -> Result<Self> {
         let number = completion::part_number(call.query.get("partNumber").unwrap_or_default())?;
-        let (authority, PartsPage { upload, .. }) = find::open(call, bucket, 0, 0).await?;
-        let key = keys::open(call, upload.protection.encryption.as_ref(), encryption::KEY).await?;
-        Ok(Self { authority, container: bucket.container.clone(), upload, number, key })
+        let (access, PartsPage { upload, .. }) = find::open_upload(call, bucket, 0, 0).await?;
+        let key = data_keys::open(
+            call,
+            upload.protection.encryption.as_ref(),
+            encryption::CUSTOMER_KEY_HEADERS,
+        )
+        .await?;
+        Ok(Self { access, container: bucket.container.clone(), upload, number, key })
     }
 
-    async fn fill(&self, intake: Intake) -> Result<Part> {
-        let Self { authority, container, upload, number, key } = self;
-        let Intake { source, length, verify, .. } = intake;
-        Ok(parts::put(
-            authority,
+    async fn store(&self, input: UploadInput) -> Result<Part> {
+        let Self { access, container, upload, number, key } = self;
+        let UploadInput { source, length, verify, .. } = input;
+        Ok(multipart::put(
+            access,
             container,
             (upload, *number),
             key.as_ref(),

@@ -3,103 +3,106 @@
 use crate::{
     http::headers,
     objects::{
-        authority::Authority,
-        place::Names,
-        reader::{Found, How},
+        address::FullObjectName,
+        cluster_access::ClusterAccess,
+        reader::{ResolveOptions, ResolvedObject},
     },
     s3::{
-        buckets::Bucket,
-        call::Call,
-        object::{conditions, keys, shown},
-        refusal::{Outcome, Refusal, Result},
-        reply,
+        bucket_lookup::S3Bucket,
+        call::S3Call,
+        error::{Result, S3Error, S3Result},
+        object::{conditions, data_keys, fields},
+        response,
     },
 };
 use client::Which;
 use http::{HeaderMap, StatusCode};
 use s3::{
-    Code, access::Facts, listing::MOST_ENTRIES, object::encryption, operation::Operation, time,
-    xml::Writer,
+    Code, access::ObjectFacts, listing::MAX_ENTRIES, object::encryption, operation::Operation,
+    time, xml::XmlWriter,
 };
 
-const KNOWN: [&str; 5] = ["ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSize"];
+const ATTRIBUTES: [&str; 5] = ["ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSize"];
 
-/// Answers with the attributes that are asked for. As on AWS the entity tag has no quotes here, and a
-/// composite checksum has no number of parts.
-pub async fn attributes(call: &mut Call, bucket: &Bucket) -> Outcome {
-    let (authority, found) = find(call, bucket).await?;
-    let (asked, etag) = (asked(&call.headers)?, shown::etag(&found));
-    match conditions::of_read(call, "", &etag, found.content.modified) {
-        Some(status @ StatusCode::NOT_MODIFIED) => return Ok(reply::empty(status)),
-        Some(_) => return Err(Refusal::precondition()),
+/// Returns the requested attributes. As on AWS, the ETag has no quotes here, and a composite checksum has no
+/// part count.
+pub async fn attributes(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
+    let (access, resolved) = find(call, bucket).await?;
+    let (requested, etag) = (requested_attributes(&call.headers)?, fields::etag(&resolved));
+    match conditions::failed_read_condition(call, "", &etag, resolved.data.modified) {
+        Some((status @ StatusCode::NOT_MODIFIED, _)) => return Ok(response::empty(status)),
+        Some((_, header)) => return Err(S3Error::precondition_of(&header)),
         None => {}
     }
-    let mut xml = Writer::new("GetObjectAttributesResponse");
-    xml.optional("ETag", asked.contains(&"ETag").then_some(etag));
-    if let Some(sum) = shown::checksum_of(&found).filter(|_| asked.contains(&"Checksum")) {
+    let mut xml = XmlWriter::new("GetObjectAttributesResponse");
+    xml.optional("ETag", requested.contains(&"ETag").then_some(etag));
+    if let Some(sum) = fields::checksum_of(&resolved).filter(|_| requested.contains(&"Checksum")) {
         xml.element("Checksum", |xml| {
-            shown::write_checksum(xml, Some(sum), None);
+            fields::write_checksum(xml, Some(sum), None);
             xml.text("ChecksumType", s3::checksum::kind(sum));
         });
     }
-    if asked.contains(&"ObjectParts") {
-        write_parts(&mut xml, call, &authority, &found).await?;
+    if requested.contains(&"ObjectParts") {
+        write_parts(&mut xml, call, &access, &resolved).await?;
     }
     let map = call.gateway.map().await?;
-    let class = reply::storage_class(&found.object.entry.policy, &bucket.container, &map);
-    xml.optional("StorageClass", asked.contains(&"StorageClass").then_some(class));
-    if asked.contains(&"ObjectSize") && !found.content.open_ended {
-        xml.text("ObjectSize", found.content.size);
+    let class = response::storage_class(&resolved.object.entry.policy, &bucket.container, &map);
+    xml.optional("StorageClass", requested.contains(&"StorageClass").then_some(class));
+    if requested.contains(&"ObjectSize") && !resolved.data.is_open_ended {
+        xml.text("ObjectSize", resolved.data.size);
     }
-    let mut response = reply::xml(xml.finish());
-    let modified = time::http(time::seconds(found.content.modified)).to_string();
+    let mut response = response::xml(xml.finish());
+    let modified = time::http(time::seconds(resolved.data.modified)).to_string();
     headers::set(response.headers_mut(), "last-modified", &modified);
-    shown::set_id(response.headers_mut(), shown::id(&found));
+    fields::set_version_id(response.headers_mut(), fields::version_id(&resolved));
     Ok(response)
 }
 
-/// The caller must be able to read the object too.
-async fn find(call: &Call, bucket: &Bucket) -> Result<(Authority, Found)> {
+/// Looks up the object. The caller must also be allowed to read it.
+async fn find(call: &S3Call, bucket: &S3Bucket) -> Result<(ClusterAccess, ResolvedObject)> {
     let (key, which) = (call.key()?, call.which()?);
-    let reading = Operation::GetObject.action(which != Which::Current);
-    let how = How { body: false, ..How::default() };
-    let (authority, found) = call.locate(bucket, reading, key, which, how).await?;
-    call.allow(bucket, call.action(), Some(key), Some(Facts::from(&found.object)))?;
-    keys::open(call, found.object.encryption.as_ref(), encryption::KEY).await?;
-    Ok((authority, found))
+    let read_action = Operation::GetObject.action(which != Which::Current);
+    let options = ResolveOptions { read_data: false, ..ResolveOptions::default() };
+    let (access, resolved) = call.resolve_object(bucket, read_action, key, which, options).await?;
+    call.require(bucket, call.action(), Some(key), Some(ObjectFacts::from(&resolved.object)))?;
+    data_keys::open(call, resolved.object.encryption.as_ref(), encryption::CUSTOMER_KEY_HEADERS)
+        .await?;
+    Ok((access, resolved))
 }
 
-fn asked(headers: &HeaderMap) -> Result<Vec<&str>> {
+fn requested_attributes(headers: &HeaderMap) -> Result<Vec<&str>> {
     let lists = headers.get_all("x-amz-object-attributes").iter();
     let names = lists.flat_map(|list| list.to_str().unwrap_or_default().split(','));
     let names: Vec<_> = names.map(str::trim).collect();
-    if names.is_empty() || !names.iter().all(|name| KNOWN.contains(name)) {
-        let text = format!("x-amz-object-attributes must list some of {}.", KNOWN.join(", "));
+    if names.is_empty() || !names.iter().all(|name| ATTRIBUTES.contains(name)) {
+        let text =
+            format!("x-amz-object-attributes must list one or more of {}.", ATTRIBUTES.join(", "));
         return Err(Code::InvalidArgument.because(text).into());
     }
     Ok(names)
 }
 
-fn number(call: &Call, name: &str) -> Result<Option<u32>> {
-    let wrong = |_| Code::InvalidArgument.because(format!("{name} must be a number from 0 on."));
-    Ok(call.header(name)?.map(str::parse).transpose().map_err(wrong)?)
+fn numeric_header(call: &S3Call, name: &str) -> Result<Option<u32>> {
+    let invalid =
+        |_| Code::InvalidArgument.because(format!("{name} must be a non-negative integer."));
+    Ok(call.header(name)?.map(str::parse).transpose().map_err(invalid)?)
 }
 
 async fn write_parts(
-    xml: &mut Writer,
-    call: &Call,
-    authority: &Authority,
-    found: &Found,
+    xml: &mut XmlWriter,
+    call: &S3Call,
+    access: &ClusterAccess,
+    resolved: &ResolvedObject,
 ) -> Result<()> {
-    let after = number(call, "x-amz-part-number-marker")?.unwrap_or(0);
-    let limit = number(call, "x-amz-max-parts")?.unwrap_or(MOST_ENTRIES).min(MOST_ENTRIES);
-    let Some(assembly) = found.object.entry.parts else { return Ok(()) };
-    let Names { account, container, object } = &found.names;
+    let after = numeric_header(call, "x-amz-part-number-marker")?.unwrap_or(0);
+    let limit = numeric_header(call, "x-amz-max-parts")?.unwrap_or(MAX_ENTRIES).min(MAX_ENTRIES);
+    let Some(assembly) = resolved.object.entry.parts else { return Ok(()) };
+    let FullObjectName { account, container, object } = &resolved.full_name;
     let list =
-        authority.client().list_parts(account, container, object, assembly.upload, after, limit);
+        access.client().list_parts(account, container, object, assembly.upload, after, limit);
     let page = match list.await {
-        // The version was removed meanwhile.
-        Err(client::Error::NoSuchUpload(_)) => return Err(Refusal::no_key()),
+        // The version was removed concurrently.
+        Err(client::Error::NoSuchUpload(_)) => return Err(S3Error::no_key()),
         page => page?,
     };
     xml.element("ObjectParts", |xml| {
@@ -109,7 +112,7 @@ async fn write_parts(
         for part in &page.parts {
             xml.element("Part", |xml| {
                 xml.text("PartNumber", part.number).text("Size", part.size);
-                shown::write_checksum(xml, part.checksum.as_ref(), None);
+                fields::write_checksum(xml, part.checksum.as_ref(), None);
             });
         }
     });

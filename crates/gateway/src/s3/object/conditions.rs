@@ -1,12 +1,14 @@
-//! The conditions that the gateway checks itself.
+//! The preconditions that the gateway evaluates itself.
 
 use crate::{
     http::condition,
-    objects::{authority::Authority, place::Place, request::Request},
+    objects::{
+        address::VersionAddress, cluster_access::ClusterAccess, write_context::ChangeContext,
+    },
     s3::{
-        call::Call,
-        refusal::{Refusal, Result},
-        reply,
+        call::S3Call,
+        error::{Result, S3Error},
+        response,
     },
 };
 use client::Condition;
@@ -14,40 +16,67 @@ use http::{
     HeaderMap, StatusCode,
     header::{IF_MATCH, IF_MODIFIED_SINCE, IF_NONE_MATCH, IF_UNMODIFIED_SINCE},
 };
-use s3::object::condition::stored_tag;
+use s3::object::condition::stored_etag;
 
-/// The status, 304 or 412, if the conditions of a read do not hold. The names of their headers begin
-/// with `prefix`. `modified` is in microseconds since 1970.
-pub fn of_read(call: &Call, prefix: &str, etag: &str, modified: u64) -> Option<StatusCode> {
+/// Evaluates a read's preconditions, whose header names begin with `prefix`. Returns the status (304 or 412)
+/// and header of one that fails. `modified` is in microseconds since 1970.
+pub fn failed_read_condition(
+    call: &S3Call,
+    prefix: &str,
+    etag: &str,
+    modified: u64,
+) -> Option<(StatusCode, String)> {
     let known = [IF_MATCH, IF_NONE_MATCH, IF_MODIFIED_SINCE, IF_UNMODIFIED_SINCE];
-    let asked = call.headers.iter().filter_map(|(name, value)| {
+    let sent = call.headers.iter().filter_map(|(name, value)| {
         let name = name.as_str().strip_prefix(prefix)?;
         Some((known.iter().find(|known| known.as_str() == name)?.clone(), value.clone()))
     });
-    let mut asked: HeaderMap = asked.filter(|(_, value)| !value.is_empty()).collect();
-    if asked.contains_key(IF_MATCH) {
-        asked.remove(IF_UNMODIFIED_SINCE);
+    let mut sent: HeaderMap = sent.filter(|(_, value)| !value.is_empty()).collect();
+    if sent.contains_key(IF_MATCH) {
+        sent.remove(IF_UNMODIFIED_SINCE);
     }
-    condition::outcome(&asked, etag, s3::time::seconds(modified), call.now())
+    let status =
+        condition::failed_precondition(&sent, etag, s3::time::seconds(modified), call.now())?;
+    let name = match status {
+        StatusCode::NOT_MODIFIED if sent.contains_key(IF_NONE_MATCH) => "If-None-Match",
+        StatusCode::NOT_MODIFIED => "If-Modified-Since",
+        _ if sent.contains_key(IF_MATCH) => "If-Match",
+        _ => "If-Unmodified-Since",
+    };
+    Some((status, format!("{prefix}{name}")))
 }
 
-/// Refuses a write before its bytes are sent for nothing. The store checks the conditions again. A
-/// repeated call passes, since its first try may have stored the object that is there now.
-pub async fn check_early(authority: &Authority, place: Place<'_>, request: &Request) -> Result<()> {
-    if request.conditions.is_empty() || request.attempt.is_some_and(|(_, number)| number > 1) {
+/// Rejects a write with a failed precondition before its body is sent. The metadata nodes check again at the commit. An
+/// SDK's retry passes, since the first attempt may have stored the current object.
+pub async fn check_early(
+    access: &ClusterAccess,
+    address: VersionAddress<'_>,
+    context: &ChangeContext,
+) -> Result<()> {
+    if context.conditions.is_empty() || context.attempt.is_some_and(|(_, number)| number > 1) {
         return Ok(());
     }
-    let shown = authority.reader.there(place).await?.map(|object| reply::etag(&object.entry));
-    for condition in &request.conditions {
-        let holds = match (condition, shown.as_deref().map(stored_tag)) {
-            (Condition::Present | Condition::Etag(_), None) => return Err(Refusal::no_key()),
+    let etag =
+        access.reader.head_if_exists(address).await?.map(|object| response::etag(&object.entry));
+    for condition in &context.conditions {
+        let holds = match (condition, etag.as_deref().map(stored_etag)) {
+            (Condition::Present | Condition::Etag(_), None) => return Err(S3Error::no_key()),
             (Condition::Absent, Some(_)) => false,
-            (Condition::Etag(wanted), Some(tag)) => tag.eq_ignore_ascii_case(wanted),
-            (Condition::NotEtag(unwanted), Some(tag)) => !tag.eq_ignore_ascii_case(unwanted),
+            (Condition::Etag(expected), Some(current_etag)) => {
+                current_etag.eq_ignore_ascii_case(expected)
+            }
+            (Condition::NotEtag(excluded), Some(current_etag)) => {
+                !current_etag.eq_ignore_ascii_case(excluded)
+            }
             _ => true,
         };
         if !holds {
-            return Err(Refusal::precondition());
+            let is_match = matches!(condition, Condition::Etag(_));
+            return Err(S3Error::precondition_of(if is_match {
+                "If-Match"
+            } else {
+                "If-None-Match"
+            }));
         }
     }
     Ok(())

@@ -1,188 +1,210 @@
-//! CopyObject: a link, which moves no bytes, where the copy can have the stored bytes of its source.
+//! CopyObject. Where possible the copy is a hard link: it shares the source's stored data, and no bytes move.
 
 use crate::{
     objects::{
-        authority::Authority,
-        kept,
-        reader::Found,
-        write::{self, Draft},
+        cluster_access::ClusterAccess,
+        internal_metadata,
+        reader::ResolvedObject,
+        write::{self, VersionDraft},
     },
     s3::{
-        buckets::Bucket,
-        call::Call,
+        bucket_lookup::S3Bucket,
+        call::S3Call,
+        error::{Result, S3Result},
         object::{
-            conditions, draft,
-            intake::Intake,
-            keys, patient,
-            shown::{self, Current},
-            source::CopySource,
+            conditions,
+            copy_source::CopySource,
+            data_keys, draft,
+            fields::{self, LifecycleSubject},
+            input::UploadInput,
+            keep_alive,
         },
-        refusal::{Outcome, Result},
-        reply,
+        response,
     },
 };
-use client::{Checksum, ChecksumAlgorithm, Description, Header, ObjectName, VersionId, Which};
+use client::{
+    Checksum, ChecksumAlgorithm, Description, Encryption, Header, ObjectName, VersionId, Which,
+};
 use http::HeaderMap;
 use s3::{
-    Code, access::Facts, checksum, object::copy::replaces, operation::Operation, time, xml::Writer,
+    Code, access::ObjectFacts, checksum, object::copy::replaces, operation::Operation, time,
+    xml::XmlWriter,
 };
 
-const METADATA: &str = "x-amz-metadata-directive";
-const TAGGING: &str = "x-amz-tagging-directive";
+const METADATA_DIRECTIVE: &str = "x-amz-metadata-directive";
+const TAGGING_DIRECTIVE: &str = "x-amz-tagging-directive";
 
 /// Copies an object.
-pub async fn copy(call: &mut Call, bucket: &Bucket) -> Outcome {
-    if !replaces(&call.headers, TAGGING)? {
+pub async fn copy(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
+    if !replaces(&call.headers, TAGGING_DIRECTIVE)? {
         // These tags are not stored, so they must not satisfy a policy either.
         call.headers.remove("x-amz-tagging");
     }
     let key = call.key()?.clone();
-    let authority = call.permit_put(bucket, &key)?;
-    let mut draft = draft::of(call, bucket).await?;
+    let access = call.authorize_put(bucket, &key)?;
+    let mut draft = draft::from_request(call, bucket).await?;
     let source = Box::pin(CopySource::find(call)).await?;
-    source.check_size(source.found.content.size)?;
+    source.check_size(source.resolved.data.size)?;
     inherit(call, bucket, &source, &mut draft.description)?;
-    let place = bucket.place(&key, Which::Current);
-    if source.found.names == place.names() && !changes_anything(call, &source, &draft)? {
+    let address = bucket.address(&key, Which::Current);
+    if source.resolved.full_name == address.full_name() && !changes_anything(call, &source, &draft)?
+    {
         let text = "A copy onto itself must change the object's metadata, tags, storage class, \
                     website redirect location, checksum or encryption.";
         return Err(Code::InvalidRequest.because(text).into());
     }
-    conditions::check_early(&authority, place, &draft.request).await?;
+    conditions::check_early(&access, address, &draft.context).await?;
 
-    let mut told = keys::shown(call, draft.protection.encryption.as_ref());
-    source.set_version(&mut told);
-    let of_source = shown::checksum_of(&source.found).map(|sum| sum.algorithm);
-    let algorithm = draft::checksum_algorithm(call)?.or(of_source);
-    let link = match algorithm == of_source {
+    let mut headers = data_keys::response_headers(call, draft.protection.encryption.as_ref());
+    source.set_version(&mut headers);
+    let source_algorithm = fields::checksum_of(&source.resolved).map(|sum| sum.algorithm);
+    let algorithm = draft::checksum_algorithm(call)?.or(source_algorithm);
+    let link = match algorithm == source_algorithm {
         true => as_link(call, bucket, &source, &draft).await?,
         false => None,
     };
-    let (bucket, found) = (bucket.clone(), source.found);
-    let copying = Copying { authority, bucket, key, found, draft, link, algorithm };
-    patient::answer(&call.front.transaction, told, Box::pin(copying.run())).await
+    let (bucket, resolved) = (bucket.clone(), source.resolved);
+    let task = CopyTask { access, bucket, key, source: resolved, draft, link, algorithm };
+    keep_alive::respond(&call.info.transaction_id, headers, Box::pin(task.run())).await
 }
 
 /// Gives the copy the metadata and the tags of its source, unless the request replaces them.
 fn inherit(
-    call: &Call,
-    bucket: &Bucket,
+    call: &S3Call,
+    bucket: &S3Bucket,
     source: &CopySource,
     copy: &mut Description,
 ) -> Result<()> {
-    let object = &source.found.object;
-    let from = &object.description;
-    if !replaces(&call.headers, METADATA)? {
-        copy.media_type.clone_from(&from.media_type);
-        copy.properties.clone_from(&from.properties);
-        copy.properties.retain(|key, _| !kept::is_own(key));
+    let object = &source.resolved.object;
+    let source_metadata = &object.description;
+    if !replaces(&call.headers, METADATA_DIRECTIVE)? {
+        copy.media_type.clone_from(&source_metadata.media_type);
+        copy.properties.clone_from(&source_metadata.properties);
+        copy.properties.retain(|key, _| !internal_metadata::is_internal(key));
         // A redirect belongs to one key, and is never copied.
         copy.headers.retain(|header, _| *header == Header::Redirect);
-        copy.headers.extend(from.headers.clone().into_iter().filter(|it| it.0 != Header::Redirect));
+        copy.headers.extend(
+            source_metadata.headers.clone().into_iter().filter(|pair| pair.0 != Header::Redirect),
+        );
     }
-    if !replaces(&call.headers, TAGGING)? && !from.tags.is_empty() && !source.found.linked {
+    if !replaces(&call.headers, TAGGING_DIRECTIVE)?
+        && !source_metadata.tags.is_empty()
+        && !source.resolved.via_symlink
+    {
         let action = Operation::GetObjectTagging.action(source.by_version);
-        call.allow(&source.bucket, action, Some(&object.entry.name), Some(Facts::from(object)))?;
-        call.allow_copied_tags(bucket, &from.tags)?;
-        copy.tags.clone_from(&from.tags);
+        call.require(
+            &source.bucket,
+            action,
+            Some(&object.entry.name),
+            Some(ObjectFacts::from(object)),
+        )?;
+        call.authorize_copied_tags(bucket, &source_metadata.tags)?;
+        copy.tags.clone_from(&source_metadata.tags);
     }
     Ok(())
 }
 
-fn changes_anything(call: &Call, source: &CopySource, draft: &Draft) -> Result<bool> {
+fn changes_anything(call: &S3Call, source: &CopySource, draft: &VersionDraft) -> Result<bool> {
     let changing = ["x-amz-storage-class", "x-amz-checksum-algorithm", Header::Redirect.name()];
     Ok(source.by_version
         || source.key.is_some()
         || draft.key.is_some()
-        || replaces(&call.headers, METADATA)?
-        || replaces(&call.headers, TAGGING)?
+        || replaces(&call.headers, METADATA_DIRECTIVE)?
+        || replaces(&call.headers, TAGGING_DIRECTIVE)?
         || changing.into_iter().any(|name| call.headers.contains_key(name)))
 }
 
-/// The copy as a link, if it can be one. The entity tag of a copy is one MD5, so its source must have
-/// one. An encrypted link has the data key of its source, under its own seal.
+/// Returns the copy as a link, if it can be one. A copy's ETag is a plain MD5, so the source must have one,
+/// and SSE-C must apply to both or neither. An encrypted link reuses the source's data key, sealed again.
 async fn as_link(
-    call: &Call,
-    bucket: &Bucket,
+    call: &S3Call,
+    bucket: &S3Bucket,
     source: &CopySource,
-    draft: &Draft,
-) -> Result<Option<Draft>> {
-    let (entry, map) = (&source.found.object.entry, call.gateway.map().await?);
+    draft: &VersionDraft,
+) -> Result<Option<VersionDraft>> {
+    let (entry, map) = (&source.resolved.object.entry, call.gateway.map().await?);
     let policy = map.choose_policy(
         draft.policy.as_ref(),
         bucket.container.policy.as_ref(),
         Some(entry.size),
     );
-    let same_bytes = source.found.is_plain()
+    let holder = |sealed: &Option<Encryption>| sealed.as_ref().map(|sealed| sealed.by);
+    let same_bytes = source.resolved.is_plain()
         && entry.md5.is_some()
         && policy.is_ok_and(|policy| policy.name == entry.policy)
-        && source.key.is_some() == draft.key.is_some();
+        && holder(&source.resolved.object.encryption) == holder(&draft.protection.encryption);
     let mut link = same_bytes.then(|| draft.clone());
     if let (Some(link), Some(key)) = (&mut link, &source.key) {
-        link.protection.encryption = keys::seal(call, bucket, key).await?;
+        link.protection.encryption = data_keys::seal(call, bucket, key).await?;
     }
     Ok(link)
 }
 
 /// A copy that has passed all checks.
-struct Copying {
-    authority: Authority,
-    bucket: Bucket,
+struct CopyTask {
+    access: ClusterAccess,
+    bucket: S3Bucket,
     key: ObjectName,
-    found: Found,
-    /// The copy if its bytes are written.
-    draft: Draft,
-    /// The copy if it is a link.
-    link: Option<Draft>,
+    source: ResolvedObject,
+    /// The new version, if the data must be rewritten.
+    draft: VersionDraft,
+    /// The new version, if it can be a hard link.
+    link: Option<VersionDraft>,
     algorithm: Option<ChecksumAlgorithm>,
 }
 
-/// A copy that is stored.
-struct Copied {
+/// The result of a copy.
+struct CopyResult {
     id: Option<VersionId>,
     modified: u64,
     etag: String,
-    sum: Option<Checksum>,
+    checksum: Option<Checksum>,
 }
 
-impl Copying {
+impl CopyTask {
     async fn run(mut self) -> Result<(HeaderMap, String)> {
-        let Copied { id, modified, etag, sum } = match self.link().await? {
+        let CopyResult { id, modified, etag, checksum: sum } = match self.link().await? {
             Some(linked) => linked,
             None => self.write().await?,
         };
-        let mut told = HeaderMap::new();
-        reply::set_version(&mut told, shown::VERSION, id);
-        let (size, tags) = (self.found.content.size, &self.draft.description.tags);
-        Current { key: &self.key, size, tags, modified }.set_expiration(&mut told, &self.bucket);
-        let mut xml = Writer::new("CopyObjectResult");
+        let mut headers = HeaderMap::new();
+        response::set_version(&mut headers, fields::VERSION, id);
+        let (size, tags) = (self.source.data.size, &self.draft.description.tags);
+        LifecycleSubject { key: &self.key, size, tags, modified }
+            .set_expiration(&mut headers, &self.bucket);
+        let mut xml = XmlWriter::new("CopyObjectResult");
         xml.text("LastModified", time::iso(time::seconds(modified)));
-        xml.text("ETag", shown::quoted(&etag));
-        shown::write_checksum(&mut xml, sum.as_ref(), None);
+        xml.text("ETag", fields::quoted(&etag));
+        fields::write_checksum(&mut xml, sum.as_ref(), None);
         xml.optional("ChecksumType", sum.as_ref().map(checksum::kind));
-        Ok((told, xml.finish()))
+        Ok((headers, xml.finish()))
     }
 
-    async fn link(&mut self) -> Result<Option<Copied>> {
+    async fn link(&mut self) -> Result<Option<CopyResult>> {
         let Some(draft) = self.link.take() else { return Ok(None) };
-        let Self { authority, bucket, key, found, .. } = self;
-        let (place, entry) = (bucket.place(key, Which::Current), &found.object.entry);
+        let Self { access, bucket, key, source: resolved, .. } = self;
+        let (address, entry) = (bucket.address(key, Which::Current), &resolved.object.entry);
         let linked =
-            write::link(authority, &bucket.container, place, (&found.names, entry), draft).await?;
-        let (etag, sum) = (reply::etag(entry), entry.checksum.clone());
-        Ok(linked.map(|linked| Copied { id: linked.id, modified: linked.time, etag, sum }))
+            write::link(access, &bucket.container, address, (&resolved.full_name, entry), draft)
+                .await?;
+        let (etag, sum) = (response::etag(entry), entry.checksum.clone());
+        Ok(linked.map(|linked| CopyResult {
+            id: linked.id,
+            modified: linked.time,
+            etag,
+            checksum: sum,
+        }))
     }
 
-    async fn write(&self) -> Result<Copied> {
-        let Self { authority, bucket, key, found: Found { content, .. }, .. } = self;
+    async fn write(&self) -> Result<CopyResult> {
+        let Self { access, bucket, key, source: ResolvedObject { data, .. }, .. } = self;
         let algorithm = self.algorithm.unwrap_or(checksum::DEFAULT);
-        let Intake { source, length, verify, sums } =
-            Intake::of_content(content, 0..content.size, algorithm)?;
-        let (place, draft) = (bucket.place(key, Which::Current), self.draft.clone());
+        let UploadInput { source, length, verify, checksums: sums } =
+            UploadInput::of_range(data, 0..data.size, algorithm)?;
+        let (address, draft) = (bucket.address(key, Which::Current), self.draft.clone());
         let bytes = (source, length);
-        let stored =
-            write::write(authority, &bucket.container, place, draft, bytes, verify).await?;
-        let sum = sums.get().map(|sums| sums.kept.clone());
-        Ok(Copied { id: stored.id, modified: stored.time, etag: stored.etag(), sum })
+        let stored = write::write(access, &bucket.container, address, draft, bytes, verify).await?;
+        let sum = sums.get().map(|sums| sums.stored.clone());
+        Ok(CopyResult { id: stored.id, modified: stored.time, etag: stored.etag(), checksum: sum })
     }
 }

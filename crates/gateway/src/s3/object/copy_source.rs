@@ -3,14 +3,14 @@
 use crate::{
     objects::{
         encryption::DataKey,
-        reader::{Found, How},
+        reader::{ResolveOptions, ResolvedObject},
     },
     s3::{
-        buckets::{self, Bucket},
-        call::Call,
-        object::{conditions, intake::MOST_BYTES, keys, shown},
-        refusal::{Refusal, Result},
-        reply,
+        bucket_lookup::{self, S3Bucket},
+        call::S3Call,
+        error::{Result, S3Error},
+        object::{conditions, data_keys, fields, input::MAX_BYTES},
+        response,
     },
 };
 use client::Which;
@@ -21,54 +21,69 @@ use s3::{
     operation::Operation,
 };
 
-/// An object that the caller may read, and of which the request's conditions hold.
+/// An object that the caller may read, and that satisfies the request's preconditions.
 pub struct CopySource {
     /// Its bucket.
-    pub bucket: Bucket,
-    /// Whether the request names one of its versions.
+    pub bucket: S3Bucket,
+    /// Whether the request specifies a version.
     pub by_version: bool,
-    /// The object, with its clear text.
-    pub found: Found,
+    /// The object, readable as plaintext.
+    pub resolved: ResolvedObject,
     /// Its data key, if it is encrypted.
     pub key: Option<DataKey>,
 }
 
 impl CopySource {
-    /// The source that a request names.
-    pub async fn find(call: &Call) -> Result<Self> {
+    /// Looks up and authorizes the source of a request.
+    pub async fn find(call: &S3Call) -> Result<Self> {
         let (name, key, which) = copy::source(call.header("x-amz-copy-source")?.unwrap_or(""))?;
-        let bucket = buckets::existing(&call.gateway, &call.caller, &name).await?;
+        let bucket = bucket_lookup::require(&call.gateway, &call.caller, &name).await?;
         call.expect_owner(&bucket, "x-amz-source-expected-bucket-owner")?;
         let by_version = which != Which::Current;
         let action = Operation::GetObject.action(by_version);
-        let mut found = match call.locate(&bucket, action, &key, which, How::default()).await {
-            Err(Refusal(error)) if error.code == Code::MethodNotAllowed => {
+        let mut resolved = match call
+            .resolve_object(&bucket, action, &key, which, ResolveOptions::default())
+            .await
+        {
+            Err(S3Error(error)) if error.code == Code::MethodNotAllowed => {
                 return Err(Code::InvalidRequest
                     .because("A delete marker cannot be copied.")
                     .into());
             }
             located => located?.1,
         };
-        let key = keys::unlock(call, &mut found, encryption::SOURCE_KEY).await?;
-        let (etag, modified) = (shown::etag(&found), found.content.modified);
-        if conditions::of_read(call, "x-amz-copy-source-", &etag, modified).is_some() {
-            return Err(Refusal::precondition());
+        let key = data_keys::enable_decryption(call, &mut resolved, encryption::SOURCE_KEY_HEADERS)
+            .await?;
+        let (etag, modified) = (fields::etag(&resolved), resolved.data.modified);
+        if let Some((_, header)) =
+            conditions::failed_read_condition(call, "x-amz-copy-source-", &etag, modified)
+        {
+            return Err(S3Error::precondition_of(&header));
         }
-        Ok(Self { bucket, by_version, found, key })
+        Ok(Self { bucket, by_version, resolved, key })
     }
 
-    /// Refuses to copy more `bytes` than one request stores, and a source of unknown size.
+    /// Rejects a copy of more `bytes` than one request may store, and a source of unknown size.
     pub fn check_size(&self, bytes: u64) -> Result<()> {
-        let text = match self.found.content.open_ended {
-            true => "The source has more segments than a copy can tell the size of.",
-            false if bytes > MOST_BYTES => "One request copies 5 GiB at most. Copy it in parts.",
+        let text = match self.resolved.data.is_open_ended {
+            true => {
+                "The source has too many segments for its size to be known, so it cannot be \
+             copied."
+            }
+            false if bytes > MAX_BYTES => {
+                "One request can copy at most 5 GiB. Use a multipart upload."
+            }
             false => return Ok(()),
         };
         Err(Code::InvalidRequest.because(text).into())
     }
 
-    /// Tells the version that is copied.
+    /// Sets the header with the source's version ID.
     pub fn set_version(&self, headers: &mut HeaderMap) {
-        reply::set_version(headers, "x-amz-copy-source-version-id", shown::id(&self.found));
+        response::set_version(
+            headers,
+            "x-amz-copy-source-version-id",
+            fields::version_id(&self.resolved),
+        );
     }
 }

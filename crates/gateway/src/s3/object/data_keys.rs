@@ -1,84 +1,118 @@
-//! The data keys of encrypted objects, as requests choose and open them.
+//! Creates, seals and unseals the data keys of encrypted objects.
 
 use crate::{
     http::headers,
     objects::{
-        encryption::{ClearText, DataKey, Key},
-        reader::Found,
+        encryption::{DataKey, DecryptionKey, PlaintextSource},
+        reader::ResolvedObject,
     },
-    s3::{buckets::Bucket, call::Call, refusal::Result},
+    s3::{bucket_lookup::S3Bucket, call::S3Call, error::Result},
 };
 use client::{Encryption, KeyHolder};
 use http::HeaderMap;
 use s3::{
     Code,
-    object::encryption::{self, ALGORITHM, BY_CLUSTER, KEY},
+    object::encryption::{self, ALGORITHM, CUSTOMER_KEY_HEADERS, SSE_S3_HEADER},
 };
 use transport::SealingKey;
 
-fn of_customer(call: &Call, names: [&str; 3]) -> Result<Option<SealingKey>> {
-    Ok(encryption::customer_key(&call.headers, names, call.is_secure())?.map(SealingKey::new))
+fn parse_customer_key(call: &S3Call, header_names: [&str; 3]) -> Result<Option<[u8; 32]>> {
+    Ok(encryption::customer_key(&call.headers, header_names, call.is_secure())?)
 }
 
-/// Seals the data key of a new object as the request or the bucket's default asks. None: the object is
-/// stored in the clear.
-pub async fn seal(call: &Call, bucket: &Bucket, key: &DataKey) -> Result<Option<Encryption>> {
-    let by_cluster = encryption::by_cluster(&call.headers)?;
-    match of_customer(call, KEY)? {
+/// Whether the data key is sealed with a customer key (SSE-C).
+pub fn uses_customer_key(sealed: Option<&Encryption>) -> bool {
+    sealed.is_some_and(|sealed| sealed.by == KeyHolder::Customer)
+}
+
+/// Creates a data key for a new object, and its sealed form. `None` if the object is not encrypted.
+pub async fn create(call: &S3Call, bucket: &S3Bucket) -> Result<Option<(DataKey, Encryption)>> {
+    let key = DataKey::random(&call.gateway.env);
+    let Some(sealed) = seal(call, bucket, &key).await? else { return Ok(None) };
+    Ok(Some((key.for_customer(parse_customer_key(call, CUSTOMER_KEY_HEADERS)?), sealed)))
+}
+
+/// Seals a new object's data key as the request or the bucket's default specifies. `None` if the object is
+/// not encrypted.
+pub async fn seal(call: &S3Call, bucket: &S3Bucket, key: &DataKey) -> Result<Option<Encryption>> {
+    let by_cluster = encryption::requests_sse_s3(&call.headers)?;
+    match parse_customer_key(call, CUSTOMER_KEY_HEADERS)? {
         Some(_) if bucket.settings.blocks_customer_keys() => {
-            let text = "The bucket's encryption setting blocks the keys of customers (SSE-C).";
+            let text =
+                "The bucket's encryption configuration blocks customer-provided keys (SSE-C).";
             Err(Code::AccessDenied.because(text).into())
         }
-        Some(under) => Ok(Some(key.seal(KeyHolder::Customer, &under, &call.gateway.seams))),
+        Some(customer_key) => Ok(Some(key.seal(
+            KeyHolder::Customer,
+            &SealingKey::new(customer_key),
+            &call.gateway.env,
+        ))),
         None if by_cluster || bucket.settings.encrypts_by_default() => {
-            Ok(Some(key.seal_for_cluster(&call.gateway).await?))
+            Ok(Some(key.seal_with_master_key(&call.gateway).await?))
         }
         None => Ok(None),
     }
 }
 
-/// Opens the data key of an object or an upload. A customer's key is in the headers with these `names`.
+/// Unseals the data key of an object or upload. `header_names` are the headers that carry the SSE-C key.
 pub async fn open(
-    call: &Call,
+    call: &S3Call,
     sealed: Option<&Encryption>,
-    names: [&str; 3],
+    header_names: [&str; 3],
 ) -> Result<Option<DataKey>> {
-    let refuse = |text: &'static str| Err(Code::InvalidRequest.because(text).into());
-    match (sealed, of_customer(call, names)?) {
+    let reject = |text: &'static str| Err(Code::InvalidRequest.because(text).into());
+    match (sealed, parse_customer_key(call, header_names)?) {
         (None, None) => Ok(None),
-        (Some(sealed), None) => Ok(Some(DataKey::of_cluster(&call.gateway, sealed).await?)),
-        (Some(sealed), Some(under)) if sealed.by == KeyHolder::Customer => {
-            match DataKey::open(sealed, &under) {
-                None => refuse("The customer's key is not the one that the object is stored with."),
-                key => Ok(key),
+        (Some(sealed), None) => {
+            Ok(Some(DataKey::open_with_master_key(&call.gateway, sealed).await?))
+        }
+        (Some(sealed), Some(customer_key)) if sealed.by == KeyHolder::Customer => {
+            match DataKey::open(sealed, &SealingKey::new(customer_key)) {
+                None => reject(
+                    "The customer-provided key is not the one that the object was encrypted \
+                 with.",
+                ),
+                Some(key) => Ok(Some(key.for_customer(Some(customer_key)))),
             }
         }
-        (_, Some(_)) => refuse("The object is not encrypted with a customer's key. Send none."),
+        (_, Some(_)) => reject(
+            "The object is not encrypted with a customer-provided key. Remove the SSE-C \
+         headers.",
+        ),
     }
 }
 
-/// Opens the data key of an object that was found, and makes its content the clear text.
-pub async fn unlock(call: &Call, found: &mut Found, names: [&str; 3]) -> Result<Option<DataKey>> {
-    let key = open(call, found.object.encryption.as_ref(), names).await?;
-    if let (Some(key), Some(opened)) = (&key, &found.opened) {
-        found.content.origin = Some(Box::new(ClearText(opened.clone(), Key::Open(key.clone()))));
+/// Unseals an object's data key, and makes `resolved` yield plaintext.
+pub async fn enable_decryption(
+    call: &S3Call,
+    resolved: &mut ResolvedObject,
+    header_names: [&str; 3],
+) -> Result<Option<DataKey>> {
+    let key = open(call, resolved.object.encryption.as_ref(), header_names).await?;
+    if let (Some(key), Some(opened)) = (&key, &resolved.opened) {
+        let plaintext = Box::new(PlaintextSource(opened.clone(), DecryptionKey::Open(key.clone())));
+        resolved.data.source = Some(call.gateway.with_reservation(
+            &resolved.full_name.account,
+            &resolved.object.entry,
+            plaintext,
+        ));
     }
     Ok(key)
 }
 
-/// The headers that tell how an object is encrypted. The request's key must have been verified.
-pub fn shown(call: &Call, sealed: Option<&Encryption>) -> HeaderMap {
-    let mut shown = headers::for_object();
+/// The response headers that describe an object's encryption. The request's key must have been verified.
+pub fn response_headers(call: &S3Call, sealed: Option<&Encryption>) -> HeaderMap {
+    let mut response = headers::for_object();
     match sealed.map(|sealed| sealed.by) {
-        Some(KeyHolder::Cluster) => headers::set(&mut shown, BY_CLUSTER, ALGORITHM),
+        Some(KeyHolder::Cluster) => headers::set(&mut response, SSE_S3_HEADER, ALGORITHM),
         Some(KeyHolder::Customer) => {
-            let [algorithm, _, md5] = KEY;
-            headers::set(&mut shown, algorithm, ALGORITHM);
+            let [algorithm, _, md5] = CUSTOMER_KEY_HEADERS;
+            headers::set(&mut response, algorithm, ALGORITHM);
             if let Some(sent) = call.headers.get(md5) {
-                shown.insert(md5, sent.clone());
+                response.insert(md5, sent.clone());
             }
         }
         None => {}
     }
-    shown
+    response
 }

@@ -1,122 +1,136 @@
-//! DeleteObjects. Rights, locks and conditions concern each key by itself.
+//! DeleteObjects. Permissions, locks and conditions are checked per key.
 
 use crate::{
-    objects::{archive::Archive, authority::Authority},
+    objects::{archive::VersionArchive, cluster_access::ClusterAccess},
     s3::{
-        buckets::Bucket,
-        call::Call,
-        object::{delete, lock, request},
-        rate_limit,
-        refusal::{Outcome, Result},
-        reply,
+        bucket_lookup::S3Bucket,
+        call::S3Call,
+        error::{Result, S3Result},
+        object::{delete, lock, write_context},
+        rate_limit, response,
     },
 };
 use client::{Condition, ObjectName, Removal, Which};
 use s3::{
-    access::Request,
-    object::deletion::{Deletion, Item},
+    access::AccessRequest,
+    object::deletion::{DeleteItem, DeleteObjectsBody},
     operation::Operation,
-    xml::Writer,
+    xml::{XmlWriter, lossy},
 };
 
-/// A revision that the caller may remove.
-struct Target {
-    /// Its place among the items of the request.
+/// An object, version or delete marker that the caller may delete.
+struct DeleteTarget {
+    /// The index among the request's items.
     index: usize,
     key: ObjectName,
     which: Which,
     conditions: Vec<Condition>,
-    bypass: bool,
+    bypasses_governance: bool,
 }
 
-/// Deletes up to a thousand objects or revisions.
-pub async fn delete_many(call: &mut Call, bucket: &Bucket) -> Outcome {
-    let document = call.xml().await?;
-    let Deletion { quiet, items } = Deletion::from_xml(&document)?;
-    let (mut authority, mut targets) = (None, Vec::new());
+/// Deletes up to a thousand objects or versions.
+pub async fn delete_many(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
+    let document = call.read_xml().await?;
+    let DeleteObjectsBody { quiet, items } = DeleteObjectsBody::from_xml(&document)?;
+    let (mut access, mut targets) = (None, Vec::new());
     let mut outcomes = vec![Ok(Removal::default()); items.len()];
     for (index, item) in items.iter().enumerate() {
-        match permitted(call, bucket, &mut authority, index, item) {
+        match authorize_item(call, bucket, &mut access, index, item) {
             Ok(target) => targets.push(target),
-            Err(refusal) => outcomes[index] = Err(refusal),
+            Err(error) => outcomes[index] = Err(error),
         }
-        // A thousand decisions under a long policy must not hold up other requests.
+        // Yield: a thousand evaluations of a long policy must not block other requests.
         tokio::task::coop::consume_budget().await;
     }
-    if let Some(authority) = authority {
-        rate_limit::wait_in_bucket(call, bucket).await?;
-        let (bypassing, others): (Vec<_>, _) = targets.into_iter().partition(|it| it.bypass);
+    if let Some(access) = access {
+        rate_limit::throttle_in_bucket(call, bucket).await?;
+        for DeleteTarget { key, which, conditions, .. } in &mut targets {
+            delete::exclude_marker(&access, bucket, bucket.address(key, *which), conditions)
+                .await?;
+        }
+        let (bypassing, others): (Vec<_>, _) =
+            targets.into_iter().partition(|target| target.bypasses_governance);
         for batch in [bypassing, others] {
-            let removals = remove(call, &authority, bucket, &batch).await?;
+            let removals = remove(call, &access, bucket, &batch).await?;
             for (target, removal) in batch.iter().zip(removals) {
                 outcomes[target.index] = removal;
             }
         }
     }
-    let mut xml = Writer::new("DeleteResult");
-    for (item, outcome) in items.iter().zip(outcomes).filter(|(_, it)| !quiet || it.is_err()) {
-        write(&mut xml, item, outcome);
+    let mut xml = XmlWriter::new("DeleteResult");
+    for (item, outcome) in
+        items.iter().zip(outcomes).filter(|(_, outcome)| !quiet || outcome.is_err())
+    {
+        write_result(&mut xml, item, outcome);
     }
-    Ok(reply::xml(xml.finish()))
+    Ok(response::xml(xml.finish()))
 }
 
-/// Checks the right to an item. Any that is permitted brings the authority for all of them.
-fn permitted(
-    call: &Call,
-    bucket: &Bucket,
-    authority: &mut Option<Authority>,
+/// Authorizes one item. Any permitted item supplies the `access` that the whole batch uses.
+fn authorize_item(
+    call: &S3Call,
+    bucket: &S3Bucket,
+    access: &mut Option<ClusterAccess>,
     index: usize,
-    item: &Item<'_>,
-) -> Result<Target> {
-    let (key, which) = item.revision()?;
+    item: &DeleteItem<'_>,
+) -> Result<DeleteTarget> {
+    let (key, which) = item.parse()?;
     let action = Operation::DeleteObject.action(which != Which::Current);
-    let asking = Request { which, ..call.asking(bucket, action, Some(&key), None) };
-    *authority = Some(call.permit_request(bucket, &asking)?);
-    let bypass = lock::bypasses(call, bucket, &key);
-    Ok(Target { index, key, which, conditions: item.conditions.clone(), bypass })
+    let request = call.access_request(bucket, action, Some(&key), None);
+    let request = AccessRequest { which, if_match: item.etag, ..request };
+    *access = Some(call.authorize_delete(bucket, request, &item.conditions)?);
+    let bypass = lock::bypasses_governance(call, bucket, &key, which);
+    Ok(DeleteTarget {
+        index,
+        key,
+        which,
+        conditions: item.conditions.clone(),
+        bypasses_governance: bypass,
+    })
 }
 
-/// Removes revisions of which all or none bypass retentions: in one call, unless there is an archive.
+/// Deletes targets of which all or none bypass governance retention. This is one call, unless the bucket has
+/// a Swift version archive.
 async fn remove(
-    call: &Call,
-    authority: &Authority,
-    bucket: &Bucket,
-    batch: &[Target],
+    call: &S3Call,
+    access: &ClusterAccess,
+    bucket: &S3Bucket,
+    batch: &[DeleteTarget],
 ) -> Result<Vec<Result<Removal>>> {
-    if Archive::of(&bucket.container).is_some() {
+    if VersionArchive::of(&bucket.container).is_some() {
         let mut outcomes = Vec::with_capacity(batch.len());
-        for Target { key, which, conditions, .. } in batch {
-            let place = bucket.place(key, *which);
-            outcomes.push(delete::remove(call, authority, bucket, place, conditions.clone()).await);
+        for DeleteTarget { key, which, conditions, .. } in batch {
+            let address = bucket.address(key, *which);
+            outcomes.push(delete::remove(call, access, bucket, address, conditions.clone()).await);
         }
         return Ok(outcomes);
     }
-    let names: Vec<_> = batch.iter().map(|it| (it.key.clone(), it.which)).collect();
-    let mut remove = authority
+    let names: Vec<_> = batch.iter().map(|target| (target.key.clone(), target.which)).collect();
+    let mut remove = access
         .client()
         .remove_objects(bucket.account(), bucket.name(), names)
-        .conditions(batch.iter().map(|it| it.conditions.clone()).collect())
+        .conditions(batch.iter().map(|target| target.conditions.clone()).collect())
         .mark_missing();
-    if batch.iter().all(|it| it.bypass) {
+    if batch.iter().all(|target| target.bypasses_governance) {
         remove = remove.bypass_governance();
     }
-    if let Some(cause) = request::cause(call, bucket) {
+    if let Some(cause) = write_context::cause(call, bucket) {
         remove = remove.cause(cause);
     }
-    Ok(remove.await?.into_iter().map(delete::missing_is_deleted).collect())
+    Ok(remove.await?.into_iter().map(delete::ignore_missing).collect())
 }
 
-fn write(xml: &mut Writer, item: &Item<'_>, outcome: Result<Removal>) {
+fn write_result(xml: &mut XmlWriter, item: &DeleteItem<'_>, outcome: Result<Removal>) {
     xml.element(if outcome.is_ok() { "Deleted" } else { "Error" }, |xml| {
-        xml.text("Key", item.key).optional("VersionId", item.version);
-        match outcome.as_ref().map(delete::marker) {
+        xml.text("Key", lossy(item.key)).optional("VersionId", item.version.map(lossy));
+        match outcome.as_ref().map(delete::affected_marker) {
             Ok(None) => {}
             Ok(Some(marker)) => {
                 xml.text("DeleteMarker", true);
                 xml.optional("DeleteMarkerVersionId", marker.id.map(s3::version::text));
             }
-            Err(refusal) => {
-                xml.text("Code", refusal.0.code.name()).text("Message", &refusal.0.message);
+            Err(error) => {
+                xml.text("Code", error.0.code.name()).text("Message", lossy(&error.0.message));
             }
         }
     });

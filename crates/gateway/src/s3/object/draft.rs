@@ -1,13 +1,13 @@
-//! A new version, as the headers of PutObject, CopyObject and CreateMultipartUpload describe it.
+//! The attributes of a new version, from the headers of PutObject, CopyObject and CreateMultipartUpload.
 
 use crate::{
-    objects::{encryption::DataKey, write::Draft},
+    objects::write::VersionDraft,
     s3::{
-        buckets::Bucket,
-        call::Call,
-        object::{keys, metadata, request},
-        refusal::Result,
-        reply::STANDARD,
+        bucket_lookup::S3Bucket,
+        call::S3Call,
+        error::Result,
+        object::{data_keys, metadata, write_context},
+        response::STANDARD,
     },
 };
 use client::{ChecksumAlgorithm, PolicyName, Protection};
@@ -16,37 +16,51 @@ use s3::{
     object::{condition, lock},
 };
 
-/// The version that a request describes.
-pub async fn of(call: &Call, bucket: &Bucket) -> Result<Draft> {
-    let key = DataKey::random(&call.gateway.seams);
-    let encryption = keys::seal(call, bucket, &key).await?;
-    Ok(Draft {
+/// AWS storage classes that need no restore before a read. They differ from `STANDARD` in price alone.
+const INSTANT_CLASSES: [&str; 6] = [
+    "EXPRESS_ONEZONE",
+    "GLACIER_IR",
+    "INTELLIGENT_TIERING",
+    "ONEZONE_IA",
+    "REDUCED_REDUNDANCY",
+    "STANDARD_IA",
+];
+
+/// Parses a request's headers into a new version's attributes.
+pub async fn from_request(call: &S3Call, bucket: &S3Bucket) -> Result<VersionDraft> {
+    let (key, encryption) = data_keys::create(call, bucket).await?.unzip();
+    Ok(VersionDraft {
         description: metadata::read(&call.headers)?,
         delete_at: None,
         lock: lock::from_headers(&call.headers, &bucket.container, call.now())?,
-        key: encryption.is_some().then_some(key),
-        protection: Protection { encryption, ..call.protection(bucket).await? },
+        key,
+        protection: Protection { encryption, ..call.owner_and_acl(bucket).await? },
         policy: policy(call).await?,
-        request: request::of(call, bucket, condition::of_write(&call.headers)?),
+        context: write_context::from_request(call, bucket, condition::for_write(&call.headers)?),
     })
 }
 
-/// The algorithm that a copy or an upload is to have a checksum of.
-pub fn checksum_algorithm(call: &Call) -> Result<Option<ChecksumAlgorithm>> {
+/// The checksum algorithm requested for a copy or a multipart upload.
+pub fn checksum_algorithm(call: &S3Call) -> Result<Option<ChecksumAlgorithm>> {
     Ok(call.header("x-amz-checksum-algorithm")?.map(s3::checksum::algorithm).transpose()?)
 }
 
-/// Every storage class but the standard one is the name of a policy.
-async fn policy(call: &Call) -> Result<Option<PolicyName>> {
+/// The policy for the requested storage class. `None` stands for the bucket's policy.
+async fn policy(call: &S3Call) -> Result<Option<PolicyName>> {
     let class = call.header("x-amz-storage-class")?;
     let Some(class) = class.filter(|class| ![STANDARD, ""].contains(class)) else {
         return Ok(None);
     };
     let map = call.gateway.map().await?;
     let names = || map.policies.iter().map(|policy| &policy.name);
-    let name = names().find(|name| name.as_str() == class).ok_or_else(|| {
-        let names = names().map(PolicyName::as_str).collect::<Vec<_>>().join(", ");
-        Code::InvalidStorageClass.because(format!("The storage classes are {STANDARD}, {names}."))
-    })?;
-    Ok(Some(name.clone()))
+    let name = names().find(|name| name.as_str() == class);
+    if name.is_some() || INSTANT_CLASSES.contains(&class) {
+        return Ok(name.cloned());
+    }
+    let names = names().map(PolicyName::as_str).collect::<Vec<_>>().join(", ");
+    let message = format!(
+        "The storage classes are {STANDARD}, {names}. An operator adds one with \
+         `cairn policy set NAME METHOD`."
+    );
+    Err(Code::InvalidStorageClass.because(message).into())
 }

@@ -1,76 +1,77 @@
-//! The bytes of a new object or part: those of the request's body, or of the source of a copy.
+//! The data of a new object or part: from the request's body, or from the source of a copy.
 
 use crate::{
-    objects::{content::Content, inflow::Verify},
+    objects::{readable_data::ReadableData, write::data_stream::VerifyFn},
     s3::{
-        body::{Incoming, Sums},
-        refusal::Result,
+        body::{BodyChecksums, IncomingData},
+        error::Result,
     },
 };
 use bytes::Bytes;
 use client::{ChecksumAlgorithm, Source};
 use futures::TryStreamExt;
 use parking_lot::Mutex;
-use s3::checksum::Running;
+use s3::checksum::ChecksumHasher;
 use std::{
     io, mem,
     ops::Range,
     sync::{Arc, OnceLock},
 };
 
-/// Most bytes that one request stores.
-pub const MOST_BYTES: u64 = 5 << 30;
+/// Maximum number of bytes that one request stores.
+pub const MAX_BYTES: u64 = 5 << 30;
 
-/// Bytes that are about to be stored.
-pub struct Intake {
-    /// The bytes.
+/// Data that is about to be stored.
+pub struct UploadInput {
+    /// The data.
     pub source: Source,
-    /// Their number, if it is known.
+    /// The length, if known.
     pub length: Option<u64>,
-    /// The check at their end.
-    pub verify: Verify,
-    /// Their checksums, once that check has passed.
-    pub sums: Arc<OnceLock<Sums>>,
+    /// The verification after the last byte.
+    pub verify: VerifyFn,
+    /// The checksums, once verification has passed.
+    pub checksums: Arc<OnceLock<BodyChecksums>>,
 }
 
-impl Intake {
+impl UploadInput {
     /// The body of a request.
-    pub fn of_body(Incoming { length, frames, check }: Incoming) -> Self {
+    pub fn of_body(IncomingData { length, frames, check }: IncomingData) -> Self {
         Self::new(Source::stream(frames), length, move |md5| check.finish(md5))
     }
 
-    /// A range of a content, with a new checksum.
-    pub fn of_content(
-        content: &Content,
+    /// A range of an existing object's data, with a new checksum.
+    pub fn of_range(
+        data: &ReadableData,
         range: Range<u64>,
-        keep: ChecksumAlgorithm,
+        algorithm: ChecksumAlgorithm,
     ) -> Result<Self> {
         let length = range.end - range.start;
-        let running = Arc::new(Mutex::new(Running::new(keep)));
-        let summing = running.clone();
-        let source = match &content.origin {
-            Some(origin) if length > 0 => {
-                Source::stream(origin.read(range)?.inspect_ok(move |it| summing.lock().update(it)))
-            }
+        let hasher = Arc::new(Mutex::new(ChecksumHasher::new(algorithm)));
+        let shared = hasher.clone();
+        let source = match &data.source {
+            Some(data_source) if length > 0 => Source::stream(
+                data_source.read(range)?.inspect_ok(move |bytes| shared.lock().update(bytes)),
+            ),
             _ => Source::from(Bytes::new()),
         };
         Ok(Self::new(source, Some(length), move |_| {
-            let kept = mem::replace(&mut *running.lock(), Running::new(keep)).finish();
-            Ok(Sums { kept, announced: None })
+            let checksum =
+                mem::replace(&mut *hasher.lock(), ChecksumHasher::new(algorithm)).finish();
+            Ok(BodyChecksums { stored: checksum, declared: None })
         }))
     }
 
     fn new(
         source: Source,
         length: Option<u64>,
-        finish: impl FnOnce([u8; 16]) -> s3::Result<Sums> + Send + 'static,
+        finish: impl FnOnce([u8; 16]) -> s3::Result<BodyChecksums> + Send + 'static,
     ) -> Self {
-        let sums = Arc::new(OnceLock::<Sums>::new());
-        let told = sums.clone();
+        let checksums = Arc::new(OnceLock::<BodyChecksums>::new());
+        let shared = checksums.clone();
         let verify = Box::new(move |md5| match finish(md5) {
-            Ok(sums) => Ok(Some(told.get_or_init(|| sums).kept.clone())),
-            Err(refusal) => Err(client::Error::Source(io::Error::other(refusal))),
+            Ok(checksums) => Ok(Some(shared.get_or_init(|| checksums).stored.clone())),
+            Err(error) => Err(client::Error::Source(io::Error::other(error))),
         });
-        Self { source, length, verify, sums }
+        Self { source, length, verify, checksums }
     }
 }

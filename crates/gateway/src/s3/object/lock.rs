@@ -1,44 +1,51 @@
-//! Retention and legal hold of a version. The store decides which changes they allow.
+//! Retention and legal hold of a version. The metadata nodes decide which changes a lock allows.
 
 use crate::{
-    objects::{authority::Authority, whole::Kind},
+    objects::{cluster_access::ClusterAccess, resolve::IndirectKind},
     s3::{
-        buckets::Bucket,
-        call::Call,
-        object::shown,
-        refusal::{Outcome, Result},
-        reply,
+        bucket_lookup::S3Bucket,
+        call::S3Call,
+        error::{Result, S3Result},
+        object::fields,
+        response,
     },
 };
-use client::{Lock, LockObject, ObjectEntry, ObjectName};
+use client::{Lock, LockObject, ObjectEntry, ObjectName, Which};
 use http::StatusCode;
-use s3::{Code, access::Request, object::lock};
+use s3::{Code, access::AccessRequest, object::lock};
 
-/// Whether a request asks to bypass a retention in governance mode, and may. Without the right the
-/// request goes on, and the store refuses it if a retention is in its way.
-pub fn bypasses(call: &Call, bucket: &Bucket, key: &ObjectName) -> bool {
-    let asked = call.headers.get("x-amz-bypass-governance-retention");
-    asked.is_some_and(|value| value.as_bytes().eq_ignore_ascii_case(b"true"))
-        && call.may(bucket, "s3:BypassGovernanceRetention", Some(key), None)
+/// Whether the request asks to bypass governance retention, and is allowed to. Without the permission the request
+/// continues, and the metadata nodes reject it if a retention applies.
+pub fn bypasses_governance(
+    call: &S3Call,
+    bucket: &S3Bucket,
+    key: &ObjectName,
+    which: Which,
+) -> bool {
+    let header = call.headers.get("x-amz-bypass-governance-retention");
+    let request = call.access_request(bucket, "s3:BypassGovernanceRetention", Some(key), None);
+    header.is_some_and(|value| value.as_bytes().eq_ignore_ascii_case(b"true"))
+        && call.authorize_request(bucket, &AccessRequest { which, ..request }).is_ok()
 }
 
 /// GetObjectRetention.
-pub async fn get_retention(call: &mut Call, bucket: &Bucket) -> Outcome {
+pub async fn get_retention(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let (_, entry) = find(call, bucket, None).await?;
-    let none = || Code::NoSuchObjectLockConfiguration.because("The version has no retention.");
-    Ok(reply::xml(lock::retention_to_xml(entry.lock.retention.ok_or_else(none)?)))
+    let no_retention =
+        || Code::NoSuchObjectLockConfiguration.because("The version has no retention.");
+    Ok(response::xml(lock::retention_to_xml(entry.lock.retention.ok_or_else(no_retention)?)))
 }
 
 /// GetObjectLegalHold.
-pub async fn get_hold(call: &mut Call, bucket: &Bucket) -> Outcome {
+pub async fn get_hold(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
     let (_, entry) = find(call, bucket, None).await?;
-    Ok(reply::xml(lock::hold_to_xml(entry.lock.hold)))
+    Ok(response::xml(lock::hold_to_xml(entry.lock.hold)))
 }
 
 /// PutObjectRetention.
-pub async fn put_retention(call: &mut Call, bucket: &Bucket) -> Outcome {
-    let retention = lock::retention_from_xml(&call.xml().await?, call.now())?;
-    let bypass = bypasses(call, bucket, call.key()?);
+pub async fn put_retention(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
+    let retention = lock::retention_from_xml(&call.read_xml().await?, call.now())?;
+    let bypass = bypasses_governance(call, bucket, call.key()?, call.which()?);
     change(call, bucket, Lock { retention, hold: false }, |lock| match bypass {
         true => lock.retention(retention).bypass_governance(),
         false => lock.retention(retention),
@@ -47,37 +54,44 @@ pub async fn put_retention(call: &mut Call, bucket: &Bucket) -> Outcome {
 }
 
 /// PutObjectLegalHold.
-pub async fn put_hold(call: &mut Call, bucket: &Bucket) -> Outcome {
-    let hold = lock::hold_from_xml(&call.xml().await?)?;
+pub async fn put_hold(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
+    let hold = lock::hold_from_xml(&call.read_xml().await?)?;
     change(call, bucket, Lock { retention: None, hold }, |lock| lock.hold(hold)).await
 }
 
-/// The version that is named. Policies can have conditions on the `new` lock.
-async fn find(call: &Call, bucket: &Bucket, new: Option<Lock>) -> Result<(Authority, ObjectEntry)> {
+/// Looks up the addressed version. `new_lock` is the lock that the request sets, which bucket policies can test.
+async fn find(
+    call: &S3Call,
+    bucket: &S3Bucket,
+    new_lock: Option<Lock>,
+) -> Result<(ClusterAccess, ObjectEntry)> {
     let (key, which) = (call.key()?, call.which()?);
-    let request =
-        Request { which, lock: new, ..call.asking(bucket, call.action(), Some(key), None) };
-    let (authority, object) = call.locate_for(bucket, key, request).await?;
+    let request = AccessRequest {
+        which,
+        lock: new_lock,
+        ..call.access_request(bucket, call.action(), Some(key), None)
+    };
+    let (access, object) = call.find_version_for(bucket, key, request).await?;
     lock::check_bucket(&bucket.container)?;
-    // Its content is in other objects, which the lock would not protect.
-    if new.is_some_and(|lock| !lock.is_empty())
-        && let Some(kind) = Kind::of(&object.entry, &object.properties)
+    // A symlink's or manifest's data is in other objects, which the lock would not protect.
+    if new_lock.is_some_and(|lock| !lock.is_empty())
+        && let Some(kind) = IndirectKind::of(&object.entry, &object.properties)
     {
-        return Err(s3::Error::not_implemented(&format!("locking a {kind} of Swift")).into());
+        return Err(s3::Error::not_implemented(&format!("locking a Swift {kind}")).into());
     }
-    Ok((authority, object.entry))
+    Ok((access, object.entry))
 }
 
 async fn change(
-    call: &Call,
-    bucket: &Bucket,
-    new: Lock,
+    call: &S3Call,
+    bucket: &S3Bucket,
+    new_lock: Lock,
     change: impl FnOnce(LockObject) -> LockObject,
-) -> Outcome {
-    let (authority, entry) = find(call, bucket, Some(new)).await?;
-    let lock = authority.client().lock_object(bucket.account(), bucket.name(), &entry.name);
+) -> S3Result {
+    let (access, entry) = find(call, bucket, Some(new_lock)).await?;
+    let lock = access.client().lock_object(bucket.account(), bucket.name(), &entry.name);
     change(lock.version(entry.version)).await?;
-    let mut response = reply::empty(StatusCode::OK);
-    shown::set_id(response.headers_mut(), entry.id);
+    let mut response = response::empty(StatusCode::OK);
+    fields::set_version_id(response.headers_mut(), entry.id);
     Ok(response)
 }

@@ -1,10 +1,10 @@
-//! The metadata of an object, from headers into its description and back.
+//! Converts between an object's metadata and S3 headers.
 //!
-//! `x-amz-meta-color` is the property `color`, which Swift shows as `X-Object-Meta-Color`.
+//! `x-amz-meta-color` is the property `color`, which Swift returns as `X-Object-Meta-Color`.
 
 use crate::{
     http::headers,
-    objects::{flat, kept},
+    objects::{attributes::media_params, internal_metadata},
 };
 use client::{Description, Header, Properties};
 use http::{HeaderMap, header};
@@ -12,13 +12,13 @@ use s3::{Code, Result};
 
 const PREFIX: &str = "x-amz-meta-";
 
-/// Most bytes of the names and values of user metadata together.
-const MOST_USER_BYTES: usize = 2048;
+/// Maximum total size of the names and values of user metadata.
+const MAX_USER_BYTES: usize = 2048;
 
-/// Most bytes of the other headers that are kept.
-const MOST_HEADER_BYTES: usize = 8192;
+/// Maximum total size of the other stored headers.
+const MAX_HEADER_BYTES: usize = 8192;
 
-const MOST_MEDIA_TYPE_BYTES: usize = 256;
+const MAX_MEDIA_TYPE_BYTES: usize = 256;
 
 /// The media type of an object that is sent without one.
 const DEFAULT_MEDIA_TYPE: &str = "binary/octet-stream";
@@ -29,40 +29,40 @@ fn joined(headers: &HeaderMap, name: &str) -> String {
     values.collect::<Vec<_>>().join(",")
 }
 
-/// The text of a header as it is kept. `aws-chunked` is an encoding of the request, not of the object.
-fn kept_text(headers: &HeaderMap, header: Header) -> String {
+/// A header's value as it is stored. `aws-chunked` is an encoding of the request, not of the object.
+fn stored_value(headers: &HeaderMap, header: Header) -> String {
     let text = joined(headers, header.name());
     if header != Header::Encoding {
         return text;
     }
-    let others = text.split(',').filter(|one| !one.trim().eq_ignore_ascii_case("aws-chunked"));
+    let others = text.split(',').filter(|item| !item.trim().eq_ignore_ascii_case("aws-chunked"));
     others.collect::<Vec<_>>().join(",").trim().to_owned()
 }
 
-fn check_size(subject: &str, size: usize, most: usize) -> Result<()> {
-    if size <= most {
+fn check_size(subject: &str, size: usize, max: usize) -> Result<()> {
+    if size <= max {
         return Ok(());
     }
-    let error = Code::MetadataTooLarge.because(format!("{subject} can have {most} bytes at most."));
-    Err(error.detail("Size", size).detail("MaxSizeAllowed", most))
+    let error = Code::MetadataTooLarge.because(format!("{subject} can have at most {max} bytes."));
+    Err(error.detail("Size", size).detail("MaxSizeAllowed", max))
 }
 
-/// The description that the headers of a request give a new object.
+/// Parses a new object's metadata from the request headers.
 pub fn read(headers: &HeaderMap) -> Result<Description> {
-    let said = headers.get(header::CONTENT_TYPE).filter(|value| !value.is_empty());
-    let said = said.map(|value| headers::from_bytes(value.as_bytes()));
-    let media_type = said.as_deref().map_or(DEFAULT_MEDIA_TYPE, flat::bare).to_owned();
-    check_size("Content-Type", media_type.len(), MOST_MEDIA_TYPE_BYTES)?;
-    let kept = Header::ALL.into_iter().map(|header| (header, kept_text(headers, header)));
+    let sent = headers.get(header::CONTENT_TYPE).filter(|value| !value.is_empty());
+    let sent = sent.map(|value| headers::from_bytes(value.as_bytes()));
+    let media_type = sent.as_deref().map_or(DEFAULT_MEDIA_TYPE, media_params::strip).to_owned();
+    check_size("Content-Type", media_type.len(), MAX_MEDIA_TYPE_BYTES)?;
+    let stored = Header::ALL.into_iter().map(|header| (header, stored_value(headers, header)));
     let description = Description {
         media_type,
-        headers: kept.filter(|(_, text)| !text.is_empty()).collect(),
+        headers: stored.filter(|(_, text)| !text.is_empty()).collect(),
         tags: s3::settings::tags::from_header(&joined(headers, "x-amz-tagging"))?,
         properties: properties(headers)?,
         ..Description::default()
     };
     let bytes = description.headers.values().map(String::len).sum();
-    check_size("The headers of an object", bytes, MOST_HEADER_BYTES)?;
+    check_size("The headers of an object", bytes, MAX_HEADER_BYTES)?;
     if let Some(location) = description.headers.get(&Header::Redirect) {
         s3::website::check_redirect_location(location)?;
     }
@@ -79,18 +79,20 @@ fn properties(headers: &HeaderMap) -> Result<Properties> {
         return Err(Code::InvalidArgument.because("A name must follow x-amz-meta-."));
     }
     let bytes = properties.iter().map(|(key, text)| key.len() + text.len()).sum();
-    check_size("User metadata", bytes, MOST_USER_BYTES)?;
+    check_size("User metadata", bytes, MAX_USER_BYTES)?;
     Ok(properties)
 }
 
-/// Shows a description in headers. Other programs may set properties that cannot be headers: these are
-/// left out.
-pub fn show(headers: &mut HeaderMap, description: &Description) {
+/// Writes an object's metadata as headers. Other clients may set keys that are not valid in headers; these
+/// are omitted.
+pub fn write_headers(headers: &mut HeaderMap, description: &Description) {
     headers::set(headers, "content-type", &description.media_type);
     for (header, text) in &description.headers {
         headers::set(headers, header.name(), text);
     }
-    for (key, text) in description.properties.iter().filter(|(key, _)| !kept::is_own(key)) {
+    for (key, text) in
+        description.properties.iter().filter(|(key, _)| !internal_metadata::is_internal(key))
+    {
         headers::set(headers, &format!("{PREFIX}{key}"), text);
     }
 }

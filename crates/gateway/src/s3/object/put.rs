@@ -4,49 +4,48 @@ use crate::{
     http::headers,
     objects::write,
     s3::{
-        body::Incoming,
-        buckets::Bucket,
-        call::Call,
+        body::IncomingData,
+        bucket_lookup::S3Bucket,
+        call::S3Call,
+        error::S3Result,
         object::{
-            conditions, draft,
-            intake::{Intake, MOST_BYTES},
-            keys,
-            shown::{self, Current},
+            conditions, data_keys, draft,
+            fields::{self, LifecycleSubject},
+            input::{MAX_BYTES, UploadInput},
         },
-        refusal::Outcome,
-        reply,
+        response,
     },
 };
 use client::Which;
 use http::StatusCode;
 
 /// Stores the body as an object.
-pub async fn put(call: &mut Call, bucket: &Bucket) -> Outcome {
-    let incoming = call.body.stream(&call.headers, MOST_BYTES, None)?;
+pub async fn put(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
+    let incoming = call.body.stream(&call.headers, MAX_BYTES, None)?;
     store(call, bucket, incoming).await
 }
 
-/// Stores bytes as the object that the call's key and headers describe.
-pub async fn store(call: &Call, bucket: &Bucket, incoming: Incoming) -> Outcome {
+/// Stores data as an object, with the call's key and headers.
+pub async fn store(call: &S3Call, bucket: &S3Bucket, incoming: IncomingData) -> S3Result {
     let key = call.key()?;
-    let authority = call.permit_put(bucket, key)?;
-    let draft = draft::of(call, bucket).await?;
-    let Intake { source, length, verify, sums } = Intake::of_body(incoming);
-    let place = bucket.place(key, Which::Current);
-    conditions::check_early(&authority, place, &draft.request).await?;
+    let access = call.authorize_put(bucket, key)?;
+    let draft = draft::from_request(call, bucket).await?;
+    let UploadInput { source, length, verify, checksums } = UploadInput::of_body(incoming);
+    let address = bucket.address(key, Which::Current);
+    conditions::check_early(&access, address, &draft.context).await?;
 
-    let mut told = keys::shown(call, draft.protection.encryption.as_ref());
+    let mut headers = data_keys::response_headers(call, draft.protection.encryption.as_ref());
     let tags = &draft.description.tags.clone();
     let stored =
-        write::write(&authority, &bucket.container, place, draft, (source, length), verify).await?;
+        write::write(&access, &bucket.container, address, draft, (source, length), verify).await?;
 
-    headers::set(&mut told, "etag", &shown::quoted(&stored.etag()));
-    reply::set_version(&mut told, shown::VERSION, stored.id);
-    if let Some(sums) = sums.get() {
-        shown::set_checksum(&mut told, &sums.kept, None);
-        shown::set_checksum_type(&mut told, &sums.kept);
+    headers::set(&mut headers, "etag", &fields::quoted(&stored.etag()));
+    response::set_version(&mut headers, fields::VERSION, stored.id);
+    if let Some(checksums) = checksums.get() {
+        fields::set_checksum(&mut headers, &checksums.stored, None);
+        fields::set_checksum_type(&mut headers, &checksums.stored);
     }
-    let current = Current { key, size: stored.size, tags, modified: stored.time };
-    current.set_expiration(&mut told, bucket);
-    Ok(reply::with(reply::empty(StatusCode::OK), told))
+    let current = LifecycleSubject { key, size: stored.size, tags, modified: stored.time };
+    current.set_expiration(&mut headers, bucket);
+    Ok(response::with_headers(response::empty(StatusCode::OK), headers))
 }

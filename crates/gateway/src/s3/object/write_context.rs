@@ -1,32 +1,32 @@
-//! The sender of a change, and the tries of one call of an SDK.
+//! Identifies the sender of a write, and SDK retries.
 
 use crate::{
-    objects::request::Request,
-    s3::{buckets::Bucket, call::Call},
+    objects::write_context::ChangeContext,
+    s3::{bucket_lookup::S3Bucket, call::S3Call},
 };
 use client::{Cause, Condition, Via};
 use s3::operation::Operation;
 use sha2::{Digest, Sha256};
 
-/// The facts of a call that go with its command.
-pub fn of(call: &Call, bucket: &Bucket, conditions: Vec<Condition>) -> Request {
-    Request { conditions, cause: cause(call, bucket), attempt: attempt(call) }
+/// The conditions, sender and idempotency key that accompany a request's metadata command.
+pub fn from_request(call: &S3Call, bucket: &S3Bucket, conditions: Vec<Condition>) -> ChangeContext {
+    ChangeContext { conditions, cause: cause(call, bucket), attempt: attempt(call) }
 }
 
-/// The sender, if the bucket has notifications that tell it.
-pub fn cause(call: &Call, bucket: &Bucket) -> Option<Cause> {
+/// The sender, if the bucket has notifications, which report it.
+pub fn cause(call: &S3Call, bucket: &S3Bucket) -> Option<Cause> {
     bucket.settings.notifications.as_ref()?;
     let via = match call.route.operation {
         Operation::PostObject => Via::Form,
         Operation::CopyObject => Via::Copy,
         _ => Via::Request,
     };
-    Some(Cause { user: call.caller.user().cloned(), address: Some(call.front.remote), via })
+    Some(Cause { user: call.caller.user().cloned(), address: Some(call.info.remote), via })
 }
 
-/// SDKs give each call an id and number its tries. The store knows a try that it has applied by these,
-/// and gives a later one the same answer.
-fn attempt(call: &Call) -> Option<([u8; 32], u32)> {
+/// The idempotency key and attempt number. SDKs give each call an ID and number its attempts, so the metadata nodes can
+/// recognize a retry of an applied call and return the same result.
+fn attempt(call: &S3Call) -> Option<([u8; 32], u32)> {
     let header = |name: &str| call.headers.get(name)?.to_str().ok();
     let mut fields = header("amz-sdk-request")?.split(';');
     let number = fields.find_map(|field| field.trim().strip_prefix("attempt="))?.parse().ok()?;
