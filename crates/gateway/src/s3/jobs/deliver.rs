@@ -1,67 +1,86 @@
-//! The delivery of a bucket's events: in their order, and each at least once. An event that its
-//! webhook does not take is repeated, and the later ones wait.
+//! Delivers a bucket's events in order, at least once. A failed event is retried, and later events wait. If the bucket
+//! was touched (a request to announce its current totals), a message with the totals follows the events of the turn.
 
 use crate::{
     objects::gateway::Gateway,
     s3::jobs::{
-        lease::{Interrupted, Lease},
-        webhook::Sender,
+        circuit_breaker::WebhookBreaker,
+        lease::{JobLease, TurnError},
+        webhook::{DeliveryError, WebhookSender},
     },
 };
-use client::Event;
-use s3::notification::Rule;
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 const EVENTS_PER_TURN: u32 = 1000;
 
-/// The pause after a failure is a quarter of the event's age, within these bounds.
-const SHORTEST_PAUSE: Duration = Duration::from_millis(500);
-const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+/// The retry delay is a quarter of the event's age, within these bounds.
+const MIN_RETRY_DELAY: Duration = Duration::from_millis(500);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
 
-/// Delivers the oldest events, until one fails or the turn is over.
-pub async fn turn(gateway: &Gateway, mut lease: Lease) -> Result<(), Interrupted> {
+/// Delivers the oldest events, until one fails or the time slice is over.
+pub async fn run_turn(
+    gateway: &Gateway,
+    breaker: &WebhookBreaker,
+    mut lease: JobLease,
+) -> Result<(), TurnError> {
     let jobs = lease.client.jobs();
     let events = jobs.events(&lease.job.account, &lease.job.container, EVENTS_PER_TURN).await?;
-    // Read after the events, so that rules from before an event never discard it.
+    // The rules are read after the events, so that an event is never discarded by rules that are older than it.
     let bucket = lease.bucket(gateway).await?;
-    let rules = bucket.settings.notifications.as_ref().ok_or(Interrupted::Lost)?;
-    let mut sender = Sender::new(gateway, &bucket.container);
-    let (mut through, mut pause) = (None, Duration::ZERO);
+    let rules = bucket.settings.notifications.as_ref().ok_or(TurnError::LeaseLost)?;
+    let mut sender = WebhookSender::new(gateway, &bucket.container);
+    let (mut last_handled, mut retry_delay) = (None, Duration::ZERO);
     for event in &events {
         lease.counts.seen += 1;
         if let Some(rule) = rules.rule_for(event) {
-            if !deliver(&mut sender, rule, event).await {
-                lease.counts.failed += 1;
-                let age = Duration::from_micros(lease.passed().saturating_sub(event.time));
-                pause = (age / 4).clamp(SHORTEST_PAUSE, LONGEST_PAUSE);
+            if !deliver(breaker, &rule.webhook, sender.send(rule, event)).await {
+                retry_delay = record_failure(&mut lease, event.time);
                 break;
             }
             lease.counts.done += 1;
         }
-        through = Some(event.id);
+        last_handled = Some(event.id);
         if lease.turn_is_over() {
             break;
         }
     }
-    if let Some(through) = through {
-        jobs.events_done(bucket.account(), bucket.name(), through).await?;
+    if let Some(last_handled) = last_handled {
+        jobs.events_done(bucket.account(), bucket.name(), last_handled).await?;
     }
-    lease.end(pause).await
+    // The metadata nodes set the job's cursor when the bucket is touched.
+    if retry_delay.is_zero() && !lease.job.cursor.is_empty() {
+        let names: BTreeSet<_> = rules.rules().iter().map(|rule| rule.webhook.as_str()).collect();
+        for name in names {
+            let send = sender.send_state(name, &bucket.container, gateway.env.now_seconds());
+            if !deliver(breaker, name, send).await {
+                retry_delay = record_failure(&mut lease, bucket.container.modified);
+                break;
+            }
+        }
+    }
+    lease.end_pass(retry_delay).await
 }
 
-/// Whether the webhook took the event.
-async fn deliver(sender: &mut Sender<'_>, rule: &Rule, event: &Event) -> bool {
-    let sent = sender.send(rule, event).await;
+/// Counts a failed delivery of an event that occurred at `time`, and returns the retry delay.
+fn record_failure(lease: &mut JobLease, time: u64) -> Duration {
+    lease.counts.failed += 1;
+    let age = Duration::from_micros(lease.safe_now().saturating_sub(time));
+    (age / 4).clamp(MIN_RETRY_DELAY, MAX_RETRY_DELAY)
+}
+
+/// Sends a message, and returns whether the webhook accepted it.
+async fn deliver(
+    breaker: &WebhookBreaker,
+    webhook: &str,
+    send: impl Future<Output = Result<(), DeliveryError>>,
+) -> bool {
+    let Some(sent) = breaker.attempt(webhook, send).await else { return false };
     let outcome = if sent.is_ok() { "done" } else { "failed" };
-    let labels = [("webhook", rule.webhook.clone()), ("outcome", outcome.to_owned())];
+    let labels = [("webhook", webhook.to_owned()), ("outcome", outcome.to_owned())];
     metrics::counter!("cairn_gateway_notifications_total", &labels).increment(1);
-    if let Err(why) = &sent {
-        let error: &dyn std::error::Error = why;
-        tracing::warn!(
-            webhook = rule.webhook,
-            error,
-            "an event was not delivered and stays queued"
-        );
+    if let Err(cause) = &sent {
+        let error: &dyn std::error::Error = cause;
+        tracing::warn!(webhook, error, "cannot deliver an event; it stays queued");
     }
     sent.is_ok()
 }

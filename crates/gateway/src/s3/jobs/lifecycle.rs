@@ -1,39 +1,40 @@
-//! A lifecycle pass: through the revisions of a bucket, then through its open uploads. One begins at
-//! each midnight, and when the rules change.
+//! A lifecycle pass scans a bucket's versions and delete markers, then its open multipart uploads. A pass
+//! starts each midnight, and when the rules change.
 //!
-//! Every removal has conditions and none bypasses a lock, so a gateway that has lost its lease does
-//! no harm. The lease is renewed before each page of removals, so changed rules end the pass.
+//! Every delete is conditional and none bypasses a lock, so a gateway that has lost its lease does no harm.
+//! The lease is renewed before each page of deletes, so changed rules cancel the pass.
 
 use crate::{
-    objects::{archive::Archive, gateway::Gateway, whole::Kind},
-    s3::jobs::lease::{Interrupted, Lease},
+    objects::{archive::VersionArchive, gateway::Gateway, resolve::IndirectKind},
+    s3::jobs::lease::{JobLease, TurnError},
 };
 use client::{
     Cause, Error, ErrorKind, Job, ListedName, ObjectEntry, Upload, UploadId, UploadsQuery, Via,
 };
-use s3::lifecycle::{Configuration, Day, Expired, Revision, Walk};
+use s3::lifecycle::{ExpiredVersion, ExpiryScan, LifecycleConfig, LifecycleDay, ListedVersion};
 use serde::{Deserialize, Serialize};
 use std::{fmt::Display, time::Duration};
 
-/// Each abort is a command of its own, and a page must end well within the lease.
+/// The page is small because each abort is a command of its own, and a page must end well within the lease.
 const UPLOADS_PER_PAGE: u32 = 100;
 
-const ACTIONS: &str = "cairn_gateway_lifecycle_actions_total";
+const ACTIONS_METRIC: &str = "cairn_gateway_lifecycle_actions_total";
 
 /// The progress of a pass.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Cursor {
-    /// In microseconds since 1970.
+struct LifecycleCursor {
+    /// The start of the pass, in microseconds since 1970.
     began: u64,
+    /// Whether the scan of versions and delete markers is complete.
     revisions_done: bool,
-    /// The last upload of `key` that is done.
+    /// The last processed upload of `key`.
     upload: Option<UploadId>,
-    /// The last key that is done. It follows the JSON, whose escapes could make it too long.
+    /// The last processed key. It is stored after the JSON, whose escapes could make it too long.
     #[serde(skip)]
     key: String,
 }
 
-impl Cursor {
+impl LifecycleCursor {
     fn encode(&self) -> Vec<u8> {
         format!("{}\n{}", serde_json::json!(self), self.key).into_bytes()
     }
@@ -44,97 +45,106 @@ impl Cursor {
     }
 }
 
-struct Pass<'a> {
-    lease: Lease,
-    rules: &'a Configuration,
-    day: Day,
-    cursor: Cursor,
+struct LifecyclePass<'a> {
+    lease: JobLease,
+    rules: &'a LifecycleConfig,
+    day: LifecycleDay,
+    cursor: LifecycleCursor,
 }
 
 /// Continues a pass until it is complete or the turn is over.
-pub async fn turn(gateway: &Gateway, lease: Lease) -> Result<(), Interrupted> {
+pub async fn run_turn(gateway: &Gateway, lease: JobLease) -> Result<(), TurnError> {
     let bucket = lease.bucket(gateway).await?;
-    let rules = bucket.settings.lifecycle.as_ref().ok_or(Interrupted::Lost)?;
-    let start = Cursor { began: lease.passed(), ..Cursor::default() };
-    let cursor = Cursor::decode(&lease.job.cursor).unwrap_or(start);
+    let rules = bucket.settings.lifecycle.as_ref().ok_or(TurnError::LeaseLost)?;
+    let start = LifecycleCursor { began: lease.safe_now(), ..LifecycleCursor::default() };
+    let cursor = LifecycleCursor::decode(&lease.job.cursor).unwrap_or(start);
     let day = gateway.config.s3.lifecycle_day;
-    let mut pass = Pass { lease, rules, day: Day::of(day), cursor };
-    if !(pass.revisions().await? && pass.uploads().await?) {
-        return pass.lease.hand_over(pass.cursor.encode()).await;
+    let mut pass = LifecyclePass { lease, rules, day: LifecycleDay::of(day), cursor };
+    if !(pass.expire_versions().await? && pass.expire_uploads().await?) {
+        return pass.lease.release(pass.cursor.encode()).await;
     }
     let midnight = pass.day.midnight_after(pass.cursor.began, 0);
-    let pause = Duration::from_micros(midnight.saturating_sub(pass.lease.passed()));
+    let pause = Duration::from_micros(midnight.saturating_sub(pass.lease.safe_now()));
     // After failures the pass is repeated within the hour.
-    let longest = if pass.lease.counts.failed > 0 { day / 24 } else { day };
-    pass.lease.end(pause.min(longest)).await
+    let max_pause = if pass.lease.counts.failed > 0 { day / 24 } else { day };
+    pass.lease.end_pass(pause.min(max_pause)).await
 }
 
-/// Listings do not know the size of the content that a dynamic large object or a link stands for.
-fn revision(entry: ObjectEntry) -> Revision {
-    match (entry.properties.as_ref().and_then(Kind::of_version), entry.notes.bytes) {
-        (Some(_), None) => Revision::from(entry).without_size(),
+/// Converts an entry for the lifecycle scan. The size of a dynamic large object or a symlink is left unknown, because
+/// listings lack the size of the data behind it.
+fn listed_version(entry: ObjectEntry) -> ListedVersion {
+    match (entry.properties.as_ref().and_then(IndirectKind::of_version), entry.notes.bytes) {
+        (Some(_), None) => ListedVersion::from(entry).without_size(),
         _ => entry.into(),
     }
 }
 
-impl Pass<'_> {
-    /// Removes expired revisions, and tells whether it came to the end.
-    async fn revisions(&mut self) -> Result<bool, Interrupted> {
-        let prefix = self.rules.prefix_of_revisions().filter(|_| !self.cursor.revisions_done);
+impl LifecyclePass<'_> {
+    /// Deletes expired versions and delete markers. Returns whether the scan is complete.
+    async fn expire_versions(&mut self) -> Result<bool, TurnError> {
+        let prefix = self.rules.prefix_of_versions().filter(|_| !self.cursor.revisions_done);
         let Some(prefix) = prefix else { return Ok(true) };
-        let mut walk = Walk::new(self.rules, self.day);
+        let mut scan = ExpiryScan::new(self.rules, self.day);
         let mut next = Some((self.cursor.key.clone(), None));
         while let Some(marker) = next {
             // The cursor only moves from object to object, so each turn must finish one.
-            if self.lease.turn_is_over() && walk.finished().is_some() {
+            if self.lease.turn_is_over() && scan.finished().is_some() {
                 return Ok(false);
             }
             let Job { account, container, .. } = &self.lease.job;
             let list = self.lease.client.list_objects(account, container).versions(true);
             let list = list.tags(self.rules.needs_tags()).properties(self.rules.needs_sizes());
             let page = list.prefix(prefix).resume(marker).await?;
-            let (mut due, now) = (Vec::new(), self.lease.passed());
+            let (mut expired_versions, now) = (Vec::new(), self.lease.safe_now());
             for entry in page.items.into_iter().filter_map(ListedName::entry) {
                 self.lease.counts.seen += 1;
-                walk.step(revision(entry), now, &mut due);
+                scan.step(listed_version(entry), now, &mut expired_versions);
             }
             next = page.next;
             if next.is_none() {
-                walk.finish(&mut due);
+                scan.finish(&mut expired_versions);
             }
-            if !due.is_empty() || self.lease.turn_is_over() {
-                self.remove(due).await?;
+            if !expired_versions.is_empty() || self.lease.turn_is_over() {
+                self.remove(expired_versions).await?;
             }
-            if let Some(key) = walk.finished() {
+            if let Some(key) = scan.finished() {
                 self.cursor.key = key.to_string();
             }
         }
-        self.cursor =
-            Cursor { began: self.cursor.began, revisions_done: true, ..Cursor::default() };
+        self.cursor = LifecycleCursor {
+            began: self.cursor.began,
+            revisions_done: true,
+            ..LifecycleCursor::default()
+        };
         Ok(true)
     }
 
-    async fn remove(&mut self, due: Vec<Expired>) -> Result<(), Interrupted> {
+    async fn remove(&mut self, expired_versions: Vec<ExpiredVersion>) -> Result<(), TurnError> {
         self.lease.renew(self.cursor.encode()).await?;
-        let (objects, conditions): (Vec<_>, Vec<_>) =
-            due.into_iter().map(|it| ((it.key, it.which), it.conditions)).unzip();
+        let (objects, conditions): (Vec<_>, Vec<_>) = expired_versions
+            .into_iter()
+            .map(|expired| ((expired.key, expired.which), expired.conditions))
+            .unzip();
         let Job { account, container, .. } = &self.lease.job;
-        // The archive may have been set after the rules.
-        if Archive::of(&self.lease.client.show_container(account, container).await?).is_some() {
-            let reason = "Swift archives this bucket's versions; turn that off or delete the rule";
-            self.fail(objects.len() as u64, reason);
+        // The container may have been given a Swift archive after the rules were set.
+        if VersionArchive::of(&self.lease.client.show_container(account, container).await?)
+            .is_some()
+        {
+            let reason =
+                "the bucket uses Swift's legacy versioning; turn that off or delete the rule";
+            self.record_failure(objects.len() as u64, reason);
             return Ok(());
         }
         let cause = Cause { via: Via::Lifecycle, ..Cause::default() };
         let remove = self.lease.client.remove_objects(account, container, objects);
         for outcome in remove.conditions(conditions).cause(cause).await? {
-            self.count(outcome.map(drop));
+            self.record_outcome(outcome.map(drop));
         }
         Ok(())
     }
 
-    /// Aborts old uploads, and tells whether it came to the end.
-    async fn uploads(&mut self) -> Result<bool, Interrupted> {
+    /// Aborts old uploads. Returns whether the scan is complete.
+    async fn expire_uploads(&mut self) -> Result<bool, TurnError> {
         let Some(prefix) = self.rules.prefix_of_uploads() else { return Ok(true) };
         loop {
             let query = UploadsQuery {
@@ -155,11 +165,11 @@ impl Pass<'_> {
         }
     }
 
-    async fn abort_old(&mut self, mut uploads: Vec<Upload>) -> Result<(), Interrupted> {
+    async fn abort_old(&mut self, mut uploads: Vec<Upload>) -> Result<(), TurnError> {
         self.lease.counts.seen += uploads.len() as u64;
         uploads.retain(|upload| {
-            let end = self.rules.upload_end(upload.object.as_str(), upload.created, self.day);
-            end.is_some_and(|(end, _)| end <= self.lease.passed())
+            let end = self.rules.upload_expiry(upload.object.as_str(), upload.created, self.day);
+            end.is_some_and(|(end, _)| end <= self.lease.safe_now())
         });
         if !uploads.is_empty() {
             self.lease.renew(self.cursor.encode()).await?;
@@ -168,31 +178,31 @@ impl Pass<'_> {
             let Job { account, container, .. } = &self.lease.job;
             match self.lease.client.abort_upload(account, container, &object, id).await {
                 Err(error @ (Error::Unavailable(_) | Error::Indeterminate(_))) => Err(error)?,
-                outcome => self.count(outcome),
+                outcome => self.record_outcome(outcome),
             }
         }
         Ok(())
     }
 
-    fn count(&mut self, outcome: Result<(), Error>) {
+    fn record_outcome(&mut self, outcome: Result<(), Error>) {
         use ErrorKind::{Denied, NotFound, Precondition};
         match outcome {
             Ok(()) => {
                 self.lease.counts.done += 1;
-                metrics::counter!(ACTIONS, "outcome" => "done").increment(1);
+                metrics::counter!(ACTIONS_METRIC, "outcome" => "done").increment(1);
             }
-            // A client has locked, removed or replaced it since it was listed.
+            // A client has locked, removed or replaced the object since it was listed.
             Err(error) if matches!(error.kind(), Denied | NotFound | Precondition) => {}
-            Err(error) => self.fail(1, error),
+            Err(error) => self.record_failure(1, error),
         }
     }
 
-    fn fail(&mut self, actions: u64, error: impl Display) {
+    fn record_failure(&mut self, actions: u64, error: impl Display) {
         if self.lease.counts.failed == 0 {
-            tracing::warn!(%error, "a lifecycle rule cannot be applied");
+            tracing::warn!(%error, "cannot apply a lifecycle rule");
         }
         self.lease.counts.failed += actions;
-        metrics::counter!(ACTIONS, "outcome" => "failed").increment(actions);
+        metrics::counter!(ACTIONS_METRIC, "outcome" => "failed").increment(actions);
     }
 }
 
@@ -203,9 +213,9 @@ mod tests {
     #[test]
     fn a_cursor_holds_any_key() {
         let (key, upload) = ("\n\u{1}".repeat(512), Some(UploadId([7; 16])));
-        let cursor = Cursor { began: u64::MAX, revisions_done: true, upload, key };
+        let cursor = LifecycleCursor { began: u64::MAX, revisions_done: true, upload, key };
         assert!(cursor.encode().len() < 2048);
-        assert_eq!(Cursor::decode(&cursor.encode()), Some(cursor));
-        assert_eq!(Cursor::decode(b""), None);
+        assert_eq!(LifecycleCursor::decode(&cursor.encode()), Some(cursor));
+        assert_eq!(LifecycleCursor::decode(b""), None);
     }
 }

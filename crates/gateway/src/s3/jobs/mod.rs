@@ -1,8 +1,9 @@
-//! Work that gateways share: lifecycle passes and the delivery of events.
+//! Work that gateways share: lifecycle passes and event delivery.
 //!
-//! The store keeps the jobs. A gateway takes one that is due (`schedule`) for a turn of some seconds
-//! (`lease`), and any gateway can take the next turn.
+//! Jobs are stored in the metadata. A gateway finds a due job (`schedule`) and leases it for a turn of some
+//! seconds (`lease`). Any gateway can run the next turn.
 
+mod circuit_breaker;
 mod deliver;
 mod lease;
 mod lifecycle;

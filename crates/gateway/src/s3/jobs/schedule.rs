@@ -1,17 +1,20 @@
-//! Finding the jobs that are due, and running a bounded number of them.
+//! Finding the jobs that are due, and running a bounded number of them, with a share for each account.
 
 use crate::{
-    objects::{authority::Authority, gateway::Gateway},
+    objects::{cluster_access::ClusterAccess, gateway::Gateway},
     s3::jobs::{
+        circuit_breaker::WebhookBreaker,
         deliver,
-        lease::{Interrupted, Lease},
+        lease::{JobLease, TurnError},
         lifecycle,
     },
 };
 use boxed::boxed;
 use client::{Job, JobKind};
+use futures::FutureExt;
 use std::{
     collections::{BTreeMap, btree_map::Entry},
+    sync::Arc,
     time::Duration,
 };
 use tokio::{
@@ -19,70 +22,86 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 use tracing::Instrument;
+use transport::{AccountTag, Budget, Tenant};
 
-/// Jobs that one gateway runs at once.
-const AT_ONCE: usize = 16;
+/// Maximum number of concurrent jobs per gateway. One account gets half of them.
+const MAX_CONCURRENT_JOBS: u32 = 32;
 
-/// The pause between two looks for jobs grows from the first to the second while none is found.
-const SHORTEST_PAUSE: Duration = Duration::from_millis(50);
-const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+/// While the oldest jobs wait for their account's share, list this many, at most once per `LONG_LIST_PAUSE`.
+const LONG_LIST: u32 = 1000;
+const LONG_LIST_PAUSE: Duration = Duration::from_secs(1);
 
-/// Applies lifecycle rules and delivers notifications, together with the cluster's other gateways.
-/// It never returns. When it is dropped, other gateways continue its jobs within a minute.
+/// The polling interval grows between these bounds while no job is found.
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(50);
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Applies lifecycle rules and delivers notifications, together with the cluster's other gateways. Never returns. If
+/// the future is dropped, other gateways resume its jobs within a minute.
 #[boxed]
 pub async fn run(gateway: Gateway) {
-    let longest = (gateway.config.s3.lifecycle_day / 10).clamp(SHORTEST_PAUSE, LONGEST_PAUSE);
-    sleep(longest).await;
+    let max_pause =
+        (gateway.config.s3.lifecycle_day / 10).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL);
+    sleep(max_pause).await;
     while gateway.check_s3_level().await.is_err() {
-        sleep(LONGEST_PAUSE).await;
+        sleep(MAX_POLL_INTERVAL).await;
     }
     let (mut running, mut last_found) = (JoinSet::new(), None);
     // A job stays due until its lease is granted, and must not be started again meanwhile.
     let mut started = BTreeMap::<_, AbortHandle>::new();
+    let (budget, breaker) =
+        (Budget::new(MAX_CONCURRENT_JOBS.into()), Arc::<WebhookBreaker>::default());
+    let (mut is_backlogged, mut last_long_list) = (false, Instant::now());
     loop {
         while running.try_join_next().is_some() {}
         started.retain(|_, task| !task.is_finished());
-        for job in due(&gateway).await {
-            if running.len() == AT_ONCE {
-                break;
-            }
+        let mut limit = MAX_CONCURRENT_JOBS;
+        if std::mem::take(&mut is_backlogged) && last_long_list.elapsed() >= LONG_LIST_PAUSE {
+            (limit, last_long_list) = (LONG_LIST, Instant::now());
+        }
+        for job in list_due_jobs(&gateway, limit).await {
             let name = (job.kind, job.account.clone(), job.container.clone());
-            let Entry::Vacant(free) = started.entry(name) else { continue };
+            let Entry::Vacant(slot) = started.entry(name) else { continue };
+            let tenant = Tenant::account(AccountTag::of(job.account.as_str()));
+            let Some(permit) = budget.try_acquire(tenant, 1) else {
+                is_backlogged = true;
+                continue;
+            };
             last_found = Some(Instant::now());
             let span = tracing::warn_span!("job", account = %job.account, bucket = %job.container);
-            free.insert(running.spawn(take_turn(gateway.clone(), job).instrument(span)));
+            let turn = take_turn(gateway.clone(), breaker.clone(), job).instrument(span);
+            slot.insert(running.spawn(turn.map(move |()| drop(permit))));
         }
-        let pause = last_found.map_or(longest, |at| (at.elapsed() / 8).min(longest));
+        let pause = last_found.map_or(max_pause, |at| (at.elapsed() / 8).min(max_pause));
         if running.is_empty() {
             sleep(pause).await;
         } else {
-            // A job whose turn has ended may be due again at once.
+            // A job may be due again immediately after its turn.
             let _ = timeout(pause, running.join_next()).await;
         }
-        sleep(SHORTEST_PAUSE).await;
+        sleep(MIN_POLL_INTERVAL).await;
     }
 }
 
-async fn due(gateway: &Gateway) -> Vec<Job> {
-    let jobs = Authority::of_gateway(gateway).client().jobs();
-    jobs.due(AT_ONCE as u32).await.unwrap_or_else(|error| {
-        tracing::debug!(%error, "the jobs that are due cannot be listed");
+async fn list_due_jobs(gateway: &Gateway, limit: u32) -> Vec<Job> {
+    let jobs = ClusterAccess::of_gateway(gateway).client().jobs();
+    jobs.due(limit).await.unwrap_or_else(|error| {
+        tracing::debug!(%error, "cannot list the due jobs");
         Vec::new()
     })
 }
 
-async fn take_turn(gateway: Gateway, job: Job) {
+async fn take_turn(gateway: Gateway, breaker: Arc<WebhookBreaker>, job: Job) {
     let kind = job.kind;
     let turn = async {
-        let lease = Lease::take(&gateway, job).await?;
+        let lease = JobLease::acquire(&gateway, job).await?;
         match kind {
-            JobKind::Lifecycle => Box::pin(lifecycle::turn(&gateway, lease)).await,
-            JobKind::Notifications => Box::pin(deliver::turn(&gateway, lease)).await,
+            JobKind::Lifecycle => Box::pin(lifecycle::run_turn(&gateway, lease)).await,
+            JobKind::Notifications => Box::pin(deliver::run_turn(&gateway, &breaker, lease)).await,
         }
     };
-    if let Err(Interrupted::Failed(error)) = turn.await {
-        tracing::warn!(?kind, %error, "a job failed and will be continued within a minute");
-        // A store that refuses the lease leaves the job due: this pause spaces the tries.
-        sleep(LONGEST_PAUSE).await;
+    if let Err(TurnError::Failed(error)) = turn.await {
+        tracing::warn!(?kind, %error, "a job failed and will resume within a minute");
+        // If the lease request fails, the job stays due: this pause delays the retry.
+        sleep(MAX_POLL_INTERVAL).await;
     }
 }

@@ -1,97 +1,129 @@
-//! Sending the messages of a bucket to webhooks. Only the operator's settings hold addresses.
+//! Sends a bucket's messages to webhooks. Their addresses come only from the operator's settings.
 
 use crate::{
-    config::{S3, Webhook},
-    http::{headers, outbound::Endpoint},
+    config::{S3Config, WebhookConfig},
+    http::{headers, outbound::HttpEndpoint},
     objects::gateway::Gateway,
 };
 use client::{Container, Event};
 use http::{HeaderMap, StatusCode};
 use s3::{
     Code,
-    notification::{self, Configuration, Rule, Source},
+    notification::{self, EventSource, NotificationConfig, NotificationRule},
 };
 use std::collections::{BTreeMap, BTreeSet};
 use transport::BoxError;
 
-/// The reason for which a webhook did not take a message.
+/// Why a message was not delivered to a webhook.
 #[derive(Debug, thiserror::Error)]
-pub enum Failure {
-    /// A user does not learn which of both it is.
-    #[error("the gateway has no such webhook, or does not allow it to the bucket's account")]
+pub enum DeliveryError {
+    /// The webhook is missing or not allowed. Users must not learn which.
+    #[error("the gateway has no such webhook, or the bucket's account may not use it")]
     Unknown,
-    /// It answered with another status than 2xx.
-    #[error("it answered {0}")]
-    Refused(StatusCode),
-    /// The cause is for the log alone: it may name hosts.
-    #[error("it cannot be reached")]
+    /// The webhook returned a status other than 2xx.
+    #[error("the webhook responded with {0}")]
+    Rejected(StatusCode),
+    /// The webhook cannot be reached. The cause is only logged, since it may contain host names.
+    #[error("the webhook cannot be reached")]
     Unreachable(#[source] BoxError),
 }
 
 /// Sends the messages of one bucket, over one connection to each webhook.
-pub struct Sender<'a> {
-    config: &'a S3,
-    source: Source<'a>,
-    endpoints: BTreeMap<&'a str, Endpoint<'a>>,
+pub struct WebhookSender<'a> {
+    config: &'a S3Config,
+    source: EventSource<'a>,
+    endpoints: BTreeMap<&'a str, HttpEndpoint<'a>>,
 }
 
-impl<'a> Sender<'a> {
+impl<'a> WebhookSender<'a> {
     /// A sender without connections.
     pub fn new(gateway: &'a Gateway, bucket: &'a Container) -> Self {
         let config = &gateway.config.s3;
         let source =
-            Source { region: &config.region, account: &bucket.account, bucket: &bucket.name };
+            EventSource { region: &config.region, account: &bucket.account, bucket: &bucket.name };
         Self { config, source, endpoints: BTreeMap::new() }
     }
 
     /// Sends an event to the webhook of a rule.
-    pub async fn send(&mut self, rule: &Rule, event: &Event) -> Result<(), Failure> {
+    pub async fn send(
+        &mut self,
+        rule: &NotificationRule,
+        event: &Event,
+    ) -> Result<(), DeliveryError> {
         self.post(self.find(&rule.webhook)?, self.source.message(rule, event)).await
     }
 
-    fn find(&self, name: &str) -> Result<&'a Webhook, Failure> {
-        let named = self.config.webhooks.iter().find(|webhook| webhook.name == name);
-        named.filter(|it| it.accounts.contains(self.source.account)).ok_or(Failure::Unknown)
+    /// Sends the bucket's totals to a webhook. No rule asks for this message, so a rejection is retried only on
+    /// status 429 or 502 to 504.
+    pub async fn send_state(
+        &mut self,
+        name: &str,
+        bucket: &Container,
+        now: u64,
+    ) -> Result<(), DeliveryError> {
+        let message = self.source.state_message(now, bucket.objects, bucket.bytes);
+        match self.post(self.find(name)?, message).await {
+            Err(DeliveryError::Rejected(status)) if !matches!(status.as_u16(), 429 | 502..=504) => {
+                tracing::warn!(webhook = name, %status, "a webhook rejected the event of a touched bucket");
+                Ok(())
+            }
+            sent => sent,
+        }
     }
 
-    async fn post(&mut self, webhook: &'a Webhook, message: String) -> Result<(), Failure> {
-        let mut head = HeaderMap::new();
+    fn find(&self, name: &str) -> Result<&'a WebhookConfig, DeliveryError> {
+        let configured = self.config.webhooks.iter().find(|webhook| webhook.name == name);
+        configured
+            .filter(|webhook| webhook.accounts.contains(self.source.account))
+            .ok_or(DeliveryError::Unknown)
+    }
+
+    async fn post(
+        &mut self,
+        webhook: &'a WebhookConfig,
+        message: String,
+    ) -> Result<(), DeliveryError> {
+        let mut request_headers = HeaderMap::new();
         let signature = notification::signature(&webhook.secret, &message);
-        headers::set(&mut head, "content-type", "application/json");
-        headers::set(&mut head, "user-agent", "cairn");
-        headers::set(&mut head, "x-cairn-signature", &signature);
-        let new = Endpoint::new(&self.config.outbound, &webhook.url);
-        let endpoint = self.endpoints.entry(&webhook.name).or_insert(new);
-        match endpoint.post(head, message.into()).await.map_err(Failure::Unreachable)? {
+        headers::set(&mut request_headers, "content-type", "application/json");
+        headers::set(&mut request_headers, "user-agent", "cairn");
+        headers::set(&mut request_headers, "x-cairn-signature", &signature);
+        let new_endpoint = HttpEndpoint::new(&self.config.outbound, &webhook.url);
+        let endpoint = self.endpoints.entry(&webhook.name).or_insert(new_endpoint);
+        match endpoint
+            .post(request_headers, message.into())
+            .await
+            .map_err(DeliveryError::Unreachable)?
+        {
             status if status.is_success() => Ok(()),
-            status => Err(Failure::Refused(status)),
+            status => Err(DeliveryError::Rejected(status)),
         }
     }
 }
 
-/// Refuses notifications unless the bucket may use each webhook, and each takes a test event.
+/// Rejects a notification configuration unless the bucket may use each webhook, and each accepts a test event.
 pub async fn verify(
     gateway: &Gateway,
     bucket: &Container,
-    rules: &Configuration,
+    rules: &NotificationConfig,
     request: &HeaderMap,
 ) -> s3::Result<()> {
     let skip = request.get("x-amz-skip-destination-validation");
     let skips_test = skip.is_some_and(|value| value.as_bytes().eq_ignore_ascii_case(b"true"));
     let names: BTreeSet<_> = rules.rules().iter().map(|rule| rule.webhook.as_str()).collect();
-    let mut sender = Sender::new(gateway, bucket);
+    let mut sender = WebhookSender::new(gateway, bucket);
     for name in names {
-        let refusal = |why: Failure| {
+        let invalid = |cause: DeliveryError| {
             let text =
-                format!("The webhook \"{name:.80}\" cannot be used: {why}. Ask the operator.");
+                format!("The webhook \"{name:.80}\" cannot be used: {cause}. Ask the operator.");
             Code::InvalidArgument.because(text)
         };
-        let webhook = sender.find(name).map_err(refusal)?;
-        let message = sender.source.test_message(gateway.seams.now_seconds());
-        if !skips_test && let Err(why) = sender.post(webhook, message).await {
-            let error: &dyn std::error::Error = &why;
-            tracing::warn!(webhook = name, error, "a test event was not delivered");
-            return Err(refusal(why));
+        let webhook = sender.find(name).map_err(invalid)?;
+        let message = sender.source.test_message(gateway.env.now_seconds());
+        if !skips_test && let Err(cause) = sender.post(webhook, message).await {
+            let error: &dyn std::error::Error = &cause;
+            tracing::warn!(webhook = name, error, "cannot deliver a test event");
+            return Err(invalid(cause));
         }
     }
     Ok(())
