@@ -1,13 +1,14 @@
-//! The rights of a call. Handlers get their [`Authority`] here, or from `locate`.
+//! Authorization. Handlers get their [`ClusterAccess`] here, or from `object_lookup`.
 
 use crate::{
-    objects::authority::Authority,
-    s3::{buckets::Bucket, call::Call, refusal::Result},
+    objects::cluster_access::ClusterAccess,
+    s3::{bucket_lookup::S3Bucket, call::S3Call, error::Result},
 };
-use client::{ObjectName, Tags, Which};
+use client::{Condition, ObjectName, Tags, Which};
+use http::header::{IF_MATCH, IF_NONE_MATCH};
 use s3::{
     Code,
-    access::{Context, Facts, Request, acl, decide},
+    access::{AccessRequest, ConditionContext, ObjectFacts, acl, decide},
 };
 
 /// Headers of a PUT, each with the action that it needs besides `s3:PutObject`.
@@ -18,112 +19,148 @@ const NEEDED_FOR_HEADERS: [(&str, &str); 4] = [
     ("x-amz-object-lock-legal-hold", "s3:PutObjectLegalHold"),
 ];
 
-impl Call {
-    /// The circumstances that policies ask about.
-    pub fn context(&self) -> Context<'_> {
-        Context {
+impl S3Call {
+    /// The request context for policy conditions.
+    pub fn context(&self) -> ConditionContext<'_> {
+        ConditionContext {
             caller: &self.caller,
             operation: self.route.operation,
             headers: &self.headers,
             query: &self.query,
-            source: Some(self.front.remote),
+            source: Some(self.info.remote),
             secure: self.is_secure(),
             now: self.now(),
         }
     }
 
-    /// The request for an action, to be completed with values from the body.
-    pub fn asking<'a>(
+    /// The access request for an action. The caller can add values from the body.
+    pub fn access_request<'a>(
         &'a self,
-        bucket: &'a Bucket,
+        bucket: &'a S3Bucket,
         action: &'static str,
         key: Option<&'a ObjectName>,
-        facts: Option<Facts<'a>>,
-    ) -> Request<'a> {
-        // A `versionId` counts only for the key of the path, and not where a new version is stored.
-        let is_named = self.route.key.is_some() && self.action() != "s3:PutObject";
-        let which = if is_named { self.which().unwrap_or_default() } else { Which::Current };
-        let request = Request::new(self.context(), action, bucket.account(), Some(bucket.name()));
-        Request { key, which, facts: facts.unwrap_or_default(), ..request }
+        facts: Option<ObjectFacts<'a>>,
+    ) -> AccessRequest<'a> {
+        // A `versionId` applies only to the key in the path, and not when a new version is stored.
+        let uses_version = self.route.key.is_some() && self.action() != "s3:PutObject";
+        let which = if uses_version { self.which().unwrap_or_default() } else { Which::Current };
+        let request =
+            AccessRequest::new(self.context(), action, bucket.account(), Some(bucket.name()));
+        AccessRequest { key, which, facts: facts.unwrap_or_default(), ..request }
     }
 
-    /// The store, if the caller may do as requested.
-    pub fn permit_request(&self, bucket: &Bucket, request: &Request<'_>) -> Result<Authority> {
-        Ok(Authority::decide(&self.gateway, request, &bucket.settings)?)
-    }
-
-    /// The store, if the caller may do an action.
-    pub fn permit(
+    /// Authorizes `request`, and returns access to the cluster.
+    pub fn authorize_request(
         &self,
-        bucket: &Bucket,
+        bucket: &S3Bucket,
+        request: &AccessRequest<'_>,
+    ) -> Result<ClusterAccess> {
+        Ok(ClusterAccess::authorize_s3(&self.gateway, request, &bucket.settings)?)
+    }
+
+    /// Authorizes an action, and returns access to the cluster.
+    pub fn authorize(
+        &self,
+        bucket: &S3Bucket,
         action: &'static str,
         key: Option<&ObjectName>,
-        facts: Option<Facts<'_>>,
-    ) -> Result<Authority> {
-        self.permit_request(bucket, &self.asking(bucket, action, key, facts))
+        facts: Option<ObjectFacts<'_>>,
+    ) -> Result<ClusterAccess> {
+        self.authorize_request(bucket, &self.access_request(bucket, action, key, facts))
     }
 
-    /// Refuses a further action that the caller may not do.
-    pub fn allow(
+    /// Authorizes an additional action.
+    pub fn require(
         &self,
-        bucket: &Bucket,
+        bucket: &S3Bucket,
         action: &'static str,
         key: Option<&ObjectName>,
-        facts: Option<Facts<'_>>,
+        facts: Option<ObjectFacts<'_>>,
     ) -> Result<()> {
-        Ok(decide(&self.asking(bucket, action, key, facts), &bucket.settings)?)
+        Ok(decide(&self.access_request(bucket, action, key, facts), &bucket.settings)?)
     }
 
     /// Whether the caller may do an action.
-    pub fn may(
+    pub fn is_allowed(
         &self,
-        bucket: &Bucket,
+        bucket: &S3Bucket,
         action: &'static str,
         key: Option<&ObjectName>,
-        facts: Option<Facts<'_>>,
+        facts: Option<ObjectFacts<'_>>,
     ) -> bool {
-        self.allow(bucket, action, key, facts).is_ok()
+        self.require(bucket, action, key, facts).is_ok()
     }
 
-    /// The store, if the caller may store an object with all that the headers set.
-    pub fn permit_put(&self, bucket: &Bucket, key: &ObjectName) -> Result<Authority> {
-        let authority = self.permit(bucket, "s3:PutObject", Some(key), None)?;
+    /// Authorizes a PUT and everything that its headers set, and returns access to the cluster.
+    pub fn authorize_put(&self, bucket: &S3Bucket, key: &ObjectName) -> Result<ClusterAccess> {
+        let access = self.authorize(bucket, "s3:PutObject", Some(key), None)?;
         let owner = self.new_owner(bucket);
-        let new = Some(self.new_object(bucket));
+        let new_object_facts = Some(self.new_object(bucket));
         for (header, action) in NEEDED_FOR_HEADERS {
             if self.headers.get(header).is_some_and(|value| !value.is_empty()) {
-                self.allow(bucket, action, Some(key), new)?;
+                self.require(bucket, action, Some(key), new_object_facts)?;
             }
         }
-        // Many clients send `private` with every object.
+        // Many clients send a canned ACL such as `private` with every object, so only a grant to others needs this
+        // right.
         let grants = acl::from_headers(&self.headers, owner, bucket.account())?;
-        if grants.is_some_and(|grants| acl::reaches_beyond(&grants, &[owner, bucket.account()])) {
-            self.allow(bucket, "s3:PutObjectAcl", Some(key), new)?;
+        if grants.is_some_and(|grants| acl::grants_others(&grants, &[owner, bucket.account()])) {
+            self.require(bucket, "s3:PutObjectAcl", Some(key), new_object_facts)?;
         }
-        if self.headers.contains_key(http::header::IF_MATCH) {
-            self.allow(bucket, "s3:GetObject", Some(key), None)?;
-        }
-        Ok(authority)
+        self.authorize_write_conditions(bucket, key)?;
+        Ok(access)
     }
 
-    /// Refuses tags from the source of a copy that the caller could not have set by a header.
-    pub fn allow_copied_tags(&self, bucket: &Bucket, tags: &Tags) -> Result<()> {
-        for action in ["s3:PutObject", "s3:PutObjectTagging"] {
-            let request =
-                self.asking(bucket, action, Some(self.key()?), Some(self.new_object(bucket)));
-            decide(&Request { tags: Some(tags), ..request }, &bucket.settings)?;
+    /// Rejects a write that compares the ETag, unless the caller may read the object.
+    pub fn authorize_write_conditions(&self, bucket: &S3Bucket, key: &ObjectName) -> Result<()> {
+        let excludes_etag =
+            self.headers.get(IF_NONE_MATCH).is_some_and(|value| !value.is_empty() && value != "*");
+        if self.headers.contains_key(IF_MATCH) || excludes_etag {
+            self.require(bucket, "s3:GetObject", Some(key), None)?;
         }
         Ok(())
     }
 
-    fn new_object<'a>(&'a self, bucket: &'a Bucket) -> Facts<'a> {
-        Facts { owner: Some(self.new_owner(bucket)), is_new: true, ..Facts::default() }
+    /// Authorizes a delete, and returns access to the cluster. A condition that compares the object with a value
+    /// reveals that value, so it needs read permission.
+    pub fn authorize_delete(
+        &self,
+        bucket: &S3Bucket,
+        request: AccessRequest<'_>,
+        conditions: &[Condition],
+    ) -> Result<ClusterAccess> {
+        let access = self.authorize_request(bucket, &request)?;
+        if !conditions
+            .iter()
+            .all(|condition| matches!(condition, Condition::Present | Condition::Absent))
+        {
+            decide(&AccessRequest { action: "s3:GetObject", ..request }, &bucket.settings)?;
+        }
+        Ok(access)
     }
 
-    /// Refuses a bucket of another account than a header names.
-    pub fn expect_owner(&self, bucket: &Bucket, header: &str) -> Result<()> {
+    /// Rejects tags from a copy's source that the caller could not have set by a header.
+    pub fn authorize_copied_tags(&self, bucket: &S3Bucket, tags: &Tags) -> Result<()> {
+        for action in ["s3:PutObject", "s3:PutObjectTagging"] {
+            let request = self.access_request(
+                bucket,
+                action,
+                Some(self.key()?),
+                Some(self.new_object(bucket)),
+            );
+            decide(&AccessRequest { tags: Some(tags), ..request }, &bucket.settings)?;
+        }
+        Ok(())
+    }
+
+    fn new_object<'a>(&'a self, bucket: &'a S3Bucket) -> ObjectFacts<'a> {
+        ObjectFacts { owner: Some(self.new_owner(bucket)), is_new: true, ..ObjectFacts::default() }
+    }
+
+    /// Rejects the request if `header` expects another bucket owner.
+    pub fn expect_owner(&self, bucket: &S3Bucket, header: &str) -> Result<()> {
         if self.header(header)?.is_some_and(|expected| expected != bucket.account().as_str()) {
-            let message = format!("Access Denied: the bucket's account is not that of {header}.");
+            let message = format!("Access Denied: the bucket's owner does not match {header}.");
             return Err(Code::AccessDenied.because(message).into());
         }
         Ok(())

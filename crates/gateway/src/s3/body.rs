@@ -1,138 +1,129 @@
-//! The body of a request: a content flows on while it is verified, a document is read whole.
+//! Request bodies. Object data is verified while it streams; other bodies, such as XML, are buffered.
 
 use crate::{
-    http::{ahead::read_ahead, body::Payload},
-    objects::gateway::Gateway,
-    s3::refusal::{Refusal, Result},
+    http::{body::RequestPayload, read_ahead::read_ahead},
+    objects::{
+        gateway::Gateway,
+        shared::reservation::{PARSE_FACTOR, UNRESERVED_BYTES},
+    },
+    s3::error::{Result, S3Error},
 };
 use bytes::Bytes;
 use client::ChecksumAlgorithm;
 use futures::{StreamExt, TryStreamExt, stream::BoxStream};
 use http::{HeaderMap, header};
 use md5::{Digest, Md5};
-pub use s3::body::Sums;
+pub use s3::body::BodyChecksums;
 use s3::{
     Code,
-    body::{Decoder, Ended},
+    body::{BodyDecoder, FinishedBody},
     operation::Operation,
-    signature::Framing,
+    signature::BodyFraming,
 };
-use std::{ops::Deref, sync::Arc, time::Duration};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use std::time::Duration;
+use tokio::sync::oneshot;
 
-/// From this size on, one task computes the SHA-256 of a signed content while another encodes it.
-const OVERLAPPED_BYTES: u64 = 2 << 20;
+/// From this size on, one task computes the SHA-256 of signed data while another encodes it.
+const READ_AHEAD_FROM_BYTES: u64 = 2 << 20;
 
-/// A document up to this size takes nothing of the gateway's budget, so that large ones never hold it
-/// up. It is smaller than the buffer of its connection.
-const SMALL_DOCUMENT_BYTES: usize = 64 * 1024;
+/// Timeout for reading a buffered body, so that a slow client cannot hold its memory.
+const BUFFER_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// A slow sender keeps its share of the budget no longer than this.
-const DOCUMENT_TIME: Duration = Duration::from_secs(120);
-
-/// Bytes as they come.
+/// A stream of body bytes.
 pub type Frames = BoxStream<'static, s3::Result<Bytes>>;
 
 /// The body of a request. It can be read once.
-pub struct Body {
-    payload: Payload,
-    framing: Framing,
-    budget: Arc<Semaphore>,
+pub struct S3RequestBody {
+    payload: RequestPayload,
+    framing: BodyFraming,
+    gateway: Gateway,
 }
 
-/// A content on its way in.
-pub struct Incoming {
-    /// Its announced length.
+/// Incoming object data.
+pub struct IncomingData {
+    /// The declared length.
     pub length: Option<u64>,
-    /// Its decoded bytes. They are not verified until `check` says so.
+    /// The decoded bytes. They are unverified until `check` succeeds.
     pub frames: Frames,
-    /// The verdict, once `frames` has ended.
-    pub check: Check,
+    /// The verification result, available once `frames` has ended.
+    pub check: PendingVerification,
 }
 
-/// The verdict on a content.
-pub struct Check(oneshot::Receiver<Ended>);
+/// The pending verification result of a body.
+pub struct PendingVerification(oneshot::Receiver<FinishedBody>);
 
-/// A verified document, with its share of the budget.
-#[derive(Default)]
-pub struct Document {
-    bytes: Vec<u8>,
-    share: Option<OwnedSemaphorePermit>,
-}
-
-impl Body {
-    /// The body of a request whose head has announced this framing.
-    pub fn new(gateway: &Gateway, payload: Payload, framing: Framing) -> Self {
-        Self { payload, framing, budget: gateway.outsider_budget.clone() }
+impl S3RequestBody {
+    /// Wraps a request's body with the framing that its headers declare.
+    pub fn new(gateway: &Gateway, payload: RequestPayload, framing: BodyFraming) -> Self {
+        Self { payload, framing, gateway: gateway.clone() }
     }
 
-    /// Moves the body from the outsiders' budget to that for callers of the bucket's account.
-    pub fn trust(&mut self, gateway: &Gateway) {
-        self.budget = gateway.document_budget.clone();
-    }
-
-    /// The bytes as they are sent, neither decoded nor verified.
+    /// The raw bytes, neither decoded nor verified.
     pub fn raw(&mut self) -> Frames {
-        self.payload.frames().map_err(|error| Refusal::from(error).0).boxed()
+        self.payload.frames().map_err(|error| S3Error::from(error).0).boxed()
     }
 
-    /// The body as a content of at most `most` bytes. The checksum to `keep` is by default the
-    /// client's. Nothing is read, and no `100 Continue` sent, until the frames are asked for.
+    /// Streams the body as object data of at most `max` bytes. `stored_algorithm` is the algorithm of the checksum to
+    /// store, by default the client's. Nothing is read, and no `100 Continue` sent, until the frames are polled.
     pub fn stream(
         &mut self,
         headers: &HeaderMap,
-        most: u64,
-        keep: Option<ChecksumAlgorithm>,
-    ) -> Result<Incoming> {
+        max: u64,
+        stored_algorithm: Option<ChecksumAlgorithm>,
+    ) -> Result<IncomingData> {
         if !headers.contains_key(header::CONTENT_LENGTH)
             && !headers.contains_key(header::TRANSFER_ENCODING)
         {
             let message = "You must provide the Content-Length HTTP header.";
             return Err(Code::MissingContentLength.because(message).into());
         }
-        let decoder = Decoder::of_content(self.framing.clone(), headers, 0..=most, keep)?;
-        let mut incoming = Incoming::new(self.raw(), decoder);
-        let signed =
-            matches!(self.framing, Framing::Hashed(_) | Framing::Chunks { chain: Some(_), .. });
-        if signed && incoming.length.is_some_and(|length| length >= OVERLAPPED_BYTES) {
+        let decoder =
+            BodyDecoder::for_object(self.framing.clone(), headers, 0..=max, stored_algorithm)?;
+        let mut incoming = IncomingData::new(self.raw(), decoder);
+        let signed = matches!(
+            self.framing,
+            BodyFraming::Hashed(_) | BodyFraming::Chunks { chain: Some(_), .. }
+        );
+        if signed && incoming.length.is_some_and(|length| length >= READ_AHEAD_FROM_BYTES) {
             incoming.frames = read_ahead(incoming.frames);
         }
         Ok(incoming)
     }
 
-    /// The whole body of an operation, verified. A large one waits for room in the budget.
-    pub async fn collect(&mut self, headers: &HeaderMap, operation: Operation) -> Result<Document> {
-        let decoder = Decoder::of_document(self.framing.clone(), headers, operation)?;
-        let Incoming { length, frames, check } = Incoming::new(self.raw(), decoder);
-        let most = u32::try_from(length.unwrap_or(operation.most_bytes())).unwrap_or(u32::MAX);
-        let late = |_| Code::RequestTimeout.because("The body was not read in time. Try again.");
-        let read = Document::read(frames, most, &self.budget);
-        let document = tokio::time::timeout(DOCUMENT_TIME, read).await.map_err(late)??;
-        check.ended()?.finish(|| Md5::digest(&*document).into())?;
+    /// Buffers and verifies the body of an operation. A large body reserves memory.
+    pub async fn collect(&mut self, headers: &HeaderMap, operation: Operation) -> Result<Vec<u8>> {
+        let decoder = BodyDecoder::for_xml_or_json(self.framing.clone(), headers, operation)?;
+        let IncomingData { length, frames, check } = IncomingData::new(self.raw(), decoder);
+        let max = length.unwrap_or(operation.max_body_bytes());
+        let timed_out =
+            |_| Code::RequestTimeout.because("Timed out reading the request body. Try again.");
+        let read = buffer_body(&self.gateway, frames, max);
+        let document = tokio::time::timeout(BUFFER_TIMEOUT, read).await.map_err(timed_out)??;
+        check.into_finished_body()?.finish(|| Md5::digest(&document).into())?;
         Ok(document)
     }
 }
 
-impl Incoming {
-    /// The content that `decoder` makes of `raw`.
-    pub fn new(raw: Frames, decoder: Decoder) -> Self {
+impl IncomingData {
+    /// Decodes `raw` with `decoder`.
+    pub fn new(raw: Frames, decoder: BodyDecoder) -> Self {
         let length = decoder.length();
         let (verdict, check) = oneshot::channel();
-        let decoding = Box::new(Decoding { raw, input: Bytes::new(), decoder, verdict });
-        let frames = futures::stream::try_unfold(decoding, Decoding::step).fuse().boxed();
-        Self { length, frames, check: Check(check) }
+        let decoding = Box::new(DecodingStream { raw, input: Bytes::new(), decoder, verdict });
+        let frames = futures::stream::try_unfold(decoding, DecodingStream::step).fuse().boxed();
+        Self { length, frames, check: PendingVerification(check) }
     }
 }
 
-struct Decoding {
+struct DecodingStream {
     raw: Frames,
     /// The rest of the latest frame.
     input: Bytes,
-    decoder: Decoder,
-    verdict: oneshot::Sender<Ended>,
+    decoder: BodyDecoder,
+    verdict: oneshot::Sender<FinishedBody>,
 }
 
-impl Decoding {
+impl DecodingStream {
     async fn step(mut self: Box<Self>) -> s3::Result<Option<(Bytes, Box<Self>)>> {
         loop {
             if let Some(data) = self.decoder.decode(&mut self.input)? {
@@ -141,61 +132,35 @@ impl Decoding {
             let Some(input) = self.raw.try_next().await? else { break };
             self.input = input;
         }
-        // Without a receiver nothing is stored.
+        // If the receiver is gone, nothing is stored anyway.
         let _ = self.verdict.send(self.decoder.end()?);
         Ok(None)
     }
 }
 
-impl Check {
-    /// The checksums of the content, if it has ended and, with this MD5, is all that was announced.
-    pub fn finish(self, md5: [u8; 16]) -> s3::Result<Sums> {
-        self.ended()?.finish(|| md5)
+impl PendingVerification {
+    /// Returns the checksums if the body is complete and, given this MD5, matches the request's headers.
+    pub fn finish(self, md5: [u8; 16]) -> s3::Result<BodyChecksums> {
+        self.into_finished_body()?.finish(|| md5)
     }
 
-    fn ended(mut self) -> s3::Result<Ended> {
-        self.0.try_recv().map_err(|_| Code::IncompleteBody.because("The body has not ended."))
+    fn into_finished_body(mut self) -> s3::Result<FinishedBody> {
+        self.0
+            .try_recv()
+            .map_err(|_| Code::IncompleteBody.because("The request body is incomplete."))
     }
 }
 
-impl Document {
-    /// Takes the share for `most` bytes at once: readers that each held a part could wait for ever.
-    async fn read(mut frames: Frames, most: u32, budget: &Arc<Semaphore>) -> s3::Result<Self> {
-        let mut document = Self::default();
-        while let Some(data) = frames.try_next().await? {
-            if document.share.is_none() && document.len() + data.len() > SMALL_DOCUMENT_BYTES {
-                document.share = budget.clone().acquire_many_owned(most).await.ok();
-                document.bytes.reserve_exact(most as usize - document.bytes.len());
-            }
-            document.bytes.extend_from_slice(&data);
+/// Buffers a body of at most `max` bytes. Memory is reserved in one step: readers that each held a partial reservation
+/// could deadlock.
+async fn buffer_body(gateway: &Gateway, mut frames: Frames, max: u64) -> Result<Vec<u8>> {
+    let (mut document, mut is_reserved) = (Vec::new(), false);
+    while let Some(data) = frames.try_next().await? {
+        if !is_reserved && (document.len() + data.len()) as u64 > UNRESERVED_BYTES {
+            gateway.reserve(None, max.saturating_mul(PARSE_FACTOR)).await?;
+            is_reserved = true;
         }
-        Ok(document)
+        document.extend_from_slice(&data);
     }
-}
-
-impl Deref for Document {
-    type Target = [u8];
-    fn deref(&self) -> &[u8] {
-        &self.bytes
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use futures::FutureExt;
-
-    #[test]
-    fn only_large_documents_wait_for_the_budget() {
-        let budget = Arc::new(Semaphore::new(100_000));
-        let read = |bytes: u32| {
-            let frames = futures::stream::iter([Ok(Bytes::from(vec![0; bytes as usize]))]);
-            Document::read(frames.boxed(), bytes, &budget).now_or_never()
-        };
-        let first = read(100_000).unwrap();
-        assert!(read(70_000).is_none());
-        assert!(read(60_000).is_some());
-        drop(first);
-        assert!(read(70_000).is_some());
-    }
+    Ok(document)
 }

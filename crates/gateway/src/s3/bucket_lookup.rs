@@ -1,72 +1,84 @@
-//! Finding the bucket that a name stands for.
+//! Resolves bucket names.
 
 use crate::{
-    objects::{gateway::Gateway, place::Place},
-    s3::refusal::{Refusal, Result},
+    objects::{address::VersionAddress, gateway::Gateway},
+    s3::error::{Result, S3Error},
 };
 use client::{AccountName, Container, ContainerName, ObjectName, Which};
-use s3::{access::Caller, settings::Settings};
+use s3::{access::S3Caller, settings::BucketSettings};
 use std::sync::Arc;
 
-/// A container with its documents, as they were seconds ago.
+/// A container with its S3 configuration, possibly cached for a few seconds.
 #[derive(Clone)]
-pub struct Bucket {
+pub struct S3Bucket {
     /// The container.
     pub container: Arc<Container>,
-    /// Its documents.
-    pub settings: Arc<Settings>,
+    /// The parsed bucket configuration.
+    pub settings: Arc<BucketSettings>,
 }
 
-impl Bucket {
-    /// The account that owns it.
+impl S3Bucket {
+    /// The owning account.
     pub fn account(&self) -> &AccountName {
         &self.container.account
     }
 
-    /// Its name.
+    /// The bucket's name.
     pub fn name(&self) -> &ContainerName {
         &self.container.name
     }
 
-    /// The place of one of its objects.
-    pub fn place<'a>(&'a self, object: &'a ObjectName, which: Which) -> Place<'a> {
-        Place { account: self.account(), container: self.name(), object, which }
+    /// The address of an object in the bucket.
+    pub fn address<'a>(&'a self, object: &'a ObjectName, which: Which) -> VersionAddress<'a> {
+        VersionAddress { account: self.account(), container: self.name(), object, which }
     }
 }
 
-/// The bucket of a name. The caller's own container comes before the claim: otherwise a stranger
-/// could claim a name that is in use through Swift, and get the next upload.
+/// Resolves a bucket name. The caller's own container wins over the name reservation: otherwise another
+/// account could reserve a name that is in use through Swift, and receive the next upload.
 pub async fn find(
     gateway: &Gateway,
-    caller: &Caller,
+    caller: &S3Caller,
     name: &ContainerName,
-) -> Result<Option<Bucket>> {
-    let mut found = None;
+) -> Result<Option<S3Bucket>> {
+    let mut resolved = None;
     if let Some(account) = caller.account() {
-        found = gateway.container(account, name).await?;
+        resolved = gateway.container(account, name).await?;
     }
-    if found.is_none() {
-        found = gateway.claimed(name).await?;
+    if resolved.is_none() {
+        resolved = gateway.bucket_by_name(name).await?;
     }
-    let Some(container) = found else { return Ok(None) };
-    of(gateway, container).await.map(Some)
+    let Some(container) = resolved else { return Ok(None) };
+    with_settings(gateway, container).await.map(Some)
 }
 
-/// The same, of a bucket that must exist.
-pub async fn existing(gateway: &Gateway, caller: &Caller, name: &ContainerName) -> Result<Bucket> {
-    find(gateway, caller, name).await?.ok_or_else(|| missing(name))
+/// Like `find`, but fails if the bucket does not exist.
+pub async fn require(
+    gateway: &Gateway,
+    caller: &S3Caller,
+    name: &ContainerName,
+) -> Result<S3Bucket> {
+    find(gateway, caller, name).await?.ok_or_else(|| no_such_bucket(name))
 }
 
-/// A bucket as it is now, with the changes through other gateways.
-pub async fn now(gateway: &Gateway, account: &AccountName, name: &ContainerName) -> Result<Bucket> {
-    of(gateway, gateway.container_now(account, name).await?.ok_or_else(|| missing(name))?).await
+/// Reads a bucket bypassing the cache, to see changes made through other gateways.
+pub async fn uncached(
+    gateway: &Gateway,
+    account: &AccountName,
+    name: &ContainerName,
+) -> Result<S3Bucket> {
+    with_settings(
+        gateway,
+        gateway.container_uncached(account, name).await?.ok_or_else(|| no_such_bucket(name))?,
+    )
+    .await
 }
 
-/// A container as a bucket.
-pub async fn of(gateway: &Gateway, container: Arc<Container>) -> Result<Bucket> {
-    Ok(Bucket { settings: gateway.settings(&container).await?, container })
+/// Loads a container's bucket configuration.
+pub async fn with_settings(gateway: &Gateway, container: Arc<Container>) -> Result<S3Bucket> {
+    Ok(S3Bucket { settings: gateway.settings(&container).await?, container })
 }
 
-fn missing(name: &ContainerName) -> Refusal {
-    Refusal::no_bucket().0.detail("BucketName", name).into()
+fn no_such_bucket(name: &ContainerName) -> S3Error {
+    S3Error::no_bucket().0.detail("BucketName", name).into()
 }

@@ -1,80 +1,80 @@
-//! One request to S3's API, once its route is known and its signature is verified.
+//! An S3 request, after routing and authentication.
 
 use crate::{
-    http::{front::Front, headers},
+    http::{headers, request_info::RequestInfo},
     objects::gateway::Gateway,
-    s3::{body::Body, refusal::Result},
+    s3::{body::S3RequestBody, error::Result},
 };
 use client::{ContainerName, ObjectName, Which};
 use http::{HeaderMap, Method, Uri};
-use s3::{Code, access::Caller, query::Query, route::Route};
+use s3::{Code, access::S3Caller, query::Query, route::S3Route};
 
-/// A request.
-pub struct Call {
+/// A routed and authenticated request.
+pub struct S3Call {
     /// The gateway.
     pub gateway: Gateway,
-    /// Its id, and where it comes from.
-    pub front: Front,
-    /// Its method.
+    /// The request's ID, client address and base URL.
+    pub info: RequestInfo,
+    /// The method.
     pub method: Method,
-    /// Its path and query, as they were sent.
+    /// The path and query, as sent.
     pub uri: Uri,
-    /// Its headers, with the parameters of a link that count as headers.
+    /// The headers, including the parameters of a presigned URL that count as headers.
     pub headers: HeaderMap,
-    /// Its parameters.
+    /// The query parameters.
     pub query: Query,
     /// Operation, bucket and key.
-    pub route: Route,
+    pub route: S3Route,
     /// The signer.
-    pub caller: Caller,
-    /// Its body.
-    pub body: Body,
+    pub caller: S3Caller,
+    /// The body.
+    pub body: S3RequestBody,
 }
 
-impl Call {
+impl S3Call {
     /// The key of an operation on an object.
     pub fn key(&self) -> Result<&ObjectName> {
-        let missing = || Code::InvalidRequest.because("The operation needs the key of an object.");
-        Ok(self.route.key.as_ref().ok_or_else(missing)?)
+        let no_key = || Code::InvalidRequest.because("The operation requires an object key.");
+        Ok(self.route.key.as_ref().ok_or_else(no_key)?)
     }
 
-    /// The revision that `versionId` names.
+    /// The version that `versionId` selects.
     pub fn which(&self) -> Result<Which> {
         Ok(s3::version::parse(self.query.get("versionId"))?)
     }
 
-    /// The action of the operation in policies.
+    /// The operation's policy action.
     pub fn action(&self) -> &'static str {
         self.route.operation.action(self.query.has("versionId"))
     }
 
     /// The text of a header.
     pub fn header(&self, name: &str) -> Result<Option<&str>> {
-        let odd = |_| Code::InvalidArgument.because(format!("The header {name} is not UTF-8."));
-        Ok(headers::text(&self.headers, name).map_err(odd)?)
+        let invalid = |_| Code::InvalidArgument.because(format!("The header {name} is not UTF-8."));
+        Ok(headers::text(&self.headers, name).map_err(invalid)?)
     }
 
-    /// Seconds since 1970, now.
+    /// The current time in seconds since 1970.
     pub fn now(&self) -> u64 {
-        self.gateway.seams.now_seconds()
+        self.gateway.env.now_seconds()
     }
 
-    /// Whether the client came by TLS, here or at a proxy that the public URL names.
+    /// Whether the client used TLS, to this gateway or to the proxy at the public URL.
     pub fn is_secure(&self) -> bool {
-        self.front.base.starts_with("https:")
+        self.info.base_url.starts_with("https:")
     }
 
-    /// The URL of the call's bucket. A public URL is that of the service, whichever host was asked.
+    /// The bucket's URL. With a public URL it is path-style, whichever host the client used.
     pub fn bucket_url(&self, bucket: &ContainerName) -> String {
         match self.route.virtual_host && self.gateway.config.s3.public_url.is_none() {
-            true => self.front.base.clone(),
-            false => format!("{}/{bucket}", self.front.base),
+            true => self.info.base_url.clone(),
+            false => format!("{}/{bucket}", self.info.base_url),
         }
     }
 
     /// The body as a verified XML document.
-    pub async fn xml(&mut self) -> Result<s3::xml::Element> {
+    pub async fn read_xml(&mut self) -> Result<s3::xml::XmlElement> {
         let bytes = self.body.collect(&self.headers, self.route.operation).await?;
-        Ok(s3::xml::Element::parse(&bytes)?)
+        Ok(s3::xml::XmlElement::parse(&bytes)?)
     }
 }

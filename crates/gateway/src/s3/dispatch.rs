@@ -1,8 +1,8 @@
-//! The handler of each operation on a bucket that exists. Each has the caller's rights checked itself.
+//! Selects the handler for an operation on an existing bucket. Each handler does its own authorization.
 
 use crate::s3::{
-    bucket, buckets::Bucket, call::Call, cors, listing, object, object_acl, refusal::Outcome,
-    upload,
+    bucket, bucket_lookup::S3Bucket, call::S3Call, cors, error::S3Result, listing, multipart,
+    object, object_acl,
 };
 use futures::{
     FutureExt,
@@ -11,15 +11,15 @@ use futures::{
 use s3::{Code, operation::Operation::*};
 
 /// The handler of a call.
-pub fn handler<'a>(call: &'a mut Call, bucket: &'a Bucket) -> BoxFuture<'a, Outcome> {
+pub fn handler<'a>(call: &'a mut S3Call, bucket: &'a S3Bucket) -> BoxFuture<'a, S3Result> {
     match call.route.operation {
         DeleteBucket => bucket::delete::delete(call, bucket).boxed(),
         HeadBucket => bucket::head::head(call, bucket).boxed(),
         GetSetting(setting) => bucket::settings::get(call, bucket, setting).boxed(),
         PutSetting(setting) => bucket::settings::put(call, bucket, setting).boxed(),
         DeleteSetting(setting) => bucket::settings::delete(call, bucket, setting).boxed(),
-        ListObjects => listing::objects::by_marker(call, bucket).boxed(),
-        ListObjectsV2 => listing::objects::by_token(call, bucket).boxed(),
+        ListObjects => listing::objects::list_v1(call, bucket).boxed(),
+        ListObjectsV2 => listing::objects::list_v2(call, bucket).boxed(),
         ListObjectVersions => listing::versions::list(call, bucket).boxed(),
         GetObject | HeadObject => object::get::get(call, bucket).boxed(),
         GetObjectAttributes => object::attributes::attributes(call, bucket).boxed(),
@@ -36,16 +36,17 @@ pub fn handler<'a>(call: &'a mut Call, bucket: &'a Bucket) -> BoxFuture<'a, Outc
         PutObjectRetention => object::lock::put_retention(call, bucket).boxed(),
         GetObjectLegalHold => object::lock::get_hold(call, bucket).boxed(),
         PutObjectLegalHold => object::lock::put_hold(call, bucket).boxed(),
-        CreateMultipartUpload => upload::create::create(call, bucket).boxed(),
-        UploadPart => upload::part::put(call, bucket).boxed(),
-        UploadPartCopy => upload::part::copy(call, bucket).boxed(),
-        CompleteMultipartUpload => upload::complete::complete(call, bucket).boxed(),
-        AbortMultipartUpload => upload::abort::abort(call, bucket).boxed(),
-        ListParts => upload::parts::list(call, bucket).boxed(),
-        ListMultipartUploads => upload::uploads::list(call, bucket).boxed(),
+        CreateMultipartUpload => multipart::create::create(call, bucket).boxed(),
+        UploadPart => multipart::upload_part::put(call, bucket).boxed(),
+        UploadPartCopy => multipart::upload_part::copy(call, bucket).boxed(),
+        CompleteMultipartUpload => multipart::complete::complete(call, bucket).boxed(),
+        AbortMultipartUpload => multipart::abort::abort(call, bucket).boxed(),
+        ListParts => multipart::list_parts::list(call, bucket).boxed(),
+        ListMultipartUploads => multipart::list_uploads::list(call, bucket).boxed(),
         Preflight => ready(cors::preflight(call, bucket)).boxed(),
         ListBuckets | CreateBucket => {
-            let error = Code::InternalError.because("The operation is not one on a bucket.");
+            let error =
+                Code::InternalError.because("The operation does not apply to an existing bucket.");
             ready(Err(error.into())).boxed()
         }
     }

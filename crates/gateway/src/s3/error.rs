@@ -1,24 +1,36 @@
-//! The one table from failures of the store to S3's refusals.
+//! Maps the errors of the client library and of object operations to S3 errors.
 
 use crate::{
     http::body::BodyError,
-    objects::{error, level::NotReady},
+    objects::{error, shared::level::NotReadyError},
 };
-use client::{Error, ErrorKind};
-use http::Response;
-use s3::{Code, xml::Writer};
+use client::{Error, ErrorKind, Subject};
+use http::{HeaderMap, Response};
+use s3::{
+    Code,
+    xml::{XmlWriter, lossy},
+};
 
-/// A refusal in S3's words. Every failure in the gateway converts into one.
+/// The precondition headers of writes and deletes.
+const CONDITIONS: [&str; 5] = [
+    "If-Match",
+    "If-None-Match",
+    "x-amz-if-match-initiated-time",
+    "x-amz-if-match-last-modified-time",
+    "x-amz-if-match-size",
+];
+
+/// An S3 error. Every failure in the gateway converts into one.
 #[derive(Debug, Clone)]
-pub struct Refusal(pub s3::Error);
+pub struct S3Error(pub s3::Error);
 
-/// The outcome of a step of a handler.
-pub type Result<T, E = Refusal> = std::result::Result<T, E>;
+/// A result with an S3 error.
+pub type Result<T, E = S3Error> = std::result::Result<T, E>;
 
-/// The outcome of a handler.
-pub type Outcome = Result<Response<transport::Body>>;
+/// The result of a handler.
+pub type S3Result = Result<Response<transport::Body>>;
 
-impl Refusal {
+impl S3Error {
     /// There is no such bucket.
     pub fn no_bucket() -> Self {
         Self(Code::NoSuchBucket.because("The specified bucket does not exist."))
@@ -41,33 +53,51 @@ impl Refusal {
         Self(Code::PreconditionFailed.because(text))
     }
 
-    /// The body of the answer.
-    pub fn document(&self, request_id: &str) -> String {
-        // Messages quote requests, and parsers refuse most control characters even as references.
-        let plain = |text: &str| text.replace(|c: char| c.is_control() && c != '\n', "\u{fffd}");
-        let mut xml = Writer::bare("Error");
-        xml.text("Code", self.0.code.name()).text("Message", plain(&self.0.message));
+    /// The condition in this header does not hold.
+    pub fn precondition_of(header: &str) -> Self {
+        Self(Self::precondition().0.detail("Condition", header))
+    }
+
+    /// Adds the header of the failed precondition to the error, if the request has only one.
+    pub fn with_failed_condition(self, request: &HeaderMap) -> Self {
+        if self.0.code != Code::PreconditionFailed || !self.0.details.is_empty() {
+            return self;
+        }
+        let mut sent = CONDITIONS.into_iter().filter(|name| request.contains_key(*name));
+        match (sent.next(), sent.next()) {
+            (Some(header), None) => Self::precondition_of(header),
+            _ => self,
+        }
+    }
+
+    /// The XML body of the error response.
+    pub fn to_xml(&self, request_id: &str) -> String {
+        // Messages quote the request and clients print them, so control characters are replaced.
+        let printable =
+            |text: &str| lossy(text).replace(|c: char| c.is_control() && c != '\n', "\u{fffd}");
+        let mut xml = XmlWriter::bare("Error");
+        xml.text("Code", self.0.code.name()).text("Message", printable(&self.0.message));
         for (element, text) in &self.0.details {
-            xml.text(element, plain(text));
+            xml.text(element, printable(text));
         }
         xml.text("RequestId", request_id);
         xml.finish()
     }
 }
 
-impl From<s3::Error> for Refusal {
+impl From<s3::Error> for S3Error {
     fn from(error: s3::Error) -> Self {
         Self(error)
     }
 }
 
-impl From<NotReady> for Refusal {
-    fn from(why: NotReady) -> Self {
-        Self(Code::ServiceUnavailable.because(why.to_string()))
+impl From<NotReadyError> for S3Error {
+    fn from(cause: NotReadyError) -> Self {
+        Self(Code::ServiceUnavailable.because(cause.to_string()))
     }
 }
 
-impl From<BodyError> for Refusal {
+impl From<BodyError> for S3Error {
     fn from(error: BodyError) -> Self {
         let code = match error {
             BodyError::Timeout => Code::RequestTimeout,
@@ -78,56 +108,65 @@ impl From<BodyError> for Refusal {
     }
 }
 
-impl From<error::Error> for Refusal {
+impl From<error::Error> for S3Error {
     fn from(error: error::Error) -> Self {
         use error::Error::*;
         Self(match error {
-            Store(error) => return Self::from(&*error),
-            Absent => return Self::no_key(),
-            ExpiresOtherwise => return Self::precondition(),
+            Client(error) => return Self::from(&*error),
+            NotFound => return Self::no_key(),
+            ExpiryMismatch => return Self::precondition(),
             Target(_, error) => return Self::from(*error),
-            Deleted(id) => Code::MethodNotAllowed
+            DeleteMarker(id) => Code::MethodNotAllowed
                 .because("The specified version is a delete marker.")
                 .header("x-amz-delete-marker", true)
                 .header("x-amz-version-id", s3::version::text(id)),
             Unauthenticated(_) | Denied => Code::AccessDenied.because("Access Denied"),
-            Busy => Code::OperationAborted.because("Others change the object too. Try again."),
-            // Clients do not learn which segment: they may have no right to know of it.
-            Segment(_, error) | Segments(_, error) => match Self::from(*error).0 {
+            Busy => Code::OperationAborted
+                .because("The object is being changed concurrently. Try again."),
+            SlowDown => Code::SlowDown
+                .because("Please reduce your request rate: too many transfers are under way."),
+            // The segment is not disclosed: the client may have no right to know that it exists.
+            Segment(_, error) | SegmentListing(_, error) => match Self::from(*error).0 {
                 inner if inner.code.status().is_server_error() => inner,
                 inner if inner.code == Code::AccessDenied => inner,
-                _ => Code::InvalidObjectState
-                    .because("The object is a large object of Swift that lacks a segment."),
+                _ => Code::InvalidObjectState.because(
+                    "The object is a Swift large object, and one of its segments is missing \
+                     or has changed.",
+                ),
             },
-            Changed | Unreadable(_) | TooDeep | TooManyLinks(_) | OtherTarget { .. } => {
+            Changed | Unreadable(_) | TooDeep | TooManyLinks(_) | TargetMismatch { .. } => {
                 Code::InvalidObjectState.because(format!("The object cannot be read: {error}."))
             }
-            NeedsKey => Code::InvalidRequest
-                .because("The object is encrypted with a customer's key. Send that key."),
-            Interrupted | WrongSeal => Code::InternalError.because(error.to_string()),
+            NeedsKey => Code::InvalidRequest.because(
+                "The object is encrypted with a customer-provided key (SSE-C). Send that \
+                 key.",
+            ),
+            Interrupted | WrongMasterKey => Code::InternalError.because(error.to_string()),
             QuotaExceeded => Code::QuotaExceeded.because("The upload exceeds a quota."),
             NoArchive => Code::InvalidBucketState
-                .because("The container that Swift names for older versions does not exist."),
+                .because("The bucket's Swift archive for older versions does not exist."),
         })
     }
 }
 
-impl From<Error> for Refusal {
+impl From<Error> for S3Error {
     fn from(error: Error) -> Self {
         Self::from(&error)
     }
 }
 
-impl From<&Error> for Refusal {
+impl From<&Error> for S3Error {
     fn from(error: &Error) -> Self {
-        if let Some(behind) = error::behind(error) {
-            return Self::from(behind.clone());
+        if let Some(cause) = error::gateway_cause(error) {
+            return Self::from(cause.clone());
         }
         let code = match error {
-            Error::Source(source) => match source.get_ref().and_then(|it| it.downcast_ref()) {
-                Some(refusal) => return Self(s3::Error::clone(refusal)),
-                None => Code::IncompleteBody,
-            },
+            Error::Source(source) => {
+                match source.get_ref().and_then(|inner| inner.downcast_ref()) {
+                    Some(failure) => return Self(s3::Error::clone(failure)),
+                    None => Code::IncompleteBody,
+                }
+            }
             Error::NoSuchAccount(_) | Error::NoSuchContainer(_) => return Self::no_bucket(),
             Error::NoSuchObject(_) => return Self::no_key(),
             Error::NoSuchUpload(_) => return Self::no_upload(),
@@ -142,33 +181,58 @@ impl From<&Error> for Refusal {
                 ErrorKind::Drained => Code::InvalidObjectState,
                 ErrorKind::AlreadyExists | ErrorKind::Precondition => return Self::precondition(),
                 ErrorKind::Conflict => Code::OperationAborted,
-                ErrorKind::Exhausted => return exhausted(error),
+                ErrorKind::Exhausted => return capacity_error(error),
                 ErrorKind::Unavailable
                 | ErrorKind::Indeterminate
                 | ErrorKind::Corrupt
-                | ErrorKind::Internal => return failed(error),
+                | ErrorKind::Internal => return server_error(error),
             },
         };
         Self(code.because(error.to_string()))
     }
 }
 
-/// Not 503: SDKs would send the body again.
-fn exhausted(error: &Error) -> Refusal {
-    tracing::warn!(%error, "a request found no room");
-    let text = "A quota or the space of the store is used up. Delete objects, or ask the operator.";
-    Refusal(Code::QuotaExceeded.because(text))
+/// Maps a capacity or quota error. Not to 503: SDKs would send the body again.
+fn capacity_error(error: &Error) -> S3Error {
+    tracing::warn!(%error, "a request was rejected for lack of space or quota");
+    S3Error(match error {
+        Error::Exhausted(cause)
+            if !matches!(cause.subject, Subject::Chunk | Subject::Volume | Subject::Node) =>
+        {
+            Code::QuotaExceeded.because(
+                "The request exceeds a quota or a limit. The gateway's log has the details.",
+            )
+        }
+        _ => Code::InsufficientCapacity.because(
+            "The store is full. Delete objects, or ask the operator: see `cairn cluster status`.",
+        ),
+    })
 }
 
-/// The words of such errors are for the log alone: they name addresses.
-fn failed(error: &Error) -> Refusal {
+/// Maps a server-side failure. Its message is only logged, because it contains addresses.
+fn server_error(error: &Error) -> S3Error {
     tracing::warn!(%error, "a request failed");
-    Refusal(match error.kind() {
+    S3Error(match error.kind() {
         ErrorKind::Indeterminate => Code::ServiceUnavailable
-            .because("It is not known whether this was done. Look before you try again."),
+            .because("It is not known whether the request was applied. Check before you retry."),
         ErrorKind::Unavailable => {
-            Code::ServiceUnavailable.because("The store cannot do this now. Try again.")
+            Code::ServiceUnavailable.because("The store is temporarily unavailable. Try again.")
         }
-        _ => Code::InternalError.because("The store failed. The gateway's log has the cause."),
+        _ => Code::InternalError.because("Internal error. The gateway's log has the cause."),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn full_store_is_not_reported_as_a_quota() {
+        let status = |subject| {
+            let error = Error::Exhausted(model::Error::new(ErrorKind::Exhausted, subject, "no"));
+            S3Error::from(error).0.code.status().as_u16()
+        };
+        let subjects = [Subject::Volume, Subject::Node, Subject::Container];
+        assert_eq!(subjects.map(status), [507, 507, 403]);
+    }
 }

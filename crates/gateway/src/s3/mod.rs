@@ -1,31 +1,34 @@
-//! The handlers of S3's API. The crate `s3` has the protocol's pure functions.
+//! The handlers of the S3 API. The crate `s3` has the protocol's pure functions.
 //!
-//! - `serve` leads a request from `authenticate` by `buckets` to the handler that `dispatch` names.
-//! - `call` is the request, `body` its verified bytes, `reply` and `refusal` its answer.
-//! - `permit` and `locate` check the caller's rights, and only then give access to the store.
-//! - `bucket`, `object`, `object_acl`, `upload` and `listing` are the operations.
-//! - `cors`, `form` and `site` serve browsers.
+//! - `serve` passes a request through `authenticate`, `bucket_lookup` and `rate_limit` to the handler that `dispatch`
+//!   selects.
+//! - `call` is the request and `body` its verified bytes; `response` and `error` build responses.
+//! - `authorize`, `object_lookup` and `target_rights` authorize the caller, and only then give access to the cluster.
+//! - `bucket`, `object`, `object_acl`, `multipart` and `listing` are the operations; `grants` has the ACLs they set.
+//! - `cors`, `form` and `website` serve browsers.
+//! - `health` serves health checks.
 //! - `jobs` applies lifecycle rules and delivers notifications.
 
 mod authenticate;
+mod authorize;
 mod body;
 mod bucket;
-mod buckets;
+mod bucket_lookup;
 mod call;
 mod cors;
 mod dispatch;
+mod error;
 mod form;
 mod grants;
+mod health;
 pub mod jobs;
 mod listing;
-mod locate;
-mod named;
+mod multipart;
 mod object;
 mod object_acl;
-mod permit;
+mod object_lookup;
 mod rate_limit;
-mod refusal;
-mod reply;
+mod response;
 pub mod serve;
-pub mod site;
-mod upload;
+mod target_rights;
+pub mod website;

@@ -1,21 +1,25 @@
-//! Answers, and the values that S3 shows of an object in listings and headers alike.
+//! Response builders, and object attributes that listings and headers share.
 
-use crate::{http::headers, objects::entry, s3::refusal::Refusal};
+use crate::{http::headers, objects::attributes::entry, s3::error::S3Error};
 use client::{ClusterMap, Container, ObjectEntry, PolicyName, VersionId};
 use http::{HeaderMap, HeaderValue, Response, StatusCode, header};
+use s3::xml::XmlWriter;
 use transport::{Body, full_body};
 
 /// The storage class that stands for a bucket's own policy.
 pub const STANDARD: &str = "STANDARD";
 
-/// An answer without a body.
+/// Maximum length of an error message in a header. Proxies limit response headers to a few KiB.
+const MAX_ERROR_BYTES: usize = 512;
+
+/// A response without a body.
 pub fn empty(status: StatusCode) -> Response<Body> {
     let mut response = Response::new(full_body(""));
     *response.status_mut() = status;
     response
 }
 
-/// An answer of 200 with a document.
+/// A 200 response with an XML body.
 pub fn xml(document: String) -> Response<Body> {
     let mut response = Response::new(full_body(document));
     let kind = HeaderValue::from_static("application/xml");
@@ -23,39 +27,63 @@ pub fn xml(document: String) -> Response<Body> {
     response
 }
 
-/// An answer with more headers.
-pub fn with(mut response: Response<Body>, mut headers: HeaderMap) -> Response<Body> {
+/// Adds headers to a response.
+pub fn with_headers(mut response: Response<Body>, mut headers: HeaderMap) -> Response<Body> {
     std::mem::swap(response.headers_mut(), &mut headers);
     response.headers_mut().extend(headers);
     response
 }
 
-/// The answer to a request that is refused.
-pub fn refused(refusal: &Refusal, request_id: &str) -> Response<Body> {
-    let mut response = xml(refusal.document(request_id));
-    *response.status_mut() = refusal.0.code.status();
-    for (name, text) in &refusal.0.headers {
+/// An error response.
+pub fn from_error(error: &S3Error, request_id: &str) -> Response<Body> {
+    let mut response = xml(error.to_xml(request_id));
+    *response.status_mut() = error.0.code.status();
+    for (name, text) in &error.0.headers {
         headers::set(response.headers_mut(), name, text);
     }
     response
 }
 
-/// Tells the id of a version, unless it is the null version.
+/// The error response to an STS or IAM call, in the format that their clients parse.
+pub fn sts_not_implemented(request_id: &str) -> Response<Body> {
+    let error = s3::Error::not_implemented(
+        "the STS and IAM APIs: create access keys with `cairn key create`",
+    );
+    let mut document = XmlWriter::bare("ErrorResponse");
+    document.element("Error", |xml| {
+        xml.text("Type", "Sender").text("Code", error.code.name()).text("Message", &error.message);
+    });
+    document.text("RequestId", request_id);
+    let mut response = xml(document.finish());
+    *response.status_mut() = error.code.status();
+    response
+}
+
+/// Repeats an error in the headers that MinIO's clients read if a response has no body. Without them, `mc alias set`
+/// takes the 403 that a wrong secret key causes to mean a valid key with few permissions.
+pub fn set_error(headers: &mut HeaderMap, error: &S3Error) {
+    let printable = |c: char| if c.is_ascii_graphic() { c } else { ' ' };
+    let message: String = error.0.message.chars().take(MAX_ERROR_BYTES).map(printable).collect();
+    headers::set(headers, "x-minio-error-code", error.0.code.name());
+    headers::set(headers, "x-minio-error-desc", message.trim());
+}
+
+/// Sets a version ID header, except for the null version.
 pub fn set_version(headers: &mut HeaderMap, name: &str, id: Option<VersionId>) {
     if let Some(id @ VersionId::Number(_)) = id {
         headers::set(headers, name, &s3::version::text(id));
     }
 }
 
-/// The entity tag of a version, without quotes. One that is no MD5 of the content has a dash, so that
-/// no client takes it for one: `-0`, unless the object was made of parts.
+/// A version's ETag, without quotes. An ETag that is not the data's MD5 has a dash, so that no client
+/// mistakes it for one: `-0`, unless the object came from a multipart upload.
 pub fn etag(entry: &ObjectEntry) -> String {
     match (&entry.notes.etag, entry::md5(entry), entry.hash) {
-        (Some(noted), ..) if noted.contains('-') => noted.clone(),
-        (Some(noted), ..) => format!("{noted}-0"),
+        (Some(stored_etag), ..) if stored_etag.contains('-') => stored_etag.clone(),
+        (Some(stored_etag), ..) => format!("{stored_etag}-0"),
         (None, Some(md5), _) => md5,
         (None, None, Some(hash)) => format!("{hash}-0"),
-        // After an append nobody knows a hash. The tag must still change with the content.
+        // No hash is known after an append. The ETag must still change with the data.
         (None, None, None) => format!("{}{:x}-0", entry.content, entry.modified),
     }
 }
@@ -63,7 +91,8 @@ pub fn etag(entry: &ObjectEntry) -> String {
 /// The storage class of a version or an upload that is written with `policy`.
 pub fn storage_class<'a>(policy: &'a PolicyName, bucket: &Container, map: &ClusterMap) -> &'a str {
     let standard = bucket.policy.as_ref().unwrap_or(&map.default_policy);
-    let for_small = || map.choose_policy(Some(standard), None, Some(0));
-    let is_standard = policy == standard || for_small().is_ok_and(|small| small.name == *policy);
+    let small_object_policy = || map.choose_policy(Some(standard), None, Some(0));
+    let is_standard =
+        policy == standard || small_object_policy().is_ok_and(|small| small.name == *policy);
     if is_standard { STANDARD } else { policy.as_str() }
 }

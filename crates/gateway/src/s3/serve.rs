@@ -1,65 +1,95 @@
-//! One request from its head to its answer: route, signature, bucket, handler.
+//! Serves one request: routing, authentication, bucket lookup, handler.
 
 use crate::{
-    http::{access_log::Details, body::Payload, front::Front, headers, linger::RequestBody},
-    objects::gateway::Gateway,
+    http::{
+        access_log::LogDetails, body::RequestPayload, headers, linger::RequestBody,
+        request_info::RequestInfo,
+    },
+    objects::{gateway::Gateway, shared::reservation::LISTING_BYTES},
     s3::{
         authenticate::authenticate,
-        body::Body,
+        body::S3RequestBody,
         bucket,
-        buckets::{self, Bucket},
-        call::Call,
-        cors, dispatch, form, rate_limit,
-        refusal::{Outcome, Result},
-        reply,
+        bucket_lookup::{self, S3Bucket},
+        call::S3Call,
+        cors, dispatch,
+        error::{Result, S3Error, S3Result},
+        form, health, rate_limit, response,
     },
 };
-use http::{HeaderMap, Request, Response, header};
+use http::{HeaderMap, Method, Request, Response, header};
 use s3::{
-    Code, access::Caller, operation::Operation, query::Query, route::route, signature::Framing,
+    Code,
+    access::S3Caller,
+    operation::Operation,
+    query::Query,
+    route::{OtherApi, bucket_of_localhost, route, without_port},
+    signature::BodyFraming,
 };
 
-/// Facts about a request that count for its answer even if it is refused.
+/// Facts about a request that its response needs even on an error.
 #[derive(Default)]
-struct Known {
-    details: Details,
-    caller: Caller,
-    bucket: Option<Bucket>,
+struct RequestState {
+    details: LogDetails,
+    caller: S3Caller,
+    bucket: Option<S3Bucket>,
 }
 
-/// Answers a request to S3's API.
-pub async fn answer(
+/// Handles an S3 request.
+pub async fn handle(
     gateway: &Gateway,
-    front: &Front,
+    info: &RequestInfo,
     request: Request<RequestBody>,
 ) -> Response<transport::Body> {
     let from_browser = request.headers().contains_key(header::ORIGIN);
-    let asked = if from_browser { request.headers().clone() } else { HeaderMap::new() };
+    let request_headers = if from_browser { request.headers().clone() } else { HeaderMap::new() };
     let method = request.method().clone();
-    let closes = misses_continue(&request);
-    let mut known = Known::default();
-    let outcome = match open(gateway, front, request, &mut known.details).await {
-        Ok(mut call) => {
-            let outcome = run(&mut call, &mut known.bucket).await;
-            known.caller = call.caller;
-            outcome
+    let must_close = expects_unsent_continue(&request);
+    let mut state = RequestState::default();
+    let domains = &gateway.config.s3.domains;
+    let other_api = OtherApi::of(&method, request.uri(), request.headers(), domains);
+    let outcome = match other_api {
+        Some(OtherApi::Health(probe)) => {
+            state.details.operation = Some("Health");
+            Box::pin(health::handle(gateway, probe)).await
         }
-        Err(refusal) => Err(refusal),
+        Some(OtherApi::Sts) => Ok(response::sts_not_implemented(&info.transaction_id)),
+        Some(OtherApi::Unsupported(api)) => Err(s3::Error::not_implemented(api).into()),
+        _ => match route_and_authenticate(gateway, info, request, &mut state.details).await {
+            Ok(mut call) => {
+                let outcome = run(&mut call, &mut state.bucket).await;
+                state.caller = call.caller;
+                outcome.map_err(|error| error.with_failed_condition(&call.headers))
+            }
+            Err(error) => Err(error),
+        },
     };
-    let Known { mut details, caller, mut bucket } = known;
-    let mut response = outcome.unwrap_or_else(|refusal| {
-        details.error = Some(refusal.0.code.name());
-        reply::refused(&refusal, &front.transaction)
+    let outcome = outcome.map_err(|error| match other_api {
+        Some(OtherApi::UnsupportedOrObject(api))
+            if state.bucket.is_none() && error.0.code.status().is_client_error() =>
+        {
+            s3::Error::not_implemented(api).into()
+        }
+        _ => error,
     });
-    // A page may read the refusal of an expired link too.
+    let RequestState { mut details, caller, mut bucket } = state;
+    let mut response = outcome.unwrap_or_else(|error| {
+        details.error = Some(error.0.code.name());
+        let mut response = response::from_error(&error, &info.transaction_id);
+        if method == Method::HEAD {
+            response::set_error(response.headers_mut(), &error);
+        }
+        response
+    });
+    // CORS applies to early errors too, such as an expired presigned URL.
     if let (true, None, Some(name)) = (from_browser, &bucket, &details.bucket) {
-        bucket = Box::pin(buckets::find(gateway, &caller, name)).await.ok().flatten();
+        bucket = Box::pin(bucket_lookup::find(gateway, &caller, name)).await.ok().flatten();
     }
     if let Some(bucket) = &bucket {
-        cors::decorate(bucket, &method, &asked, response.headers_mut());
+        cors::add_headers(bucket, &method, &request_headers, response.headers_mut());
     }
-    headers::set(response.headers_mut(), "x-amz-request-id", &front.transaction);
-    if closes {
+    headers::set(response.headers_mut(), "x-amz-request-id", &info.transaction_id);
+    if must_close {
         headers::set(response.headers_mut(), "connection", "close");
     }
     details.key = caller.key().cloned();
@@ -69,18 +99,18 @@ pub async fn answer(
 }
 
 /// Whether the client expects `100 Continue` for an empty body, where hyper sends none. The botocore
-/// of `aws` 2.9 then misreads the next upload's answer on that connection, so it must be closed.
-fn misses_continue(request: &Request<RequestBody>) -> bool {
+/// of `aws` 2.9 then misreads the next upload's response on that connection, so it must be closed.
+fn expects_unsent_continue(request: &Request<RequestBody>) -> bool {
     request.headers().contains_key(header::EXPECT) && http_body::Body::is_end_stream(request.body())
 }
 
 /// Finds the operation and verifies the signature.
-async fn open(
+async fn route_and_authenticate(
     gateway: &Gateway,
-    front: &Front,
+    info: &RequestInfo,
     request: Request<RequestBody>,
-    details: &mut Details,
-) -> Result<Call> {
+    details: &mut LogDetails,
+) -> Result<S3Call> {
     gateway.check_s3_level().await?;
     let (mut parts, body) = request.into_parts();
     let query = Query::parse(parts.uri.query().unwrap_or_default())?;
@@ -89,43 +119,75 @@ async fn open(
     let route = route(&parts.method, host, parts.uri.path(), &query, &parts.headers, domains)?;
     (details.operation, details.bucket) = (Some(route.operation.name()), route.bucket.clone());
     let (caller, framing) = match route.operation {
-        // Its URL may be a link that is signed for another method.
-        Operation::Preflight => (Caller::Anonymous, Framing::default()),
+        // The URL may be presigned for another method.
+        Operation::Preflight => (S3Caller::Anonymous, BodyFraming::default()),
         _ => authenticate(gateway, &mut parts, &query, &route).await?,
     };
-    Ok(Call {
+    s3::route::check_headers(route.operation, &parts.headers)?;
+    Ok(S3Call {
         gateway: gateway.clone(),
-        front: front.clone(),
+        info: info.clone(),
         method: parts.method,
         uri: parts.uri,
         headers: parts.headers,
         query,
         route,
         caller,
-        body: Body::new(gateway, Payload::new(body, gateway.config.idle_timeout), framing),
+        body: S3RequestBody::new(
+            gateway,
+            RequestPayload::new(body, gateway.config.idle_timeout),
+            framing,
+        ),
     })
 }
 
 /// Looks the bucket up, and runs the handler.
-async fn run(call: &mut Call, found: &mut Option<Bucket>) -> Outcome {
+async fn run(call: &mut S3Call, resolved_bucket: &mut Option<S3Bucket>) -> S3Result {
     let Some(name) = call.route.bucket.clone() else {
         if call.route.operation == Operation::Preflight {
-            return Err(Code::AccessForbidden.because("Only buckets have rules for CORS.").into());
+            return Err(Code::AccessForbidden
+                .because("CORS is only supported for buckets.")
+                .into());
         }
         return Box::pin(bucket::list::list(call)).await;
     };
     if call.route.operation == Operation::CreateBucket {
-        rate_limit::wait_in_account(call).await?;
+        rate_limit::throttle_in_account(call).await?;
         return Box::pin(bucket::create::create(call, &name)).await;
     }
     if call.route.operation == Operation::PostObject {
         return Box::pin(form::post(call)).await;
     }
-    let bucket = found.insert(buckets::existing(&call.gateway, &call.caller, &name).await?);
+    let bucket = bucket_lookup::require(&call.gateway, &call.caller, &name).await;
+    let bucket = resolved_bucket.insert(bucket.map_err(|error| with_host_advice(call, error))?);
     call.expect_owner(bucket, "x-amz-expected-bucket-owner")?;
-    rate_limit::wait(call, bucket).await?;
-    if call.caller.account_in(bucket.account()) == Some(bucket.account()) {
-        call.body.trust(&call.gateway);
+    rate_limit::throttle(call, bucket).await?;
+    if is_listing(call.route.operation) {
+        call.gateway.reserve(Some(bucket.account()), LISTING_BYTES).await?;
     }
     dispatch::handler(call, bucket).await
+}
+
+/// Adds advice to a NoSuchBucket error: a host below `localhost` may be meant as the gateway's own name, not as that of
+/// a bucket.
+fn with_host_advice(call: &S3Call, S3Error(mut error): S3Error) -> S3Error {
+    let host = without_port(call.header("host").ok().flatten().unwrap_or_default());
+    if error.code == Code::NoSuchBucket
+        && let Some(bucket) = bucket_of_localhost(host, &call.gateway.config.s3.domains)
+    {
+        error.message = format!(
+            "The bucket {bucket}, taken from the Host header, does not exist. If that host \
+             is the gateway's own name, start the gateway with --s3-domain {host}."
+        )
+        .into();
+    }
+    S3Error(error)
+}
+
+fn is_listing(operation: Operation) -> bool {
+    use Operation::*;
+    matches!(
+        operation,
+        ListObjects | ListObjectsV2 | ListObjectVersions | ListParts | ListMultipartUploads
+    )
 }

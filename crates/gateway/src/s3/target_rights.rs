@@ -1,29 +1,29 @@
-//! The rights to objects that Swift's links and manifests name. Each is decided as if the caller had
-//! asked for it.
+//! Authorizes access to the targets of Swift symlinks and manifests, as if the caller had requested each
+//! directly.
 
 use crate::{
     objects::{
+        address::VersionAddress,
         error::Error,
         gateway::Gateway,
-        place::Place,
-        rights::{Action, Privileges, Rights},
+        rights::{CallerPrivileges, CallerRights, RequestedAction},
     },
-    s3::call::Call,
+    s3::call::S3Call,
 };
 use client::{AccountName, ContainerName, Object};
 use futures::{FutureExt, future::BoxFuture};
 use http::HeaderMap;
 use s3::{
-    access::{Caller, Context, Request, decide},
+    access::{AccessRequest, ConditionContext, S3Caller, decide},
     operation::Operation,
     query::Query,
 };
 use std::net::IpAddr;
 
-/// A copy of a call's context: segments are opened while the answer flows.
-pub struct Named {
+/// An owned copy of a request's context: segments are opened while the response streams.
+pub struct TargetRights {
     gateway: Gateway,
-    caller: Caller,
+    caller: S3Caller,
     operation: Operation,
     headers: HeaderMap,
     query: Query,
@@ -32,9 +32,10 @@ pub struct Named {
     now: u64,
 }
 
-impl Named {
-    pub fn of(call: &Call) -> Self {
-        let Context { caller, operation, headers, query, source, secure, now } = call.context();
+impl TargetRights {
+    pub fn of(call: &S3Call) -> Self {
+        let ConditionContext { caller, operation, headers, query, source, secure, now } =
+            call.context();
         let (caller, headers, query) = (caller.clone(), headers.clone(), query.clone());
         Self {
             gateway: call.gateway.clone(),
@@ -48,18 +49,22 @@ impl Named {
         }
     }
 
-    fn asking<'a>(
+    fn access_request<'a>(
         &'a self,
         action: &'static str,
         account: &'a AccountName,
         container: &'a ContainerName,
-    ) -> Request<'a> {
+    ) -> AccessRequest<'a> {
         let Self { ref caller, operation, ref headers, ref query, source, secure, now, .. } = *self;
-        let context = Context { caller, operation, headers, query, source, secure, now };
-        Request::new(context, action, account, Some(container))
+        let context = ConditionContext { caller, operation, headers, query, source, secure, now };
+        AccessRequest::new(context, action, account, Some(container))
     }
 
-    async fn allow(&self, container: &ContainerName, request: Request<'_>) -> Result<(), Error> {
+    async fn allow(
+        &self,
+        container: &ContainerName,
+        request: AccessRequest<'_>,
+    ) -> Result<(), Error> {
         let settings = match self.gateway.container(request.account, container).await? {
             Some(container) => self.gateway.settings(&container).await?,
             None => Default::default(),
@@ -68,23 +73,27 @@ impl Named {
     }
 }
 
-impl Rights for Named {
+impl CallerRights for TargetRights {
     /// S3 has no rights to a container as a whole: the two checks below decide.
-    fn permit<'a>(&'a self, _: Action<'a>) -> BoxFuture<'a, Result<Privileges, Error>> {
-        async { Ok(Privileges { owner: false, exceeds_quotas: false }) }.boxed()
+    fn permit<'a>(
+        &'a self,
+        _: RequestedAction<'a>,
+    ) -> BoxFuture<'a, Result<CallerPrivileges, Error>> {
+        async { Ok(CallerPrivileges { is_owner: false, is_quota_exempt: false }) }.boxed()
     }
 
     fn permit_object<'a>(
         &'a self,
-        place: Place<'a>,
-        found: Option<&'a Object>,
+        address: VersionAddress<'a>,
+        target: Option<&'a Object>,
     ) -> BoxFuture<'a, Result<(), Error>> {
-        let Place { account, container, object, .. } = place;
-        let Some(found) = found else {
+        let VersionAddress { account, container, object, .. } = address;
+        let Some(target) = target else {
             return self.permit_prefix(account, container, object.as_str());
         };
-        let request = self.asking("s3:GetObject", account, container);
-        self.allow(container, Request { key: Some(object), facts: found.into(), ..request }).boxed()
+        let request = self.access_request("s3:GetObject", account, container);
+        self.allow(container, AccessRequest { key: Some(object), facts: target.into(), ..request })
+            .boxed()
     }
 
     fn permit_prefix<'a>(
@@ -93,7 +102,7 @@ impl Rights for Named {
         container: &'a ContainerName,
         prefix: &'a str,
     ) -> BoxFuture<'a, Result<(), Error>> {
-        let request = self.asking("s3:ListBucket", account, container);
-        self.allow(container, Request { prefix: Some(prefix), ..request }).boxed()
+        let request = self.access_request("s3:ListBucket", account, container);
+        self.allow(container, AccessRequest { prefix: Some(prefix), ..request }).boxed()
     }
 }

@@ -1,109 +1,111 @@
-//! CreateBucket. Name and container are in different partitions, so the name is claimed before the
-//! container is created, and again afterwards.
+//! CreateBucket. The name reservation and the container are in different partitions, so the name is reserved
+//! before the container is created, and again afterwards.
 
 use crate::{
     http::headers,
-    objects::{authority::Authority, gateway::Gateway},
+    objects::{cluster_access::ClusterAccess, gateway::Gateway},
     s3::{
-        buckets,
-        call::Call,
-        refusal::{Outcome, Result},
-        reply,
+        bucket_lookup,
+        call::S3Call,
+        error::{Result, S3Result},
+        response,
     },
 };
 use client::{AccountName, ContainerLock, ContainerName, Versioning};
 use http::StatusCode;
 use s3::{
     Code,
-    access::Request,
-    settings::{Document, Settings, creation::Creation},
+    access::AccessRequest,
+    settings::{BucketSettings, S3BucketConfig, creation::CreateBucketParams},
 };
 
-/// CreateBucket. The owner can repeat it.
-pub async fn create(call: &mut Call, name: &ContainerName) -> Outcome {
-    let unsigned =
-        || Code::AccessDenied.because("Access Denied: creating a bucket needs a signature.");
+/// CreateBucket. Idempotent for the bucket's owner.
+pub async fn create(call: &mut S3Call, name: &ContainerName) -> S3Result {
+    let unsigned = || {
+        Code::AccessDenied.because("Access Denied: creating a bucket requires a signed request.")
+    };
     let account = &call.caller.account().ok_or_else(unsigned)?.clone();
-    let permit = |call: &Call, action| {
-        let request = Request::new(call.context(), action, account, Some(name));
-        Authority::decide(&call.gateway, &request, &Settings::default())
+    let authorize = |call: &S3Call, action| {
+        let request = AccessRequest::new(call.context(), action, account, Some(name));
+        ClusterAccess::authorize_s3(&call.gateway, &request, &BucketSettings::default())
     };
-    let authority = permit(call, call.action())?;
+    let access = authorize(call, call.action())?;
     s3::route::check_bucket_name(name.as_str())?;
-    let wanted = {
+    let params = {
         let body = call.body.collect(&call.headers, call.route.operation).await?;
-        Creation::parse(&call.headers, &body, account, &call.gateway.config.s3.region)?
+        let config = &call.gateway.config.s3;
+        let region = config.enforces_region.then_some(config.region.as_str());
+        CreateBucketParams::parse(&call.headers, &body, account, region)?
     };
-    for action in wanted.actions() {
-        permit(call, action)?;
+    for action in params.actions() {
+        authorize(call, action)?;
     }
-    call.check_grantees(wanted.acl.as_deref().unwrap_or_default(), account).await?;
-    let outcome =
-        NewBucket { gateway: &call.gateway, authority, account, name }.create(&wanted).await;
-    call.gateway.forget_bucket(account, name);
-    outcome.map_err(|refusal| match refusal.0.code {
+    call.check_grantees(params.acl.as_deref().unwrap_or_default(), account).await?;
+    let outcome = NewBucket { gateway: &call.gateway, access, account, name }.create(&params).await;
+    call.gateway.invalidate_bucket(account, name);
+    outcome.map_err(|error| match error.0.code {
         Code::NoSuchBucket => {
-            Code::OperationAborted.because("The bucket was deleted meanwhile. Try again.")
+            Code::OperationAborted.because("The bucket was deleted concurrently. Try again.")
         }
-        _ => refusal.0,
+        _ => error.0,
     })?;
-    let mut response = reply::empty(StatusCode::OK);
+    let mut response = response::empty(StatusCode::OK);
     headers::set(response.headers_mut(), "location", &format!("/{name}"));
     Ok(response)
 }
 
 struct NewBucket<'a> {
     gateway: &'a Gateway,
-    authority: Authority,
+    access: ClusterAccess,
     account: &'a AccountName,
     name: &'a ContainerName,
 }
 
 impl NewBucket<'_> {
-    async fn create(&self, wanted: &Creation) -> Result<()> {
+    async fn create(&self, params: &CreateBucketParams) -> Result<()> {
         let Self { gateway, account, name, .. } = *self;
-        let documents = wanted.documents(account, gateway.config.s3.private_buckets)?;
-        self.claim().await?;
-        let create = self.authority.client().create_container(account, name);
-        let create = match wanted.lock {
+        let configs = params.configs(account, gateway.config.s3.private_buckets)?;
+        self.reserve_name().await?;
+        let create = self.access.client().create_container(account, name);
+        let create = match params.lock {
             true => create.lock(ContainerLock::default()),
             false => create.versioning(Versioning::Suspended),
         };
         if !create.await? {
-            self.claim().await?;
-            let bucket = buckets::now(gateway, account, name).await?;
-            return Ok(wanted.check_existing(&bucket.container, &bucket.settings)?);
+            self.reserve_name().await?;
+            let bucket = bucket_lookup::uncached(gateway, account, name).await?;
+            return Ok(params.check_existing(&bucket.container, &bucket.settings)?);
         }
-        let outcome = self.complete(&documents).await;
-        // Without its name or its documents it is not the bucket that was asked for. A plain one
-        // stays if only the second claim got no answer: another request may have confirmed it.
-        if let Err(refusal) = &outcome
-            && (refusal.0.code == Code::BucketAlreadyExists || !documents.is_empty())
-            && let Err(error) = self.authority.client().delete_container(account, name).await
+        let outcome = self.configure_and_confirm_name(&configs).await;
+        // Roll back a bucket that lacks its name or configuration. A bucket without configuration stays if only
+        // the second reservation got no response: another request may have confirmed it.
+        if let Err(failure) = &outcome
+            && (failure.0.code == Code::BucketAlreadyExists || !configs.is_empty())
+            && let Err(error) = self.access.client().delete_container(account, name).await
         {
-            tracing::warn!(%account, bucket = %name, %error, "a half-created bucket was not removed");
+            tracing::warn!(%account, bucket = %name, %error, "cannot remove a partially created bucket");
         }
         outcome
     }
 
-    async fn complete(&self, documents: &[Document]) -> Result<()> {
-        if !documents.is_empty() {
-            let client = self.authority.client();
+    async fn configure_and_confirm_name(&self, configs: &[S3BucketConfig]) -> Result<()> {
+        if !configs.is_empty() {
+            let client = self.access.client();
             let container = client.show_container(self.account, self.name).await?;
-            for document in documents {
+            for config in configs {
                 client
-                    .put_document(&container, document.kind(), document.stored(self.account)?)
+                    .put_document(&container, config.kind(), config.to_stored_form(self.account)?)
                     .await?;
             }
         }
-        self.claim().await
+        self.reserve_name().await
     }
 
-    async fn claim(&self) -> Result<()> {
-        if self.authority.claim(self.account, self.name).await? {
+    async fn reserve_name(&self) -> Result<()> {
+        if self.access.reserve_bucket_name(self.account, self.name).await? {
             return Ok(());
         }
-        let message = "Another account has a bucket of this name. Choose another name.";
+        let message = "Another account has a bucket with this name. Choose another name.";
         Err(Code::BucketAlreadyExists.because(message).detail("BucketName", self.name).into())
     }
 }

@@ -1,30 +1,37 @@
 //! DeleteBucket.
 
-use crate::s3::{buckets::Bucket, call::Call, refusal::Outcome, reply};
+use crate::s3::{bucket_lookup::S3Bucket, call::S3Call, error::S3Result, response};
 use client::Error;
 use http::StatusCode;
 use s3::Code;
 
-/// DeleteBucket. The claim is read first: a CreateBucket in between renews it, and so keeps it.
-pub async fn delete(call: &mut Call, bucket: &Bucket) -> Outcome {
-    let authority = call.permit(bucket, call.action(), None, None)?;
-    let (client, account, name) = (authority.client(), bucket.account(), bucket.name());
-    let claim = client.buckets().show(name).await?.filter(|claim| claim.account == *account);
-    let deleted = client.delete_container(account, name).await;
-    call.gateway.forget_bucket(account, name);
-    match deleted {
+/// DeleteBucket. The name reservation is read first: a concurrent CreateBucket renews it, and so keeps it.
+pub async fn delete(call: &mut S3Call, bucket: &S3Bucket) -> S3Result {
+    let access = call.authorize(bucket, call.action(), None, None)?;
+    let (client, account, name) = (access.client(), bucket.account(), bucket.name());
+    let reservation =
+        client.buckets().show(name).await?.filter(|reservation| reservation.account == *account);
+    let result = client.delete_container(account, name).await;
+    call.gateway.invalidate_bucket(account, name);
+    match result {
         Err(error @ Error::Conflict(_)) if !error.is_frozen() => {
+            let force = call.header("x-minio-force-delete")?;
+            if force.is_some_and(|text| text.eq_ignore_ascii_case("true")) {
+                let feature =
+                    "MinIO's forced deletion: empty the bucket first (mc rb --force does)";
+                return Err(s3::Error::not_implemented(feature).into());
+            }
             let message =
                 "The bucket is not empty. Delete its objects, versions and delete markers.";
             return Err(Code::BucketNotEmpty.because(message).detail("BucketName", name).into());
         }
-        deleted => deleted?,
+        result => result?,
     }
-    // A claim that stays behind can be replaced after a minute.
-    if let Some(claim) = claim
-        && let Err(error) = client.buckets().release(name, &claim).await
+    // A leftover reservation can be replaced after a minute.
+    if let Some(reservation) = reservation
+        && let Err(error) = client.buckets().release(name, &reservation).await
     {
-        tracing::info!(bucket = %name, %error, "the name of a deleted bucket was not released");
+        tracing::info!(bucket = %name, %error, "cannot release the name of a deleted bucket");
     }
-    Ok(reply::empty(StatusCode::NO_CONTENT))
+    Ok(response::empty(StatusCode::NO_CONTENT))
 }

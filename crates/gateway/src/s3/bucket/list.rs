@@ -1,36 +1,57 @@
 //! ListBuckets.
 
 use crate::{
-    objects::authority::Authority,
+    objects::{cluster_access::ClusterAccess, shared::reservation::LISTING_BYTES},
     s3::{
-        call::Call,
-        refusal::{Outcome, Result},
-        reply,
+        call::S3Call,
+        error::{Result, S3Result},
+        health, response,
     },
 };
 use client::{AccountName, ContainerEntry};
 use futures::TryStreamExt;
 use s3::{
-    Code, access::Request, listing, route::check_bucket_name, settings::Settings, time, xml::Writer,
+    Code,
+    access::AccessRequest,
+    listing,
+    query::Query,
+    route::{HealthProbe, check_bucket_name},
+    settings::BucketSettings,
+    time,
+    xml::XmlWriter,
 };
 
-/// Most buckets of one answer.
-const MOST: usize = 10_000;
+/// Maximum number of buckets per page.
+const MAX_PAGE_SIZE: usize = 10_000;
 
-/// ListBuckets. Anonymous callers have none.
-pub async fn list(call: &mut Call) -> Outcome {
-    let (limit, region) = (limit(call)?, &call.gateway.config.s3.region);
-    let mut xml = Writer::new("ListAllMyBucketsResult");
-    let mut found = Vec::new();
+/// Maximum number of buckets for a client that does not paginate. It would mistake a page for the full list.
+const MAX_UNPAGED: usize = 100_000;
+
+/// A list up to this length reserves no memory, like a small download.
+const UNRESERVED_BUCKETS: usize = 512;
+
+/// ListBuckets. Anonymous callers get an empty list.
+pub async fn list(call: &mut S3Call) -> S3Result {
+    let (page, region) = (page_size(&call.query)?, &call.gateway.config.s3.region);
+    let limit = page.unwrap_or(MAX_UNPAGED);
+    let mut xml = XmlWriter::new("ListAllMyBucketsResult");
+    let mut buckets = Vec::new();
     if let Some(account) = call.caller.account() {
         xml.account("Owner", account);
-        found = entries(call, account, limit + 1).await?;
+        buckets = entries(call, account, limit + 1).await?;
+    } else {
+        // Load balancers use this request as a health check.
+        health::check(&call.gateway, HealthProbe::Ready).await?;
     }
-    if call.query.get("bucket-region").is_some_and(|wanted| wanted != region) {
-        found.clear();
+    if call.query.get("bucket-region").is_some_and(|requested| requested != region) {
+        buckets.clear();
+    }
+    if page.is_none() && buckets.len() > limit {
+        let message = format!("The account has over {limit} buckets. List them with max-buckets.");
+        return Err(Code::InvalidRequest.because(message).into());
     }
     xml.element("Buckets", |xml| {
-        for entry in found.iter().take(limit) {
+        for entry in buckets.iter().take(limit) {
             let created = time::iso(time::seconds(entry.created.unwrap_or(entry.modified)));
             xml.element("Bucket", |xml| {
                 xml.text("Name", &entry.name)
@@ -39,32 +60,59 @@ pub async fn list(call: &mut Call) -> Outcome {
             });
         }
     });
-    let next = (found.len() > limit).then(|| listing::token(found[limit - 1].name.as_str()));
+    let next = (buckets.len() > limit).then(|| listing::token(buckets[limit - 1].name.as_str()));
     xml.optional("ContinuationToken", next).optional("Prefix", call.query.get("prefix"));
-    Ok(reply::xml(xml.finish()))
+    Ok(response::xml(xml.finish()))
 }
 
-fn limit(call: &Call) -> Result<usize> {
-    let limit = call.query.get("max-buckets").map_or(Some(MOST), |text| text.parse().ok());
-    let odd = || Code::InvalidArgument.because(format!("max-buckets must be from 1 to {MOST}."));
-    Ok(limit.filter(|limit| (1..=MOST).contains(limit)).ok_or_else(odd)?)
+/// The page size, if the client paginates.
+fn page_size(query: &Query) -> Result<Option<usize>> {
+    let Some(text) = query.get("max-buckets") else {
+        return Ok(query.has("continuation-token").then_some(MAX_PAGE_SIZE));
+    };
+    let invalid =
+        || Code::InvalidArgument.because(format!("max-buckets must be from 1 to {MAX_PAGE_SIZE}."));
+    Ok(Some(
+        text.parse().ok().filter(|size| (1..=MAX_PAGE_SIZE).contains(size)).ok_or_else(invalid)?,
+    ))
 }
 
-/// The containers whose names S3 allows.
-async fn entries(call: &Call, account: &AccountName, most: usize) -> Result<Vec<ContainerEntry>> {
-    let request = Request::new(call.context(), call.action(), account, None);
-    let authority = Authority::decide(&call.gateway, &request, &Settings::default())?;
-    let marker = call.query.get("continuation-token").map(listing::name_in).transpose()?;
-    let list = authority.client().list_containers(account).marker(marker.unwrap_or_default());
-    let mut all = list.prefix(call.query.get("prefix").unwrap_or_default()).entries();
-    let mut found = Vec::new();
-    while found.len() < most {
-        match all.try_next().await {
-            Ok(Some(entry)) if check_bucket_name(entry.name.as_str()).is_ok() => found.push(entry),
+/// The account's containers that have valid bucket names.
+async fn entries(call: &S3Call, account: &AccountName, max: usize) -> Result<Vec<ContainerEntry>> {
+    let request = AccessRequest::new(call.context(), call.action(), account, None);
+    let access = ClusterAccess::authorize_s3(&call.gateway, &request, &BucketSettings::default())?;
+    let marker = call.query.get("continuation-token").map(listing::parse_token).transpose()?;
+    let list = access.client().list_containers(account).marker(marker.unwrap_or_default());
+    let mut containers = list.prefix(call.query.get("prefix").unwrap_or_default()).entries();
+    let mut buckets = Vec::new();
+    while buckets.len() < max {
+        if buckets.len() >= UNRESERVED_BUCKETS && buckets.len().is_power_of_two() {
+            // Reserve enough memory to last until the list is twice as long.
+            let pages = (buckets.len() / UNRESERVED_BUCKETS) as u64;
+            call.gateway.reserve(Some(account), pages * LISTING_BYTES).await?;
+        }
+        match containers.try_next().await {
+            Ok(Some(entry)) if check_bucket_name(entry.name.as_str()).is_ok() => {
+                buckets.push(entry)
+            }
             Ok(Some(_)) => {}
             Ok(None) | Err(client::Error::NoSuchAccount(_)) => break,
             Err(error) => return Err(error.into()),
         }
     }
-    Ok(found)
+    Ok(buckets)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pagination_is_opt_in() {
+        let size = |query| page_size(&Query::parse(query).unwrap()).ok();
+        assert_eq!(size("prefix=a"), Some(None));
+        assert_eq!(size("max-buckets=7"), Some(Some(7)));
+        assert_eq!(size("continuation-token=YQ"), Some(Some(MAX_PAGE_SIZE)));
+        assert_eq!(size("max-buckets=10001"), None);
+    }
 }

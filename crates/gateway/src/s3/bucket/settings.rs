@@ -1,136 +1,152 @@
-//! GET, PUT and DELETE of the settings of a bucket. Each looks at the bucket as it is now, so a
-//! client reads its own change through any gateway.
+//! GET, PUT and DELETE of bucket settings. Each bypasses the cache, so a client reads its own change through
+//! any gateway.
 
 use crate::{
     http::headers,
-    objects::{authority::Authority, bucket::check_no_archive},
+    objects::{bucket::check_no_archive, cluster_access::ClusterAccess},
     s3::{
-        buckets::{self, Bucket},
-        call::Call,
+        bucket_lookup::{self, S3Bucket},
+        call::S3Call,
+        error::{Result, S3Result},
         jobs::webhook,
-        refusal::{Outcome, Result},
-        reply,
+        response,
     },
 };
 use client::DocumentKind;
-use http::StatusCode;
+use http::{Response, StatusCode};
 use s3::{
     Code,
-    operation::Setting,
-    settings::{Document, fixed, kind_of, lock, versioning},
-    xml::Writer,
+    operation::BucketSetting,
+    settings::{S3BucketConfig, kind_of, lock, unsupported, versioning},
+    xml::XmlWriter,
 };
+use transport::Body;
 
-async fn permitted(call: &Call, bucket: &Bucket) -> Result<(Authority, Bucket)> {
-    let bucket = buckets::now(&call.gateway, bucket.account(), bucket.name()).await?;
-    Ok((call.permit(&bucket, call.action(), None, None)?, bucket))
+async fn authorize(call: &S3Call, bucket: &S3Bucket) -> Result<(ClusterAccess, S3Bucket)> {
+    let bucket = bucket_lookup::uncached(&call.gateway, bucket.account(), bucket.name()).await?;
+    Ok((call.authorize(&bucket, call.action(), None, None)?, bucket))
 }
 
-/// The GET of a setting.
-pub async fn get(call: &mut Call, bucket: &Bucket, setting: Setting) -> Outcome {
-    let (_, Bucket { container, settings }) = permitted(call, bucket).await?;
-    let mut response = reply::xml(match (setting, kind_of(setting)) {
-        (_, Some(kind)) => settings.show(kind, &container.account)?,
-        (Setting::Versioning, _) => versioning::to_xml(container.versioning),
-        (Setting::ObjectLock, _) => lock::to_xml(container.lock)?,
-        (Setting::Location, _) => {
-            let mut xml = Writer::new("LocationConstraint");
+/// Handles the GET of a setting.
+pub async fn get(call: &mut S3Call, bucket: &S3Bucket, setting: BucketSetting) -> S3Result {
+    let (_, S3Bucket { container, settings }) = authorize(call, bucket).await?;
+    let mut response = response::xml(match (setting, kind_of(setting)) {
+        (_, Some(kind)) => settings.render(kind, &container.account)?,
+        (BucketSetting::Versioning, _) => versioning::to_xml(container.versioning),
+        (BucketSetting::ObjectLock, _) => lock::to_xml(container.lock)?,
+        (BucketSetting::Location, _) => {
+            let mut xml = XmlWriter::new("LocationConstraint");
             xml.content(&call.gateway.config.s3.region);
             xml.finish()
         }
-        (Setting::PolicyStatus, _) => {
-            let mut xml = Writer::new("PolicyStatus");
+        (BucketSetting::PolicyStatus, _) => {
+            let mut xml = XmlWriter::new("PolicyStatus");
             xml.text("IsPublic", settings.is_public());
             xml.finish()
         }
-        _ => fixed::get(setting, call.query.has("id"))?,
+        _ => unsupported::get(setting, call.query.has("id"))?,
     });
-    if setting == Setting::Policy {
+    if setting == BucketSetting::Policy {
         headers::set(response.headers_mut(), "content-type", "application/json");
     }
-    Ok(response)
+    Ok(with_transition_default(response, setting))
 }
 
-/// The PUT of a setting.
-pub async fn put(call: &mut Call, bucket: &Bucket, setting: Setting) -> Outcome {
-    let (authority, bucket) = &permitted(call, bucket).await?;
+/// AWS returns this default even for rules without transitions. Terraform's provider sends it with every lifecycle
+/// configuration, and compares it with the response.
+fn with_transition_default(mut response: Response<Body>, setting: BucketSetting) -> Response<Body> {
+    if setting == BucketSetting::Lifecycle {
+        let name = "x-amz-transition-default-minimum-object-size";
+        headers::set(response.headers_mut(), name, "all_storage_classes_128K");
+    }
+    response
+}
+
+/// Handles the PUT of a setting.
+pub async fn put(call: &mut S3Call, bucket: &S3Bucket, setting: BucketSetting) -> S3Result {
+    let (access, bucket) = &authorize(call, bucket).await?;
     let outcome = match (setting, kind_of(setting)) {
-        (_, Some(kind)) => put_document(call, authority, bucket, kind).await,
-        (Setting::Versioning, _) => put_versioning(call, authority, bucket).await,
-        (Setting::ObjectLock, _) => put_lock(call, authority, bucket).await,
-        (Setting::RequestPayment, _) => Ok(fixed::check_payer(&call.xml().await?)?),
-        _ => Err(fixed::lacking(setting).into()),
+        (_, Some(kind)) => put_config(call, access, bucket, kind).await,
+        (BucketSetting::Versioning, _) => put_versioning(call, access, bucket).await,
+        (BucketSetting::ObjectLock, _) => put_lock(call, access, bucket).await,
+        (BucketSetting::RequestPayment, _) => {
+            Ok(unsupported::check_payer(&call.read_xml().await?)?)
+        }
+        _ => Err(unsupported::not_implemented(setting).into()),
     };
-    call.gateway.forget_container(bucket.account(), bucket.name());
+    call.gateway.invalidate_container(bucket.account(), bucket.name());
     outcome?;
-    Ok(reply::empty(match setting {
-        Setting::Policy | Setting::Tags => StatusCode::NO_CONTENT,
-        _ => StatusCode::OK,
-    }))
+    let status =
+        if setting == BucketSetting::Policy { StatusCode::NO_CONTENT } else { StatusCode::OK };
+    Ok(with_transition_default(response::empty(status), setting))
 }
 
-/// The DELETE of a setting.
-pub async fn delete(call: &mut Call, bucket: &Bucket, setting: Setting) -> Outcome {
-    let (authority, bucket) = permitted(call, bucket).await?;
+/// Handles the DELETE of a setting.
+pub async fn delete(call: &mut S3Call, bucket: &S3Bucket, setting: BucketSetting) -> S3Result {
+    let (access, bucket) = authorize(call, bucket).await?;
     match kind_of(setting) {
         Some(kind) => {
-            let outcome = authority.client().put_document(&bucket.container, kind, None).await;
-            call.gateway.forget_container(bucket.account(), bucket.name());
+            let outcome = access.client().put_document(&bucket.container, kind, None).await;
+            call.gateway.invalidate_container(bucket.account(), bucket.name());
             outcome?;
         }
-        None => fixed::delete(setting)?,
+        None => unsupported::delete(setting)?,
     }
-    Ok(reply::empty(StatusCode::NO_CONTENT))
+    Ok(response::empty(StatusCode::NO_CONTENT))
 }
 
-async fn put_document(
-    call: &mut Call,
-    authority: &Authority,
-    bucket: &Bucket,
+async fn put_config(
+    call: &mut S3Call,
+    access: &ClusterAccess,
+    bucket: &S3Bucket,
     kind: DocumentKind,
 ) -> Result<()> {
     let owner = bucket.account();
-    let document = match kind {
-        DocumentKind::Acl => Document::Acl(call.new_acl(bucket, owner).await?),
-        _ => Document::parse(
+    let config = match kind {
+        DocumentKind::Acl => S3BucketConfig::Acl(call.new_acl(bucket, owner).await?),
+        _ => S3BucketConfig::parse(
             kind,
             &call.body.collect(&call.headers, call.route.operation).await?,
             owner,
         )?,
     };
-    check(call, bucket, &document).await?;
-    authority.put_document(&bucket.container, &bucket.settings, &document).await
+    check_config(call, bucket, &config).await?;
+    access.put_bucket_config(&bucket.container, &bucket.settings, &config).await
 }
 
-/// Refuses a document that does not go with the request or with the gateway.
-async fn check(call: &Call, bucket: &Bucket, document: &Document) -> Result<()> {
-    match document {
-        Document::Policy(_) => {
+/// Rejects a configuration that conflicts with the request or with the gateway's settings.
+async fn check_config(call: &S3Call, bucket: &S3Bucket, config: &S3BucketConfig) -> Result<()> {
+    match config {
+        S3BucketConfig::Policy(_) => {
             let locks_out = call.header("x-amz-confirm-remove-self-bucket-access")?;
             if locks_out.is_some_and(|text| text.eq_ignore_ascii_case("true")) {
                 return Err(s3::Error::not_implemented("ConfirmRemoveSelfBucketAccess").into());
             }
         }
-        Document::Notifications(it) => {
-            webhook::verify(&call.gateway, &bucket.container, it, &call.headers).await?
+        S3BucketConfig::Notifications(config) => {
+            webhook::verify(&call.gateway, &bucket.container, config, &call.headers).await?
         }
         _ => {}
     }
     Ok(())
 }
 
-async fn put_versioning(call: &mut Call, authority: &Authority, bucket: &Bucket) -> Result<()> {
-    let versioning = versioning::from_xml(&call.xml().await?, &bucket.container)?;
+async fn put_versioning(
+    call: &mut S3Call,
+    access: &ClusterAccess,
+    bucket: &S3Bucket,
+) -> Result<()> {
+    let versioning = versioning::from_xml(&call.read_xml().await?, &bucket.container)?;
     check_no_archive(&bucket.container)?;
-    let update = authority.client().update_container(bucket.account(), bucket.name());
+    let update = access.client().update_container(bucket.account(), bucket.name());
     Ok(update.versioning(versioning).await?)
 }
 
-async fn put_lock(call: &mut Call, authority: &Authority, bucket: &Bucket) -> Result<()> {
-    let lock = lock::from_xml(&call.xml().await?)?;
+async fn put_lock(call: &mut S3Call, access: &ClusterAccess, bucket: &S3Bucket) -> Result<()> {
+    let lock = lock::from_xml(&call.read_xml().await?)?;
     if !bucket.container.versioning.keeps_versions() {
-        let message = "Object lock needs versions. Enable the versioning of the bucket first.";
+        let message = "Object lock requires versioning. Enable versioning on the bucket first.";
         return Err(Code::InvalidBucketState.because(message).into());
     }
-    Ok(authority.client().lock_container(bucket.account(), bucket.name(), lock).await?)
+    Ok(access.client().lock_container(bucket.account(), bucket.name(), lock).await?)
 }

@@ -1,30 +1,30 @@
-//! Reads a form from a body: first its fields, then its file as it comes.
+//! Reads a multipart form: buffers its fields, then streams its file.
 
 use crate::{
-    http::form_data::{Event, Form, parameters},
+    http::form_data::{FormEvent, FormParser, parameters},
     s3::body::Frames,
 };
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
 use s3::{
     Code, Error, Result,
-    form::{Fields, MAX_FIELD_BYTES, too_long},
+    form::{MAX_FIELD_BYTES, PostFields, fields_too_long},
 };
 
 /// A form that is being read.
-pub struct Reader {
-    form: Form,
+pub struct PostFormReader {
+    form: FormParser,
     raw: Frames,
-    /// The bytes that may still come beside the file.
-    left: usize,
+    /// The remaining byte budget for everything but the file.
+    remaining: usize,
 }
 
-enum Part {
+enum FormPart {
     Field {
         name: String,
         value: Vec<u8>,
     },
-    /// Its data comes next.
+    /// The file, whose data follows.
     File {
         path: String,
     },
@@ -44,71 +44,78 @@ fn value_of<'a>(pairs: &'a [(String, String)], name: &str) -> Option<&'a str> {
     pairs.iter().find(|(given, _)| given == name).map(|(_, value)| value.as_str())
 }
 
-impl Reader {
-    /// For a body with this `Content-Type`.
+impl PostFormReader {
+    /// Creates a reader for a body with this `Content-Type`.
     pub fn new(media_type: &str, raw: Frames) -> Result<Self> {
         let (kind, parameters) = parameters(media_type);
         if kind != "multipart/form-data" {
             let message = "A POST to a bucket must have the Content-Type multipart/form-data.";
             return Err(Code::PreconditionFailed.because(message));
         }
-        let form = value_of(&parameters, "boundary").and_then(Form::new).ok_or_else(malformed)?;
-        Ok(Self { form, raw, left: MAX_FIELD_BYTES })
+        let form =
+            value_of(&parameters, "boundary").and_then(FormParser::new).ok_or_else(malformed)?;
+        Ok(Self { form, raw, remaining: MAX_FIELD_BYTES })
     }
 
-    /// Reads up to the first byte of the file. The file ends well only if the whole form does.
-    pub async fn open(mut self) -> Result<(Fields, Frames)> {
-        let mut fields = Fields::default();
+    /// Reads up to the first byte of the file. The file's stream fails if the rest of the form is invalid.
+    pub async fn open(mut self) -> Result<(PostFields, Frames)> {
+        let mut fields = PostFields::default();
         loop {
-            match self.part().await?.ok_or_else(not_one_file)? {
-                Part::Field { name, value } => fields.add(&name, &value)?,
-                Part::File { path } => {
-                    fields.name_file(&path)?;
-                    return Ok((fields, futures::stream::try_unfold(self, Self::file).boxed()));
+            match self.next_part().await?.ok_or_else(not_one_file)? {
+                FormPart::Field { name, value } => fields.add(&name, &value)?,
+                FormPart::File { path } => {
+                    fields.substitute_filename(&path)?;
+                    return Ok((
+                        fields,
+                        futures::stream::try_unfold(self, Self::next_file_data).boxed(),
+                    ));
                 }
             }
         }
     }
 
-    async fn file(mut self) -> Result<Option<(Bytes, Self)>> {
-        if let Event::Data(data) = self.event().await? {
+    async fn next_file_data(mut self) -> Result<Option<(Bytes, Self)>> {
+        if let FormEvent::Data(data) = self.next_event().await? {
             return Ok(Some((data, self)));
         }
-        // Fields behind the file, like the button, have no meaning.
-        while let Some(part) = self.part().await? {
-            if matches!(part, Part::File { .. }) {
+        // Fields after the file, such as the submit button, are ignored.
+        while let Some(part) = self.next_part().await? {
+            if matches!(part, FormPart::File { .. }) {
                 return Err(not_one_file());
             }
         }
         Ok(None)
     }
 
-    async fn part(&mut self) -> Result<Option<Part>> {
-        let Event::Part(head) = self.event().await? else { return Ok(None) };
-        self.count(head.iter().map(|(name, value)| name.len() + value.len()).sum())?;
-        let (_, named) = parameters(value_of(&head, "content-disposition").unwrap_or_default());
-        let name = value_of(&named, "name").ok_or_else(malformed)?.to_owned();
+    async fn next_part(&mut self) -> Result<Option<FormPart>> {
+        let FormEvent::Part(part_headers) = self.next_event().await? else { return Ok(None) };
+        self.charge_bytes(part_headers.iter().map(|(name, value)| name.len() + value.len()).sum())?;
+        let (_, disposition) =
+            parameters(value_of(&part_headers, "content-disposition").unwrap_or_default());
+        let name = value_of(&disposition, "name").ok_or_else(malformed)?.to_owned();
         if name.eq_ignore_ascii_case("file") {
-            let path = value_of(&named, "filename").unwrap_or_default().to_owned();
-            return Ok(Some(Part::File { path }));
+            let path = value_of(&disposition, "filename").unwrap_or_default().to_owned();
+            return Ok(Some(FormPart::File { path }));
         }
         let mut value = Vec::new();
-        while let Event::Data(data) = self.event().await? {
-            self.count(data.len())?;
+        while let FormEvent::Data(data) = self.next_event().await? {
+            self.charge_bytes(data.len())?;
             value.extend_from_slice(&data);
         }
-        Ok(Some(Part::Field { name, value }))
+        Ok(Some(FormPart::Field { name, value }))
     }
 
-    fn count(&mut self, bytes: usize) -> Result<()> {
-        self.left = self.left.checked_sub(bytes).ok_or_else(too_long)?;
+    fn charge_bytes(&mut self, bytes: usize) -> Result<()> {
+        self.remaining = self.remaining.checked_sub(bytes).ok_or_else(fields_too_long)?;
         Ok(())
     }
 
-    async fn event(&mut self) -> Result<Event> {
+    async fn next_event(&mut self) -> Result<FormEvent> {
         loop {
             match self.form.next().map_err(|_| malformed())? {
-                Event::More => self.form.push(&self.raw.try_next().await?.ok_or_else(malformed)?),
+                FormEvent::NeedInput => {
+                    self.form.push(&self.raw.try_next().await?.ok_or_else(malformed)?)
+                }
                 event => return Ok(event),
             }
         }

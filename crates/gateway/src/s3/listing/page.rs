@@ -1,69 +1,86 @@
-//! A page of S3 from pages of the store, and the elements that all its entries have.
+//! Builds an S3 listing page from the pages that the metadata nodes return, and writes the elements common to all
+//! entries.
 
 use crate::{
-    objects::authority::Authority,
-    s3::{buckets::Bucket, call::Call, refusal::Result, reply},
+    objects::cluster_access::ClusterAccess,
+    s3::{bucket_lookup::S3Bucket, call::S3Call, error::Result, listing::metadata, response},
 };
 use client::{ClusterMap, ListedName, ObjectEntry, Version};
-use s3::{listing::Wanted, time, xml::Writer};
+use s3::{listing::S3ListParams, time, xml::XmlWriter};
 use std::sync::Arc;
 
-/// A name, and the version of it, behind which a page begins.
-pub type Marker = (String, Option<Version>);
+/// The name and version after which a page begins.
+pub type ListMarker = (String, Option<Version>);
 
 /// A page of a listing.
-pub struct Page<'a> {
+pub struct S3ListPage<'a> {
     /// The request's parameters.
-    pub wanted: Wanted<'a>,
+    pub params: S3ListParams<'a>,
     /// Entries and common prefixes.
     pub items: Vec<ListedName<ObjectEntry>>,
     truncated: bool,
-    bucket: &'a Bucket,
+    bucket: &'a S3Bucket,
     map: Arc<ClusterMap>,
 }
 
-impl<'a> Page<'a> {
+impl<'a> S3ListPage<'a> {
     /// Reads current versions, or all `versions`, until the page is full or the listing ends.
     pub async fn read(
-        call: &'a Call,
-        authority: &Authority,
-        bucket: &'a Bucket,
-        marker: Marker,
+        call: &'a S3Call,
+        access: &ClusterAccess,
+        bucket: &'a S3Bucket,
+        marker: ListMarker,
         versions: bool,
     ) -> Result<Self> {
-        let wanted = Wanted::of(&call.query, "max-keys")?;
+        let params = S3ListParams::parse(&call.query, "max-keys")?;
+        let with_metadata = metadata::is_requested(call);
+        // The metadata nodes limit the bytes of a page. With object metadata, the first non-empty page is returned as
+        // it is, to keep that limit.
+        let min_items = if with_metadata { 1 } else { params.limit as usize };
         let mut items = Vec::new();
-        let mut next = (wanted.limit > 0).then_some(marker);
-        while let Some(marker) = next.take_if(|_| items.len() < wanted.limit as usize) {
-            let list = authority.client().list_objects(bucket.account(), bucket.name());
-            let list = list.prefix(wanted.prefix).delimiter(wanted.delimiter).versions(versions);
-            let page = list.resume(marker).limit(wanted.limit - items.len() as u32).await?;
+        let mut next = (params.limit > 0).then(|| params.start(marker));
+        while let Some(marker) = next.take_if(|_| items.len() < min_items) {
+            let list = access.client().list_objects(bucket.account(), bucket.name());
+            let list = list.prefix(params.prefix).delimiter(params.delimiter).versions(versions);
+            let list = list.properties(with_metadata).tags(with_metadata);
+            let page = list.resume(marker).limit(params.limit - items.len() as u32).await?;
             items.extend(page.items);
             next = page.next;
         }
+        for item in items.iter_mut().filter(|_| with_metadata) {
+            if let ListedName::Entry(entry) = item {
+                metadata::withhold(call, bucket, entry);
+            }
+            // Yield: a thousand evaluations of a long policy must not block other requests.
+            tokio::task::coop::consume_budget().await;
+        }
         let map = call.gateway.map().await?;
-        Ok(Self { wanted, items, truncated: next.is_some(), bucket, map })
+        Ok(Self { params, items, truncated: next.is_some(), bucket, map })
     }
 
     /// The last item, if more follow.
-    pub fn next(&self) -> Option<(&str, Option<Version>)> {
+    pub fn next_marker(&self) -> Option<(&str, Option<Version>)> {
         Some(match self.items.last().filter(|_| self.truncated)? {
             ListedName::Entry(entry) => (entry.name.as_str(), Some(entry.version)),
             ListedName::Prefix(prefix) => (prefix, None),
         })
     }
 
-    /// Begins the answer.
-    pub fn begin(&self, root: &'static str, prefix: &str) -> Writer {
-        let mut xml = Writer::new(root);
+    /// Starts the response.
+    pub fn begin(&self, root: &'static str, prefix: &str) -> XmlWriter {
+        let mut xml = XmlWriter::new(root);
         xml.text("Name", self.bucket.name()).text("Prefix", prefix);
-        xml.text("MaxKeys", self.wanted.limit).text("IsTruncated", self.truncated);
-        self.wanted.repeat(&mut xml);
+        xml.text("MaxKeys", self.params.limit).text("IsTruncated", self.truncated);
+        self.params.echo(&mut xml);
         xml
     }
 
-    /// Ends the answer: each entry by `write`, then the common prefixes.
-    pub fn finish(&self, mut xml: Writer, write: impl Fn(&mut Writer, &ObjectEntry)) -> String {
+    /// Finishes the response: each entry by `write`, then the common prefixes.
+    pub fn finish(
+        &self,
+        mut xml: XmlWriter,
+        write: impl Fn(&mut XmlWriter, &ObjectEntry),
+    ) -> String {
         let mut prefixes = Vec::new();
         for item in &self.items {
             match item {
@@ -72,24 +89,25 @@ impl<'a> Page<'a> {
             }
         }
         for prefix in prefixes {
-            self.wanted.common_prefix(&mut xml, prefix);
+            self.params.common_prefix(&mut xml, prefix);
         }
         xml.finish()
     }
 
     /// Writes the elements of an entry.
-    pub fn describe(&self, xml: &mut Writer, entry: &ObjectEntry, with_owner: bool) {
-        xml.text("Key", self.wanted.shown(entry.name.as_str()));
+    pub fn write_entry(&self, xml: &mut XmlWriter, entry: &ObjectEntry, with_owner: bool) {
+        xml.text("Key", self.params.encode(entry.name.as_str()));
         xml.text("LastModified", time::iso(time::seconds(entry.modified)));
         if !entry.marker {
-            let class = reply::storage_class(&entry.policy, &self.bucket.container, &self.map);
-            xml.text("ETag", format_args!("\"{}\"", reply::etag(entry)));
+            let class = response::storage_class(&entry.policy, &self.bucket.container, &self.map);
+            xml.text("ETag", format_args!("\"{}\"", response::etag(entry)));
             xml.text("Size", entry.notes.bytes.unwrap_or(entry.size)).text("StorageClass", class);
         }
         if let Some(checksum) = &entry.checksum {
             xml.text("ChecksumAlgorithm", s3::checksum::name(checksum.algorithm));
             xml.text("ChecksumType", s3::checksum::kind(checksum));
         }
+        metadata::write(xml, entry);
         if with_owner {
             xml.account(
                 "Owner",
