@@ -1,21 +1,21 @@
-//! Whether a request may do what it asks, with the lists of the container and the account.
+//! Authorizing requests against container and account ACLs.
 
 use crate::{
     objects::{
-        authority::Authority,
+        attributes::properties,
+        cluster_access::ClusterAccess,
         error::Error,
         gateway::Gateway,
-        properties,
-        rights::{Action, Privileges, Rights},
+        rights::{CallerPrivileges, CallerRights, RequestedAction},
     },
     swift::{
         access::{
             acl::{AccountAcl, ContainerAcl},
-            caller::{Caller, Decision, Question},
+            caller::{AccessDecision, SwiftAccessRequest, SwiftCaller},
         },
-        call::Call,
-        path::Account,
-        refusal::Refusal,
+        call::SwiftCall,
+        error::SwiftError,
+        path::SwiftAccount,
     },
 };
 use client::{Container, ContainerName, Rules};
@@ -23,148 +23,163 @@ use futures::{FutureExt, future::BoxFuture};
 use http::Method;
 use std::sync::Arc;
 
-/// The list of a container for reading, in the gateway's own metadata.
+/// The internal property with a container's read ACL.
 pub const READ_ACL: &str = "x-container-read";
-/// The list of a container for writing.
+/// The property with a container's write ACL.
 pub const WRITE_ACL: &str = "x-container-write";
-/// The list of an account.
+/// The property with an account's ACL.
 pub const ACCOUNT_ACL: &str = "x-account-access-control";
 
-/// The caller and the page that sent it. An answer that is read on needs them after the request.
+/// The caller and its referrer. A streaming response needs them after the handler returns.
 #[derive(Clone)]
-struct Asker {
+struct SwiftRights {
     gateway: Gateway,
-    caller: Caller,
+    caller: SwiftCaller,
     referrer: Option<String>,
 }
 
-impl Call {
-    /// Whether this request may do to its target what it asks.
+impl SwiftCall {
+    /// Authorizes this request's method on its target.
     ///
     /// # Errors
     /// 401 without a token, 403 with one.
-    pub async fn authorize(&self) -> Result<Authority, Refusal> {
-        let in_object = self.target.object.is_some();
+    pub async fn authorize(&self) -> Result<ClusterAccess, SwiftError> {
+        let targets_object = self.target.object.is_some();
         let (account, container) = (&self.target.account, self.target.container.as_ref());
-        self.authorize_for(&self.method, account, container, in_object).await
+        self.authorize_for(&self.method, account, container, targets_object).await
     }
 
-    /// Whether the caller may do something else, which its request implies: reading the source
-    /// of a copy, say.
+    /// Authorizes another action that the request implies, such as reading the source of a copy.
     ///
     /// # Errors
-    /// As [`Call::authorize`].
+    /// As [`SwiftCall::authorize`].
     pub async fn authorize_for(
         &self,
         method: &Method,
-        account: &Account,
+        account: &SwiftAccount,
         container: Option<&ContainerName>,
-        in_object: bool,
-    ) -> Result<Authority, Refusal> {
-        let asker = Asker {
+        targets_object: bool,
+    ) -> Result<ClusterAccess, SwiftError> {
+        let rights = SwiftRights {
             gateway: self.gateway.clone(),
             caller: self.caller.clone(),
             referrer: self.header("referer").map(str::to_owned),
         };
-        let action = Action { method, account: &account.name, container, in_object };
-        Ok(Authority::check(&self.gateway, Arc::new(asker), action, Rules::Swift).await?)
+        let action = RequestedAction { method, account: &account.name, container, targets_object };
+        Ok(ClusterAccess::authorize(&self.gateway, Arc::new(rights), action, Rules::Swift).await?)
     }
 
-    /// How somebody who may not is sent away.
-    pub fn denied(&self, account: &Account) -> Refusal {
+    /// The error for an unauthorized caller: 401 or 403.
+    pub fn denied(&self, account: &SwiftAccount) -> SwiftError {
         denied(&self.caller, account).into()
     }
 }
 
-impl Rights for Asker {
-    fn permit<'a>(&'a self, action: Action<'a>) -> BoxFuture<'a, Result<Privileges, Error>> {
+impl CallerRights for SwiftRights {
+    fn permit<'a>(
+        &'a self,
+        action: RequestedAction<'a>,
+    ) -> BoxFuture<'a, Result<CallerPrivileges, Error>> {
         async move {
-            let Action { method, account, container, in_object } = action;
-            let owner = self.may(method, &Account::named(account), container, in_object).await?;
-            Ok(Privileges { owner, exceeds_quotas: self.caller.is_reseller() })
+            let RequestedAction { method, account, container, targets_object } = action;
+            let is_owner = self
+                .authorize(
+                    method,
+                    &SwiftAccount::from_stored_name(account),
+                    container,
+                    targets_object,
+                )
+                .await?;
+            Ok(CallerPrivileges { is_owner, is_quota_exempt: self.caller.is_reseller() })
         }
         .boxed()
     }
 }
 
-impl Asker {
-    /// Whether it may do something, and if so, whether as an owner.
-    async fn may(
+impl SwiftRights {
+    /// Authorizes an action, and returns whether the caller acts as owner.
+    async fn authorize(
         &self,
         method: &Method,
-        account: &Account,
+        account: &SwiftAccount,
         container: Option<&ContainerName>,
-        in_object: bool,
+        targets_object: bool,
     ) -> Result<bool, Error> {
         let Self { gateway, caller, referrer } = self;
-        if let Caller::Signed(grant) = caller {
-            return match grant.covers(method, account, container, in_object) {
+        if let SwiftCaller::Signed(grant) = caller {
+            return match grant.covers(method, account, container, targets_object) {
                 true => Ok(false),
                 false => Err(denied(caller, account)),
             };
         }
-        let mut question = Question {
+        let mut request = SwiftAccessRequest {
             method,
             account,
-            in_container: container.is_some(),
-            in_object,
-            container: None,
-            grants: None,
+            within_container: container.is_some(),
+            targets_object,
+            container_acl: None,
+            account_acl: None,
             referrer: referrer.as_deref(),
         };
-        // Most callers own what they ask for: nothing is looked up for them.
-        if let Some(owner) = allowed(caller.may(&question)) {
-            return Ok(owner);
+        // Most callers own the target, so no ACL is looked up for them.
+        if let Some(is_owner) = owner_if_allowed(caller.decide(&request)) {
+            return Ok(is_owner);
         }
-        let list = match container.zip(list_for(method, in_object)) {
-            Some((container, list)) => {
-                let found = gateway.container(&account.name, container).await?;
-                found.and_then(|container| acl_of(&container, list))
+        let acl = match container.zip(acl_property(method, targets_object)) {
+            Some((container, acl)) => {
+                let record = gateway.container(&account.name, container).await?;
+                record.and_then(|container| acl_of(&container, acl))
             }
             None => None,
         };
-        question.container = list.as_ref();
-        let grants = match caller {
-            Caller::Anonymous | Caller::Signed(_) => None,
-            Caller::User(_) => account_acl(gateway, account).await?,
+        request.container_acl = acl.as_ref();
+        let account_grants = match caller {
+            SwiftCaller::Anonymous | SwiftCaller::Signed(_) => None,
+            SwiftCaller::User(_) => account_acl(gateway, account).await?,
         };
-        question.grants = grants.as_ref();
-        allowed(caller.may(&question)).ok_or_else(|| denied(caller, account))
+        request.account_acl = account_grants.as_ref();
+        owner_if_allowed(caller.decide(&request)).ok_or_else(|| denied(caller, account))
     }
 }
 
-fn denied(caller: &Caller, account: &Account) -> Error {
+fn denied(caller: &SwiftCaller, account: &SwiftAccount) -> Error {
     match caller {
-        Caller::User(_) => Error::Denied,
-        Caller::Anonymous | Caller::Signed(_) => Error::Unauthenticated(account.name.clone()),
+        SwiftCaller::User(_) => Error::Denied,
+        SwiftCaller::Anonymous | SwiftCaller::Signed(_) => {
+            Error::Unauthenticated(account.name.clone())
+        }
     }
 }
 
-/// Whether somebody may as an owner, if at all.
-fn allowed(decision: Decision) -> Option<bool> {
+/// `None` if denied; otherwise whether the caller acts as owner.
+fn owner_if_allowed(decision: AccessDecision) -> Option<bool> {
     match decision {
-        Decision::Owner => Some(true),
-        Decision::Granted => Some(false),
-        Decision::Denied => None,
+        AccessDecision::Owner => Some(true),
+        AccessDecision::Granted => Some(false),
+        AccessDecision::Denied => None,
     }
 }
 
-/// Which of a container's lists matters.
-fn list_for(method: &Method, in_object: bool) -> Option<&'static str> {
+/// The container ACL that applies to a request.
+fn acl_property(method: &Method, targets_object: bool) -> Option<&'static str> {
     let reads = matches!(*method, Method::GET | Method::HEAD);
-    match (reads, in_object) {
+    match (reads, targets_object) {
         (true, _) => Some(READ_ACL),
         (false, true) => Some(WRITE_ACL),
         (false, false) => None,
     }
 }
 
-fn acl_of(container: &Container, list: &str) -> Option<ContainerAcl> {
-    properties::own(&container.properties, list).map(ContainerAcl::parse)
+fn acl_of(container: &Container, acl: &str) -> Option<ContainerAcl> {
+    properties::internal(&container.properties, acl).map(ContainerAcl::parse)
 }
 
-async fn account_acl(gateway: &Gateway, account: &Account) -> Result<Option<AccountAcl>, Error> {
-    let found = gateway.account(&account.name).await?;
-    let text = found.as_ref().and_then(|found| properties::own(&found.properties, ACCOUNT_ACL));
+async fn account_acl(
+    gateway: &Gateway,
+    account: &SwiftAccount,
+) -> Result<Option<AccountAcl>, Error> {
+    let record = gateway.account(&account.name).await?;
+    let text =
+        record.as_ref().and_then(|record| properties::internal(&record.properties, ACCOUNT_ACL));
     Ok(text.and_then(|text| AccountAcl::parse(text).ok()))
 }

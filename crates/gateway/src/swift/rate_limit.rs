@@ -1,38 +1,44 @@
-//! Which requests are limited in how fast they write, and how.
+//! Applies the write rate limits to Swift requests.
 
 use crate::{
-    config::Rates,
-    objects::pace::{Key, TooFast},
-    swift::{access::caller::Caller, call::Call, refusal::Refusal},
+    objects::shared::rate_limiter::RateExceeded,
+    swift::{call::SwiftCall, error::SwiftError},
 };
+use client::{AccountName, ContainerName};
 use http::StatusCode;
-use std::num::NonZeroU32;
 
-/// The counter and the rate that limit a request.
-fn limit(call: &Call, rates: Rates) -> Option<(Key, NonZeroU32)> {
-    let account = call.account().clone();
-    let container = call.target.container.clone()?;
-    match (&call.target.object, call.method.as_str()) {
-        (None, "PUT" | "DELETE") => Some(((account, None), rates.containers?)),
-        (Some(_), "PUT" | "POST" | "DELETE" | "COPY") => {
-            Some(((account, Some(container)), rates.objects?))
-        }
-        _ => None,
-    }
-}
-
-/// Waits until it is a request's turn.
+/// Throttles a write to one container or object.
 ///
 /// # Errors
-/// 498 if that would take too long.
-pub async fn wait(call: &Call) -> Result<(), Refusal> {
-    // Callers without rights to write take nobody's turn.
-    if matches!(call.caller, Caller::Anonymous) {
+/// 498 if the delay would be too long.
+pub async fn throttle(call: &SwiftCall) -> Result<(), SwiftError> {
+    let (rates, target) = (call.gateway.config.rates, &call.target);
+    let (rate, container) = match (&target.container, &target.object, call.method.as_str()) {
+        (Some(_), None, "PUT" | "DELETE") => (rates.containers, None),
+        (Some(container), Some(_), "PUT" | "POST" | "DELETE") => (rates.objects, Some(container)),
+        _ => return Ok(()),
+    };
+    // Unauthorized requests do not count against the limit.
+    if rate.is_none() || Box::pin(call.authorize()).await.is_err() {
         return Ok(());
     }
-    let Some((key, rate)) = limit(call, call.gateway.config.rates) else { return Ok(()) };
-    call.gateway.pace.wait(key, rate).await.map_err(|TooFast| {
-        let status = StatusCode::from_u16(498).unwrap_or(StatusCode::SERVICE_UNAVAILABLE);
-        Refusal::says(status, "Slow down")
-    })
+    throttle_in(call, call.account(), container).await
+}
+
+/// Throttles an authorized object write in `container`, or a container creation or deletion if it is `None`.
+///
+/// # Errors
+/// As [`throttle`].
+pub async fn throttle_in(
+    call: &SwiftCall,
+    account: &AccountName,
+    container: Option<&ContainerName>,
+) -> Result<(), SwiftError> {
+    let gateway = &call.gateway;
+    gateway.rate_limiter.throttle(gateway.config.rates, account, container).await.map_err(
+        |RateExceeded| {
+            let status = StatusCode::from_u16(498).unwrap_or(StatusCode::SERVICE_UNAVAILABLE);
+            SwiftError::with_message(status, "Slow down")
+        },
+    )
 }

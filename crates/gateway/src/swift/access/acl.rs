@@ -1,102 +1,102 @@
-//! Access control lists of containers and accounts: reading and checking them. No I/O.
+//! Parsing and evaluating container and account ACLs. No I/O.
 
 use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 
-/// What a container's list grants.
+/// A container ACL.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ContainerAcl {
-    /// Hosts of referrers, in order; a minus in front takes away again.
+    /// Referrer hosts, in order. A leading minus denies.
     referrers: Vec<String>,
     /// Groups, and `.rlistings`.
     groups: Vec<String>,
 }
 
-/// The names of the element that grants by referrer.
+/// The spellings of the referrer designator.
 const REFERRERS: [&str; 4] = [".r", ".ref", ".referer", ".referrer"];
 
-/// Brings a list into the form that is kept: `name` is the header it came in.
+/// Normalizes an ACL for storage. `name` is the header that it came in.
 ///
 /// # Errors
-/// What is wrong with it.
-pub fn clean(name: &str, value: &str) -> Result<String, String> {
+/// A message that describes the invalid element.
+pub fn normalize(name: &str, value: &str) -> Result<String, String> {
     let mut values = Vec::new();
     for raw in value.split(',').map(str::trim).filter(|raw| !raw.is_empty()) {
-        let Some((first, second)) = raw.split_once(':') else {
+        let Some((designator, host_pattern)) = raw.split_once(':') else {
             values.push(raw.to_owned());
             continue;
         };
-        let (first, mut second) = (first.trim(), second.trim());
-        if first.is_empty() || !first.starts_with('.') {
+        let (designator, mut host_pattern) = (designator.trim(), host_pattern.trim());
+        if designator.is_empty() || !designator.starts_with('.') {
             values.push(raw.to_owned());
-        } else if REFERRERS.contains(&first) {
+        } else if REFERRERS.contains(&designator) {
             if name.to_ascii_lowercase().contains("write") {
                 return Err(format!("Referrers not allowed in write ACL: {raw:?}"));
             }
-            let negated = second.starts_with('-');
+            let negated = host_pattern.starts_with('-');
             if negated {
-                second = second[1..].trim();
+                host_pattern = host_pattern[1..].trim();
             }
-            if second.starts_with('*') && second != "*" {
-                second = second[1..].trim();
+            if host_pattern.starts_with('*') && host_pattern != "*" {
+                host_pattern = host_pattern[1..].trim();
             }
-            if second.is_empty() || second == "." {
+            if host_pattern.is_empty() || host_pattern == "." {
                 return Err(format!(
                     "No host/domain value after referrer designation in ACL: {raw:?}"
                 ));
             }
-            values.push(format!(".r:{}{second}", if negated { "-" } else { "" }));
+            values.push(format!(".r:{}{host_pattern}", if negated { "-" } else { "" }));
         } else {
-            return Err(format!("Unknown designator {first:?} in ACL: {raw:?}"));
+            return Err(format!("Unknown designator {designator:?} in ACL: {raw:?}"));
         }
     }
     Ok(values.join(","))
 }
 
 impl ContainerAcl {
-    /// From the form that is kept.
+    /// Parses the stored form.
     pub fn parse(text: &str) -> Self {
         let mut acl = Self::default();
         for value in text.split(',').filter(|value| !value.is_empty()) {
             match value.strip_prefix(".r:") {
                 Some(host) => acl.referrers.push(host.to_owned()),
-                // Escaped or not, as clients like it.
+                // Clients may or may not percent-encode groups.
                 None => acl.groups.push(percent_decode_str(value).decode_utf8_lossy().into()),
             }
         }
         acl
     }
 
-    /// Whether a request that comes from a page at `referrer` may read.
+    /// Whether a request with this `Referer` may read.
     pub fn admits_referrer(&self, referrer: Option<&str>) -> bool {
         let host = referrer.and_then(host_of).unwrap_or_else(|| "unknown".to_owned());
         let mut allowed = false;
         for designation in &self.referrers {
-            let (negated, wanted) = match designation.strip_prefix('-') {
-                Some(wanted) => (true, wanted),
+            let (negated, pattern) = match designation.strip_prefix('-') {
+                Some(pattern) => (true, pattern),
                 None => (false, designation.as_str()),
             };
-            let is_it = wanted == "*"
-                || wanted == host
-                || (wanted.starts_with('.') && host.ends_with(wanted));
-            if is_it {
+            let is_match = pattern == "*"
+                || pattern == host
+                || (pattern.starts_with('.') && host.ends_with(pattern));
+            if is_match {
                 allowed = !negated;
             }
         }
         allowed
     }
 
-    /// Whether who may read its objects may list them too.
-    pub fn lists(&self) -> bool {
+    /// Whether referrers that may read objects may also list the container.
+    pub fn allows_listing(&self) -> bool {
         self.groups.iter().any(|group| group == ".rlistings")
     }
 
-    /// Whether one of the groups is in it.
+    /// Whether the ACL lists one of these groups.
     pub fn admits(&self, groups: &[String]) -> bool {
         groups.iter().any(|group| self.groups.contains(group))
     }
 
-    /// Whether one of the roles is in it, in whatever case.
+    /// Whether the ACL lists one of these roles, ignoring case.
     pub fn admits_role(&self, roles: &[&str]) -> bool {
         self.groups.iter().any(|group| roles.iter().any(|role| role.eq_ignore_ascii_case(group)))
     }
@@ -113,7 +113,7 @@ fn host_of(url: &str) -> Option<String> {
     (!host.is_empty()).then(|| host.to_ascii_lowercase())
 }
 
-/// What an account's list grants, by levels.
+/// An account ACL: the groups at each access level.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AccountAcl {
@@ -128,9 +128,9 @@ pub struct AccountAcl {
     pub read_only: Vec<String>,
 }
 
-/// How far an account's list lets somebody go.
+/// An access level in an account ACL.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Level {
+pub enum AccessLevel {
     /// Reading.
     ReadOnly,
     /// Containers and objects.
@@ -140,17 +140,17 @@ pub enum Level {
 }
 
 impl AccountAcl {
-    /// From JSON.
+    /// Parses JSON.
     ///
     /// # Errors
-    /// It is none.
+    /// The text is not a valid account ACL.
     pub fn parse(text: &str) -> Result<Self, serde_json::Error> {
-        // A list would do for a structure otherwise.
+        // Serde would otherwise accept a JSON array for a struct.
         let members: serde_json::Map<_, _> = serde_json::from_str(text)?;
         serde_json::from_value(members.into())
     }
 
-    /// As it is kept and shown.
+    /// The JSON that is stored and returned to clients.
     pub fn to_json(&self) -> String {
         serde_json::to_string(self).unwrap_or_default()
     }
@@ -160,15 +160,15 @@ impl AccountAcl {
         self.admin.is_empty() && self.read_write.is_empty() && self.read_only.is_empty()
     }
 
-    /// How far it lets a user with these groups go.
-    pub fn level(&self, groups: &[String]) -> Option<Level> {
+    /// The highest level granted to any of these groups.
+    pub fn level(&self, groups: &[String]) -> Option<AccessLevel> {
         let has = |list: &[String]| groups.iter().any(|group| list.contains(group));
         if has(&self.admin) {
-            Some(Level::Admin)
+            Some(AccessLevel::Admin)
         } else if has(&self.read_write) {
-            Some(Level::ReadWrite)
+            Some(AccessLevel::ReadWrite)
         } else if has(&self.read_only) {
-            Some(Level::ReadOnly)
+            Some(AccessLevel::ReadOnly)
         } else {
             None
         }
@@ -181,8 +181,8 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn lists_are_kept_in_one_form() {
-        let table = [
+    fn acls_are_normalized() {
+        let cases = [
             (".r:*", Ok(".r:*")),
             (" .referrer : * , bob ,, .rlistings", Ok(".r:*,bob,.rlistings")),
             (".r:*.example.com, .ref:-bad.example.com", Ok(".r:.example.com,.r:-bad.example.com")),
@@ -191,17 +191,17 @@ mod tests {
             (".r:-", Err(())),
             (".x:y", Err(())),
         ];
-        for (text, expected) in table {
-            let cleaned = clean("X-Container-Read", text);
+        for (text, expected) in cases {
+            let cleaned = normalize("X-Container-Read", text);
             assert_eq!(cleaned.as_deref().map_err(|_| ()), expected, "{text}");
         }
-        assert!(clean("X-Container-Write", ".r:*").is_err());
-        assert_eq!(clean("X-Container-Write", "a:b").unwrap(), "a:b");
+        assert!(normalize("X-Container-Write", ".r:*").is_err());
+        assert_eq!(normalize("X-Container-Write", "a:b").unwrap(), "a:b");
     }
 
     #[test]
-    fn names_in_a_list_may_be_escaped() {
-        let acl = ContainerAcl::parse(&clean("X-Container-Read", "beta%3Aeve,a%2Cb").unwrap());
+    fn names_in_an_acl_may_be_escaped() {
+        let acl = ContainerAcl::parse(&normalize("X-Container-Read", "beta%3Aeve,a%2Cb").unwrap());
         for group in ["beta:eve", "a,b"] {
             assert!(acl.admits(&[group.to_owned()]), "{group}");
         }
@@ -210,23 +210,23 @@ mod tests {
     #[test]
     fn referrers_are_matched_in_order() {
         let acl = ContainerAcl::parse(".r:*,.r:-.bad.com,.r:ok.bad.com");
-        assert!(acl.admits_referrer(None) && !acl.lists());
+        assert!(acl.admits_referrer(None) && !acl.allows_listing());
         assert!(acl.admits_referrer(Some("http://good.com/x")));
         assert!(!acl.admits_referrer(Some("http://www.bad.com/x")));
         assert!(acl.admits_referrer(Some("http://OK.bad.com:80/x")));
-        let one = ContainerAcl::parse(".r:example.com,.rlistings");
-        assert!(!one.admits_referrer(None) && one.lists());
-        assert!(one.admits_referrer(Some("https://example.com")));
-        assert!(!one.admits_referrer(Some("example.com")));
+        let single = ContainerAcl::parse(".r:example.com,.rlistings");
+        assert!(!single.admits_referrer(None) && single.allows_listing());
+        assert!(single.admits_referrer(Some("https://example.com")));
+        assert!(!single.admits_referrer(Some("example.com")));
         assert!(!ContainerAcl::parse("").admits_referrer(None));
     }
 
     #[test]
-    fn an_account_list_has_levels() {
+    fn account_acl_has_levels() {
         let acl = AccountAcl::parse(r#"{"admin":["a:x"],"read-only":["b"]}"#).unwrap();
         let groups = |names: &[&str]| names.iter().map(|n| (*n).to_owned()).collect::<Vec<_>>();
-        assert_eq!(acl.level(&groups(&["a", "a:x"])), Some(Level::Admin));
-        assert_eq!(acl.level(&groups(&["b", "b:y"])), Some(Level::ReadOnly));
+        assert_eq!(acl.level(&groups(&["a", "a:x"])), Some(AccessLevel::Admin));
+        assert_eq!(acl.level(&groups(&["b", "b:y"])), Some(AccessLevel::ReadOnly));
         assert_eq!(acl.level(&groups(&["c"])), None);
         assert_eq!(acl.to_json(), r#"{"admin":["a:x"],"read-only":["b"]}"#);
         assert!(AccountAcl::parse(r#"{"other":[]}"#).is_err());
@@ -235,27 +235,27 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_kept_stays_as_it_is(
+        fn normalization_is_idempotent(
             items in prop::collection::vec(" ?(\\.r|\\.ref|acct|\\.x)? ?:? ?-? ?\\*?\\.?[a-z]{0,4} ?", 0..5),
         ) {
             for name in ["X-Container-Read", "X-Container-Write"] {
-                if let Ok(kept) = clean(name, &items.join(",")) {
-                    prop_assert_eq!(clean(name, &kept), Ok(kept.clone()));
-                    let acl = ContainerAcl::parse(&kept);
+                if let Ok(stored) = normalize(name, &items.join(",")) {
+                    prop_assert_eq!(normalize(name, &stored), Ok(stored.clone()));
+                    let acl = ContainerAcl::parse(&stored);
                     prop_assert!(name == "X-Container-Read" || acl.referrers.is_empty());
                 }
             }
         }
 
         #[test]
-        fn no_list_and_no_referrer_does_harm(text in "\\PC{0,40}", referrer in "\\PC{0,9}(://)?\\PC{0,20}") {
-            let _ = clean("X-Container-Read", &text);
+        fn arbitrary_acls_and_referrers_do_not_panic(text in "\\PC{0,40}", referrer in "\\PC{0,9}(://)?\\PC{0,20}") {
+            let _ = normalize("X-Container-Read", &text);
             let _ = ContainerAcl::parse(&text).admits_referrer(Some(&referrer));
             let _ = AccountAcl::parse(&text);
         }
 
         #[test]
-        fn an_account_list_comes_back(lists in any::<[Vec<String>; 3]>()) {
+        fn account_acl_round_trips(lists in any::<[Vec<String>; 3]>()) {
             let [admin, read_write, read_only] = lists;
             let acl = AccountAcl { admin, read_write, read_only };
             prop_assert_eq!(AccountAcl::parse(&acl.to_json()).unwrap(), acl);

@@ -2,10 +2,10 @@
 
 use crate::swift::{
     access::{
-        acl::{AccountAcl, ContainerAcl, Level},
-        grant::Grant,
+        acl::{AccessLevel, AccountAcl, ContainerAcl},
+        grant::SignatureGrant,
     },
-    path::{Account, Prefix},
+    path::{AccountPrefix, SwiftAccount},
 };
 use client::{Role, UserName};
 use http::Method;
@@ -15,32 +15,31 @@ const SERVICE: &str = "service";
 
 /// The sender of a request.
 #[derive(Debug, Clone, Default)]
-pub enum Caller {
-    /// Somebody without a token.
+pub enum SwiftCaller {
+    /// A caller without a token.
     #[default]
     Anonymous,
-    /// A user who showed a token.
-    User(KnownUser),
-    /// Somebody with a signature of the owner's.
-    Signed(Grant),
+    /// A user with a valid token.
+    User(AuthenticatedUser),
+    /// The holder of a temporary URL or a signed form.
+    Signed(SignatureGrant),
 }
 
-/// A user who showed a token.
+/// A user with a valid token.
 #[derive(Debug, Clone)]
-pub struct KnownUser {
-    /// Its name.
+pub struct AuthenticatedUser {
+    /// The user's name.
     pub name: UserName,
-    /// Its role.
+    /// The user's role.
     pub role: Role,
-    /// Whether a service vouches for the request with a token of its own.
-    pub with_service: bool,
-    /// Whether it logged in at the identity service: lists of containers then grant what they
-    /// grant with Keystone, too.
+    /// Whether the request also has a valid service token.
+    pub has_service_token: bool,
+    /// Whether the user logged in through Keystone, so that Keystone-style ACL entries also apply.
     pub by_keystone: bool,
 }
 
-/// The roles of a user in Keystone's words.
-pub fn roles(role: Role) -> &'static [&'static str] {
+/// The Keystone roles that correspond to a role.
+pub fn keystone_roles(role: Role) -> &'static [&'static str] {
     match role {
         Role::Operator => &["admin", "operator", "reseller_admin"],
         Role::Reseller => &["admin", "reseller_admin"],
@@ -52,142 +51,150 @@ pub fn roles(role: Role) -> &'static [&'static str] {
     }
 }
 
-impl KnownUser {
-    /// The groups that lists of containers and accounts name.
+impl AuthenticatedUser {
+    /// The user's groups, as ACLs refer to them.
     fn groups(&self) -> Vec<String> {
         let mut groups = Vec::new();
         if let Some(account) = self.name.account() {
             groups.push(account.to_string());
         }
         groups.push(self.name.to_string());
-        if self.role == Role::Service || self.with_service {
+        if self.role == Role::Service || self.has_service_token {
             groups.push(SERVICE.to_owned());
         }
         groups
     }
 
-    /// Whether a list of a container in `account` grants it something as with Keystone:
-    /// `project:user`, each by id, by name or as `*`, or a role in the user's own project. The id
-    /// and the name of a project are the account's, the id of a user is its whole name.
-    fn is_named_as_by_keystone(&self, acl: &ContainerAcl, account: &Account) -> bool {
-        let Some(own) = self.name.account().filter(|_| self.by_keystone) else { return false };
+    /// Whether a container ACL in `account` has a Keystone-style entry for the user: `project:user`, each by id,
+    /// by name or as `*`, or a role in the user's own project. A project's id and name are the account's name, and
+    /// a user's id is its full name.
+    fn matches_keystone_entry(&self, acl: &ContainerAcl, account: &SwiftAccount) -> bool {
+        let Some(user_account) = self.name.account().filter(|_| self.by_keystone) else {
+            return false;
+        };
         let id = self.name.to_string();
         let users = [id.as_str(), self.name.user(), "*"];
-        let pairs =
-            users.map(|user| [own.as_str(), "*"].map(|project| format!("{project}:{user}")));
+        let pairs = users
+            .map(|user| [user_account.as_str(), "*"].map(|project| format!("{project}:{user}")));
         pairs.iter().any(|pair| acl.admits(pair))
-            || (own.as_str() == account.owner && acl.admits_role(roles(self.role)))
+            || (user_account.as_str() == account.owner
+                && acl.admits_role(keystone_roles(self.role)))
     }
 
-    /// Whether it may do everything in all accounts.
+    /// Whether the user may do everything in all accounts.
     pub fn is_reseller(&self) -> bool {
         matches!(self.role, Role::Operator | Role::Reseller)
     }
 
-    /// How far it may go in an account because of what it is.
-    fn level(&self, account: &Account) -> Option<Level> {
-        let of_account = self.name.account().is_some_and(|own| own.as_str() == account.owner);
-        if !of_account {
+    /// The access level that the user's role gives in an account.
+    fn access_level(&self, account: &SwiftAccount) -> Option<AccessLevel> {
+        let is_own_account =
+            self.name.account().is_some_and(|user_account| user_account.as_str() == account.owner);
+        if !is_own_account {
             return None;
         }
         match self.role {
-            Role::Admin => Some(Level::Admin),
-            Role::Writer => Some(Level::ReadWrite),
-            Role::Reader => Some(Level::ReadOnly),
+            Role::Admin => Some(AccessLevel::Admin),
+            Role::Writer => Some(AccessLevel::ReadWrite),
+            Role::Reader => Some(AccessLevel::ReadOnly),
             _ => None,
         }
     }
 }
 
-/// The request, as far as rights depend on it.
+/// The parts of a request that authorization depends on.
 #[derive(Debug)]
-pub struct Question<'a> {
-    /// Its method.
+pub struct SwiftAccessRequest<'a> {
+    /// The method.
     pub method: &'a Method,
-    /// In which account.
-    pub account: &'a Account,
-    /// Whether it is about a container or an object.
-    pub in_container: bool,
-    /// Whether it is about an object.
-    pub in_object: bool,
-    /// The container's list that matters, if there is one.
-    pub container: Option<&'a ContainerAcl>,
-    /// The account's list.
-    pub grants: Option<&'a AccountAcl>,
-    /// The page the request comes from.
+    /// The target account.
+    pub account: &'a SwiftAccount,
+    /// Whether the target is a container or an object.
+    pub within_container: bool,
+    /// Whether the target is an object.
+    pub targets_object: bool,
+    /// The container ACL that applies, if any.
+    pub container_acl: Option<&'a ContainerAcl>,
+    /// The account's ACL.
+    pub account_acl: Option<&'a AccountAcl>,
+    /// The `Referer` header.
     pub referrer: Option<&'a str>,
 }
 
-/// The answer.
+/// An authorization decision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Decision {
-    /// Yes, and settings that are the owner's business may be seen and changed.
+pub enum AccessDecision {
+    /// Allowed, including owner-only settings.
     Owner,
-    /// Yes.
+    /// Allowed.
     Granted,
-    /// No.
+    /// Denied.
     Denied,
 }
 
-impl Caller {
-    /// Whether it may do everything in all accounts.
+impl SwiftCaller {
+    /// Whether the caller may do everything in all accounts.
     pub fn is_reseller(&self) -> bool {
         matches!(self, Self::User(user) if user.is_reseller())
     }
 
-    /// Whether it may do what is asked.
-    pub fn may(&self, question: &Question<'_>) -> Decision {
+    /// Decides whether the caller may make this request.
+    pub fn decide(&self, request: &SwiftAccessRequest<'_>) -> AccessDecision {
         let user = match self {
             Self::User(user) => Some(user),
             Self::Anonymous | Self::Signed(_) => None,
         };
-        let groups = user.map(KnownUser::groups).unwrap_or_default();
+        let groups = user.map(AuthenticatedUser::groups).unwrap_or_default();
         if let Some(user) = user {
-            if question.account.owner == client::SYSTEM_ACCOUNT && user.role != Role::Operator {
-                return Decision::Denied;
+            if request.account.owner == client::SYSTEM_ACCOUNT && user.role != Role::Operator {
+                return AccessDecision::Denied;
             }
             if user.is_reseller() {
-                return Decision::Owner;
+                return AccessDecision::Owner;
             }
-            let let_in = question.account.prefix != Prefix::Service
+            let is_admitted = request.account.prefix != AccountPrefix::Service
                 || groups.iter().any(|group| group == SERVICE);
-            if let Some(level) = user.level(question.account).filter(|_| let_in) {
-                match of_level(level, question) {
-                    Decision::Denied => {}
+            if let Some(level) = user.access_level(request.account).filter(|_| is_admitted) {
+                match decide_for_level(level, request) {
+                    AccessDecision::Denied => {}
                     decision => return decision,
                 }
             }
         }
-        if question.method == Method::OPTIONS {
-            return Decision::Granted;
+        if request.method == Method::OPTIONS {
+            return AccessDecision::Granted;
         }
-        if let Some(acl) = question.container {
-            if acl.admits_referrer(question.referrer) && (question.in_object || acl.lists()) {
-                return Decision::Granted;
+        if let Some(acl) = request.container_acl {
+            if acl.admits_referrer(request.referrer)
+                && (request.targets_object || acl.allows_listing())
+            {
+                return AccessDecision::Granted;
             }
             if acl.admits(&groups)
-                || user.is_some_and(|user| user.is_named_as_by_keystone(acl, question.account))
+                || user.is_some_and(|user| user.matches_keystone_entry(acl, request.account))
             {
-                return Decision::Granted;
+                return AccessDecision::Granted;
             }
         }
-        match question.grants.and_then(|grants| grants.level(&groups)) {
-            Some(level) => of_level(level, question),
-            None => Decision::Denied,
+        match request.account_acl.and_then(|account_acl| account_acl.level(&groups)) {
+            Some(level) => decide_for_level(level, request),
+            None => AccessDecision::Denied,
         }
     }
 }
 
-/// The rights that a level in an account gives.
-fn of_level(level: Level, question: &Question<'_>) -> Decision {
-    let reads = matches!(*question.method, Method::GET | Method::HEAD | Method::OPTIONS);
-    // The account as a whole is made and removed by resellers alone.
-    let removes = matches!(*question.method, Method::PUT | Method::DELETE);
+/// The decision for a caller with this access level in the account.
+fn decide_for_level(level: AccessLevel, request: &SwiftAccessRequest<'_>) -> AccessDecision {
+    let reads = matches!(*request.method, Method::GET | Method::HEAD | Method::OPTIONS);
+    // Only resellers create and delete accounts.
+    let creates_or_deletes = matches!(*request.method, Method::PUT | Method::DELETE);
     match level {
-        Level::Admin if question.in_container || !removes => Decision::Owner,
-        Level::ReadWrite if question.in_container || reads => Decision::Granted,
-        Level::ReadOnly if reads => Decision::Granted,
-        _ => Decision::Denied,
+        AccessLevel::Admin if request.within_container || !creates_or_deletes => {
+            AccessDecision::Owner
+        }
+        AccessLevel::ReadWrite if request.within_container || reads => AccessDecision::Granted,
+        AccessLevel::ReadOnly if reads => AccessDecision::Granted,
+        _ => AccessDecision::Denied,
     }
 }
 
@@ -195,47 +202,55 @@ fn of_level(level: Level, question: &Question<'_>) -> Decision {
 mod tests {
     use super::*;
 
-    fn user(name: &str, role: Role, with_service: bool) -> Caller {
-        Caller::User(KnownUser {
+    fn user(name: &str, role: Role, with_service: bool) -> SwiftCaller {
+        SwiftCaller::User(AuthenticatedUser {
             name: name.parse().unwrap(),
             role,
-            with_service,
+            has_service_token: with_service,
             by_keystone: false,
         })
     }
 
-    fn ask(
-        caller: &Caller,
+    /// `depth` is 0 for a request to the account, 1 for a container and 2 for an object.
+    fn decide(
+        caller: &SwiftCaller,
         method: Method,
         account: &str,
         depth: u8,
         acl: Option<&str>,
-        grants: Option<&str>,
-    ) -> Decision {
+        account_acl: Option<&str>,
+    ) -> AccessDecision {
         let acl = acl.map(ContainerAcl::parse);
-        let grants = grants.map(|text| AccountAcl::parse(text).unwrap());
-        caller.may(&Question {
+        let account_acl = account_acl.map(|text| AccountAcl::parse(text).unwrap());
+        caller.decide(&SwiftAccessRequest {
             method: &method,
-            account: &Account::parse(account).unwrap(),
-            in_container: depth > 0,
-            in_object: depth > 1,
-            container: acl.as_ref(),
-            grants: grants.as_ref(),
+            account: &SwiftAccount::parse(account).unwrap(),
+            within_container: depth > 0,
+            targets_object: depth > 1,
+            container_acl: acl.as_ref(),
+            account_acl: account_acl.as_ref(),
             referrer: None,
         })
     }
 
     #[test]
-    fn rights_are_those_of_tempauth() {
-        use Decision::{Denied, Granted, Owner};
+    fn rights_follow_tempauth() {
+        use AccessDecision::{Denied, Granted, Owner};
         let (get, put, delete) = (Method::GET, Method::PUT, Method::DELETE);
         let admin = user("a:x", Role::Admin, false);
         let member = user("a:m", Role::Member, false);
         let reseller = user("r", Role::Reseller, false);
-        let nobody = Caller::Anonymous;
-        type Case<'a> =
-            (&'a Caller, &'a Method, &'a str, u8, Option<&'a str>, Option<&'a str>, Decision);
-        let table: [Case<'_>; 22] = [
+        let anonymous = SwiftCaller::Anonymous;
+        type Case<'a> = (
+            &'a SwiftCaller,
+            &'a Method,
+            &'a str,
+            u8,
+            Option<&'a str>,
+            Option<&'a str>,
+            AccessDecision,
+        );
+        let cases: [Case<'_>; 22] = [
             (&admin, &get, "AUTH_a", 0, None, None, Owner),
             (&admin, &put, "AUTH_a", 0, None, None, Denied),
             (&admin, &delete, "AUTH_a", 0, None, None, Denied),
@@ -254,34 +269,34 @@ mod tests {
             (&member, &put, "AUTH_b", 1, None, Some(r#"{"read-only":["a"]}"#), Denied),
             (&member, &get, "AUTH_b", 2, None, Some(r#"{"read-only":["a:m"]}"#), Granted),
             (&member, &put, "AUTH_b", 1, None, Some(r#"{"admin":["a:m"]}"#), Owner),
-            (&nobody, &get, "AUTH_a", 2, Some(".r:*"), None, Granted),
-            (&nobody, &get, "AUTH_a", 1, Some(".r:*"), None, Denied),
-            (&nobody, &get, "AUTH_a", 2, None, None, Denied),
-            (&nobody, &Method::OPTIONS, "AUTH_a", 2, None, None, Granted),
+            (&anonymous, &get, "AUTH_a", 2, Some(".r:*"), None, Granted),
+            (&anonymous, &get, "AUTH_a", 1, Some(".r:*"), None, Denied),
+            (&anonymous, &get, "AUTH_a", 2, None, None, Denied),
+            (&anonymous, &Method::OPTIONS, "AUTH_a", 2, None, None, Granted),
         ];
-        for (caller, method, account, depth, acl, grants, expected) in table {
-            let decision = ask(caller, method.clone(), account, depth, acl, grants);
+        for (caller, method, account, depth, acl, account_acl, expected) in cases {
+            let decision = decide(caller, method.clone(), account, depth, acl, account_acl);
             assert_eq!(
                 decision, expected,
-                "{caller:?} {method} {account} {depth} {acl:?} {grants:?}"
+                "{caller:?} {method} {account} {depth} {acl:?} {account_acl:?}"
             );
         }
-        let vouched = user("a:x", Role::Admin, true);
-        assert_eq!(ask(&vouched, put.clone(), "SERVICE_a", 1, None, None), Owner);
+        let with_service_token = user("a:x", Role::Admin, true);
+        assert_eq!(decide(&with_service_token, put.clone(), "SERVICE_a", 1, None, None), Owner);
         let service = user("s:t", Role::Service, false);
-        assert_eq!(ask(&service, get, "SERVICE_a", 1, None, None), Denied);
+        assert_eq!(decide(&service, get, "SERVICE_a", 1, None, None), Denied);
         for (role, expected) in [(Role::Writer, Granted), (Role::Reader, Denied)] {
             assert_eq!(
-                ask(&user("a:w", role, false), put.clone(), "AUTH_a", 2, None, None),
+                decide(&user("a:w", role, false), put.clone(), "AUTH_a", 2, None, None),
                 expected
             );
         }
     }
 
     #[test]
-    fn lists_in_keystones_form_grant_who_logged_in_there() {
-        let table = [
-            // List, whether it grants b:eve in account a, and in b.
+    fn keystone_acl_entries_apply_only_to_keystone_logins() {
+        let cases = [
+            // The ACL, and whether it admits b:eve in account a and in account b.
             ("b:eve", true, true),
             ("b:b:eve", true, true),
             ("*:eve", true, true),
@@ -296,26 +311,30 @@ mod tests {
             ("*:ev", false, false),
             ("*", false, false),
         ];
-        for (list, elsewhere, at_home) in table {
+        for (acl_text, elsewhere, at_home) in cases {
             for (account, expected) in [("AUTH_a", elsewhere), ("AUTH_b", at_home)] {
-                let Caller::User(eve) = user("b:eve", Role::Member, false) else { unreachable!() };
-                let may = |by_keystone| {
-                    let caller = Caller::User(KnownUser { by_keystone, ..eve.clone() });
-                    ask(&caller, Method::GET, account, 2, Some(list), None) == Decision::Granted
+                let SwiftCaller::User(eve) = user("b:eve", Role::Member, false) else {
+                    unreachable!()
                 };
-                assert_eq!(may(true), expected, "{list} in {account}");
-                assert_eq!(may(false), matches!(list, "b" | "b:eve"), "{list} by TempAuth");
+                let may = |by_keystone| {
+                    let caller =
+                        SwiftCaller::User(AuthenticatedUser { by_keystone, ..eve.clone() });
+                    decide(&caller, Method::GET, account, 2, Some(acl_text), None)
+                        == AccessDecision::Granted
+                };
+                assert_eq!(may(true), expected, "{acl_text} in {account}");
+                assert_eq!(may(false), matches!(acl_text, "b" | "b:eve"), "{acl_text} by TempAuth");
             }
         }
-        // Lists of accounts are TempAuth's alone.
-        let eve = KnownUser {
+        // Account ACLs have no Keystone form.
+        let eve = AuthenticatedUser {
             name: "b:eve".parse().unwrap(),
             role: Role::Member,
-            with_service: false,
+            has_service_token: false,
             by_keystone: true,
         };
-        let grants = Some(r#"{"read-only":["*:*"]}"#);
-        let decision = ask(&Caller::User(eve), Method::GET, "AUTH_a", 1, None, grants);
-        assert_eq!(decision, Decision::Denied);
+        let account_acl = Some(r#"{"read-only":["*:*"]}"#);
+        let decision = decide(&SwiftCaller::User(eve), Method::GET, "AUTH_a", 1, None, account_acl);
+        assert_eq!(decision, AccessDecision::Denied);
     }
 }

@@ -1,38 +1,38 @@
 //! The rights that signatures give their holders. No I/O.
 
-use crate::swift::path::Account;
+use crate::swift::path::SwiftAccount;
 use client::ContainerName;
 
 /// The rights that a signature gives its holder.
 #[derive(Debug, Clone)]
-pub struct Grant {
-    /// Its method.
+pub struct SignatureGrant {
+    /// The signed method.
     pub method: http::Method,
     /// The account.
-    pub account: Account,
-    /// The container of the object it is for.
+    pub account: SwiftAccount,
+    /// The container of the signed path.
     pub container: ContainerName,
-    /// Whether it was signed with a key of the account.
-    pub of_account: bool,
+    /// Whether the signing key belongs to the account instead of the container.
+    pub is_account_key: bool,
 }
 
-impl Grant {
-    /// Whether a request under this signature may do this. Reading goes as far as the key: a
-    /// large object's segments and a link's target are read too.
+impl SignatureGrant {
+    /// Whether the signature allows this action. Reads extend to the key's whole scope, so that segments and
+    /// symlink targets can be read.
     pub fn covers(
         &self,
         method: &http::Method,
-        account: &Account,
+        account: &SwiftAccount,
         container: Option<&ContainerName>,
-        in_object: bool,
+        targets_object: bool,
     ) -> bool {
         let reads =
             |method: &http::Method| matches!(*method, http::Method::GET | http::Method::HEAD);
         let Some(container) = container.filter(|_| *account == self.account) else { return false };
-        let same = *container == self.container;
+        let is_same_container = *container == self.container;
         match reads(&self.method) {
-            true => reads(method) && (same || self.of_account),
-            false => *method == self.method && same && in_object,
+            true => reads(method) && (is_same_container || self.is_account_key),
+            false => *method == self.method && is_same_container && targets_object,
         }
     }
 }

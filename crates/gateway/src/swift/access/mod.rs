@@ -1,10 +1,8 @@
-//! Rights and rates of callers: lists, users, signed URLs and forms.
+//! Callers and their rights: users (`caller`), ACLs (`acl`), and temporary URLs (`tempurl`, with `signature`
+//! and `grant`).
 
 pub mod acl;
-pub mod authorize;
 pub mod caller;
-pub mod formpost;
 pub mod grant;
-pub mod rate_limit;
 pub mod signature;
 pub mod tempurl;

@@ -1,9 +1,9 @@
-//! Signatures of URLs and forms: an HMAC over what is allowed, with a key that only the owner of
-//! an account or container and the gateway know. No I/O.
+//! Signatures of temporary URLs and forms: an HMAC of the allowed request, under a key in the metadata of the account
+//! or container.
 
 use crate::{
     objects::gateway::Gateway,
-    swift::{call::Call, path::Account, refusal::Refusal},
+    swift::{error::SwiftError, path::SwiftAccount},
 };
 use base64::{
     Engine, alphabet,
@@ -14,14 +14,11 @@ use hmac::{Hmac, KeyInit, Mac};
 use sha1::Sha1;
 use sha2::{Sha256, Sha512};
 
-/// The names of the digests that are known.
+/// The supported digests.
 pub const DIGESTS: [&str; 3] = ["sha1", "sha256", "sha512"];
 
-/// The metadata of accounts and containers that has the keys.
-const KEYS: [&str; 2] = ["temp-url-key", "temp-url-key-2"];
-
-/// The longest signature that is looked at.
-const MOST_BYTES: usize = 256;
+/// The maximum length of a signature.
+const MAX_BYTES: usize = 256;
 
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &alphabet::STANDARD,
@@ -29,31 +26,31 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 );
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Digest {
+enum HmacDigest {
     Sha1,
     Sha256,
     Sha512,
 }
 
-/// A signature that somebody shows.
+/// A signature presented by a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Signature {
-    digest: Digest,
+pub struct HmacSignature {
+    digest: HmacDigest,
     bytes: Vec<u8>,
 }
 
-impl Signature {
-    /// From hexadecimal digits, whose number tells the digest, or from `digest:base64`.
+impl HmacSignature {
+    /// Parses hexadecimal digits, whose count determines the digest, or `digest:base64`.
     pub fn parse(text: &str) -> Option<Self> {
-        if text.len() > MOST_BYTES {
+        if text.len() > MAX_BYTES {
             return None;
         }
         match text.split_once(':') {
             Some((name, encoded)) => {
                 let digest = match name {
-                    "sha1" => Digest::Sha1,
-                    "sha256" => Digest::Sha256,
-                    "sha512" => Digest::Sha512,
+                    "sha1" => HmacDigest::Sha1,
+                    "sha256" => HmacDigest::Sha256,
+                    "sha512" => HmacDigest::Sha512,
                     _ => return None,
                 };
                 let standard = encoded.replace('-', "+").replace('_', "/");
@@ -62,9 +59,9 @@ impl Signature {
             None => {
                 let bytes = hex::decode(text).ok()?;
                 let digest = match bytes.len() {
-                    20 => Digest::Sha1,
-                    32 => Digest::Sha256,
-                    64 => Digest::Sha512,
+                    20 => HmacDigest::Sha1,
+                    32 => HmacDigest::Sha256,
+                    64 => HmacDigest::Sha512,
                     _ => return None,
                 };
                 Some(Self { digest, bytes })
@@ -72,74 +69,58 @@ impl Signature {
         }
     }
 
-    /// Whether who made it had this key and meant this message. Takes the same time whichever
-    /// byte is wrong.
-    pub fn is_of(&self, key: &str, message: &[u8]) -> bool {
-        fn proves<M: Mac + KeyInit>(key: &str, message: &[u8], signature: &[u8]) -> bool {
+    /// Verifies in constant time that this is the HMAC of `message` under `key`.
+    pub fn verify(&self, key: &str, message: &[u8]) -> bool {
+        fn verify_mac<M: Mac + KeyInit>(key: &str, message: &[u8], signature: &[u8]) -> bool {
             <M as KeyInit>::new_from_slice(key.as_bytes())
                 .is_ok_and(|mac| mac.chain_update(message).verify_slice(signature).is_ok())
         }
         match self.digest {
-            Digest::Sha1 => proves::<Hmac<Sha1>>(key, message, &self.bytes),
-            Digest::Sha256 => proves::<Hmac<Sha256>>(key, message, &self.bytes),
-            Digest::Sha512 => proves::<Hmac<Sha512>>(key, message, &self.bytes),
+            HmacDigest::Sha1 => verify_mac::<Hmac<Sha1>>(key, message, &self.bytes),
+            HmacDigest::Sha256 => verify_mac::<Hmac<Sha256>>(key, message, &self.bytes),
+            HmacDigest::Sha512 => verify_mac::<Hmac<Sha512>>(key, message, &self.bytes),
         }
     }
 }
 
-/// A key, and how far it reaches.
-pub struct Key {
+/// A signing key and its scope.
+pub struct TempUrlKey {
     /// The key.
     pub key: String,
-    /// Whether it is one of the account and not only of the container.
-    pub of_account: bool,
+    /// Whether the key belongs to the account instead of the container.
+    pub is_account_key: bool,
 }
 
-/// The keys with which what is in a container may be signed.
+/// The account's and the container's signing keys.
 ///
 /// # Errors
-/// The store does not answer.
+/// The cluster is unavailable.
 pub async fn keys(
     gateway: &Gateway,
-    account: &Account,
+    account: &SwiftAccount,
     container: &ContainerName,
-) -> Result<Vec<Key>, Refusal> {
-    let of = |properties: &Properties, of_account| {
-        let filled = KEYS.iter().filter_map(|name| properties.get(*name).cloned());
-        filled
+) -> Result<Vec<TempUrlKey>, SwiftError> {
+    let keys_of = |properties: &Properties, is_account_key| {
+        let values = model::TEMP_URL_KEYS.iter().filter_map(|name| properties.get(*name).cloned());
+        values
             .filter(|key| !key.is_empty())
-            .map(move |key| Key { key, of_account })
+            .map(move |key| TempUrlKey { key, is_account_key })
             .collect::<Vec<_>>()
     };
     let mut keys = Vec::new();
-    if let Some(found) = gateway.account(&account.name).await? {
-        keys.extend(of(&found.properties, true));
+    if let Some(record) = gateway.account(&account.name).await? {
+        keys.extend(keys_of(&record.properties, true));
     }
-    if let Some(found) = gateway.container(&account.name, container).await? {
-        keys.extend(of(&found.properties, false));
+    if let Some(record) = gateway.container(&account.name, container).await? {
+        keys.extend(keys_of(&record.properties, false));
     }
     Ok(keys)
-}
-
-impl Call {
-    /// The path of the target, with nothing escaped, as it is signed.
-    pub fn plain_path(&self) -> String {
-        let mut path = format!("/v1/{}", self.target.account);
-        if let Some(container) = &self.target.container {
-            path = format!("{path}/{container}");
-        }
-        match &self.target.object {
-            Some(object) => format!("{path}/{object}"),
-            None if self.path.ends_with('/') => format!("{path}/"),
-            None => path,
-        }
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::swift::access::grant::Grant;
+    use crate::swift::access::grant::SignatureGrant;
     use http::Method;
     use proptest::prelude::*;
 
@@ -154,34 +135,37 @@ mod tests {
              f8f0e6fdcaeab1a34d4a6b4b636e070a38bce737",
         ];
         for (name, text) in DIGESTS.into_iter().zip(hex) {
-            let signature = Signature::parse(text).unwrap();
-            assert!(signature.is_of(key, message), "{name}");
-            assert!(!signature.is_of(key, b"else") && !signature.is_of("key", message));
+            let signature = HmacSignature::parse(text).unwrap();
+            assert!(signature.verify(key, message), "{name}");
+            assert!(!signature.verify(key, b"else") && !signature.verify("key", message));
             let bytes = hex::decode(text).unwrap();
             let padded = base64::engine::general_purpose::STANDARD.encode(&bytes);
             let url = base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(&bytes);
             for encoded in [padded, url] {
-                assert_eq!(Signature::parse(&format!("{name}:{encoded}")), Some(signature.clone()));
+                assert_eq!(
+                    HmacSignature::parse(&format!("{name}:{encoded}")),
+                    Some(signature.clone())
+                );
             }
             let short = format!("{name}:{}", BASE64.encode(&bytes[..8]));
-            assert!(!Signature::parse(&short).unwrap().is_of(key, message));
+            assert!(!HmacSignature::parse(&short).unwrap().verify(key, message));
         }
         for text in ["", "xx", "abcd", "md5:abcd", "sha1:*", ":", &"a".repeat(1000)] {
-            assert_eq!(Signature::parse(text), None, "{text}");
+            assert_eq!(HmacSignature::parse(text), None, "{text}");
         }
     }
 
     #[test]
-    fn a_signature_covers_what_was_signed_and_reads_as_far_as_its_key() {
-        let account = |name| Account::parse(name).unwrap();
+    fn grant_covers_the_signed_method_and_reads_within_the_key_scope() {
+        let account = |name| SwiftAccount::parse(name).unwrap();
         let name = |text: &str| text.parse::<ContainerName>().unwrap();
-        let grant = |method, of_account| Grant {
+        let grant = |method, is_account_key| SignatureGrant {
             method,
             account: account("AUTH_a"),
             container: name("c"),
-            of_account,
+            is_account_key,
         };
-        let table = [
+        let cases = [
             (Method::GET, false, Method::GET, "AUTH_a", "c", true, true),
             (Method::GET, false, Method::GET, "AUTH_a", "c", false, true),
             (Method::GET, false, Method::GET, "AUTH_a", "d", true, false),
@@ -194,14 +178,26 @@ mod tests {
             (Method::PUT, true, Method::GET, "AUTH_a", "c", true, false),
             (Method::DELETE, true, Method::PUT, "AUTH_a", "c", true, false),
         ];
-        for (of, wide, method, in_account, container, in_object, expected) in table {
-            let covers = grant(of.clone(), wide).covers(
+        for (
+            signed_method,
+            is_account_wide,
+            method,
+            in_account,
+            container,
+            targets_object,
+            expected,
+        ) in cases
+        {
+            let covers = grant(signed_method.clone(), is_account_wide).covers(
                 &method,
                 &account(in_account),
                 Some(&name(container)),
-                in_object,
+                targets_object,
             );
-            assert_eq!(covers, expected, "{of} {wide} {method} {in_account} {container}");
+            assert_eq!(
+                covers, expected,
+                "{signed_method} {is_account_wide} {method} {in_account} {container}"
+            );
         }
         let grant = grant(Method::GET, true);
         assert!(!grant.covers(&Method::GET, &account("AUTH_a"), None, false));
@@ -209,22 +205,22 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_signature_does_harm(text in "(sha1|sha256|md5)?:?[0-9a-zA-Z+/=_-]{0,140}|\\PC{0,40}", key in any::<String>()) {
-            if let Some(signature) = Signature::parse(&text) {
-                prop_assert!(!signature.is_of(&key, text.as_bytes()));
+        fn arbitrary_signatures_do_not_verify(text in "(sha1|sha256|md5)?:?[0-9a-zA-Z+/=_-]{0,140}|\\PC{0,40}", key in any::<String>()) {
+            if let Some(signature) = HmacSignature::parse(&text) {
+                prop_assert!(!signature.verify(&key, text.as_bytes()));
             }
         }
 
         #[test]
-        fn whoever_has_the_key_signs(key in any::<String>(), message in any::<Vec<u8>>()) {
+        fn signature_verifies_only_with_its_key(key in any::<String>(), message in any::<Vec<u8>>()) {
             let mac = <Hmac<Sha256> as KeyInit>::new_from_slice(key.as_bytes()).unwrap();
             let bytes = mac.chain_update(&message).finalize().into_bytes();
-            let signature = Signature::parse(&hex::encode(bytes)).unwrap();
-            prop_assert!(signature.is_of(&key, &message));
+            let signature = HmacSignature::parse(&hex::encode(bytes)).unwrap();
+            prop_assert!(signature.verify(&key, &message));
             let other = format!("{key}x");
-            prop_assert!(!signature.is_of(&other, &message));
+            prop_assert!(!signature.verify(&other, &message));
             let encoded = format!("sha256:{}", BASE64.encode(bytes));
-            prop_assert_eq!(Signature::parse(&encoded), Some(signature));
+            prop_assert_eq!(HmacSignature::parse(&encoded), Some(signature));
         }
     }
 }

@@ -1,30 +1,29 @@
-//! Which login a URL means. People give clients one of many URLs, and each client adds the path of
-//! its own version: from `http://HOST/auth/v1.0` Libcloud makes `/auth/v1.0/v1.0`, and others make
-//! `/v3/v3/auth/tokens` or `//v3/auth/tokens`. Words that only say how to log in may therefore
-//! repeat, and the last version counts. No I/O.
+//! Maps a URL to a login method. Users configure many different URLs, and each client appends its own version
+//! path: Libcloud turns `http://HOST/auth/v1.0` into `/auth/v1.0/v1.0`, and others send `/v3/v3/auth/tokens` or
+//! `//v3/auth/tokens`. So these path segments may repeat, and the last version wins. No I/O.
 
-use crate::swift::refusal::Refusal;
+use crate::swift::error::SwiftError;
 
-/// What a request to log in, or about logging in, is for.
+/// The login endpoint that a request addresses.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Login<'a> {
-    /// A token for the user and the key in the headers; the account if the path names it.
+pub enum LoginEndpoint<'a> {
+    /// TempAuth, with the account if the path has one. The user and the key are in the headers.
     TempAuth(Option<&'a str>),
     /// The identity service of version 2.0, with the path below it.
     V2(&'a str),
     /// The identity service of version 3, with the path below it.
     V3(&'a str),
-    /// The versions that the identity service has.
+    /// Keystone's version discovery.
     Versions,
 }
 
-/// The login that a path means; none if it means storage or nothing. `has_user` is whether the
-/// request has a user in its headers, as TempAuth wants it.
+/// The login endpoint of a path; `None` for storage and unknown paths. `has_user` is whether the request has a TempAuth
+/// user header.
 ///
 /// # Errors
 /// 400 for other paths below `/auth`.
-pub fn of(path: &str, has_user: bool) -> Result<Option<Login<'_>>, Refusal> {
-    // CONNECT and OPTIONS may have none.
+pub fn parse(path: &str, has_user: bool) -> Result<Option<LoginEndpoint<'_>>, SwiftError> {
+    // CONNECT and OPTIONS may have no path.
     if !path.starts_with('/') {
         return Ok(None);
     }
@@ -32,7 +31,7 @@ pub fn of(path: &str, has_user: bool) -> Result<Option<Login<'_>>, Refusal> {
     // The oldest form: an account may have any name.
     let account = path.strip_prefix("auth/v1/").and_then(|rest| rest.strip_suffix("/auth"));
     if let Some(account) = account.filter(|name| !name.is_empty() && !name.contains('/')) {
-        return Ok(Some(Login::TempAuth(Some(account))));
+        return Ok(Some(LoginEndpoint::TempAuth(Some(account))));
     }
     let (mut rest, mut identity) = (path, None);
     loop {
@@ -40,8 +39,8 @@ pub fn of(path: &str, has_user: bool) -> Result<Option<Login<'_>>, Refusal> {
         let after = after.trim_start_matches('/');
         match word {
             "auth" | "v1" | "v1.0" => {}
-            "v2.0" => identity = Some(Login::V2(after)),
-            "v3" => identity = Some(Login::V3(after)),
+            "v2.0" => identity = Some(LoginEndpoint::V2(after)),
+            "v3" => identity = Some(LoginEndpoint::V3(after)),
             _ => break,
         }
         rest = after;
@@ -49,10 +48,10 @@ pub fn of(path: &str, has_user: bool) -> Result<Option<Login<'_>>, Refusal> {
     let below_auth = path.split('/').next() == Some("auth");
     match (identity, rest) {
         (Some(identity), _) => Ok(Some(identity)),
-        (None, "") if has_user => Ok(Some(Login::TempAuth(None))),
-        (None, "") if matches!(path, "" | "auth") => Ok(Some(Login::Versions)),
-        (None, "") if below_auth => Ok(Some(Login::TempAuth(None))),
-        _ if below_auth => Err(Refusal::bad("Invalid path")),
+        (None, "") if has_user => Ok(Some(LoginEndpoint::TempAuth(None))),
+        (None, "") if matches!(path, "" | "auth") => Ok(Some(LoginEndpoint::Versions)),
+        (None, "") if below_auth => Ok(Some(LoginEndpoint::TempAuth(None))),
+        _ if below_auth => Err(SwiftError::bad_request("Invalid path")),
         _ => Ok(None),
     }
 }
@@ -62,9 +61,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn logins_are_found_however_their_url_was_put_together() {
-        use Login::{TempAuth, V2, V3, Versions};
-        let table = [
+    fn login_endpoints_are_found_in_all_url_variants() {
+        use LoginEndpoint::{TempAuth, V2, V3, Versions};
+        let cases = [
             // As documented.
             ("/auth/v1.0", Some(TempAuth(None))),
             ("/auth/v1/acme/auth", Some(TempAuth(Some("acme")))),
@@ -87,7 +86,7 @@ mod tests {
             ("/auth/v3/auth/tokens", Some(V3("auth/tokens"))),
             ("/auth/v2.0/tokens", Some(V2("tokens"))),
             ("/auth/v1.0/v3/auth/tokens", Some(V3("auth/tokens"))),
-            // Storage, or nothing.
+            // Storage or unknown paths.
             ("/v1/AUTH_a", None),
             ("/v1/AUTH_a/v3/auth", None),
             ("/v1.0/AUTH_a/c/o", None),
@@ -99,20 +98,20 @@ mod tests {
             ("", None),
             ("*", None),
         ];
-        for (path, expected) in table {
-            assert_eq!(of(path, false).unwrap(), expected, "{path}");
+        for (path, expected) in cases {
+            assert_eq!(parse(path, false).unwrap(), expected, "{path}");
         }
-        // A user in the headers wants a token; without one these are the start of a discovery.
+        // With a user header, these request a token; without one, they start version discovery.
         for path in ["/", "/auth", "/auth/"] {
-            assert_eq!(of(path, false).unwrap(), Some(Versions), "{path}");
-            assert_eq!(of(path, true).unwrap(), Some(TempAuth(None)), "{path}");
+            assert_eq!(parse(path, false).unwrap(), Some(Versions), "{path}");
+            assert_eq!(parse(path, true).unwrap(), Some(TempAuth(None)), "{path}");
         }
         for path in ["/v1", "/v1.0", "/v1.0/"] {
-            assert_eq!(of(path, true).unwrap(), Some(TempAuth(None)), "{path}");
+            assert_eq!(parse(path, true).unwrap(), Some(TempAuth(None)), "{path}");
         }
-        assert_eq!(of("/v1/AUTH_a", true).unwrap(), None);
+        assert_eq!(parse("/v1/AUTH_a", true).unwrap(), None);
         for path in ["/auth/v4", "/auth/v1/a/b/auth", "/auth/x"] {
-            assert_eq!(of(path, true).unwrap_err().status.as_u16(), 400, "{path}");
+            assert_eq!(parse(path, true).unwrap_err().status.as_u16(), 400, "{path}");
         }
     }
 }

@@ -1,43 +1,46 @@
-//! Requests to the identity service, and the callers' proofs of identity.
+//! Requests to the identity service, and authentication of their callers.
 
 use crate::{
-    http::{body::Payload, time},
+    http::{body::RequestPayload, time},
     objects::gateway::Gateway,
     swift::{
+        error::SwiftError,
         login::{catalog, tempauth},
-        path::Account,
-        refusal::Refusal,
-        web::urls,
+        path::SwiftAccount,
+        web::cdn_url,
     },
 };
 use client::{AccountName, UserName};
 use http::{HeaderMap, StatusCode, request::Parts};
 use transport::Claims;
 
-/// The most bytes of a request for a token.
-const REQUEST_BYTES: usize = 64 * 1024;
+/// The maximum size of a token request.
+const MAX_REQUEST_BYTES: usize = 64 * 1024;
 
 /// A request to the identity service.
-pub(super) struct Request<'a> {
+pub(super) struct IdentityRequest<'a> {
     pub(super) gateway: &'a Gateway,
     /// Scheme and host under which the client reaches this gateway.
     pub(super) base: &'a str,
     pub(super) parts: &'a Parts,
     /// The path below the version.
     pub(super) path: &'a str,
-    pub(super) body: Option<&'a mut Payload>,
+    pub(super) body: Option<&'a mut RequestPayload>,
 }
 
-/// Somebody who proved who it is.
-pub(super) struct Proven {
+/// An authenticated user.
+pub(super) struct KeystoneSession {
     pub(super) claims: Claims,
     pub(super) token: String,
-    /// The account it works in, if it belongs to one or named one.
-    pub(super) account: Option<Account>,
+    /// The account that the user works in, if it belongs to one or requested one.
+    pub(super) account: Option<SwiftAccount>,
 }
 
-pub(super) fn unauthorized() -> Refusal {
-    Refusal::says(StatusCode::UNAUTHORIZED, "The request you have made requires authentication.")
+pub(super) fn unauthorized() -> SwiftError {
+    SwiftError::with_message(
+        StatusCode::UNAUTHORIZED,
+        "The request you have made requires authentication.",
+    )
 }
 
 /// The token in a header.
@@ -45,88 +48,93 @@ pub(super) fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> 
     headers.get(name).and_then(|value| value.to_str().ok())
 }
 
-impl Request<'_> {
-    /// The addresses and regions in the catalogue.
-    pub(super) fn place(&self) -> catalog::Place<'_> {
+impl IdentityRequest<'_> {
+    /// The addresses and regions for the catalog.
+    pub(super) fn endpoints(&self) -> catalog::CatalogEndpoints<'_> {
         let regions = &self.gateway.config.regions;
-        catalog::Place { base: self.base, cdn: urls::cdn(self.gateway, self.base), regions }
+        catalog::CatalogEndpoints {
+            base: self.base,
+            cdn: cdn_url::base_url(self.gateway, self.base),
+            regions,
+        }
     }
 
-    /// The body.
-    pub(super) async fn json<T: serde::de::DeserializeOwned>(&mut self) -> Result<T, Refusal> {
+    /// Parses the JSON body.
+    pub(super) async fn json<T: serde::de::DeserializeOwned>(&mut self) -> Result<T, SwiftError> {
         let bytes = match &mut self.body {
-            Some(body) => body.collect(REQUEST_BYTES).await?,
+            Some(body) => body.collect(MAX_REQUEST_BYTES).await?,
             None => bytes::Bytes::new(),
         };
         serde_json::from_slice(&bytes)
-            .map_err(|error| Refusal::bad(format!("The body is not what is expected: {error}")))
+            .map_err(|error| SwiftError::bad_request(format!("Invalid request body: {error}")))
     }
 
-    /// Checks a user's key. The user is one of the account it wants to work in, unless its name
-    /// says otherwise.
-    pub(super) async fn by_key(
+    /// Checks a user's key. A name without an account is looked up in the `requested` account.
+    pub(super) async fn log_in_with_key(
         &self,
         name: &str,
         key: &str,
-        wanted: Option<&str>,
-    ) -> Result<Proven, Refusal> {
-        let full = match wanted {
+        requested: Option<&str>,
+    ) -> Result<KeystoneSession, SwiftError> {
+        let full_name = match requested {
             Some(account) if !name.contains(':') => format!("{account}:{name}"),
             _ => name.to_owned(),
         };
-        let login = self.gateway.log_in(&full, key).await.map_err(|refusal| {
-            match refusal.status == StatusCode::UNAUTHORIZED {
+        let login = self.gateway.log_in(&full_name, key).await.map_err(|error| {
+            match error.status == StatusCode::UNAUTHORIZED {
                 true => unauthorized(),
-                false => refusal,
+                false => error,
             }
         })?;
-        let account = account_of(&login.user.name, wanted)?.unwrap_or(login.account);
-        let (token, expires) = self.gateway.token(&login.user);
-        let token = tempauth::of_keystone(&token);
+        let account = account_of(&login.user.name, requested)?.unwrap_or(login.account);
+        let (token, expires) = self.gateway.mint_token(&login.user);
+        let token = tempauth::to_keystone_form(&token);
         let (user, role, revision) = (login.user.name, login.user.role, login.user.revision);
         let claims = Claims { user, role, expires, revision };
-        Ok(Proven { claims, token, account: Some(account) })
+        Ok(KeystoneSession { claims, token, account: Some(account) })
     }
 
     /// Checks a token.
-    pub(super) async fn by_token(
+    pub(super) async fn log_in_with_token(
         &self,
         token: &str,
-        wanted: Option<&str>,
-    ) -> Result<Proven, Refusal> {
-        let claims = self.gateway.holder(token).await?.ok_or_else(unauthorized)?;
-        let account = account_of(&claims.user, wanted)?;
-        Ok(Proven { claims, token: tempauth::of_keystone(token), account })
+        requested: Option<&str>,
+    ) -> Result<KeystoneSession, SwiftError> {
+        let claims = self.gateway.verify_token(token).await?.ok_or_else(unauthorized)?;
+        let account = account_of(&claims.user, requested)?;
+        Ok(KeystoneSession { claims, token: tempauth::to_keystone_form(token), account })
     }
 
     /// The caller of this request.
-    pub(super) async fn caller(&self) -> Result<Proven, Refusal> {
+    pub(super) async fn caller(&self) -> Result<KeystoneSession, SwiftError> {
         let token = header(&self.parts.headers, "x-auth-token").ok_or_else(unauthorized)?;
-        self.by_token(token, None).await
+        self.log_in_with_token(token, None).await
     }
 }
 
-/// The account that a user works in: its own, or the one it wants where it has none.
+/// The account that a user works in: its own, or the `requested` one if it has none.
 pub(super) fn account_of(
     user: &UserName,
-    wanted: Option<&str>,
-) -> Result<Option<Account>, Refusal> {
-    match (user.account(), wanted) {
-        (Some(own), wanted) => match wanted.is_none_or(|wanted| wanted == own.as_str()) {
-            true => Ok(Some(Account::of(own))),
-            false => Err(unauthorized()),
-        },
-        (None, Some(wanted)) => {
-            let name: AccountName = wanted.parse().map_err(|_| unauthorized())?;
-            Ok(Some(Account::of(&name)))
+    requested: Option<&str>,
+) -> Result<Option<SwiftAccount>, SwiftError> {
+    match (user.account(), requested) {
+        (Some(user_account), requested) => {
+            match requested.is_none_or(|requested| requested == user_account.as_str()) {
+                true => Ok(Some(SwiftAccount::of(user_account))),
+                false => Err(unauthorized()),
+            }
+        }
+        (None, Some(requested)) => {
+            let name: AccountName = requested.parse().map_err(|_| unauthorized())?;
+            Ok(Some(SwiftAccount::of(&name)))
         }
         (None, None) => Ok(None),
     }
 }
 
-/// When a token ends, or was made, to the microsecond as Keystone writes it.
-pub(super) fn moment(seconds: u64) -> String {
-    format!("{}Z", time::iso(seconds.saturating_mul(1_000_000)))
+/// Formats a time with microseconds, as Keystone does.
+pub(super) fn format_time(seconds: u64) -> String {
+    format!("{}Z", time::format_iso(seconds.saturating_mul(1_000_000)))
 }
 
 #[cfg(test)]
@@ -135,7 +143,7 @@ pub(crate) mod tests {
     use proptest::prelude::*;
     use serde_json::{Value, json};
 
-    /// JSON of the words that requests are made of.
+    /// Arbitrary JSON built from the keywords of token requests.
     pub fn json() -> impl Strategy<Value = Value> {
         const WORDS: [&str; 16] = [
             "auth",
@@ -170,17 +178,17 @@ pub(crate) mod tests {
                     .prop_map(|members| Value::Object(members.into_iter().collect())),
             ]
         });
-        // Most would be refused at their first member otherwise.
+        // Otherwise most inputs would be rejected at their first member.
         (inner.clone(), inner).prop_map(|(identity, scope)| {
             json!({ "auth": { "identity": identity, "scope": scope, "tenantName": "a" } })
         })
     }
 
     #[test]
-    fn a_user_works_in_its_own_account_alone_unless_it_has_none() {
-        let account = |user: &str, wanted: Option<&str>| {
-            let found = account_of(&user.parse().unwrap(), wanted);
-            found.map(|a| a.map(|a| a.owner)).map_err(|refusal| refusal.status.as_u16())
+    fn only_users_without_an_account_can_choose_one() {
+        let account = |user: &str, requested: Option<&str>| {
+            let result = account_of(&user.parse().unwrap(), requested);
+            result.map(|a| a.map(|a| a.owner)).map_err(|error| error.status.as_u16())
         };
         assert_eq!(account("a:u", None), Ok(Some("a".into())));
         assert_eq!(account("a:u", Some("a")), Ok(Some("a".into())));

@@ -1,56 +1,55 @@
-//! A small identity service like Keystone, versions 2.0 and 3, with the calls that clients of
-//! OpenStack need to log in and to find the storage.
+//! A minimal Keystone-compatible identity service (v2.0 and v3), with the calls that OpenStack clients need to
+//! log in and find the storage.
 //!
-//! A project (a tenant) is an account, under its own name as its id. The user `U` of project `A` is
-//! Cairn's user `A:U`, which is its id. There is one domain. Tokens are the same as TempAuth's and
-//! know no project: the path and the user decide about a request. So a token that is shown for
-//! another project is good there, and no token can be revoked before it expires but by changing its
-//! user.
+//! A project (tenant) is an account, and its id is its name. User `U` of project `A` is Cairn's user `A:U`,
+//! which is also its id. There is one domain. Tokens are TempAuth's and are not scoped to a project: the path
+//! and the user determine access, so a token is also valid for other projects. The only way to revoke a token
+//! early is to change its user.
 
 use crate::{
-    http::{body::Payload, front::Front, headers},
+    http::{body::RequestPayload, headers, request_info::RequestInfo},
     objects::gateway::Gateway,
     swift::{
+        error::{SwiftError, SwiftResult},
         login::{
-            catalog::{self, answered},
-            identity::Request,
+            catalog::{self, json_response},
+            endpoint::LoginEndpoint,
+            identity::IdentityRequest,
             keystone_v2, keystone_v3,
-            urls::Login,
         },
-        refusal::{Outcome, Refusal},
     },
 };
 use http::{Response, StatusCode, request::Parts};
 use serde_json::json;
 use transport::Body;
 
-/// Answers a request to it.
-pub async fn answer(
+/// Handles a request to the identity service.
+pub async fn handle(
     gateway: &Gateway,
-    front: &Front,
+    info: &RequestInfo,
     parts: &Parts,
-    login: Login<'_>,
-    body: Option<&mut Payload>,
-) -> Outcome {
-    let base = front.base.as_str();
-    let request = |path| Request { gateway, base, parts, path, body };
+    login: LoginEndpoint<'_>,
+    body: Option<&mut RequestPayload>,
+) -> SwiftResult {
+    let base = info.base_url.as_str();
+    let request = |path| IdentityRequest { gateway, base, parts, path, body };
     let outcome = match login {
-        Login::V2(path) => keystone_v2::answer(request(path)).await,
-        Login::V3(path) => keystone_v3::answer(request(path)).await,
-        Login::Versions => catalog::versions(base),
-        Login::TempAuth(_) => Err(Refusal::not_found()),
+        LoginEndpoint::V2(path) => keystone_v2::handle(request(path)).await,
+        LoginEndpoint::V3(path) => keystone_v3::handle(request(path)).await,
+        LoginEndpoint::Versions => catalog::versions(base),
+        LoginEndpoint::TempAuth(_) => Err(SwiftError::not_found()),
     };
-    outcome.or_else(|refusal| Ok(refused(&refusal, base)))
+    outcome.or_else(|error| Ok(error_response(&error, base)))
 }
 
-/// A refusal in Keystone's form.
-fn refused(refusal: &Refusal, base: &str) -> Response<Body> {
-    let title = refusal.status.canonical_reason().unwrap_or("Error");
+/// An error response in Keystone's format.
+fn error_response(failure: &SwiftError, base: &str) -> Response<Body> {
+    let title = failure.status.canonical_reason().unwrap_or("Error");
     let error = json!({
-        "code": refusal.status.as_u16(), "title": title, "message": refusal.text(),
+        "code": failure.status.as_u16(), "title": title, "message": failure.text(),
     });
-    let mut response = answered(refusal.status, &json!({ "error": error }));
-    if refusal.status == StatusCode::UNAUTHORIZED {
+    let mut response = json_response(failure.status, &json!({ "error": error }));
+    if failure.status == StatusCode::UNAUTHORIZED {
         let challenge = format!("Keystone uri=\"{base}\"");
         headers::set(response.headers_mut(), "www-authenticate", &challenge);
     }

@@ -1,38 +1,38 @@
-//! Version 2.0: tokens and tenants.
+//! Keystone v2.0: tokens and tenants.
 
 use crate::swift::{
-    access::caller::roles,
+    access::caller::keystone_roles,
+    error::{SwiftError, SwiftResult},
     login::{
-        catalog::{self, answered},
-        identity::{Proven, Request, moment},
+        catalog::{self, json_response},
+        identity::{IdentityRequest, KeystoneSession, format_time},
     },
-    path::Account,
-    refusal::{Outcome, Refusal},
+    path::SwiftAccount,
 };
 use http::{Method, StatusCode};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 #[derive(Deserialize)]
-struct Body {
-    auth: Auth,
+struct V2TokenRequest {
+    auth: V2Auth,
 }
 
 #[derive(Deserialize)]
-struct Auth {
+struct V2Auth {
     #[serde(rename = "tenantName")]
     tenant_name: Option<String>,
     #[serde(rename = "tenantId")]
     tenant_id: Option<String>,
     #[serde(rename = "passwordCredentials")]
-    password: Option<Password>,
+    password: Option<V2Password>,
     #[serde(rename = "RAX-KSKEY:apiKeyCredentials", alias = "apiKeyCredentials")]
     api_key: Option<ApiKey>,
-    token: Option<Token>,
+    token: Option<V2Token>,
 }
 
 #[derive(Deserialize)]
-struct Password {
+struct V2Password {
     username: String,
     password: String,
 }
@@ -45,72 +45,76 @@ struct ApiKey {
 }
 
 #[derive(Deserialize)]
-struct Token {
+struct V2Token {
     id: String,
 }
 
-/// Answers a request below `/v2.0`.
-pub(super) async fn answer(request: Request<'_>) -> Outcome {
+/// Handles a request below `/v2.0`.
+pub(super) async fn handle(request: IdentityRequest<'_>) -> SwiftResult {
     match (request.path, &request.parts.method) {
-        ("", &Method::GET | &Method::HEAD) => catalog::of_v2(request.base),
+        ("", &Method::GET | &Method::HEAD) => catalog::v2_document(request.base),
         ("tokens", &Method::POST) => token(request).await,
         ("tenants", &Method::GET) => tenants(&request).await,
-        ("" | "tokens" | "tenants", _) => Err(Refusal::new(StatusCode::METHOD_NOT_ALLOWED)),
-        _ => Err(Refusal::not_found()),
+        ("" | "tokens" | "tenants", _) => Err(SwiftError::new(StatusCode::METHOD_NOT_ALLOWED)),
+        _ => Err(SwiftError::not_found()),
     }
 }
 
-async fn token(mut request: Request<'_>) -> Outcome {
-    let Body { auth } = request.json().await?;
-    let wanted = [auth.tenant_id, auth.tenant_name].into_iter().flatten().find(|t| !t.is_empty());
-    let wanted = wanted.as_deref();
-    let proven = match auth {
-        Auth { password: Some(Password { username, password }), .. } => {
-            request.by_key(&username, &password, wanted).await?
+async fn token(mut request: IdentityRequest<'_>) -> SwiftResult {
+    let V2TokenRequest { auth } = request.json().await?;
+    let requested =
+        [auth.tenant_id, auth.tenant_name].into_iter().flatten().find(|t| !t.is_empty());
+    let requested = requested.as_deref();
+    let session = match auth {
+        V2Auth { password: Some(V2Password { username, password }), .. } => {
+            request.log_in_with_key(&username, &password, requested).await?
         }
-        Auth { api_key: Some(ApiKey { username, key }), .. } => {
-            request.by_key(&username, &key, wanted).await?
+        V2Auth { api_key: Some(ApiKey { username, key }), .. } => {
+            request.log_in_with_key(&username, &key, requested).await?
         }
-        Auth { token: Some(Token { id }), .. } => request.by_token(&id, wanted).await?,
+        V2Auth { token: Some(V2Token { id }), .. } => {
+            request.log_in_with_token(&id, requested).await?
+        }
         _ => {
             let text = "Expecting to find passwordCredentials, apiKeyCredentials or token in auth.";
-            return Err(Refusal::bad(text));
+            return Err(SwiftError::bad_request(text));
         }
     };
-    Ok(answered(StatusCode::OK, &access(&request, &proven)))
+    Ok(json_response(StatusCode::OK, &access(&request, &session)))
 }
 
-fn access(request: &Request<'_>, proven: &Proven) -> Value {
-    let Proven { claims, token, account } = proven;
+fn access(request: &IdentityRequest<'_>, session: &KeystoneSession) -> Value {
+    let KeystoneSession { claims, token, account } = session;
     let account = account.as_ref();
     let issued = claims.expires.saturating_sub(request.gateway.config.token_lifetime.as_secs());
-    let mut said = json!({
-        "id": token, "expires": moment(claims.expires), "issued_at": moment(issued),
+    let mut token_json = json!({
+        "id": token, "expires": format_time(claims.expires), "issued_at": format_time(issued),
     });
     if let Some(account) = account {
-        said["tenant"] = tenant(account);
+        token_json["tenant"] = tenant(account);
     }
-    let roles = roles(claims.role);
-    let named: Vec<Value> = roles.iter().map(|role| json!({ "id": role, "name": role })).collect();
+    let roles = keystone_roles(claims.role);
+    let role_objects: Vec<Value> =
+        roles.iter().map(|role| json!({ "id": role, "name": role })).collect();
     json!({ "access": {
-        "token": said,
-        "serviceCatalog": catalog::v2(&request.place(), account),
+        "token": token_json,
+        "serviceCatalog": catalog::v2(&request.endpoints(), account),
         "user": {
             "id": claims.user.to_string(), "name": claims.user.user(),
-            "username": claims.user.user(), "roles": named, "roles_links": [],
+            "username": claims.user.user(), "roles": role_objects, "roles_links": [],
         },
         "metadata": { "is_admin": 0, "roles": roles },
     } })
 }
 
-fn tenant(account: &Account) -> Value {
+fn tenant(account: &SwiftAccount) -> Value {
     json!({ "id": account.owner, "name": account.owner, "enabled": true, "description": null })
 }
 
-async fn tenants(request: &Request<'_>) -> Outcome {
-    let proven = request.caller().await?;
-    let tenants: Vec<Value> = proven.account.iter().map(tenant).collect();
-    Ok(answered(StatusCode::OK, &json!({ "tenants": tenants, "tenants_links": [] })))
+async fn tenants(request: &IdentityRequest<'_>) -> SwiftResult {
+    let session = request.caller().await?;
+    let tenants: Vec<Value> = session.account.iter().map(tenant).collect();
+    Ok(json_response(StatusCode::OK, &json!({ "tenants": tenants, "tenants_links": [] })))
 }
 
 #[cfg(test)]
@@ -119,8 +123,8 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn every_way_to_say_who_one_is_is_read() {
-        let read = |text: &str| serde_json::from_str::<Body>(text).map(|body| body.auth);
+    fn all_credential_forms_are_parsed() {
+        let read = |text: &str| serde_json::from_str::<V2TokenRequest>(text).map(|body| body.auth);
         let auth = read(
             r#"{"auth":{"tenantName":"a","passwordCredentials":{"username":"u","password":"p"}}}"#,
         );
@@ -140,9 +144,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_request_does_harm(body in crate::swift::login::identity::tests::json(), bytes in any::<Vec<u8>>()) {
-            let _ = serde_json::from_slice::<Body>(&bytes);
-            let _ = serde_json::from_value::<Body>(body);
+        fn arbitrary_requests_do_not_panic(body in crate::swift::login::identity::tests::json(), bytes in any::<Vec<u8>>()) {
+            let _ = serde_json::from_slice::<V2TokenRequest>(&bytes);
+            let _ = serde_json::from_value::<V2TokenRequest>(body);
         }
     }
 }

@@ -1,29 +1,27 @@
-//! Public containers as Rackspace's Cloud Files has them, on a listener of their own: owners say
-//! there which containers are public, and everybody reads those, whatever their access control
-//! lists say.
+//! Public containers, as in Rackspace Cloud Files, on a separate listener. Owners mark containers as public
+//! there, and anybody can then read them regardless of their ACLs.
 //!
-//! A second listener because python-cloudfiles sends requests about public containers to the paths
-//! of the storage, where they mean something else. There is no network of caches behind it: the
-//! gateway serves public contents itself, and says how long caches may keep them.
+//! The listener is separate because python-cloudfiles sends CDN requests to the same paths as storage requests.
+//! There is no actual CDN: the gateway serves public objects itself, with cache headers.
 
 use crate::{
     http::{
-        body::Payload,
-        front::Front,
+        body::RequestPayload,
         headers,
         linger::RequestBody,
         path::escape,
         query::{Query, is_true},
+        request_info::RequestInfo,
     },
-    objects::{authority::Authority, gateway::Gateway, properties},
+    objects::{attributes::properties, cluster_access::ClusterAccess, gateway::Gateway},
     swift::{
-        access::{caller::Caller, grant::Grant},
-        answer::{empty, finished},
-        call::Call,
-        listing::{Form, Kind, Row, render},
-        path::{Account, Target},
-        refusal::{Outcome, Refusal},
-        web::{cors, site},
+        access::{caller::SwiftCaller, grant::SignatureGrant},
+        call::SwiftCall,
+        error::{SwiftError, SwiftResult},
+        listing::{ListingFormat, ListingRow, XmlLayout, render},
+        path::{SwiftAccount, SwiftTarget},
+        response::{empty, finalize},
+        web::{cors, staticweb},
     },
 };
 use client::{Container, ContainerName, Properties};
@@ -31,13 +29,13 @@ use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, header
 use serde_json::Map;
 use transport::{Body, full_body};
 
-/// Below this, everybody reads.
+/// The path prefix for public reads.
 const PUBLIC: &str = "/cdn";
 
-/// A container in the list of those that are public.
-const PUBLIC_CONTAINER: Kind = Kind {
+/// The XML layout of a public container in a listing.
+const PUBLIC_CONTAINER: XmlLayout = XmlLayout {
     element: "container",
-    inside: &[
+    children: &[
         "name",
         "cdn_enabled",
         "ttl",
@@ -49,49 +47,51 @@ const PUBLIC_CONTAINER: Kind = Kind {
     ],
 };
 
-/// The properties of a container with what its owner said.
+/// The container properties with the CDN settings.
 const ENABLED: &str = "cdn-enabled";
 const TTL: &str = "cdn-ttl";
 const LOGS: &str = "cdn-log-retention";
 
-/// The prefix of the properties of an account that name such containers. A container that is not
-/// public any more, or gone, may still be named: it is looked at before it is listed.
-const NAMED: &str = "cdn-container/";
+/// The prefix of the account properties that index public containers. Entries can be stale, so each container
+/// is checked before it is listed.
+const INDEX_PREFIX: &str = "cdn-container/";
 
-/// How long what is public may be kept, unless the owner says, in seconds.
+/// The default cache lifetime, in seconds.
 const DEFAULT_TTL: u64 = 86_400;
-/// The longest: fifty years, as Cloud Files has it.
-const LONGEST_TTL: u64 = 1_577_836_800;
+/// The maximum: fifty years, as in Cloud Files.
+const MAX_TTL: u64 = 1_577_836_800;
 
-/// The settings of a container, as its owner made them.
+/// A container's CDN settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Said {
+struct CdnSettings {
     enabled: bool,
     ttl: u64,
     logs: bool,
 }
 
-impl Said {
+impl CdnSettings {
     fn of(properties: &Properties) -> Option<Self> {
-        let enabled = properties::own(properties, ENABLED)?;
-        let ttl = properties::own(properties, TTL).and_then(|text| text.parse().ok());
+        let enabled = properties::internal(properties, ENABLED)?;
+        let ttl = properties::internal(properties, TTL).and_then(|text| text.parse().ok());
         Some(Self {
             enabled: is_true(enabled),
             ttl: ttl.unwrap_or(DEFAULT_TTL),
-            logs: properties::own(properties, LOGS).is_some_and(is_true),
+            logs: properties::internal(properties, LOGS).is_some_and(is_true),
         })
     }
 
-    /// With what a request says.
-    fn with(self, headers: &HeaderMap) -> Result<Self, Refusal> {
-        let flag = |name: &str, before: bool| -> Result<bool, Refusal> {
+    /// Applies a request's headers to the settings.
+    fn with_headers(self, headers: &HeaderMap) -> Result<Self, SwiftError> {
+        let flag = |name: &str, before: bool| -> Result<bool, SwiftError> {
             Ok(headers::text(headers, name)?.map_or(before, is_true))
         };
         let ttl = match headers::text(headers, "x-ttl")?.map(str::trim) {
             None | Some("") => self.ttl,
             Some(text) => {
-                let ttl = text.parse().ok().filter(|ttl| *ttl <= LONGEST_TTL);
-                ttl.ok_or_else(|| Refusal::bad(format!("X-TTL is 0 to {LONGEST_TTL} seconds")))?
+                let ttl = text.parse().ok().filter(|ttl| *ttl <= MAX_TTL);
+                ttl.ok_or_else(|| {
+                    SwiftError::bad_request(format!("X-TTL must be from 0 to {MAX_TTL} seconds"))
+                })?
             }
         };
         Ok(Self {
@@ -102,180 +102,198 @@ impl Said {
     }
 }
 
-fn word(flag: bool) -> &'static str {
+fn bool_text(flag: bool) -> &'static str {
     if flag { "True" } else { "False" }
 }
 
-/// Where everybody finds a container.
-fn uri(base: &str, account: &Account, container: &ContainerName) -> String {
+/// A container's public URL.
+fn uri(base: &str, account: &SwiftAccount, container: &ContainerName) -> String {
     format!("{base}{PUBLIC}/{}/{}", escape(&account.to_string()), escape(container.as_str()))
 }
 
-/// Answers a request to the listener.
-pub async fn answer(
+/// Handles a request to the CDN listener.
+pub async fn handle(
     gateway: &Gateway,
-    front: &Front,
+    info: &RequestInfo,
     request: Request<RequestBody>,
 ) -> Response<Body> {
     let (parts, body) = request.into_parts();
-    let mut payload = Some(Payload::new(body, gateway.config.idle_timeout));
-    finished(dispatch(gateway, front, &parts, &mut payload).await, front)
+    let mut payload = Some(RequestPayload::new(body, gateway.config.idle_timeout));
+    finalize(dispatch(gateway, info, &parts, &mut payload).await, info)
 }
 
 async fn dispatch(
     gateway: &Gateway,
-    front: &Front,
+    info: &RequestInfo,
     parts: &Parts,
-    payload: &mut Option<Payload>,
-) -> Outcome {
-    gateway.check_level().await?;
+    payload: &mut Option<RequestPayload>,
+) -> SwiftResult {
+    gateway.check_swift_level().await?;
     let path = parts.uri.path();
     if let Some(rest) = path.strip_prefix(PUBLIC).filter(|rest| rest.starts_with('/')) {
-        return Box::pin(public(gateway, front, parts, Target::parse(&rest[1..])?)).await;
+        return Box::pin(serve_public(gateway, info, parts, SwiftTarget::parse(&rest[1..])?)).await;
     }
     let rest = ["/v1/", "/v1.0/"].into_iter().find_map(|version| path.strip_prefix(version));
-    let target = Target::parse(rest.ok_or_else(Refusal::not_found)?)?;
-    let caller = match gateway.known_user(&parts.headers).await? {
-        Some(user) => Caller::User(user),
-        None => Caller::Anonymous,
+    let target = SwiftTarget::parse(rest.ok_or_else(SwiftError::not_found)?)?;
+    let caller = match gateway.authenticated_user(&parts.headers).await? {
+        Some(user) => SwiftCaller::User(user),
+        None => SwiftCaller::Anonymous,
     };
-    let call = Call {
+    let call = SwiftCall {
         query: Query::parse(parts.uri.query().unwrap_or_default())?,
-        body: payload.take().unwrap_or_else(Payload::none),
-        ..call(gateway, front, parts, target, caller)
+        body: payload.take().unwrap_or_else(RequestPayload::none),
+        ..new_call(gateway, info, parts, target, caller)
     };
     manage(&call).await
 }
 
-fn call(gateway: &Gateway, front: &Front, parts: &Parts, target: Target, caller: Caller) -> Call {
-    Call {
+fn new_call(
+    gateway: &Gateway,
+    info: &RequestInfo,
+    parts: &Parts,
+    target: SwiftTarget,
+    caller: SwiftCaller,
+) -> SwiftCall {
+    SwiftCall {
         gateway: gateway.clone(),
         method: parts.method.clone(),
         target,
         path: parts.uri.path().to_owned(),
         query: Query::default(),
         headers: parts.headers.clone(),
-        body: Payload::none(),
+        body: RequestPayload::none(),
         caller,
-        base: front.base.clone(),
-        remote: front.remote,
-        transaction: front.transaction.clone(),
+        base_url: info.base_url.clone(),
+        remote: info.remote,
+        transaction_id: info.transaction_id.clone(),
     }
 }
 
-/// Serves what is public.
-async fn public(gateway: &Gateway, front: &Front, parts: &Parts, target: Target) -> Outcome {
+/// Serves an anonymous read from a public container.
+async fn serve_public(
+    gateway: &Gateway,
+    info: &RequestInfo,
+    parts: &Parts,
+    target: SwiftTarget,
+) -> SwiftResult {
     if !matches!(parts.method, Method::GET | Method::HEAD | Method::OPTIONS) {
-        return Err(Refusal::new(StatusCode::METHOD_NOT_ALLOWED)
+        return Err(SwiftError::new(StatusCode::METHOD_NOT_ALLOWED)
             .header(header::ALLOW, HeaderValue::from_static("GET, HEAD, OPTIONS")));
     }
-    let container = target.container.clone().ok_or_else(Refusal::not_found)?;
-    let found = gateway.container(&target.account.name, &container).await?;
-    let said = found.and_then(|found| Said::of(&found.properties));
-    let said = said.filter(|said| said.enabled).ok_or_else(Refusal::not_found)?;
+    let container = target.container.clone().ok_or_else(SwiftError::not_found)?;
+    let record = gateway.container(&target.account.name, &container).await?;
+    let settings = record.and_then(|record| CdnSettings::of(&record.properties));
+    let settings =
+        settings.filter(|settings| settings.enabled).ok_or_else(SwiftError::not_found)?;
     if parts.method == Method::OPTIONS {
         return cors::options(gateway, &target, &cors::READS, &parts.headers).await;
     }
-    let grant = Grant {
+    let grant = SignatureGrant {
         method: parts.method.clone(),
         account: target.account.clone(),
         container,
-        of_account: false,
+        is_account_key: false,
     };
-    let mut call = call(gateway, front, parts, target.clone(), Caller::Signed(grant));
-    // A container that is no site is not listed.
+    let mut call = new_call(gateway, info, parts, target.clone(), SwiftCaller::Signed(grant));
+    // Web mode prevents listing a container that is not a website.
     headers::set(&mut call.headers, "x-web-mode", "true");
-    let outcome = Box::pin(site::answer(call)).await;
-    let mut response = outcome.unwrap_or_else(Refusal::into_response);
+    let outcome = Box::pin(staticweb::handle(call)).await;
+    let mut response = outcome.unwrap_or_else(SwiftError::into_response);
     let status = response.status();
     let headers = response.headers_mut();
     if !status.is_success() && status != StatusCode::NOT_MODIFIED {
         // Errors and redirections are not cached: a missing object may be there soon.
         headers::set(headers, "cache-control", "no-cache");
     } else if !headers.contains_key(header::CACHE_CONTROL) {
-        headers::set(headers, "cache-control", &format!("public, max-age={}", said.ttl));
+        headers::set(headers, "cache-control", &format!("public, max-age={}", settings.ttl));
     }
-    cors::allow_in_caches(gateway, &target, &parts.headers, headers).await;
+    cors::add_cacheable_headers(gateway, &target, &parts.headers, headers).await;
     Ok(response)
 }
 
-/// Answers what owners say and ask.
-async fn manage(call: &Call) -> Outcome {
-    let authority = call.authorize_for(&Method::POST, &call.target.account, None, false).await?;
-    if !authority.is_owner() {
+/// Handles CDN management requests.
+async fn manage(call: &SwiftCall) -> SwiftResult {
+    let access = call.authorize_for(&Method::POST, &call.target.account, None, false).await?;
+    if !access.is_owner() {
         return Err(call.denied(&call.target.account));
     }
     let Some(name) = &call.target.container else {
         return match call.method {
             Method::GET | Method::HEAD => list(call).await,
-            _ => Err(Refusal::new(StatusCode::METHOD_NOT_ALLOWED)),
+            _ => Err(SwiftError::new(StatusCode::METHOD_NOT_ALLOWED)),
         };
     };
     if call.method == Method::DELETE {
-        // Nothing is kept anywhere that had to be forgotten.
+        // There is no cache to purge.
         return Ok(empty(StatusCode::NO_CONTENT));
     }
     if call.target.object.is_some() {
-        return Err(Refusal::new(StatusCode::METHOD_NOT_ALLOWED));
+        return Err(SwiftError::new(StatusCode::METHOD_NOT_ALLOWED));
     }
-    let found = call.gateway.container_now(call.account(), name).await?;
-    let found = found.ok_or_else(Refusal::not_found)?;
-    let before = Said::of(&found.properties);
+    let record = call.gateway.container_uncached(call.account(), name).await?;
+    let record = record.ok_or_else(SwiftError::not_found)?;
+    let before = CdnSettings::of(&record.properties);
     match call.method {
         Method::HEAD | Method::GET => {
-            let said = before.ok_or_else(Refusal::not_found)?;
-            Ok(shown(call, name, &said, StatusCode::NO_CONTENT))
+            let settings = before.ok_or_else(SwiftError::not_found)?;
+            Ok(settings_response(call, name, &settings, StatusCode::NO_CONTENT))
         }
         Method::PUT => {
             let status = if before.is_none() { StatusCode::CREATED } else { StatusCode::ACCEPTED };
-            let before = before.unwrap_or(Said { enabled: true, ttl: DEFAULT_TTL, logs: false });
-            let after = Said { enabled: true, ..before }.with(&call.headers)?;
-            keep(call, &authority, &found, &after).await?;
-            Ok(shown(call, name, &after, status))
+            let before =
+                before.unwrap_or(CdnSettings { enabled: true, ttl: DEFAULT_TTL, logs: false });
+            let after = CdnSettings { enabled: true, ..before }.with_headers(&call.headers)?;
+            save(call, &access, &record, &after).await?;
+            Ok(settings_response(call, name, &after, status))
         }
         Method::POST => {
-            let after = before.ok_or_else(Refusal::not_found)?.with(&call.headers)?;
-            keep(call, &authority, &found, &after).await?;
-            Ok(shown(call, name, &after, StatusCode::ACCEPTED))
+            let after = before.ok_or_else(SwiftError::not_found)?.with_headers(&call.headers)?;
+            save(call, &access, &record, &after).await?;
+            Ok(settings_response(call, name, &after, StatusCode::ACCEPTED))
         }
-        _ => Err(Refusal::new(StatusCode::METHOD_NOT_ALLOWED)),
+        _ => Err(SwiftError::new(StatusCode::METHOD_NOT_ALLOWED)),
     }
 }
 
-/// Stores an owner's settings. The account is told first: a name of a container that is not public
-/// does no harm, but a public container without a name there would not be listed.
-async fn keep(
-    call: &Call,
-    authority: &Authority,
+/// Stores the CDN settings. The account's index is written first: a stale entry is harmless, but a public
+/// container without an entry would not be listed.
+async fn save(
+    call: &SwiftCall,
+    access: &ClusterAccess,
     container: &Container,
-    said: &Said,
-) -> Result<(), Refusal> {
-    let client = authority.client();
-    if said.enabled {
-        let key = properties::own_key(&format!("{NAMED}{}", container.name));
-        let done = client.update_account(call.account()).set(key, "").await;
-        call.gateway.forget_account(call.account());
-        done?;
+    settings: &CdnSettings,
+) -> Result<(), SwiftError> {
+    let client = access.client();
+    if settings.enabled {
+        let key = properties::internal_key(&format!("{INDEX_PREFIX}{}", container.name));
+        let result = client.update_account(call.account()).set(key, "").await;
+        call.gateway.invalidate_account(call.account());
+        result?;
     }
-    let done = client
+    let result = client
         .update_container(call.account(), &container.name)
-        .set(properties::own_key(ENABLED), word(said.enabled))
-        .set(properties::own_key(TTL), said.ttl.to_string())
-        .set(properties::own_key(LOGS), word(said.logs))
+        .set(properties::internal_key(ENABLED), bool_text(settings.enabled))
+        .set(properties::internal_key(TTL), settings.ttl.to_string())
+        .set(properties::internal_key(LOGS), bool_text(settings.logs))
         .await;
-    call.gateway.forget_container(call.account(), &container.name);
-    Ok(done?)
+    call.gateway.invalidate_container(call.account(), &container.name);
+    Ok(result?)
 }
 
-/// The answer with the settings of a container.
-fn shown(call: &Call, name: &ContainerName, said: &Said, status: StatusCode) -> Response<Body> {
+/// A response with a container's CDN settings.
+fn settings_response(
+    call: &SwiftCall,
+    name: &ContainerName,
+    settings: &CdnSettings,
+    status: StatusCode,
+) -> Response<Body> {
     let mut response = empty(status);
     let headers = response.headers_mut();
-    headers::set(headers, "x-cdn-enabled", word(said.enabled));
-    headers::set(headers, "x-ttl", &said.ttl.to_string());
-    headers::set(headers, "x-log-retention", word(said.logs));
-    if said.enabled {
-        let uri = uri(&call.base, &call.target.account, name);
+    headers::set(headers, "x-cdn-enabled", bool_text(settings.enabled));
+    headers::set(headers, "x-ttl", &settings.ttl.to_string());
+    headers::set(headers, "x-log-retention", bool_text(settings.logs));
+    if settings.enabled {
+        let uri = uri(&call.base_url, &call.target.account, name);
         for name in ["x-cdn-uri", "x-cdn-ssl-uri", "x-cdn-streaming-uri", "x-cdn-ios-uri"] {
             headers::set(headers, name, &uri);
         }
@@ -283,54 +301,53 @@ fn shown(call: &Call, name: &ContainerName, said: &Said, status: StatusCode) -> 
     response
 }
 
-/// The containers of an account that are public. Forms that tell whether they are have also those
-/// that once were, unless `enabled_only` is asked for.
-async fn list(call: &Call) -> Outcome {
-    let form = Form::of(&call.query, &call.headers)?;
-    let enabled_only = form == Form::Text || call.query.is_true("enabled_only");
-    let found = call.gateway.account_now(call.account()).await?;
-    let begin = properties::own_key(NAMED);
+/// Lists an account's public containers. JSON and XML include formerly public ones, unless `enabled_only`.
+async fn list(call: &SwiftCall) -> SwiftResult {
+    let format = ListingFormat::negotiate(&call.query, &call.headers)?;
+    let enabled_only = format == ListingFormat::Text || call.query.is_true("enabled_only");
+    let record = call.gateway.account_uncached(call.account()).await?;
+    let prefix = properties::internal_key(INDEX_PREFIX);
     let marker = call.query.get("marker").unwrap_or_default();
-    let end = call.query.filled("end_marker");
-    let most = crate::swift::limits::LISTING as usize;
-    let limit = call.query.filled("limit").and_then(|text| text.parse::<usize>().ok());
-    let limit = limit.unwrap_or(most).min(most);
+    let end = call.query.non_empty("end_marker");
+    let max = crate::swift::limits::LISTING as usize;
+    let limit = call.query.non_empty("limit").and_then(|text| text.parse::<usize>().ok());
+    let limit = limit.unwrap_or(max).min(max);
     let mut listed = Vec::new();
-    let named = found.iter().flat_map(|account| account.properties.keys());
-    for name in named.filter_map(|key| key.strip_prefix(&begin)) {
+    let keys = record.iter().flat_map(|account| account.properties.keys());
+    for name in keys.filter_map(|key| key.strip_prefix(&prefix)) {
         if listed.len() >= limit || end.is_some_and(|end| name >= end) {
             break;
         }
         let Some(name) = name.parse::<ContainerName>().ok().filter(|n| n.as_str() > marker) else {
             continue;
         };
-        let found = call.gateway.container(call.account(), &name).await?;
-        let said = found.and_then(|found| Said::of(&found.properties));
-        if let Some(said) = said.filter(|said| said.enabled || !enabled_only) {
-            listed.push(row(call, &name, &said));
+        let record = call.gateway.container(call.account(), &name).await?;
+        let settings = record.and_then(|record| CdnSettings::of(&record.properties));
+        if let Some(settings) = settings.filter(|settings| settings.enabled || !enabled_only) {
+            listed.push(row(call, &name, &settings));
         }
     }
-    if listed.is_empty() && form == Form::Text {
+    if listed.is_empty() && format == ListingFormat::Text {
         return Ok(empty(StatusCode::NO_CONTENT));
     }
-    let text = render(form, "account", &call.target.account.to_string(), listed);
+    let text = render(format, "account", &call.target.account.to_string(), listed);
     let mut response = Response::new(full_body(text));
-    form.show(response.headers_mut());
+    format.write_headers(response.headers_mut());
     Ok(response)
 }
 
-/// A container in the list.
-fn row(call: &Call, name: &ContainerName, said: &Said) -> Row {
-    let mut shown = Map::new();
-    shown.insert("name".into(), name.as_str().into());
-    shown.insert("cdn_enabled".into(), said.enabled.into());
-    shown.insert("ttl".into(), said.ttl.into());
-    shown.insert("log_retention".into(), said.logs.into());
-    let uri = uri(&call.base, &call.target.account, name);
+/// A public container's listing row.
+fn row(call: &SwiftCall, name: &ContainerName, settings: &CdnSettings) -> ListingRow {
+    let mut fields = Map::new();
+    fields.insert("name".into(), name.as_str().into());
+    fields.insert("cdn_enabled".into(), settings.enabled.into());
+    fields.insert("ttl".into(), settings.ttl.into());
+    fields.insert("log_retention".into(), settings.logs.into());
+    let uri = uri(&call.base_url, &call.target.account, name);
     for name in ["cdn_uri", "cdn_ssl_uri", "cdn_streaming_uri", "cdn_ios_uri"] {
-        shown.insert(name.into(), uri.as_str().into());
+        fields.insert(name.into(), uri.as_str().into());
     }
-    Row::Entry(&PUBLIC_CONTAINER, name.to_string(), shown)
+    ListingRow::Entry(&PUBLIC_CONTAINER, name.to_string(), fields)
 }
 
 #[cfg(test)]
@@ -338,25 +355,31 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_an_owner_says_is_kept_until_it_says_otherwise() {
+    fn settings_persist_until_changed() {
         let mut properties = Properties::new();
-        assert_eq!(Said::of(&properties), None);
-        properties.insert(properties::own_key(ENABLED), "True".into());
-        let first = Said { enabled: true, ttl: DEFAULT_TTL, logs: false };
-        assert_eq!(Said::of(&properties), Some(first.clone()));
-        let asked = headers::of(&[("x-ttl", "60"), ("x-log-retention", "True")]);
-        let second = first.with(&asked).unwrap();
-        assert_eq!(second, Said { enabled: true, ttl: 60, logs: true });
-        let third = second.clone().with(&headers::of(&[("x-cdn-enabled", "False")])).unwrap();
-        assert_eq!(third, Said { enabled: false, ..second.clone() });
+        assert_eq!(CdnSettings::of(&properties), None);
+        properties.insert(properties::internal_key(ENABLED), "True".into());
+        let first = CdnSettings { enabled: true, ttl: DEFAULT_TTL, logs: false };
+        assert_eq!(CdnSettings::of(&properties), Some(first.clone()));
+        let request = headers::from_pairs(&[("x-ttl", "60"), ("x-log-retention", "True")]);
+        let second = first.with_headers(&request).unwrap();
+        assert_eq!(second, CdnSettings { enabled: true, ttl: 60, logs: true });
+        let third = second
+            .clone()
+            .with_headers(&headers::from_pairs(&[("x-cdn-enabled", "False")]))
+            .unwrap();
+        assert_eq!(third, CdnSettings { enabled: false, ..second.clone() });
         for ttl in ["x", "-1", "1577836801"] {
-            assert!(second.clone().with(&headers::of(&[("x-ttl", ttl)])).is_err(), "{ttl}");
+            assert!(
+                second.clone().with_headers(&headers::from_pairs(&[("x-ttl", ttl)])).is_err(),
+                "{ttl}"
+            );
         }
     }
 
     #[test]
-    fn names_in_its_urls_are_escaped() {
-        let account = Account::parse("AUTH_a").unwrap();
+    fn names_in_public_urls_are_escaped() {
+        let account = SwiftAccount::parse("AUTH_a").unwrap();
         let name = "a b?".parse().unwrap();
         assert_eq!(uri("http://h:1", &account, &name), "http://h:1/cdn/AUTH_a/a%20b%3F");
     }

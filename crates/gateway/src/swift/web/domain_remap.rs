@@ -1,41 +1,45 @@
-//! Accounts and containers as names of hosts: `container.AUTH-account.example.com/object`. No I/O.
+//! Swift's domain remapping: `container.AUTH-account.example.com/object`. No I/O.
 
 use crate::{
     http::path::escape,
-    swift::{path::Prefix, refusal::Refusal},
+    swift::{error::SwiftError, path::AccountPrefix},
 };
 
-/// The path that a request to a host means, if the host is below one of these domains and names
-/// an account there. Its names are those of the domain name system: they cannot have everything
-/// that Swift's can, and an account is written with a hyphen or an underscore.
+/// The equivalent `/v1` path, if the host is a subdomain of one of `domains` and includes an account. DNS names allow
+/// fewer characters than Swift's names; the account's prefix may end in a hyphen or an underscore.
 ///
 /// # Errors
-/// 400 for a host that names more than a container of an account.
-pub fn remapped(domains: &[String], host: &str, path: &str) -> Result<Option<String>, Refusal> {
+/// 400 if the subdomain has more labels than a container and an account.
+pub fn remap_path(
+    domains: &[String],
+    host: &str,
+    path: &str,
+) -> Result<Option<String>, SwiftError> {
     let host = match host.rsplit_once(':') {
         Some((host, port)) if port.bytes().all(|b| b.is_ascii_digit()) => host,
         _ => host,
     };
-    let below = |domain: &String| {
+    let subdomain = |domain: &String| {
         let end = host.len().checked_sub(domain.len())?;
-        let (front, own) = (host.get(..end)?, host.get(end..)?);
-        own.eq_ignore_ascii_case(domain).then(|| front.strip_suffix('.'))?
+        let (start, suffix) = (host.get(..end)?, host.get(end..)?);
+        suffix.eq_ignore_ascii_case(domain).then(|| start.strip_suffix('.'))?
     };
-    let Some(front) = domains.iter().find_map(below).filter(|front| !front.is_empty()) else {
+    let Some(start) = domains.iter().find_map(subdomain).filter(|start| !start.is_empty()) else {
         return Ok(None);
     };
-    let (container, account) = match front.split('.').collect::<Vec<_>>().as_slice() {
+    let (container, account) = match start.split('.').collect::<Vec<_>>().as_slice() {
         [account] => (None, *account),
         [container, account] => (Some(*container), *account),
-        _ => return Err(Refusal::bad("Bad domain in host header")),
+        _ => return Err(SwiftError::bad_request("Bad domain in host header")),
     };
-    let owner = |prefix: Prefix| {
+    let owner = |prefix: AccountPrefix| {
         let word = prefix.as_str().trim_end_matches('_');
-        let (front, rest) = (account.get(..word.len())?, account.get(word.len()..)?);
-        let rest = rest.strip_prefix(['-', '_']).filter(|_| front.eq_ignore_ascii_case(word))?;
+        let (start, rest) = (account.get(..word.len())?, account.get(word.len()..)?);
+        let rest = rest.strip_prefix(['-', '_']).filter(|_| start.eq_ignore_ascii_case(word))?;
         Some(format!("{}{rest}", prefix.as_str()))
     };
-    let Some(account) = [Prefix::Auth, Prefix::Service].into_iter().find_map(owner) else {
+    let Some(account) = [AccountPrefix::Auth, AccountPrefix::Service].into_iter().find_map(owner)
+    else {
         return Ok(None);
     };
     let rest = path.strip_prefix('/').unwrap_or(path);
@@ -54,10 +58,10 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn hosts_name_accounts_and_containers() {
+    fn hosts_map_to_accounts_and_containers() {
         let domains = ["example.net".to_owned(), "s.example.com".to_owned()];
-        let path = |host, path| remapped(&domains, host, path).map_err(|r| r.status.as_u16());
-        let table = [
+        let path = |host, path| remap_path(&domains, host, path).map_err(|r| r.status.as_u16());
+        let cases = [
             ("AUTH_a.example.net", "/", Some("/v1/AUTH_a/")),
             ("auth-a.Example.net:8080", "/c/o", Some("/v1/AUTH_a/c/o")),
             ("c.AUTH-a.example.net", "/", Some("/v1/AUTH_a/c/")),
@@ -72,24 +76,28 @@ mod tests {
             ("", "/", None),
             (".example.net", "/", None),
         ];
-        for (host, asked, expected) in table {
-            assert_eq!(path(host, asked), Ok(expected.map(str::to_owned)), "{host} {asked}");
+        for (host, requested, expected) in cases {
+            assert_eq!(
+                path(host, requested),
+                Ok(expected.map(str::to_owned)),
+                "{host} {requested}"
+            );
         }
         assert_eq!(path("x.c.AUTH_a.example.net", "/"), Err(400));
     }
 
     proptest! {
         #[test]
-        fn no_host_does_harm(host in "[a-zA-Z.:_-]{0,20}(example.net)?(:[0-9x]{0,5})?|\\PC{0,40}", path in "/?\\PC{0,20}") {
-            if let Ok(Some(remapped)) = remapped(&["example.net".to_owned()], &host, &path) {
+        fn arbitrary_hosts_do_not_panic(host in "[a-zA-Z.:_-]{0,20}(example.net)?(:[0-9x]{0,5})?|\\PC{0,40}", path in "/?\\PC{0,20}") {
+            if let Ok(Some(remapped)) = remap_path(&["example.net".to_owned()], &host, &path) {
                 prop_assert!(remapped.starts_with("/v1/") && remapped.ends_with(path.trim_start_matches('/')));
             }
         }
 
         #[test]
-        fn what_a_host_names_is_found(container in "[a-z0-9-]{1,12}", owner in "[a-z0-9-]{1,12}", object in "[a-z/]{0,9}") {
+        fn any_container_and_account_is_remapped(container in "[a-z0-9-]{1,12}", owner in "[a-z0-9-]{1,12}", object in "[a-z/]{0,9}") {
             let host = format!("{container}.AUTH-{owner}.example.net");
-            let path = remapped(&["example.net".to_owned()], &host, &format!("/{object}")).unwrap();
+            let path = remap_path(&["example.net".to_owned()], &host, &format!("/{object}")).unwrap();
             prop_assert_eq!(path, Some(format!("/v1/AUTH_{owner}/{container}/{object}")));
         }
     }

@@ -1,7 +1,9 @@
-//! Containers for browsers: web sites, pages of other sites, host names, public containers.
+//! Features for browsers: static websites (`staticweb`), form uploads (`formpost`), `cors`, `domain_remap`, and public
+//! containers (`cdn`, `cdn_url`).
 
 pub mod cdn;
+pub mod cdn_url;
 pub mod cors;
-pub mod domain;
-pub mod site;
-pub mod urls;
+pub mod domain_remap;
+pub mod formpost;
+pub mod staticweb;

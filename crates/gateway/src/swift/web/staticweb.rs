@@ -1,5 +1,5 @@
-//! Containers as web sites: an index for what ends with a slash, listings in HTML, pages for
-//! errors. Only for those without a token, and for those who ask for it by `X-Web-Mode`.
+//! Static websites: index pages, HTML listings and error pages. Applies only to anonymous requests, and to
+//! those with `X-Web-Mode`.
 
 use crate::{
     http::{
@@ -7,16 +7,15 @@ use crate::{
         path::escape,
         query::{Query, is_true},
     },
-    objects::authority::Authority,
+    objects::cluster_access::ClusterAccess,
     swift::{
-        access::{caller::Caller, tempurl::Below},
-        answer::{empty, without_lifetime},
-        call::Call,
-        dispatch::answer_call,
-        listing::{Row, Wanted, escape_xml},
-        path::Target,
-        refusal::{Outcome, Refusal},
-        rows::rows,
+        access::{caller::SwiftCaller, tempurl::PrefixScope},
+        call::SwiftCall,
+        dispatch::handle_call,
+        error::{SwiftError, SwiftResult},
+        listing::{ListingRow, SwiftListParams, escape_xml, rows::rows},
+        path::SwiftTarget,
+        response::{empty, remove_cache_headers},
     },
 };
 use client::{Object, ObjectName, Properties};
@@ -25,16 +24,16 @@ use serde_json::{Map, Value};
 use std::fmt::Write;
 use transport::{Body, full_body};
 
-/// The media type of objects that stand for directories, unless the container says otherwise.
+/// The default media type of directory marker objects.
 const DIRECTORY: &str = "application/directory";
 
-/// The style of pages, unless the container names a style sheet.
+/// The default style of listings.
 const STYLE: &str = "<style type=\"text/css\">h1 { font-size: 1em } \
     th, td { text-align: left; padding: 0 1em } a { text-decoration: none }</style>";
 
-/// A container's settings for its site.
+/// A container's website settings.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Site {
+struct StaticWebSettings {
     index: Option<String>,
     error: Option<String>,
     listings: Option<String>,
@@ -43,7 +42,7 @@ struct Site {
     directory: Option<String>,
 }
 
-impl Site {
+impl StaticWebSettings {
     fn of(properties: &Properties) -> Self {
         let text = |name: &str| {
             let text = properties.get(name).map(|text| text.trim().to_owned());
@@ -59,131 +58,138 @@ impl Site {
         }
     }
 
-    /// Whether it is a site at all.
-    fn is_one(&self) -> bool {
+    /// Whether the container is configured as a website.
+    fn is_enabled(&self) -> bool {
         self.index.is_some() || self.listings.is_some()
     }
 
-    /// Whether an object of a type and a length stands for a directory.
+    /// Whether an object with this media type and length is a directory marker.
     fn is_directory(&self, kind: &str, length: u64) -> bool {
         kind == self.directory.as_deref().unwrap_or(DIRECTORY) && length <= 1
     }
 
-    fn lists(&self) -> bool {
+    fn has_listings(&self) -> bool {
         self.listings.as_deref().is_some_and(is_true)
     }
 }
 
-/// Whether a request is one for a site, if there is one.
-pub fn applies(call: &Call) -> bool {
+/// Whether website handling applies to a request.
+pub fn applies(call: &SwiftCall) -> bool {
     let reads = matches!(call.method, Method::GET | Method::HEAD);
-    let asked = matches!(call.caller, Caller::Anonymous) || web_mode(call);
-    reads && asked && call.target.container.is_some()
+    let is_web = matches!(call.caller, SwiftCaller::Anonymous) || web_mode(call);
+    reads && is_web && call.target.container.is_some()
 }
 
-fn web_mode(call: &Call) -> bool {
+fn web_mode(call: &SwiftCall) -> bool {
     call.header("x-web-mode").is_some_and(is_true)
 }
 
-/// Answers such a request.
-pub async fn answer(call: Call) -> Outcome {
-    let found = call.gateway.container(call.account(), call.container()?).await?;
-    let site = found.map(|found| Site::of(&found.properties)).unwrap_or_default();
+/// Handles a website request.
+pub async fn handle(call: SwiftCall) -> SwiftResult {
+    let record = call.gateway.container(call.account(), call.container()?).await?;
+    let site = record.map(|record| StaticWebSettings::of(&record.properties)).unwrap_or_default();
     match call.target.object {
-        Some(_) => Box::pin(of_object(call, &site)).await,
-        None => Box::pin(of_container(call, &site)).await,
+        Some(_) => Box::pin(serve_object(call, &site)).await,
+        None => Box::pin(serve_container(call, &site)).await,
     }
 }
 
-async fn of_container(call: Call, site: &Site) -> Outcome {
-    if let Err(refusal) = call.authorize().await {
-        return refused(&call, site, refusal).await;
+async fn serve_container(call: SwiftCall, site: &StaticWebSettings) -> SwiftResult {
+    if let Err(error) = call.authorize().await {
+        return error_page(&call, site, error).await;
     }
-    if !site.is_one() {
+    if !site.is_enabled() {
         return match web_mode(&call) {
-            true => Err(Refusal::not_found()),
-            false => answer_call(call).await,
+            true => Err(SwiftError::not_found()),
+            false => handle_call(call).await,
         };
     }
     if !call.path.ends_with('/') {
-        return Ok(with_slash(&call));
+        return Ok(redirect_with_slash(&call));
     }
-    let Some(index) = &site.index else { return list(&call, site, "", &Below::default()).await };
-    match page(&call, index).await {
-        Err(refusal) if refusal.status == StatusCode::NOT_FOUND => {
-            list(&call, site, "", &Below::default()).await
+    let Some(index) = &site.index else {
+        return list(&call, site, "", &PrefixScope::default()).await;
+    };
+    match serve_page(&call, index).await {
+        Err(error) if error.status == StatusCode::NOT_FOUND => {
+            list(&call, site, "", &PrefixScope::default()).await
         }
-        Err(refusal) => refused(&call, site, refusal).await,
-        found => found,
+        Err(error) => error_page(&call, site, error).await,
+        result => result,
     }
 }
 
-async fn of_object(call: Call, site: &Site) -> Outcome {
-    let mut plain = call.further(call.method.clone(), call.target.clone());
-    plain.query = call.query.clone();
-    let missing = match answer_call(plain).await {
+async fn serve_object(call: SwiftCall, site: &StaticWebSettings) -> SwiftResult {
+    let mut request = call.subrequest(call.method.clone(), call.target.clone());
+    request.query = call.query.clone();
+    let not_found = match handle_call(request).await {
         Ok(response) if !is_directory(&response, site) => return Ok(response),
-        Ok(_) => Refusal::not_found(),
-        Err(refusal) if refusal.status == StatusCode::NOT_FOUND => refusal,
-        // Other errors have no pages: one who may not read may not read those.
-        Err(refusal) => return Err(refusal),
+        Ok(_) => SwiftError::not_found(),
+        Err(error) if error.status == StatusCode::NOT_FOUND => error,
+        // Other errors get no error page: a caller without read access could not read that either.
+        Err(error) => return Err(error),
     };
-    if !site.is_one() {
-        return Err(missing);
+    if !site.is_enabled() {
+        return Err(not_found);
     }
     let name = call.object()?.to_string();
-    let slash = name.ends_with('/');
+    let has_slash = name.ends_with('/');
     if let Some(index) = &site.index {
-        let inside = if slash { format!("{name}{index}") } else { format!("{name}/{index}") };
-        match page(&call, &inside).await {
-            Ok(_) if !slash => return Ok(with_slash(&call)),
+        let index_name =
+            if has_slash { format!("{name}{index}") } else { format!("{name}/{index}") };
+        match serve_page(&call, &index_name).await {
+            Ok(_) if !has_slash => return Ok(redirect_with_slash(&call)),
             Ok(response) => return Ok(response),
-            Err(refusal) if refusal.status == StatusCode::NOT_FOUND => {}
-            Err(refusal) => return Err(refusal),
+            Err(error) if error.status == StatusCode::NOT_FOUND => {}
+            Err(error) => return Err(error),
         }
     }
-    if slash {
-        return list(&call, site, &name, &Below::default()).await;
+    if has_slash {
+        return list(&call, site, &name, &PrefixScope::default()).await;
     }
-    let below = Wanted {
+    let params = SwiftListParams {
         prefix: format!("{name}/"),
         delimiter: "/".to_owned(),
         limit: 1,
-        ..Wanted::of(&Query::default())?
+        ..SwiftListParams::parse(&Query::default())?
     };
-    let listed = match may_list(&call).await {
-        Ok(authority) => rows(&call, &authority, &below, false).await,
-        Err(refusal) => Err(refusal),
+    let listed = match authorize_list(&call).await {
+        Ok(access) => rows(&call, &access, &params, false).await,
+        Err(error) => Err(error),
     };
     match listed {
-        Ok(rows) if !rows.is_empty() => Ok(with_slash(&call)),
-        _ => refused(&call, site, Refusal::not_found()).await,
+        Ok(rows) if !rows.is_empty() => Ok(redirect_with_slash(&call)),
+        _ => error_page(&call, site, SwiftError::not_found()).await,
     }
 }
 
-/// Whether an answer is that of an object that stands for a directory.
-fn is_directory(response: &Response<Body>, site: &Site) -> bool {
+/// Whether a response is that of a directory marker object.
+fn is_directory(response: &Response<Body>, site: &StaticWebSettings) -> bool {
     let text = |name| response.headers().get(name).and_then(|v: &HeaderValue| v.to_str().ok());
     let length = text(header::CONTENT_LENGTH).and_then(|text| text.parse::<u64>().ok());
-    let of_directory = text(header::CONTENT_TYPE)
+    let is_marker = text(header::CONTENT_TYPE)
         .zip(length)
         .is_some_and(|(kind, length)| site.is_directory(kind, length));
-    of_directory && response.status().is_success()
+    is_marker && response.status().is_success()
 }
 
-/// An object of the same container, as the caller asked for the page it is.
-async fn page(call: &Call, object: &str) -> Outcome {
-    let Ok(object) = object.parse() else { return Err(Refusal::not_found()) };
-    let target = Target { object: Some(object), ..call.target.clone() };
-    answer_call(call.further(call.method.clone(), target)).await
+/// Serves another object of the same container, with the caller's method and headers.
+async fn serve_page(call: &SwiftCall, object: &str) -> SwiftResult {
+    let Ok(object) = object.parse() else { return Err(SwiftError::not_found()) };
+    let target = SwiftTarget { object: Some(object), ..call.target.clone() };
+    handle_call(call.subrequest(call.method.clone(), target)).await
 }
 
-/// A refusal with the container's page for it, if it has one and the caller may see that.
-async fn refused(call: &Call, site: &Site, refusal: Refusal) -> Outcome {
-    let status = refusal.status;
-    let Some(error) = &site.error else { return Err(refusal) };
-    let mut plain = call.further(call.method.clone(), call.target.clone());
-    // Of the page for an error nobody asked for a part, or for what has changed.
+/// Responds with the container's error page, if it has one that the caller may read.
+async fn error_page(
+    call: &SwiftCall,
+    site: &StaticWebSettings,
+    failure: SwiftError,
+) -> SwiftResult {
+    let status = failure.status;
+    let Some(error) = &site.error else { return Err(failure) };
+    let mut request = call.subrequest(call.method.clone(), call.target.clone());
+    // Ranges and conditions do not apply to the error page.
     for name in [
         header::RANGE,
         header::IF_MATCH,
@@ -191,88 +197,96 @@ async fn refused(call: &Call, site: &Site, refusal: Refusal) -> Outcome {
         header::IF_MODIFIED_SINCE,
         header::IF_UNMODIFIED_SINCE,
     ] {
-        plain.headers.remove(name);
+        request.headers.remove(name);
     }
-    match page(&plain, &format!("{}{error}", status.as_u16())).await {
+    match serve_page(&request, &format!("{}{error}", status.as_u16())).await {
         Ok(mut response) if response.status().is_success() => {
             *response.status_mut() = status;
-            // With the page's own headers browsers would keep the error.
+            // With the page's own cache headers, browsers would cache the error.
             let headers = response.headers_mut();
-            without_lifetime(headers);
+            remove_cache_headers(headers);
             headers.remove(header::LAST_MODIFIED);
             headers.remove(header::ETAG);
             Ok(response)
         }
-        _ => Err(refusal),
+        _ => Err(failure),
     }
 }
 
 /// 301 to the same path with a slash.
-fn with_slash(call: &Call) -> Response<Body> {
+fn redirect_with_slash(call: &SwiftCall) -> Response<Body> {
     let mut response = empty(StatusCode::MOVED_PERMANENTLY);
-    let location = format!("{}{}/", call.base, call.path);
+    let location = format!("{}{}/", call.base_url, call.path);
     headers::set(response.headers_mut(), "location", &location);
     response
 }
 
-/// The page of what is below a prefix that a temporary URL is for, if that is what a request with it
-/// asks for and the container is listed.
+/// The HTML listing for a prefix-based temporary URL, if the request is for a directory and listings are on.
 ///
 /// # Errors
-/// 404 for a container as a whole that is not listed.
-pub async fn below(call: &Call, signed: &Below) -> Outcome<Option<Response<Body>>> {
+/// 404 for the container's root if listings are off.
+pub async fn temp_url_listing(
+    call: &SwiftCall,
+    signed: &PrefixScope,
+) -> SwiftResult<Option<Response<Body>>> {
     let name = call.target.object.as_ref().map_or("", ObjectName::as_str);
     if !name.is_empty() && !name.ends_with('/') {
         return Ok(None);
     }
-    let found = call.gateway.container(call.account(), call.container()?).await?;
-    let mut site = found.map(|found| Site::of(&found.properties)).unwrap_or_default();
-    if name.is_empty() && !site.lists() {
-        return Err(Refusal::not_found());
+    let record = call.gateway.container(call.account(), call.container()?).await?;
+    let mut site =
+        record.map(|record| StaticWebSettings::of(&record.properties)).unwrap_or_default();
+    if name.is_empty() && !site.has_listings() {
+        return Err(SwiftError::not_found());
     }
-    let there = match name {
+    let existing = match name {
         "" => None,
-        _ => call.authorize().await?.reader.there(call.place()?).await?,
+        _ => call.authorize().await?.reader.head_if_exists(call.address()?).await?,
     };
-    let is_content =
+    let is_regular_object =
         |object: Object| !site.is_directory(&object.description.media_type, object.entry.size);
-    if !site.lists() || there.is_some_and(is_content) {
+    if !site.has_listings() || existing.is_some_and(is_regular_object) {
         return Ok(None);
     }
-    // Pages and styles of the container are not what was signed.
+    // The signature does not cover the container's error pages and style sheets.
     site.error = None;
     site.css = site.css.filter(|css| is_absolute(css));
     list(call, &site, name, signed).await.map(Some)
 }
 
-async fn may_list(call: &Call) -> Result<Authority, Refusal> {
+async fn authorize_list(call: &SwiftCall) -> Result<ClusterAccess, SwiftError> {
     let (account, container) = (&call.target.account, call.target.container.as_ref());
     call.authorize_for(&Method::GET, account, container, false).await
 }
 
-/// The names below a prefix, as a page. Its links are `signed`, if the request is.
-async fn list(call: &Call, site: &Site, prefix: &str, signed: &Below) -> Outcome {
+/// An HTML listing of the names below a prefix. For a temporary URL, its links carry the `signed` query.
+async fn list(
+    call: &SwiftCall,
+    site: &StaticWebSettings,
+    prefix: &str,
+    signed: &PrefixScope,
+) -> SwiftResult {
     let label = label(call, site);
-    if !site.lists() {
+    if !site.has_listings() {
         let text = "<h1>Web Listing Disabled</h1><p>The owner of this web site has disabled web \
             listing.</p><p>If you are the owner of this web site, you can enable web listing by \
             setting X-Container-Meta-Web-Listings.</p>";
         let page = document(site, &label, prefix, text);
-        let refusal = Refusal::page(StatusCode::NOT_FOUND, page);
-        return refused(call, site, refusal).await;
+        let error = SwiftError::page(StatusCode::NOT_FOUND, page);
+        return error_page(call, site, error).await;
     }
-    let authority = match may_list(call).await {
-        Ok(authority) => authority,
-        Err(refusal) => return refused(call, site, refusal).await,
+    let access = match authorize_list(call).await {
+        Ok(access) => access,
+        Err(error) => return error_page(call, site, error).await,
     };
-    let wanted = Wanted {
+    let params = SwiftListParams {
         prefix: prefix.to_owned(),
         delimiter: "/".to_owned(),
-        ..Wanted::of(&Query::default())?
+        ..SwiftListParams::parse(&Query::default())?
     };
-    let rows = rows(call, &authority, &wanted, false).await?;
+    let rows = rows(call, &access, &params, false).await?;
     if !prefix.is_empty() && rows.is_empty() {
-        return refused(call, site, Refusal::not_found()).await;
+        return error_page(call, site, SwiftError::not_found()).await;
     }
     let page = document(site, &label, prefix, &table(&label, prefix, &rows, signed));
     let mut response = Response::new(full_body(page));
@@ -281,16 +295,16 @@ async fn list(call: &Call, site: &Site, prefix: &str, signed: &Below) -> Outcome
     Ok(response)
 }
 
-/// The title of a list.
-fn label(call: &Call, site: &Site) -> String {
-    let path = call.plain_path();
+/// The title of a listing.
+fn label(call: &SwiftCall, site: &StaticWebSettings) -> String {
+    let path = call.decoded_path();
     match &site.label {
         Some(label) => format!("{label}/{}", path.splitn(5, '/').nth(4).unwrap_or_default()),
         None => path,
     }
 }
 
-fn document(site: &Site, label: &str, prefix: &str, body: &str) -> String {
+fn document(site: &StaticWebSettings, label: &str, prefix: &str, body: &str) -> String {
     let style = match &site.css {
         Some(css) => {
             let absolute = is_absolute(css);
@@ -307,18 +321,18 @@ fn document(site: &Site, label: &str, prefix: &str, body: &str) -> String {
     )
 }
 
-/// Whether the name of a style sheet is that of no object of the container.
+/// Whether a style sheet is a URL or an absolute path, instead of an object in the container.
 fn is_absolute(css: &str) -> bool {
     ["/", "http://", "https://"].iter().any(|begin| css.starts_with(begin))
 }
 
-/// A name in a link; a URL keeps its colon.
+/// Escapes a name for a link. A URL keeps its colon.
 fn link(name: &str, is_url: bool) -> String {
     let escaped = escape(name);
     if is_url { escaped.replacen("%3A", ":", 1) } else { escaped }
 }
 
-fn table(label: &str, prefix: &str, rows: &[Row], signed: &Below) -> String {
+fn table(label: &str, prefix: &str, rows: &[ListingRow], signed: &PrefixScope) -> String {
     let mut page = format!(
         "  <h1 id=\"title\">Listing of {}</h1>\n  <table id=\"listing\">\n   <tr id=\"heading\">\n    \
          <th class=\"colname\">Name</th>\n    <th class=\"colsize\">Size</th>\n    \
@@ -335,22 +349,22 @@ fn table(label: &str, prefix: &str, rows: &[Row], signed: &Below) -> String {
     };
     let query = escape_xml(&signed.query);
     let href = |name: &str| format!("{}{query}", href(name));
-    let nothing = "&nbsp;";
-    let above = prefix.strip_suffix('/').unwrap_or(prefix);
-    let above = &above[..above.rfind('/').map_or(0, |at| at + 1)];
-    if !prefix.is_empty() && above.starts_with(&signed.prefix) {
-        row("id=\"parent\" class=\"item\"", &href("../"), "../", nothing, nothing);
+    let blank = "&nbsp;";
+    let parent = prefix.strip_suffix('/').unwrap_or(prefix);
+    let parent = &parent[..parent.rfind('/').map_or(0, |at| at + 1)];
+    if !prefix.is_empty() && parent.starts_with(&signed.prefix) {
+        row("id=\"parent\" class=\"item\"", &href("../"), "../", blank, blank);
     }
-    for folded in rows {
-        if let Row::Folded(name) = folded {
+    for item in rows {
+        if let ListingRow::Prefix(name) = item {
             let name = name.strip_prefix(prefix).unwrap_or(name);
-            row("class=\"item subdir\"", &href(name), name, nothing, nothing);
+            row("class=\"item subdir\"", &href(name), name, blank, blank);
         }
     }
     for entry in rows {
-        if let Row::Entry(_, name, shown) = entry {
+        if let ListingRow::Entry(_, name, fields) = entry {
             let name = name.strip_prefix(prefix).unwrap_or(name);
-            let text = |key: &str| shown.get(key).and_then(Value::as_str).unwrap_or_default();
+            let text = |key: &str| fields.get(key).and_then(Value::as_str).unwrap_or_default();
             let kinds: Vec<_> = text("content_type")
                 .to_ascii_lowercase()
                 .split('/')
@@ -359,25 +373,25 @@ fn table(label: &str, prefix: &str, rows: &[Row], signed: &Below) -> String {
             let date =
                 text("last_modified").split('.').next().unwrap_or_default().replace('T', " ");
             let id = format!("class=\"item {}\"", kinds.join(" "));
-            row(&id, &href(name), name, &size(shown), &date);
+            row(&id, &href(name), name, &size(fields), &date);
         }
     }
     page.push_str("  </table>");
     page
 }
 
-/// The link to a name below the page. A slash that the name begins with is no root of the server.
+/// A relative link to a name. A leading slash must not make it absolute.
 fn href(name: &str) -> String {
-    let below = if name.starts_with('/') { "./" } else { "" };
-    format!("{below}{}", escape(name))
+    let dot_slash = if name.starts_with('/') { "./" } else { "" };
+    format!("{dot_slash}{}", escape(name))
 }
 
-fn size(shown: &Map<String, Value>) -> String {
-    readable(shown.get("bytes").and_then(Value::as_u64).unwrap_or_default())
+fn size(fields: &Map<String, Value>) -> String {
+    format_size(fields.get("bytes").and_then(Value::as_u64).unwrap_or_default())
 }
 
-/// Bytes as people read them.
-fn readable(bytes: u64) -> String {
+/// Formats a size with a binary unit.
+fn format_size(bytes: u64) -> String {
     let mut value = bytes as f64;
     let mut unit = "";
     for next in ["Ki", "Mi", "Gi", "Ti", "Pi", "Ei"] {
@@ -396,43 +410,52 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn sizes_are_written_for_people() {
+    fn sizes_are_formatted_with_units() {
         for (bytes, text) in
             [(0, "0"), (1023, "1023"), (1024, "1Ki"), (1536, "2Ki"), (1_048_576, "1Mi")]
         {
-            assert_eq!(readable(bytes), text);
+            assert_eq!(format_size(bytes), text);
         }
     }
 
     #[test]
-    fn a_site_is_what_the_container_says() {
+    fn settings_come_from_container_metadata() {
         let mut properties = Properties::new();
-        assert!(!Site::of(&properties).is_one());
+        assert!(!StaticWebSettings::of(&properties).is_enabled());
         properties.insert("web-listings".into(), " True ".into());
-        assert!(Site::of(&properties).is_one() && Site::of(&properties).lists());
+        assert!(
+            StaticWebSettings::of(&properties).is_enabled()
+                && StaticWebSettings::of(&properties).has_listings()
+        );
         properties.insert("web-listings".into(), "no".into());
-        assert!(Site::of(&properties).is_one() && !Site::of(&properties).lists());
+        assert!(
+            StaticWebSettings::of(&properties).is_enabled()
+                && !StaticWebSettings::of(&properties).has_listings()
+        );
         properties.insert("web-index".into(), " ".into());
-        assert_eq!(Site::of(&properties).index, None);
+        assert_eq!(StaticWebSettings::of(&properties).index, None);
     }
 
     #[test]
-    fn names_in_pages_are_harmless() {
-        let rows = vec![Row::Folded("p/<b>/".into())];
-        let unsigned = Below::default();
+    fn names_in_pages_are_escaped() {
+        let rows = vec![ListingRow::Prefix("p/<b>/".into())];
+        let unsigned = PrefixScope::default();
         let page = table("<x>", "p/", &rows, &unsigned);
         assert!(page.contains("<a href=\"%3Cb%3E/\">&lt;b&gt;/</a>"), "{page}");
         assert!(page.contains("Listing of &lt;x&gt;") && page.contains("href=\"../\""));
-        let rows = [Row::Folded("d//".into()), Row::Folded("d/a:b/".into())];
+        let rows = [ListingRow::Prefix("d//".into()), ListingRow::Prefix("d/a:b/".into())];
         let page = table("x", "d/", &rows, &unsigned);
         assert!(page.contains("href=\".//\"") && page.contains("href=\"a%3Ab/\""), "{page}");
-        let signed = |prefix: &str| Below { prefix: prefix.into(), query: "?a=1&b=2".into() };
+        let signed = |prefix: &str| PrefixScope { prefix: prefix.into(), query: "?a=1&b=2".into() };
         let page = table("x", "d/", &rows, &signed(""));
         for href in ["../?a=1&amp;b=2", ".//?a=1&amp;b=2"] {
             assert!(page.contains(&format!("href=\"{href}\"")), "{page}");
         }
         assert!(!table("x", "d/", &rows, &signed("d")).contains("../"));
-        let site = |css: &str| Site { css: Some(css.to_owned()), ..Site::default() };
+        let site = |css: &str| StaticWebSettings {
+            css: Some(css.to_owned()),
+            ..StaticWebSettings::default()
+        };
         for (css, href) in [
             ("a.css", "\"../../a.css\""),
             ("/a\"b.css", "\"/a%22b.css\""),
@@ -445,18 +468,18 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_name_is_part_of_the_page(name in any::<String>(), kind in any::<String>(), prefix in "[a<>\"&/]{0,9}") {
-            let shown = [("bytes", Value::from(7)), ("content_type", kind.into())];
-            let shown = shown.map(|(name, value)| (name.to_owned(), value)).into_iter().collect();
-            let rows = [Row::Folded(format!("{prefix}{name}")), Row::Entry(&OBJECT, name.clone(), shown)];
-            let site = Site { css: Some(name.clone()), ..Site::of(&Properties::new()) };
-            let signed = Below { query: name.clone(), ..Below::default() };
+        fn names_cannot_inject_markup(name in any::<String>(), kind in any::<String>(), prefix in "[a<>\"&/]{0,9}") {
+            let fields = [("bytes", Value::from(7)), ("content_type", kind.into())];
+            let fields = fields.map(|(name, value)| (name.to_owned(), value)).into_iter().collect();
+            let rows = [ListingRow::Prefix(format!("{prefix}{name}")), ListingRow::Entry(&OBJECT, name.clone(), fields)];
+            let site = StaticWebSettings { css: Some(name.clone()), ..StaticWebSettings::of(&Properties::new()) };
+            let signed = PrefixScope { query: name.clone(), ..PrefixScope::default() };
             let page = document(&site, &name, &prefix, &table(&name, &prefix, &rows, &signed));
-            let harmless = Site { css: Some("x".into()), ..Site::of(&Properties::new()) };
-            let shown = [("content_type", Value::from("x"))].map(|(n, v)| (n.to_owned(), v));
-            let rows = [Row::Folded("x".into()), Row::Entry(&OBJECT, "x".into(), shown.into_iter().collect())];
+            let harmless = StaticWebSettings { css: Some("x".into()), ..StaticWebSettings::of(&Properties::new()) };
+            let fields = [("content_type", Value::from("x"))].map(|(n, v)| (n.to_owned(), v));
+            let rows = [ListingRow::Prefix("x".into()), ListingRow::Entry(&OBJECT, "x".into(), fields.into_iter().collect())];
             let parent = if prefix.is_empty() { "" } else { "x" };
-            let other = document(&harmless, "x", parent, &table("x", parent, &rows, &Below::default()));
+            let other = document(&harmless, "x", parent, &table("x", parent, &rows, &PrefixScope::default()));
             for mark in ['<', '>', '"'] {
                 prop_assert_eq!(page.matches(mark).count(), other.matches(mark).count(), "{}", page);
             }
