@@ -1,22 +1,23 @@
-//! Uploads of many objects in one archive, unpacked while it comes.
+//! Uploading many objects as one archive, which is extracted while it streams in.
 
 use crate::{
     http::{body::BodyError, headers, path::escape},
     objects::{
-        authority::Authority,
-        place::Names,
-        write::{self, Upload},
+        address::FullObjectName,
+        cluster_access::ClusterAccess,
+        write::{self, ObjectUpload},
     },
     swift::{
         bulk::{
-            report::{self, Report, line},
-            tar::{File, Files, Reader},
+            report::{self, BulkReport, status_line},
+            tar::{TarFile, TarReader, TarStream},
         },
-        call::Call,
+        call::SwiftCall,
+        error::{SwiftError, SwiftResult},
         expiry, limits,
-        object_headers::{announced, description},
+        object_headers::{declared_length, metadata_of_upload},
         path::{container_name, object_name},
-        refusal::{Outcome, Refusal},
+        rate_limit,
     },
 };
 use async_compression::tokio::bufread::{BzDecoder, GzipDecoder};
@@ -30,16 +31,20 @@ use std::{
 };
 use tokio_util::io::StreamReader;
 
-/// Answers `PUT ?extract-archive`.
-pub async fn extract(mut call: Call) -> Outcome {
-    let form = report::form(&call.headers)?;
+/// The memory of a decompressor and of one upload.
+const EXTRACT_BYTES: u64 = 8 << 20;
+
+/// Handles `PUT ?extract-archive`.
+pub async fn extract(mut call: SwiftCall) -> SwiftResult {
+    let report_format = report::accepted_format(&call.headers)?;
     let format = call.query.get("extract-archive").unwrap_or_default().to_ascii_lowercase();
     if !["", "tar", "tar.gz", "tar.bz2"].contains(&format.as_str()) {
-        return Err(Refusal::bad("Unsupported archive format"));
+        return Err(SwiftError::bad_request("Unsupported archive format"));
     }
+    call.reserve(EXTRACT_BYTES).await?;
     let work = async move {
         let body = StreamReader::new(call.body.frames().map_err(Error::other));
-        let reader: Reader = match format.as_str() {
+        let reader: TarStream = match format.as_str() {
             "tar.gz" => {
                 let mut decoder = GzipDecoder::new(body);
                 decoder.multiple_members(true);
@@ -52,43 +57,43 @@ pub async fn extract(mut call: Call) -> Outcome {
             }
             _ => Box::pin(body),
         };
-        let mut unpacking = Unpacking::new(&call);
-        let done = match announced(&call) {
-            Ok(_) => unpacking.all(reader).await,
-            Err(refusal) => Err(refusal),
+        let mut extractor = ArchiveExtractor::new(&call);
+        let result = match declared_length(&call) {
+            Ok(_) => extractor.extract_all(reader).await,
+            Err(error) => Err(error),
         };
-        unpacking.report(done).render(form, "extract")
+        extractor.report(result).render(report_format, "extract")
     };
-    Ok(report::patient(StatusCode::OK, form, false, work).await)
+    Ok(report::keep_alive_response(StatusCode::OK, report_format, false, work).await)
 }
 
-/// An archive being unpacked.
-struct Unpacking<'a> {
-    call: &'a Call,
-    created: u64,
+/// The state of an extraction.
+struct ArchiveExtractor<'a> {
+    call: &'a SwiftCall,
+    created_objects: u64,
     errors: Vec<(String, String)>,
-    worst: StatusCode,
-    /// Containers that were looked at, or the status that says why there is none.
+    worst_status: StatusCode,
+    /// The containers seen so far, or the status with which each failed.
     containers: HashMap<ContainerName, Result<Arc<Container>, StatusCode>>,
-    made: usize,
+    created_containers: usize,
 }
 
-impl<'a> Unpacking<'a> {
-    fn new(call: &'a Call) -> Self {
+impl<'a> ArchiveExtractor<'a> {
+    fn new(call: &'a SwiftCall) -> Self {
         Self {
             call,
-            created: 0,
+            created_objects: 0,
             errors: Vec::new(),
-            worst: StatusCode::CREATED,
+            worst_status: StatusCode::CREATED,
             containers: HashMap::new(),
-            made: 0,
+            created_containers: 0,
         }
     }
 
-    async fn all(&mut self, reader: Reader) -> Result<(), Refusal> {
-        let mut files = Files::of(reader);
-        while let Some(file) = files.next().await.map_err(broken)? {
-            self.file(file).await?;
+    async fn extract_all(&mut self, reader: TarStream) -> Result<(), SwiftError> {
+        let mut files = TarReader::new(reader);
+        while let Some(file) = files.next().await.map_err(archive_error)? {
+            self.extract_file(file).await?;
             if self.errors.len() >= limits::BULK_FAILURES {
                 return Ok(());
             }
@@ -99,153 +104,170 @@ impl<'a> Unpacking<'a> {
     /// Stores a file.
     ///
     /// # Errors
-    /// What ends it all.
-    async fn file(&mut self, file: File) -> Result<(), Refusal> {
+    /// Only errors that abort the whole extraction.
+    async fn extract_file(&mut self, file: TarFile) -> Result<(), SwiftError> {
         let target = &self.call.target;
-        let below = [
+        let prefix = [
             target.container.as_ref().map(ContainerName::as_str),
             target.object.as_ref().map(|object| object.as_str().trim_end_matches('/')),
         ];
         let name = std::str::from_utf8(&file.name);
-        let shown = name.unwrap_or("a name that is no UTF-8");
-        let inside = shown.strip_prefix("./").unwrap_or(shown).trim_start_matches('/');
-        let parts: Vec<&str> = below.into_iter().flatten().chain([inside]).collect();
+        let text = name.unwrap_or("a name that is not valid UTF-8");
+        let relative_path = text.strip_prefix("./").unwrap_or(text).trim_start_matches('/');
+        let parts: Vec<&str> = prefix.into_iter().flatten().chain([relative_path]).collect();
         let path = parts.join("/");
         let stored = match (name.is_err() || path.contains('\0'), path.split_once('/')) {
-            (true, _) => Err(Refusal::new(StatusCode::PRECONDITION_FAILED)),
-            // There is no container that it could be in.
+            (true, _) => Err(SwiftError::new(StatusCode::PRECONDITION_FAILED)),
+            // A file outside any container is skipped.
             (false, None) => return Ok(()),
             (false, Some(_)) if file.size > limits::FILE_BYTES => {
-                Err(Refusal::new(StatusCode::PAYLOAD_TOO_LARGE))
+                Err(SwiftError::new(StatusCode::PAYLOAD_TOO_LARGE))
             }
             (false, Some((container, object))) => self.store(container, object, file).await,
         };
         match stored {
-            Ok(()) => self.created += 1,
-            Err(refusal) => {
-                self.errors.push((escape(&path), line(refusal.status)));
-                if refusal.status == StatusCode::UNAUTHORIZED {
-                    return Err(refusal);
+            Ok(()) => self.created_objects += 1,
+            Err(error) => {
+                self.errors.push((escape(&path), status_line(error.status)));
+                if error.status == StatusCode::UNAUTHORIZED {
+                    return Err(error);
                 }
-                if self.worst == StatusCode::CREATED {
-                    self.worst = StatusCode::BAD_REQUEST;
+                if self.worst_status == StatusCode::CREATED {
+                    self.worst_status = StatusCode::BAD_REQUEST;
                 }
-                if refusal.status.is_server_error() {
-                    self.worst = StatusCode::BAD_GATEWAY;
+                if error.status.is_server_error() {
+                    self.worst_status = StatusCode::BAD_GATEWAY;
                 }
             }
         }
         Ok(())
     }
 
-    async fn store(&mut self, container: &str, object: &str, file: File) -> Result<(), Refusal> {
+    async fn store(
+        &mut self,
+        container: &str,
+        object: &str,
+        file: TarFile,
+    ) -> Result<(), SwiftError> {
         let call = self.call;
-        let named = Names {
+        let names = FullObjectName {
             account: call.account().clone(),
             container: container_name(container)?,
             object: object_name(object)?,
         };
-        let container = self.container(&named.container).await?;
-        let authority = may(call, &Method::PUT, Some(&named.container), true).await?;
-        let headers = headers(&call.headers, file.attributes)?;
-        let content = file.content.map_err(Refusal::bad)?;
-        let upload = Upload {
-            source: Source::reader(content),
-            bytes: Some(file.size),
+        let container = self.container(&names.container).await?;
+        let access = authorize(call, &Method::PUT, Some(&names.container), true).await?;
+        rate_limit::throttle_in(call, &names.account, Some(&names.container)).await?;
+        let headers = file_headers(&call.headers, file.attributes)?;
+        let data = file.data.map_err(SwiftError::bad_request)?;
+        let upload = ObjectUpload {
+            source: Source::reader(data),
+            length: Some(file.size),
             etag: None,
-            description: description(&headers, &named.object)?,
-            delete_at: expiry::of(&headers, call.now())?,
+            description: metadata_of_upload(&headers, &names.object)?,
+            delete_at: expiry::from_headers(&headers, call.now())?,
             condition: None,
         };
-        write::store(&authority, &container, named.place(), upload).await?;
+        write::store(&access, &container, names.address(), upload).await?;
         Ok(())
     }
 
-    /// A container that files are for; it is made where there is none.
-    async fn container(&mut self, container: &ContainerName) -> Result<Arc<Container>, Refusal> {
-        if let Some(known) = self.containers.get(container) {
-            return known.clone().map_err(Refusal::new);
+    /// Returns a file's container, creating it if necessary.
+    async fn container(&mut self, container: &ContainerName) -> Result<Arc<Container>, SwiftError> {
+        if let Some(cached) = self.containers.get(container) {
+            return cached.clone().map_err(SwiftError::new);
         }
-        let found = self.find_or_make(container).await;
-        let known = found.as_ref().map(Arc::clone).map_err(|refusal| refusal.status);
-        self.containers.insert(container.clone(), known);
+        let found = self.find_or_create(container).await;
+        let cached = found.as_ref().map(Arc::clone).map_err(|error| error.status);
+        self.containers.insert(container.clone(), cached);
         found
     }
 
-    async fn find_or_make(&mut self, name: &ContainerName) -> Result<Arc<Container>, Refusal> {
+    async fn find_or_create(&mut self, name: &ContainerName) -> Result<Arc<Container>, SwiftError> {
         let call = self.call;
         let (account, gateway) = (call.account(), &call.gateway);
         if let Some(found) = gateway.container(account, name).await? {
             return Ok(found);
         }
-        let authority = may(call, &Method::PUT, Some(name), false).await?;
-        self.made += 1;
-        if self.made > limits::BULK_CONTAINERS {
-            let most = limits::BULK_CONTAINERS;
-            return Err(Refusal::bad(format!("More than {most} containers to create from tar.")));
+        let access = authorize(call, &Method::PUT, Some(name), false).await?;
+        self.created_containers += 1;
+        if self.created_containers > limits::BULK_CONTAINERS {
+            let max = limits::BULK_CONTAINERS;
+            return Err(SwiftError::bad_request(format!(
+                "More than {max} containers to create from tar."
+            )));
         }
-        let create = authority.client().create_container(account, name);
-        let made = create.versioning(Versioning::Suspended).await;
-        gateway.forget_container(account, name);
-        gateway.forget_account(account);
-        made?;
-        gateway.container_now(account, name).await?.ok_or_else(Refusal::not_found)
+        rate_limit::throttle_in(call, account, None).await?;
+        let create = access.client().create_container(account, name);
+        let created = create.versioning(Versioning::Suspended).await;
+        gateway.invalidate_container(account, name);
+        gateway.invalidate_account(account);
+        created?;
+        gateway.container_uncached(account, name).await?.ok_or_else(SwiftError::not_found)
     }
 
-    fn report(self, done: Result<(), Refusal>) -> Report {
-        let mut report = Report { errors: self.errors, ..Report::default() };
-        report.says.insert("Number Files Created", self.created.into());
-        match done {
-            Err(refusal) => report.status(refusal.status, refusal.text()),
-            Ok(()) if self.created == 0 && report.errors.is_empty() => {
-                report.status(StatusCode::BAD_REQUEST, "Invalid Tar File: No Valid Files");
+    fn report(self, result: Result<(), SwiftError>) -> BulkReport {
+        let mut report = BulkReport { errors: self.errors, ..BulkReport::default() };
+        report.fields.insert("Number Files Created", self.created_objects.into());
+        match result {
+            Err(error) => report.set_status(error.status, error.text()),
+            Ok(()) if self.created_objects == 0 && report.errors.is_empty() => {
+                report.set_status(StatusCode::BAD_REQUEST, "Invalid Tar File: No Valid Files");
             }
-            Ok(()) => report.status(self.worst, ""),
+            Ok(()) => report.set_status(self.worst_status, ""),
         }
         report
     }
 }
 
-async fn may(
-    call: &Call,
+async fn authorize(
+    call: &SwiftCall,
     method: &Method,
     container: Option<&ContainerName>,
-    in_object: bool,
-) -> Result<Authority, Refusal> {
-    call.authorize_for(method, &call.target.account, container, in_object).await
+    targets_object: bool,
+) -> Result<ClusterAccess, SwiftError> {
+    call.authorize_for(method, &call.target.account, container, targets_object).await
 }
 
-/// The headers that a file would be uploaded with: those of the request that are meant for each
-/// file, and those from the file's own attributes.
-fn headers(request: &HeaderMap, own: Vec<(String, String)>) -> Result<HeaderMap, Refusal> {
+/// The upload headers of one file: the request's headers that apply to every file, and those from the file's extended
+/// attributes.
+fn file_headers(
+    request: &HeaderMap,
+    attributes: Vec<(String, String)>,
+) -> Result<HeaderMap, SwiftError> {
     let mut headers = HeaderMap::new();
     for (name, value) in request {
-        let each = ["content-type", "x-detect-content-type", "x-delete-at", "x-delete-after"];
-        // curl sends this type if its user names none.
-        let unsaid = value == "application/x-www-form-urlencoded";
-        let meant = each.contains(&name.as_str()) || name.as_str().starts_with("x-object-meta-");
-        if meant && !unsaid {
+        let per_file_headers =
+            ["content-type", "x-detect-content-type", "x-delete-at", "x-delete-after"];
+        // curl sends this type by default.
+        let is_curl_default = value == "application/x-www-form-urlencoded";
+        let applies = per_file_headers.contains(&name.as_str())
+            || name.as_str().starts_with("x-object-meta-");
+        if applies && !is_curl_default {
             headers.insert(name.clone(), value.clone());
         }
     }
-    for (attribute, text) in own {
+    for (attribute, text) in attributes {
         let name = match (attribute.as_str(), attribute.strip_prefix("meta.")) {
             ("mime_type", _) => "content-type".to_owned(),
             (_, Some(name)) => format!("x-object-meta-{name}"),
             (_, None) => continue,
         };
         let name = HeaderName::from_bytes(name.as_bytes());
-        let named = name.ok().zip(headers::value(&text));
-        let (name, value) = named.ok_or_else(|| Refusal::new(StatusCode::BAD_REQUEST))?;
+        let names = name.ok().zip(headers::value(&text));
+        let (name, value) = names.ok_or_else(|| SwiftError::new(StatusCode::BAD_REQUEST))?;
         headers.insert(name, value);
     }
     Ok(headers)
 }
 
-/// An archive that cannot be read, or that did not come.
-fn broken(error: io::Error) -> Refusal {
+/// The error for an invalid archive or a failed request body.
+fn archive_error(error: io::Error) -> SwiftError {
     let body = error.get_ref().and_then(|inner| inner.downcast_ref::<BodyError>());
-    body.map_or_else(|| Refusal::bad(format!("Invalid Tar File: {error}")), Refusal::from)
+    body.map_or_else(
+        || SwiftError::bad_request(format!("Invalid Tar File: {error}")),
+        SwiftError::from,
+    )
 }
 
 #[cfg(test)]
@@ -253,23 +275,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_has_its_own_headers_and_those_meant_for_each() {
+    fn file_headers_combine_attributes_and_request_headers() {
         let mut request = HeaderMap::new();
         for (name, value) in
             [("x-object-meta-a", "1"), ("content-type", "text/y"), ("x-auth-token", "secret")]
         {
             request.insert(name, http::HeaderValue::from_static(value));
         }
-        let own = |pairs: &[(&str, &str)]| {
+        let attributes = |pairs: &[(&str, &str)]| {
             let pairs = pairs.iter().map(|(name, value)| ((*name).into(), (*value).into()));
-            headers(&request, pairs.collect())
+            file_headers(&request, pairs.collect())
         };
-        let found = own(&[("mime_type", "text/x"), ("meta.Lunch", "burger"), ("b", "x")]).unwrap();
+        let found =
+            attributes(&[("mime_type", "text/x"), ("meta.Lunch", "burger"), ("b", "x")]).unwrap();
         assert_eq!(found.len(), 3);
         assert_eq!(
             (&found["content-type"], &found["x-object-meta-lunch"]),
             (&http::HeaderValue::from_static("text/x"), &http::HeaderValue::from_static("burger"))
         );
-        assert_eq!(own(&[("mime_type", "a\nb")]).unwrap_err().status, 400);
+        assert_eq!(attributes(&[("mime_type", "a\nb")]).unwrap_err().status, 400);
     }
 }

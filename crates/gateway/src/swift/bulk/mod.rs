@@ -1,4 +1,4 @@
-//! Many objects with one request.
+//! Bulk operations: `delete`, and `extract` for `tar` archives. Both respond with a `report`.
 
 pub mod delete;
 pub mod extract;

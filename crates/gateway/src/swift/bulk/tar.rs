@@ -1,5 +1,5 @@
-//! The files of a tar archive, one behind the other, as it comes. What GNU's and POSIX's programs
-//! say of a file beside its header is read with bounds, and the holes of sparse files are filled.
+//! A streaming tar reader. GNU and POSIX extended headers are read up to a size limit, and the holes of sparse
+//! files are filled with zeros.
 
 use parking_lot::Mutex;
 use std::{
@@ -13,49 +13,49 @@ use std::{
 use tokio::io::{AsyncRead, AsyncReadExt, ReadBuf};
 use tokio_tar::{EntryType, GnuExtSparseHeader, GnuSparseHeader, Header};
 
-/// Headers and contents begin at multiples of this.
-const BLOCK: u64 = 512;
+/// The alignment of headers and data.
+const BLOCK_BYTES: u64 = 512;
 
-/// The most bytes that say more about a file than its header does.
-const EXTENSION_BYTES: u64 = 1024 * 1024;
+/// The maximum size of an extended header.
+const MAX_EXTENSION_BYTES: u64 = 1024 * 1024;
 
-/// The most regions with data of a sparse file.
-const MOST_REGIONS: u64 = 65_536;
+/// The maximum number of data regions in a sparse file.
+const MAX_REGIONS: u64 = 65_536;
 
-/// What programs that write archives put before the names of extended attributes.
+/// The prefixes that archivers put before the names of extended attributes.
 const ATTRIBUTES: [&str; 2] = ["SCHILY.xattr.user.", "LIBARCHIVE.xattr.user."];
 
-/// Where an archive comes from.
-pub type Reader = Pin<Box<dyn AsyncRead + Send>>;
+/// The archive's byte stream.
+pub type TarStream = Pin<Box<dyn AsyncRead + Send>>;
 
 /// A file in an archive.
-pub struct File {
-    /// Where it is, as the archive says.
+pub struct TarFile {
+    /// Its path in the archive.
     pub name: Vec<u8>,
-    /// Its bytes, those of holes too.
+    /// Its size, including holes.
     pub size: u64,
-    /// Names, without what they begin with, and values of its users' extended attributes.
+    /// Its user extended attributes, with the prefix removed from their names.
     pub attributes: Vec<(String, String)>,
-    /// Its bytes, or why they cannot be read.
-    pub content: Result<Content, &'static str>,
+    /// Its data, or why that cannot be read.
+    pub data: Result<TarFileData, &'static str>,
 }
 
-/// An archive on its way.
-struct Input {
-    reader: Reader,
-    /// Bytes that are left of the part that is read.
-    left: u64,
-    /// The number of that part: who still has an earlier one does not read this one.
+/// The archive's input stream.
+struct TarInput {
+    reader: TarStream,
+    /// The bytes remaining in the current part.
+    remaining: u64,
+    /// The number of the current part. Readers of earlier parts fail.
     part: u64,
 }
 
-/// A part of an archive.
-struct Part {
-    input: Arc<Mutex<Input>>,
+/// A reader for a range of consecutive bytes of the archive: one header block, or one entry's data.
+struct TarPart {
+    input: Arc<Mutex<TarInput>>,
     number: u64,
 }
 
-impl AsyncRead for Part {
+impl AsyncRead for TarPart {
     fn poll_read(
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -63,30 +63,30 @@ impl AsyncRead for Part {
     ) -> Poll<io::Result<()>> {
         let mut input = self.input.lock();
         if input.part != self.number {
-            return Poll::Ready(Err(Error::other("the archive was read on")));
+            return Poll::Ready(Err(Error::other("the archive reader has moved past this file")));
         }
-        let most = buf.remaining().min(usize::try_from(input.left).unwrap_or(usize::MAX));
-        if most > 0 {
-            let mut read = ReadBuf::new(buf.initialize_unfilled_to(most));
+        let max = buf.remaining().min(usize::try_from(input.remaining).unwrap_or(usize::MAX));
+        if max > 0 {
+            let mut read = ReadBuf::new(buf.initialize_unfilled_to(max));
             ready!(input.reader.as_mut().poll_read(cx, &mut read))?;
             let count = read.filled().len();
-            input.left -= count as u64;
+            input.remaining -= count as u64;
             buf.advance(count);
         }
         Poll::Ready(Ok(()))
     }
 }
 
-/// The content of a file: what the archive has of it, and zeros between that.
-pub struct Content {
-    part: Part,
-    at: u64,
+/// A file's data: the stored regions, with zeros between them.
+pub struct TarFileData {
+    part: TarPart,
+    offset: u64,
     size: u64,
-    /// What the archive has and was not read yet.
+    /// The stored regions that are not read yet.
     regions: VecDeque<Range<u64>>,
 }
 
-impl AsyncRead for Content {
+impl AsyncRead for TarFileData {
     fn poll_read(
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -94,81 +94,82 @@ impl AsyncRead for Content {
     ) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         let (end, is_hole) = match this.regions.front() {
-            Some(region) if region.start <= this.at => (region.end, false),
+            Some(region) if region.start <= this.offset => (region.end, false),
             Some(region) => (region.start, true),
             None => (this.size, true),
         };
-        let most = buf.remaining().min(usize::try_from(end - this.at).unwrap_or(usize::MAX));
-        let mut read = ReadBuf::new(buf.initialize_unfilled_to(most));
+        let max = buf.remaining().min(usize::try_from(end - this.offset).unwrap_or(usize::MAX));
+        let mut read = ReadBuf::new(buf.initialize_unfilled_to(max));
         if is_hole {
             read.initialize_unfilled().fill(0);
-            read.advance(most);
+            read.advance(max);
         } else {
             ready!(Pin::new(&mut this.part).poll_read(cx, &mut read))?;
         }
         let count = read.filled().len();
         buf.advance(count);
-        this.at += count as u64;
-        if !is_hole && this.at == end {
+        this.offset += count as u64;
+        if !is_hole && this.offset == end {
             this.regions.pop_front();
         }
         Poll::Ready(Ok(()))
     }
 }
 
-/// What an extended header says of the next file.
+/// The extended header of the next file.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Extended {
+struct PaxHeader {
     path: Option<String>,
-    /// Bytes that the archive has of it.
+    /// The number of bytes stored in the archive.
     size: Option<u64>,
     attributes: Vec<(String, String)>,
-    sparse: Option<Sparse>,
+    sparse: Option<SparseInfo>,
 }
 
-/// What it says of a sparse file.
+/// The extended header's fields for a sparse file.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Sparse {
+struct SparseInfo {
     name: Option<String>,
     size: u64,
-    /// The version of GNU's format, from 1.0 on.
+    /// The version of GNU's sparse format, if it is 1.0 or later.
     version: (u64, u64),
-    /// Offset and length of each region, in versions before that.
+    /// The offset and length of each region, in formats before 1.0.
     map: Vec<u64>,
 }
 
-impl Extended {
-    /// Reads an extended header: `length key=value`, one behind the other.
-    fn of(mut bytes: &[u8]) -> io::Result<Self> {
-        let broken = || Error::new(ErrorKind::InvalidData, "an extended header cannot be read");
+impl PaxHeader {
+    /// Parses a pax extended header: a sequence of `length key=value` records.
+    fn parse(mut bytes: &[u8]) -> io::Result<Self> {
+        let invalid = || Error::new(ErrorKind::InvalidData, "invalid extended header");
         let mut extended = Self::default();
         while !bytes.is_empty() {
-            let space = bytes.iter().position(|byte| *byte == b' ').ok_or_else(broken)?;
-            let digits = std::str::from_utf8(&bytes[..space]).map_err(|_| broken())?;
-            let length: usize = digits.parse().map_err(|_| broken())?;
-            let record = bytes.get(space + 1..length).ok_or_else(broken)?;
+            let space = bytes.iter().position(|byte| *byte == b' ').ok_or_else(invalid)?;
+            let digits = std::str::from_utf8(&bytes[..space]).map_err(|_| invalid())?;
+            let length: usize = digits.parse().map_err(|_| invalid())?;
+            let record = bytes.get(space + 1..length).ok_or_else(invalid)?;
             bytes = &bytes[length..];
             let record = record.strip_suffix(b"\n").unwrap_or(record);
-            // What is no text is none of ours.
+            // Records that are not UTF-8 are ignored.
             let Ok(record) = std::str::from_utf8(record) else { continue };
-            let (key, value) = record.split_once('=').ok_or_else(broken)?;
+            let (key, value) = record.split_once('=').ok_or_else(invalid)?;
             if let Some(key) = key.strip_prefix("GNU.sparse.") {
-                extended.sparse.get_or_insert_default().read(key, value);
-            } else if let Some(key) = ATTRIBUTES.iter().find_map(|begin| key.strip_prefix(begin)) {
+                extended.sparse.get_or_insert_default().set_field(key, value);
+            } else if let Some(key) = ATTRIBUTES.iter().find_map(|prefix| key.strip_prefix(prefix))
+            {
                 extended.attributes.push((key.to_owned(), value.to_owned()));
             } else if key == "path" {
                 extended.path = Some(value.to_owned());
             } else if key == "size" {
-                extended.size = Some(value.parse().map_err(|_| broken())?);
+                extended.size = Some(value.parse().map_err(|_| invalid())?);
             }
         }
         Ok(extended)
     }
 }
 
-impl Sparse {
-    fn read(&mut self, key: &str, value: &str) {
-        // No file is as large as a number that is none: such a map fits no file.
+impl SparseInfo {
+    fn set_field(&mut self, key: &str, value: &str) {
+        // An invalid number becomes `u64::MAX`, which fits no file.
         let number = |text: &str| text.parse().unwrap_or(u64::MAX);
         match key {
             "name" => self.name = Some(value.to_owned()),
@@ -184,28 +185,28 @@ impl Sparse {
     }
 }
 
-/// The regions with data of a file, of which the archive has `stored` bytes: one behind the other,
-/// each from the beginning of a block on. `map` has their offsets and lengths.
-fn regions(map: &[u64], stored: u64, size: u64) -> Option<VecDeque<Range<u64>>> {
+/// Validates a sparse map, which has an offset and a length for each data region. The archive stores the regions
+/// consecutively and block-aligned, in `stored_bytes` bytes. `None` if the map is inconsistent.
+fn regions(map: &[u64], stored_bytes: u64, size: u64) -> Option<VecDeque<Range<u64>>> {
     let (mut regions, mut end, mut bytes) = (VecDeque::new(), 0, 0_u64);
     for pair in map.chunks(2) {
         let &[offset, length] = pair else { return None };
         let region = offset..offset.checked_add(length)?;
-        if offset < end || region.end > size || (length > 0 && !bytes.is_multiple_of(BLOCK)) {
+        if offset < end || region.end > size || (length > 0 && !bytes.is_multiple_of(BLOCK_BYTES)) {
             return None;
         }
         (end, bytes) = (region.end, bytes + length);
         regions.extend((length > 0).then_some(region));
     }
-    (bytes == stored).then_some(regions)
+    (bytes == stored_bytes).then_some(regions)
 }
 
-/// The map of regions before the content of a sparse file: a number a line, the first of which is
-/// how many regions there are. None if it is no such map.
-async fn map_before(part: &mut Part) -> io::Result<Option<Vec<u64>>> {
+/// Reads the sparse map that precedes a file's data: one number per line, starting with the number of regions. `None`
+/// if it is invalid.
+async fn read_sparse_map(part: &mut TarPart) -> io::Result<Option<Vec<u64>>> {
     let (mut map, mut regions, mut number) = (Vec::new(), None, 0_u64);
     loop {
-        let mut block = [0; BLOCK as usize];
+        let mut block = [0; BLOCK_BYTES as usize];
         match part.read_exact(&mut block).await {
             Err(error) if error.kind() == ErrorKind::UnexpectedEof => return Ok(None),
             read => read?,
@@ -216,7 +217,7 @@ async fn map_before(part: &mut Part) -> io::Result<Option<Vec<u64>>> {
                     number = number.saturating_mul(10).saturating_add(u64::from(byte - b'0'));
                     continue;
                 }
-                (b'\n', None) if number <= MOST_REGIONS => regions = Some(number),
+                (b'\n', None) if number <= MAX_REGIONS => regions = Some(number),
                 (b'\n', Some(_)) => map.push(number),
                 _ => return Ok(None),
             }
@@ -229,134 +230,151 @@ async fn map_before(part: &mut Part) -> io::Result<Option<Vec<u64>>> {
 }
 
 fn truncated() -> Error {
-    Error::new(ErrorKind::UnexpectedEof, "it ends too early")
+    Error::new(ErrorKind::UnexpectedEof, "unexpected end of the archive")
 }
 
-/// The files of an archive; what else is in it is passed over.
-pub struct Files {
-    input: Arc<Mutex<Input>>,
-    /// Bytes between what was read last and the next header.
+/// An iterator over an archive's files. Other entries are skipped.
+pub struct TarReader {
+    input: Arc<Mutex<TarInput>>,
+    /// The padding between the current data and the next header.
     padding: u64,
 }
 
-impl Files {
-    /// Of an archive.
-    pub fn of(reader: Reader) -> Self {
-        Self { input: Arc::new(Mutex::new(Input { reader, left: 0, part: 0 })), padding: 0 }
+impl TarReader {
+    /// Starts reading an archive.
+    pub fn new(reader: TarStream) -> Self {
+        Self { input: Arc::new(Mutex::new(TarInput { reader, remaining: 0, part: 0 })), padding: 0 }
     }
 
-    /// The next one, once what is left of the last is passed over.
+    /// Skips the rest of the current file and returns the next.
     ///
     /// # Errors
-    /// The archive cannot be read on.
-    pub async fn next(&mut self) -> io::Result<Option<File>> {
-        let (mut extended, mut long_name) = (Extended::default(), None::<Vec<u8>>);
+    /// The archive is invalid or unreadable.
+    pub async fn next(&mut self) -> io::Result<Option<TarFile>> {
+        let (mut extended, mut long_name) = (PaxHeader::default(), None::<Vec<u8>>);
         loop {
             self.skip().await?;
-            let Some(header) = self.header().await? else { return Ok(None) };
+            let Some(header) = self.next_header().await? else { return Ok(None) };
             let size = header.raw_entry_size()?;
             match header.entry_type() {
-                EntryType::XHeader => extended = Extended::of(&self.extension(size).await?)?,
+                EntryType::XHeader => {
+                    extended = PaxHeader::parse(&self.read_extension(size).await?)?
+                }
                 EntryType::GNULongName => {
-                    let mut name = self.extension(size).await?;
+                    let mut name = self.read_extension(size).await?;
                     name.truncate(name.iter().position(|byte| *byte == 0).unwrap_or(name.len()));
                     long_name = Some(name);
                 }
-                EntryType::GNULongLink | EntryType::XGlobalHeader => drop(self.content(size)),
+                EntryType::GNULongLink | EntryType::XGlobalHeader => drop(self.begin_data(size)),
                 kind => {
-                    let more = std::mem::take(&mut extended);
+                    let pax_header = std::mem::take(&mut extended);
                     let name = long_name.take();
                     let name = name.unwrap_or_else(|| header.path_bytes().into_owned());
-                    let size = more.size.unwrap_or(size);
+                    let size = pax_header.size.unwrap_or(size);
                     let is_file = [EntryType::Regular, EntryType::Continuous].contains(&kind);
                     if kind == EntryType::GNUSparse {
-                        return self.sparse(&header, name, size, more).await.map(Some);
+                        return self
+                            .read_gnu_sparse_file(&header, name, size, pax_header)
+                            .await
+                            .map(Some);
                     } else if is_file {
-                        return self.file(name, size, more).await.map(Some);
+                        return self.read_regular_file(name, size, pax_header).await.map(Some);
                     }
-                    drop(self.content(size));
+                    drop(self.begin_data(size));
                 }
             }
         }
     }
 
-    /// A file whose header has the map of its regions, and perhaps further ones behind it.
-    async fn sparse(
+    /// Reads an old GNU sparse file, whose map is in its header and in optional extension blocks.
+    async fn read_gnu_sparse_file(
         &mut self,
         header: &Header,
         name: Vec<u8>,
-        stored: u64,
-        more: Extended,
-    ) -> io::Result<File> {
+        stored_bytes: u64,
+        pax_header: PaxHeader,
+    ) -> io::Result<TarFile> {
         let mut map = Vec::new();
         let mut add = |regions: &[GnuSparseHeader]| {
             let number = |read: io::Result<u64>| read.unwrap_or(u64::MAX);
             for region in regions.iter().filter(|region| !region.is_empty()) {
-                // One that has too many lacks some, and is refused for that.
-                if map.len() as u64 <= 2 * MOST_REGIONS {
+                // An oversized map is truncated, and then rejected as incomplete.
+                if map.len() as u64 <= 2 * MAX_REGIONS {
                     map.extend([number(region.offset()), number(region.length())]);
                 }
             }
         };
-        let (mut size, mut goes_on) = (u64::MAX, false);
+        let (mut size, mut has_more) = (u64::MAX, false);
         if let Some(gnu) = header.as_gnu() {
             size = gnu.real_size().unwrap_or(u64::MAX);
-            goes_on = gnu.is_extended();
+            has_more = gnu.is_extended();
             add(&gnu.sparse);
         }
-        while goes_on {
-            let mut further = GnuExtSparseHeader::new();
-            *further.as_mut_bytes() = self.block().await?.ok_or_else(truncated)?;
-            goes_on = further.is_extended();
-            add(further.sparse());
+        while has_more {
+            let mut extension_block = GnuExtSparseHeader::new();
+            *extension_block.as_mut_bytes() = self.next_block().await?.ok_or_else(truncated)?;
+            has_more = extension_block.is_extended();
+            add(extension_block.sparse());
         }
-        let name = more.path.map_or(name, String::into_bytes);
-        let part = self.content(stored);
-        Ok(filled(name, size, more.attributes, (part, stored), Some(map)))
+        let name = pax_header.path.map_or(name, String::into_bytes);
+        let part = self.begin_data(stored_bytes);
+        Ok(file_with_regions(name, size, pax_header.attributes, (part, stored_bytes), Some(map)))
     }
 
-    /// A file that may be a sparse one, if the extended header says so.
-    async fn file(&mut self, name: Vec<u8>, size: u64, more: Extended) -> io::Result<File> {
-        let mut part = self.content(size);
-        let Extended { path, attributes, sparse, .. } = more;
-        let Some(Sparse { name: own_name, size: whole, version, map }) = sparse else {
+    /// Reads a regular file, which its extended header may declare as sparse.
+    async fn read_regular_file(
+        &mut self,
+        name: Vec<u8>,
+        size: u64,
+        pax_header: PaxHeader,
+    ) -> io::Result<TarFile> {
+        let mut part = self.begin_data(size);
+        let PaxHeader { path, attributes, sparse, .. } = pax_header;
+        let Some(SparseInfo { name: sparse_name, size: real_size, version, map }) = sparse else {
             let name = path.map_or(name, String::into_bytes);
-            return Ok(filled(name, size, attributes, (part, size), Some(vec![0, size])));
+            return Ok(file_with_regions(
+                name,
+                size,
+                attributes,
+                (part, size),
+                Some(vec![0, size]),
+            ));
         };
-        let name = own_name.or(path).map_or(name, String::into_bytes);
+        let name = sparse_name.or(path).map_or(name, String::into_bytes);
         let map = match version {
             (0, _) => Some(map),
-            (1, 0) => map_before(&mut part).await?,
+            (1, 0) => read_sparse_map(&mut part).await?,
             _ => None,
         };
-        let stored = self.input.lock().left;
-        Ok(filled(name, whole, attributes, (part, stored), map))
+        let stored_bytes = self.input.lock().remaining;
+        Ok(file_with_regions(name, real_size, attributes, (part, stored_bytes), map))
     }
 
     /// Begins a part of the archive.
-    fn part(&self, size: u64) -> Part {
+    fn begin_part(&self, size: u64) -> TarPart {
         let mut input = self.input.lock();
-        input.left = size;
+        input.remaining = size;
         input.part += 1;
-        Part { input: self.input.clone(), number: input.part }
+        TarPart { input: self.input.clone(), number: input.part }
     }
 
-    /// Begins what is behind a header, which is followed by the next one.
-    fn content(&mut self, size: u64) -> Part {
-        self.padding = (BLOCK - size % BLOCK) % BLOCK;
-        self.part(size)
+    /// Starts reading the data after a header, and records its padding.
+    fn begin_data(&mut self, size: u64) -> TarPart {
+        self.padding = (BLOCK_BYTES - size % BLOCK_BYTES) % BLOCK_BYTES;
+        self.begin_part(size)
     }
 
-    /// Passes over what is left before the next header.
+    /// Skips to the next header.
     async fn skip(&mut self) -> io::Result<()> {
-        let left = self.input.lock().left.saturating_add(std::mem::take(&mut self.padding));
-        let skipped = tokio::io::copy(&mut self.part(left), &mut tokio::io::sink()).await?;
+        let left = self.input.lock().remaining.saturating_add(std::mem::take(&mut self.padding));
+        let skipped = tokio::io::copy(&mut self.begin_part(left), &mut tokio::io::sink()).await?;
         if skipped == left { Ok(()) } else { Err(truncated()) }
     }
 
-    /// The next block; none if the archive ends before it.
-    async fn block(&mut self) -> io::Result<Option<[u8; BLOCK as usize]>> {
-        let (mut part, mut block, mut filled) = (self.part(BLOCK), [0; BLOCK as usize], 0);
+    /// The next block; `None` at the end of the archive.
+    async fn next_block(&mut self) -> io::Result<Option<[u8; BLOCK_BYTES as usize]>> {
+        let (mut part, mut block, mut filled) =
+            (self.begin_part(BLOCK_BYTES), [0; BLOCK_BYTES as usize], 0);
         while filled < block.len() {
             match part.read(&mut block[filled..]).await? {
                 0 if filled == 0 => return Ok(None),
@@ -367,45 +385,46 @@ impl Files {
         Ok(Some(block))
     }
 
-    /// The next header; none if the archive ends.
-    async fn header(&mut self) -> io::Result<Option<Header>> {
-        let block = self.block().await?.filter(|block| block.iter().any(|byte| *byte != 0));
+    /// The next header; `None` at the end of the archive.
+    async fn next_header(&mut self) -> io::Result<Option<Header>> {
+        let block = self.next_block().await?.filter(|block| block.iter().any(|byte| *byte != 0));
         let Some(block) = block else { return Ok(None) };
         let mut header = Header::new_old();
         *header.as_mut_bytes() = block;
-        // Where the sum itself stands, spaces are summed.
-        let own = 148..156;
+        // The checksum field itself counts as spaces.
+        let checksum_field = 148..156;
         let bytes = block.iter().enumerate();
-        let sum = bytes.map(|(at, byte)| u32::from(if own.contains(&at) { b' ' } else { *byte }));
+        let sum = bytes
+            .map(|(at, byte)| u32::from(if checksum_field.contains(&at) { b' ' } else { *byte }));
         match header.cksum()? == sum.sum::<u32>() {
             true => Ok(Some(header)),
-            false => Err(Error::new(ErrorKind::InvalidData, "the sum of a header is wrong")),
+            false => Err(Error::new(ErrorKind::InvalidData, "invalid header checksum")),
         }
     }
 
-    /// What extends the next header.
-    async fn extension(&mut self, size: u64) -> io::Result<Vec<u8>> {
-        if size > EXTENSION_BYTES {
+    /// Reads an extension of the next header.
+    async fn read_extension(&mut self, size: u64) -> io::Result<Vec<u8>> {
+        if size > MAX_EXTENSION_BYTES {
             return Err(Error::new(ErrorKind::InvalidData, "an extended header is too large"));
         }
         let mut bytes = Vec::new();
-        self.content(size).read_to_end(&mut bytes).await?;
+        self.begin_data(size).read_to_end(&mut bytes).await?;
         Ok(bytes)
     }
 }
 
-/// A file of whose `size` bytes the archive has those that a map names.
-fn filled(
+/// Builds a file of `size` bytes whose stored regions are given by `map`.
+fn file_with_regions(
     name: Vec<u8>,
     size: u64,
     attributes: Vec<(String, String)>,
-    (part, stored): (Part, u64),
+    (part, stored_bytes): (TarPart, u64),
     map: Option<Vec<u64>>,
-) -> File {
-    let regions = map.and_then(|map| regions(&map, stored, size));
-    let content = regions.map(|regions| Content { part, at: 0, size, regions });
-    let content = content.ok_or("the map of a sparse file does not fit its content");
-    File { name, size, attributes, content }
+) -> TarFile {
+    let regions = map.and_then(|map| regions(&map, stored_bytes, size));
+    let data = regions.map(|regions| TarFileData { part, offset: 0, size, regions });
+    let data = data.ok_or("the map of a sparse file does not match its data");
+    TarFile { name, size, attributes, data }
 }
 
 #[cfg(test)]

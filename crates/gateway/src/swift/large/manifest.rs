@@ -1,15 +1,16 @@
 //! Manifests, as clients send them and as they are stored.
 
 use crate::{
-    http::{range::Wanted, time},
+    http::{range::RangeSpec, time},
     objects::{
-        large::slo::{Entry, ObjectEntry},
-        place::Names,
+        address::FullObjectName,
+        large::slo::{SloEntry, SloObjectEntry},
     },
     swift::{
+        error::SwiftError,
+        large::json_list::{self, JsonListError},
         limits,
         path::{container_name, object_name},
-        refusal::Refusal,
     },
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -18,79 +19,97 @@ use http::StatusCode;
 use md5::{Digest, Md5};
 use serde_json::Value;
 
+/// The maximum number of segments in a manifest, including inline data. Each needs more memory than its text.
+const MAX_ITEMS: usize = 10 * limits::MANIFEST_SEGMENTS;
+
+/// Parsing stops after this many invalid segments.
+const MAX_ERRORS: usize = 20;
+
+/// Longer than the path of any object.
+const MAX_PATH_BYTES: usize = 2 * (limits::CONTAINER_NAME_BYTES + limits::OBJECT_NAME_BYTES);
+
 /// A segment as a client describes it.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Described {
-    /// Bytes.
+pub enum SegmentSpec {
+    /// Inline data.
     Data(Bytes),
-    /// An object or a part of one.
+    /// An object, or a range of one.
     Object {
         /// Its path, as the client writes it.
         path: String,
-        /// The entity tag it must have.
+        /// The expected ETag.
         etag: Option<String>,
-        /// The bytes it must have.
+        /// The expected size.
         size: Option<u64>,
         /// The part of the object that belongs to the large object.
-        range: Option<Wanted>,
+        range: Option<RangeSpec>,
     },
 }
 
-/// Reads the manifest that a client sends for the object at `path`, `container/object`.
+/// Parses the manifest that a client sends for the object at `path`, which is `container/object`.
 ///
 /// # Errors
-/// 400 with a line for each segment that is described wrongly, 413 for too many of them.
-pub fn parse(body: &[u8], path: &str) -> Result<Vec<Described>, Refusal> {
-    let parsed: Value =
-        serde_json::from_slice(body).map_err(|_| Refusal::bad("Manifest must be valid JSON.\n"))?;
-    let Value::Array(items) = parsed else {
-        return Err(Refusal::bad("Manifest must be a list.\n"));
-    };
-    let last = items.len().saturating_sub(1);
-    let mut all = Vec::with_capacity(items.len());
-    let mut errors = String::new();
-    for (index, item) in items.into_iter().enumerate() {
-        match described(item, path, index == last) {
-            Ok(one) => all.push(one),
-            Err(error) => errors.push_str(&format!("Index {index}: {error}\n")),
+/// 400 with a line for each of the first invalid segments; 413 for too many segments.
+pub fn parse(body: &[u8], path: &str) -> Result<Vec<SegmentSpec>, SwiftError> {
+    let (mut segments, mut objects, mut errors) = (Vec::new(), 0, Vec::new());
+    let read = json_list::read(body, |item, is_last| {
+        match parse_segment(item, path, is_last) {
+            Ok(segment) => {
+                objects += usize::from(matches!(segment, SegmentSpec::Object { .. }));
+                segments.push(segment);
+            }
+            Err(error) => {
+                errors.push(format!("Index {}: {error}\n", segments.len() + errors.len()))
+            }
         }
-    }
-    let objects = all.iter().filter(|one| matches!(one, Described::Object { .. })).count();
-    if errors.is_empty() && !all.is_empty() && objects == 0 {
-        errors.push_str("A manifest names at least one object beside the data it has itself.\n");
-    }
+        objects <= limits::MANIFEST_SEGMENTS
+            && segments.len() <= MAX_ITEMS
+            && errors.len() < MAX_ERRORS
+    });
+    read.map_err(|error| match error {
+        JsonListError::NotJson => SwiftError::bad_request("Manifest must be valid JSON.\n"),
+        JsonListError::NotList => SwiftError::bad_request("Manifest must be a list.\n"),
+    })?;
     if !errors.is_empty() {
-        return Err(Refusal::bad(errors));
+        return Err(SwiftError::bad_request(errors.concat()));
     }
-    if objects > limits::MANIFEST_SEGMENTS {
-        let text = format!("A manifest names at most {} objects", limits::MANIFEST_SEGMENTS);
-        return Err(Refusal::says(StatusCode::PAYLOAD_TOO_LARGE, text));
+    if objects > limits::MANIFEST_SEGMENTS || segments.len() > MAX_ITEMS {
+        let text = format!(
+            "A manifest can have at most {} object segments, and {MAX_ITEMS} segments \
+             including inline data",
+            limits::MANIFEST_SEGMENTS
+        );
+        return Err(SwiftError::with_message(StatusCode::PAYLOAD_TOO_LARGE, text));
     }
-    Ok(all)
+    if !segments.is_empty() && objects == 0 {
+        let text = "A manifest with inline data needs at least one object segment.\n";
+        return Err(SwiftError::bad_request(text));
+    }
+    Ok(segments)
 }
 
-fn described(item: Value, own: &str, last: bool) -> Result<Described, String> {
+fn parse_segment(item: Value, own_path: &str, is_last: bool) -> Result<SegmentSpec, String> {
     let Value::Object(mut item) = item else { return Err("not a JSON object".to_owned()) };
     if let Some(data) = item.remove("data").filter(|_| !item.contains_key("path")) {
-        extraneous(&item, &[])?;
+        reject_extra_keys(&item, &[])?;
         let data = data.as_str().and_then(|text| STANDARD.decode(text).ok());
         let data = data.ok_or("data must be valid base64")?;
         if data.is_empty() {
             return Err("too small; each segment must be at least 1 byte.".to_owned());
         }
-        return Ok(Described::Data(data.into()));
+        return Ok(SegmentSpec::Data(data.into()));
     }
     let path = match item.remove("path") {
         Some(Value::String(path)) => path,
         Some(_) => return Err("\"path\" must be a string".to_owned()),
         None => return Err("expected keys to include one of 'path' or 'data'".to_owned()),
     };
-    extraneous(&item, &["etag", "size_bytes", "range"])?;
-    if !path.trim_matches('/').contains('/') {
+    reject_extra_keys(&item, &["etag", "size_bytes", "range"])?;
+    if path.len() > MAX_PATH_BYTES || !path.trim_matches('/').contains('/') {
         let text = "path does not refer to an object. Path must be of the form /container/object.";
         return Err(text.to_owned());
     }
-    if path.trim_start_matches('/') == own {
+    if path.trim_start_matches('/') == own_path {
         return Err("manifest must not include itself as a segment".to_owned());
     }
     let etag = match item.remove("etag") {
@@ -104,7 +123,7 @@ fn described(item: Value, own: &str, last: bool) -> Result<Described, String> {
         Some(number) => Some(number.as_u64()),
     };
     let size = size.map(|size| size.ok_or("invalid size_bytes")).transpose()?;
-    if size == Some(0) && !last {
+    if size == Some(0) && !is_last {
         return Err("too small; each segment must be at least 1 byte.".to_owned());
     }
     let range = match item.remove("range") {
@@ -113,109 +132,110 @@ fn described(item: Value, own: &str, last: bool) -> Result<Described, String> {
         Some(Value::String(text)) if text.contains(',') => {
             return Err("multiple ranges (only one allowed)".to_owned());
         }
-        Some(Value::String(text)) => Some(Wanted::parse(&text).ok_or("invalid range")?),
+        Some(Value::String(text)) => Some(RangeSpec::parse(&text).ok_or("invalid range")?),
         Some(_) => return Err("invalid range".to_owned()),
     };
     if let (Some(size), Some(range)) = (size, range)
-        && range.of(size).is_none()
+        && range.resolve(size).is_none()
     {
         return Err("unsatisfiable range".to_owned());
     }
-    Ok(Described::Object { path, etag, size, range })
+    Ok(SegmentSpec::Object { path, etag, size, range })
 }
 
-fn extraneous(item: &serde_json::Map<String, Value>, known: &[&str]) -> Result<(), String> {
+fn reject_extra_keys(item: &serde_json::Map<String, Value>, known: &[&str]) -> Result<(), String> {
     let mut others: Vec<_> = item.keys().filter(|key| !known.contains(&key.as_str())).collect();
     others.sort();
     if others.is_empty() {
         return Ok(());
     }
-    let names: Vec<_> = others.iter().map(|key| Value::from(key.as_str()).to_string()).collect();
+    let quoted = |key: &&String| Value::from(format!("{key:.80}")).to_string();
+    let names: Vec<_> = others.iter().map(quoted).collect();
     Err(format!("extraneous keys {}", names.join(", ")))
 }
 
-/// The object at a path in a manifest: in the manifest's account.
+/// Resolves a segment's path in the manifest's account.
 ///
 /// # Errors
-/// 404 and 412 for what is no path.
-pub fn named(path: &str, manifest: &Names) -> Result<Names, Refusal> {
+/// 404 or 412 for an invalid path.
+pub fn segment_path(path: &str, manifest: &FullObjectName) -> Result<FullObjectName, SwiftError> {
     let (container, object) =
-        path.trim_start_matches('/').split_once('/').ok_or_else(Refusal::not_found)?;
-    Ok(Names {
+        path.trim_start_matches('/').split_once('/').ok_or_else(SwiftError::not_found)?;
+    Ok(FullObjectName {
         account: manifest.account.clone(),
         container: container_name(container)?,
         object: object_name(object)?,
     })
 }
 
-/// The entity tag of a large object: the MD5 over those of its segments.
-pub fn etag(entries: &[Entry]) -> String {
+/// A large object's ETag: the MD5 of its segments' ETags.
+pub fn etag(entries: &[SloEntry]) -> String {
     let mut hash = Md5::new();
     for entry in entries {
         match entry {
-            Entry::Data { data } => {
+            SloEntry::Data { data } => {
                 hash.update(hex::encode(Md5::digest(STANDARD.decode(data).unwrap_or_default())));
             }
-            Entry::Object(ObjectEntry { hash: of, range: Some(range), .. }) => {
-                hash.update(format!("{of}:{range};"));
+            SloEntry::Object(SloObjectEntry { hash: segment_etag, range: Some(range), .. }) => {
+                hash.update(format!("{segment_etag}:{range};"));
             }
-            Entry::Object(object) => hash.update(&object.hash),
+            SloEntry::Object(object) => hash.update(&object.hash),
         }
     }
     hex::encode(hash.finalize())
 }
 
-/// The head of an object that a manifest names.
-pub struct Head {
-    /// Its entity tag.
+/// The metadata of a segment's object.
+pub struct SegmentInfo {
+    /// Its ETag.
     pub etag: String,
-    /// Its bytes.
+    /// Its size.
     pub size: u64,
     /// Its media type.
     pub mime_type: String,
-    /// When it was changed, in microseconds since 1970.
+    /// Its modification time, in microseconds since 1970.
     pub modified: u64,
     /// Whether it is a manifest itself.
-    pub large: bool,
+    pub is_manifest: bool,
 }
 
-/// An object as it is stored in a manifest, with the bytes of its part; or all that is wrong.
+/// Validates a segment against its object. Returns the manifest entry and its length, or all errors.
 pub fn object_entry(
-    described: &Described,
-    head: &Head,
-    last: bool,
-) -> Result<(ObjectEntry, u64), Vec<String>> {
-    let Described::Object { path, etag, size, range } = described else { return Err(Vec::new()) };
+    spec: &SegmentSpec,
+    info: &SegmentInfo,
+    is_last: bool,
+) -> Result<(SloObjectEntry, u64), Vec<String>> {
+    let SegmentSpec::Object { path, etag, size, range } = spec else { return Err(Vec::new()) };
     let mut errors = Vec::new();
     let part = match range {
-        Some(range) => range.of(head.size),
-        None => Some(0..head.size),
+        Some(range) => range.resolve(info.size),
+        None => Some(0..info.size),
     };
     let part = part.unwrap_or_else(|| {
         errors.push("Unsatisfiable Range".to_owned());
-        0..head.size
+        0..info.size
     });
-    if part.is_empty() && !last {
+    if part.is_empty() && !is_last {
         errors.push("Too small; each segment must be at least 1 byte.".to_owned());
     }
-    if size.is_some_and(|size| size != head.size) {
+    if size.is_some_and(|size| size != info.size) {
         errors.push("Size Mismatch".to_owned());
     }
-    if etag.as_ref().is_some_and(|etag| *etag != head.etag) {
+    if etag.as_ref().is_some_and(|etag| *etag != info.etag) {
         errors.push("Etag Mismatch".to_owned());
     }
     if !errors.is_empty() {
         return Err(errors);
     }
-    let range = (part != (0..head.size)).then(|| format!("{}-{}", part.start, part.end - 1));
-    let entry = ObjectEntry {
+    let range = (part != (0..info.size)).then(|| format!("{}-{}", part.start, part.end - 1));
+    let entry = SloObjectEntry {
         name: format!("/{}", path.trim_start_matches('/')),
-        bytes: head.size,
-        hash: head.etag.clone(),
-        content_type: head.mime_type.clone(),
-        last_modified: time::iso(head.modified),
+        bytes: info.size,
+        hash: info.etag.clone(),
+        content_type: info.mime_type.clone(),
+        last_modified: time::format_iso(info.modified),
         range,
-        sub_slo: head.large,
+        sub_slo: info.is_manifest,
     };
     Ok((entry, part.end - part.start))
 }
@@ -225,36 +245,36 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn refused(manifest: &str) -> String {
+    fn error_text(manifest: &str) -> String {
         parse(manifest.as_bytes(), "c/o").unwrap_err().text().into_owned()
     }
 
     #[test]
     fn manifests_are_read_as_in_swift() {
-        let all = parse(
+        let segments = parse(
             br#"[{"path": "/c/a", "etag": "\"x\"", "size_bytes": "12", "range": "1-3"},
                  {"data": "YWI="}, {"path": "c/b", "etag": null, "size_bytes": null},
                  {"path": "c/e", "size_bytes": 0}]"#,
             "c/o",
         );
-        let object = |path: &str, etag: Option<&str>, size, range| Described::Object {
+        let object = |path: &str, etag: Option<&str>, size, range| SegmentSpec::Object {
             path: path.into(),
             etag: etag.map(Into::into),
             size,
             range,
         };
         let expected = vec![
-            object("/c/a", Some("x"), Some(12), Wanted::parse("1-3")),
-            Described::Data(Bytes::from_static(b"ab")),
+            object("/c/a", Some("x"), Some(12), RangeSpec::parse("1-3")),
+            SegmentSpec::Data(Bytes::from_static(b"ab")),
             object("c/b", None, None, None),
             object("c/e", None, Some(0), None),
         ];
-        assert_eq!(all.unwrap(), expected);
+        assert_eq!(segments.unwrap(), expected);
     }
 
     #[test]
-    fn what_is_wrong_is_said_for_each_segment() {
-        let table = [
+    fn errors_are_reported_per_segment() {
+        let cases = [
             ("{", "Manifest must be valid JSON.\n"),
             ("{}", "Manifest must be a list.\n"),
             ("[1]", "Index 0: not a JSON object\n"),
@@ -287,11 +307,11 @@ mod tests {
             (r#"[{"data": "?"}]"#, "Index 0: data must be valid base64\n"),
             (
                 r#"[{"data": "YWI="}]"#,
-                "A manifest names at least one object beside the data it has itself.\n",
+                "A manifest with inline data needs at least one object segment.\n",
             ),
         ];
-        for (manifest, expected) in table {
-            assert_eq!(refused(manifest), expected, "{manifest}");
+        for (manifest, expected) in cases {
+            assert_eq!(error_text(manifest), expected, "{manifest}");
         }
         let many = vec![r#"{"path": "c/a"}"#; limits::MANIFEST_SEGMENTS + 1].join(",");
         let many = parse(format!("[{many}]").as_bytes(), "c/o");
@@ -300,37 +320,50 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_says_what_is_there() {
-        let head = Head {
+    fn parsing_stops_after_the_first_errors() {
+        let list = |item: &str, count| format!("[{}]", vec![item; count].join(","));
+        assert_eq!(error_text(&list("0", 100_000)).lines().count(), MAX_ERRORS);
+        let data = parse(list(r#"{"data": "YQ=="}"#, MAX_ITEMS + 1).as_bytes(), "c/o");
+        assert_eq!(data.unwrap_err().status, StatusCode::PAYLOAD_TOO_LARGE);
+        let keys: Vec<_> = (0..1000).map(|n| format!(r#""{n:01000}": [[0]]"#)).collect();
+        let wide = format!(r#"[{{"path": "c/a", {}}}]"#, keys.join(","));
+        assert!(
+            error_text(&wide).starts_with("Index 0: extraneous") && error_text(&wide).len() < 1000
+        );
+    }
+
+    #[test]
+    fn entry_is_validated_against_its_object() {
+        let info = SegmentInfo {
             etag: "e".into(),
             size: 10,
             mime_type: "text/plain".into(),
             modified: 0,
-            large: false,
+            is_manifest: false,
         };
-        let described = |size, etag: Option<&str>, range| Described::Object {
+        let spec = |size, etag: Option<&str>, range| SegmentSpec::Object {
             path: "c/a".into(),
             etag: etag.map(Into::into),
             size,
-            range: Wanted::parse(range),
+            range: RangeSpec::parse(range),
         };
-        let (entry, length) = object_entry(&described(None, None, "-3"), &head, false).unwrap();
+        let (entry, length) = object_entry(&spec(None, None, "-3"), &info, false).unwrap();
         assert_eq!((entry.range.as_deref(), length), (Some("7-9"), 3));
-        assert_eq!(entry.part(), Some(7..10));
-        assert_eq!(etag(&[Entry::Object(entry)]), hex::encode(Md5::digest("e:7-9;")));
-        let (entry, length) = object_entry(&described(None, None, "-30"), &head, false).unwrap();
+        assert_eq!(entry.byte_range(), Some(7..10));
+        assert_eq!(etag(&[SloEntry::Object(entry)]), hex::encode(Md5::digest("e:7-9;")));
+        let (entry, length) = object_entry(&spec(None, None, "-30"), &info, false).unwrap();
         assert_eq!((entry.range, length), (None, 10));
-        let wrong = object_entry(&described(Some(9), Some("f"), "20-"), &head, false);
-        assert_eq!(wrong.unwrap_err(), ["Unsatisfiable Range", "Size Mismatch", "Etag Mismatch"]);
+        let invalid = object_entry(&spec(Some(9), Some("f"), "20-"), &info, false);
+        assert_eq!(invalid.unwrap_err(), ["Unsatisfiable Range", "Size Mismatch", "Etag Mismatch"]);
     }
 
     proptest! {
         #[test]
-        fn no_manifest_from_outside_does_harm(text in "\\PC{0,80}", path in "\\PC{0,20}", range in "[0-9-]{0,6}") {
+        fn arbitrary_manifests_do_not_panic(text in "\\PC{0,80}", path in "\\PC{0,20}", range in "[0-9-]{0,6}") {
             let _ = parse(text.as_bytes(), "c/o");
             let json = serde_json::json!([{ "path": path, "range": range, "size_bytes": 5 }]);
-            if let Ok(all) = parse(json.to_string().as_bytes(), "c/o") {
-                prop_assert_eq!(all.len(), 1);
+            if let Ok(segments) = parse(json.to_string().as_bytes(), "c/o") {
+                prop_assert_eq!(segments.len(), 1);
             }
         }
     }

@@ -1,26 +1,27 @@
-//! Static large objects: requests that store, show and copy manifests.
+//! Static large objects: storing, reading and copying manifests.
 
 use crate::{
-    http::{headers, path::escape, range::Wanted},
+    http::{headers, path::escape, range::RangeSpec},
     objects::{
-        authority::Authority,
-        content::Content,
-        large::slo::{Entry, Large, OWN, ObjectEntry, read},
-        place::{Names, Place},
-        properties,
-        reader::{Found, How, Reader},
-        write::Upload,
+        address::{FullObjectName, VersionAddress},
+        attributes::properties,
+        cluster_access::ClusterAccess,
+        large::slo::{PROPERTY, SloEntry, SloObjectEntry, SloSummary, read_entries},
+        readable_data::ReadableData,
+        reader::{ResolveOptions, ResolvedObject, ResolvingReader},
+        shared::reservation::PARSE_FACTOR,
+        write::ObjectUpload,
     },
     swift::{
-        bulk::report::{self, Report},
-        call::Call,
+        bulk::report::{self, BulkReport},
+        call::SwiftCall,
+        error::{SwiftError, SwiftResult},
         expiry,
-        large::manifest::{Described, Head, etag, named, object_entry, parse},
+        large::manifest::{SegmentInfo, SegmentSpec, etag, object_entry, parse, segment_path},
         limits,
-        listing::Form,
-        object_headers::{IS_MANIFEST, announced, description, precondition},
-        refusal::{Outcome, Refusal},
-        store,
+        listing::ListingFormat,
+        object_headers::{IS_MANIFEST, declared_length, metadata_of_upload, precondition},
+        upload,
     },
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -32,262 +33,271 @@ use md5::{Digest, Md5};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// Segments that are looked at at a time.
-const AT_A_TIME: usize = 8;
+/// The number of concurrent segment look-ups.
+const MAX_CONCURRENT_LOOKUPS: usize = 8;
 
-/// Refuses the upload of an object that says to be a manifest, as clients do that send all headers
-/// of the object they copy.
+/// Rejects a plain upload with `X-Static-Large-Object`, which clients send when they copy all headers.
 ///
 /// # Errors
 /// 400.
-pub fn check_upload(headers: &HeaderMap) -> Result<(), Refusal> {
+pub fn check_upload(headers: &HeaderMap) -> Result<(), SwiftError> {
     match headers.contains_key(IS_MANIFEST) {
-        true => Err(Refusal::bad(
-            "X-Static-Large-Object cannot be set: a static large object is made by a PUT of its \
-             manifest with ?multipart-manifest=put",
+        true => Err(SwiftError::bad_request(
+            "X-Static-Large-Object cannot be set directly: create a static large object by a \
+             PUT of its manifest with ?multipart-manifest=put",
         )),
         false => Ok(()),
     }
 }
 
-/// The answer when a manifest was stored.
-type Stored = http::Response<transport::Body>;
+/// The response for a stored manifest.
+type ManifestResponse = http::Response<transport::Body>;
 
 /// Why a manifest was not stored.
-enum Failure {
-    /// Segments that are not what they should be.
+enum ManifestError {
+    /// Segments failed validation.
     Segments(Vec<(String, String)>),
-    /// Something else.
-    Refused(Refusal),
+    /// Any other error.
+    Other(SwiftError),
 }
 
-impl<E: Into<Refusal>> From<E> for Failure {
+impl<E: Into<SwiftError>> From<E> for ManifestError {
     fn from(error: E) -> Self {
-        Self::Refused(error.into())
+        Self::Other(error.into())
     }
 }
 
-impl Failure {
-    fn answer(self, form: Form) -> Outcome {
+impl ManifestError {
+    fn into_response(self, format: ListingFormat) -> SwiftResult {
         match self {
-            Self::Refused(refusal) => Err(refusal),
+            Self::Other(error) => Err(error),
             Self::Segments(errors) => {
-                let report = Report { errors, ..Report::default() };
-                let text = report.render(form, "upload");
-                Ok(report::response(StatusCode::BAD_REQUEST, form, text))
+                let report = BulkReport { errors, ..BulkReport::default() };
+                let text = report.render(format, "upload");
+                Ok(report::response(StatusCode::BAD_REQUEST, format, text))
             }
         }
     }
 }
 
-/// Answers `PUT ?multipart-manifest=put`.
-pub async fn put(mut call: Call, authority: Authority) -> Outcome {
+/// Handles `PUT ?multipart-manifest=put`.
+pub async fn put(mut call: SwiftCall, access: ClusterAccess) -> SwiftResult {
     if call.headers.contains_key("x-copy-from") {
         let text = "Multipart Manifest PUTs cannot be COPY requests";
-        return Err(Refusal::says(StatusCode::METHOD_NOT_ALLOWED, text));
+        return Err(SwiftError::with_message(StatusCode::METHOD_NOT_ALLOWED, text));
     }
-    if announced(&call)?.is_some_and(|bytes| bytes > limits::MANIFEST_BYTES as u64) {
+    let length = declared_length(&call)?.unwrap_or(limits::MANIFEST_BYTES as u64);
+    if length > limits::MANIFEST_BYTES as u64 {
         let text = format!("Manifest File > {} bytes", limits::MANIFEST_BYTES);
-        return Err(Refusal::says(StatusCode::PAYLOAD_TOO_LARGE, text));
+        return Err(SwiftError::with_message(StatusCode::PAYLOAD_TOO_LARGE, text));
     }
+    call.reserve(length * PARSE_FACTOR).await?;
     let body = call.body.collect(limits::MANIFEST_BYTES).await?;
     let path = format!("{}/{}", call.container()?, call.object()?);
-    let described = parse(&body, &path)?;
-    let form = report::form(&call.headers).unwrap_or(Form::Text);
+    let segments = parse(&body, &path)?;
+    drop(body);
+    let format = report::accepted_format(&call.headers).unwrap_or(ListingFormat::Text);
     if !call.query.is_true("heartbeat") {
-        return put_described(&call, &authority, described)
+        return put_segments(&call, &access, segments)
             .await
-            .or_else(|failure| failure.answer(form));
+            .or_else(|failure| failure.into_response(format));
     }
     let work = async move {
-        let mut report = Report::default();
-        match put_described(&call, &authority, described).await {
+        let mut report = BulkReport::default();
+        match put_segments(&call, &access, segments).await {
             Ok(stored) => {
-                report.stored(stored.headers());
+                report.record_stored(stored.headers());
             }
-            Err(Failure::Refused(refusal)) => report.refused(&refusal),
-            Err(Failure::Segments(errors)) => {
-                report.refused(&Refusal::new(StatusCode::BAD_REQUEST));
+            Err(ManifestError::Other(error)) => report.record_failure(&error),
+            Err(ManifestError::Segments(errors)) => {
+                report.record_failure(&SwiftError::new(StatusCode::BAD_REQUEST));
                 report.errors = errors;
             }
         }
-        report.render(form, "upload")
+        report.render(format, "upload")
     };
-    Ok(report::patient(StatusCode::ACCEPTED, form, true, work).await)
+    Ok(report::keep_alive_response(StatusCode::ACCEPTED, format, true, work).await)
 }
 
-async fn put_described(
-    call: &Call,
-    authority: &Authority,
-    described: Vec<Described>,
-) -> Result<Stored, Failure> {
-    let delete_at = expiry::of(&call.headers, call.now())?;
-    let description = description(&call.headers, call.object()?)?;
-    store(call, authority, described, description, delete_at).await
+async fn put_segments(
+    call: &SwiftCall,
+    access: &ClusterAccess,
+    segments: Vec<SegmentSpec>,
+) -> Result<ManifestResponse, ManifestError> {
+    let delete_at = expiry::from_headers(&call.headers, call.now())?;
+    let description = metadata_of_upload(&call.headers, call.object()?)?;
+    store(call, access, segments, description, delete_at).await
 }
 
-/// Copies a manifest as such to the call's target: its segments are looked at again, in the
-/// target's account.
+/// Copies a manifest itself to the call's target, validating its segments again in the target's account.
 pub async fn copy(
-    call: &Call,
-    authority: &Authority,
-    manifest: &Content,
+    call: &SwiftCall,
+    access: &ClusterAccess,
+    manifest: &ReadableData,
     description: Description,
     delete_at: Option<u64>,
-) -> Outcome {
+) -> SwiftResult {
     let copied = async {
-        let entries = read(manifest).await?;
-        let described = entries.into_iter().map(|entry| match entry {
-            Entry::Data { data } => {
-                Described::Data(STANDARD.decode(data).unwrap_or_default().into())
+        let entries = read_entries(manifest).await?;
+        let segments = entries.into_iter().map(|entry| match entry {
+            SloEntry::Data { data } => {
+                SegmentSpec::Data(STANDARD.decode(data).unwrap_or_default().into())
             }
-            Entry::Object(ObjectEntry { name, bytes, hash, range, .. }) => Described::Object {
-                path: name,
-                etag: Some(hash),
-                size: Some(bytes),
-                range: range.as_deref().and_then(Wanted::parse),
-            },
+            SloEntry::Object(SloObjectEntry { name, bytes, hash, range, .. }) => {
+                SegmentSpec::Object {
+                    path: name,
+                    etag: Some(hash),
+                    size: Some(bytes),
+                    range: range.as_deref().and_then(RangeSpec::parse),
+                }
+            }
         });
-        store(call, authority, described.collect(), description, delete_at).await
+        store(call, access, segments.collect(), description, delete_at).await
     };
-    let form = report::form(&call.headers).unwrap_or(Form::Text);
-    copied.await.or_else(|failure: Failure| failure.answer(form))
+    let format = report::accepted_format(&call.headers).unwrap_or(ListingFormat::Text);
+    copied.await.or_else(|failure: ManifestError| failure.into_response(format))
 }
 
-/// Checks what is described, and stores the manifest of it as the call's target.
+/// Validates the segments, and stores their manifest at the call's target.
 async fn store(
-    call: &Call,
-    authority: &Authority,
-    described: Vec<Described>,
+    call: &SwiftCall,
+    access: &ClusterAccess,
+    segments: Vec<SegmentSpec>,
     mut description: Description,
     delete_at: Option<u64>,
-) -> Result<Stored, Failure> {
+) -> Result<ManifestResponse, ManifestError> {
     let container = call.container_for_write().await?;
-    let condition = precondition(call, authority).await?;
-    let (entries, size) = check(call, &authority.reader, described).await?;
+    let condition = precondition(call, access).await?;
+    let (entries, size) = validate_segments(call, &access.reader, segments).await?;
     let etag = etag(&entries);
-    if call.header("etag").is_some_and(|wanted| wanted.trim_matches('"') != etag) {
-        return Err(Refusal::new(StatusCode::UNPROCESSABLE_ENTITY).into());
+    if call.header("etag").is_some_and(|expected| expected.trim_matches('"') != etag) {
+        return Err(SwiftError::new(StatusCode::UNPROCESSABLE_ENTITY).into());
     }
     let manifest = serde_json::to_vec(&entries)
-        .map_err(|_| Refusal::new(StatusCode::INTERNAL_SERVER_ERROR))?;
-    description.properties.insert(properties::own_key(OWN), format!("{etag} {size}"));
+        .map_err(|_| SwiftError::new(StatusCode::INTERNAL_SERVER_ERROR))?;
+    description.properties.insert(properties::internal_key(PROPERTY), format!("{etag} {size}"));
     description.notes = Notes { bytes: Some(size), etag: Some(etag.clone()), link: false };
-    let upload = Upload {
-        bytes: Some(manifest.len() as u64),
+    let upload = ObjectUpload {
+        length: Some(manifest.len() as u64),
         source: manifest.into(),
         etag: None,
         description,
         delete_at,
         condition,
     };
-    let mut stored = store::store(call, authority, &container, upload).await?;
+    let mut stored = upload::store(call, access, &container, upload).await?;
     headers::set(stored.headers_mut(), "etag", &format!("\"{etag}\""));
     Ok(stored)
 }
 
-async fn head(reader: &Reader, path: &str, manifest: &Names) -> Result<Head, Refusal> {
-    let named = named(path, manifest)?;
-    reader.may_read(&named.account, &named.container).await?;
-    let how = How { body: false, ..How::default() };
-    let found = reader.find(named.place(), how).await?;
-    if found.content.open_ended {
-        return Err(Refusal::new(StatusCode::CONFLICT));
+async fn look_up_segment(
+    reader: &ResolvingReader,
+    path: &str,
+    manifest: &FullObjectName,
+) -> Result<SegmentInfo, SwiftError> {
+    let full_name = segment_path(path, manifest)?;
+    reader.authorize_read(&full_name.account, &full_name.container).await?;
+    let options = ResolveOptions { read_data: false, ..ResolveOptions::default() };
+    let resolved = reader.resolve(full_name.address(), options).await?;
+    if resolved.data.is_open_ended {
+        return Err(SwiftError::new(StatusCode::CONFLICT));
     }
-    Ok(Head {
-        etag: found.content.etag.unwrap_or_default(),
-        size: found.content.size,
-        mime_type: found.object.description.media_type.clone(),
-        modified: found.content.modified,
-        large: Large::of(&found.object).is_some(),
+    Ok(SegmentInfo {
+        etag: resolved.data.etag.unwrap_or_default(),
+        size: resolved.data.size,
+        mime_type: resolved.object.description.media_type.clone(),
+        modified: resolved.data.modified,
+        is_manifest: SloSummary::of(&resolved.object).is_some(),
     })
 }
 
-/// Looks at everything that is described, and makes of it what is stored, with the bytes of all.
-async fn check(
-    call: &Call,
-    reader: &Reader,
-    described: Vec<Described>,
-) -> Result<(Vec<Entry>, u64), Failure> {
-    let manifest = call.place()?.names();
-    let mut paths: Vec<String> = described
+/// Validates all segments, and returns the manifest's entries and their total size.
+async fn validate_segments(
+    call: &SwiftCall,
+    reader: &ResolvingReader,
+    segments: Vec<SegmentSpec>,
+) -> Result<(Vec<SloEntry>, u64), ManifestError> {
+    let manifest = call.address()?.full_name();
+    let mut paths: Vec<String> = segments
         .iter()
-        .filter_map(|one| match one {
-            Described::Object { path, .. } => Some(path.clone()),
-            Described::Data(_) => None,
+        .filter_map(|segment| match segment {
+            SegmentSpec::Object { path, .. } => Some(path.clone()),
+            SegmentSpec::Data(_) => None,
         })
         .collect();
     paths.sort();
     paths.dedup();
-    let mut looks: Vec<BoxFuture<'static, (String, Result<Head, Refusal>)>> = Vec::new();
+    let mut lookups: Vec<BoxFuture<'static, (String, Result<SegmentInfo, SwiftError>)>> =
+        Vec::new();
     for path in paths {
         let (reader, manifest) = (reader.clone(), manifest.clone());
-        looks.push(
+        lookups.push(
             async move {
-                let head = head(&reader, &path, &manifest).await;
+                let head = look_up_segment(&reader, &path, &manifest).await;
                 (path, head)
             }
             .boxed(),
         );
     }
-    let looks = futures::stream::iter(looks).buffer_unordered(AT_A_TIME);
-    let heads: BTreeMap<String, Result<Head, Refusal>> = looks.collect().await;
-    let last = described.len().saturating_sub(1);
+    let lookups = futures::stream::iter(lookups).buffer_unordered(MAX_CONCURRENT_LOOKUPS);
+    let infos: BTreeMap<String, Result<SegmentInfo, SwiftError>> = lookups.collect().await;
+    let last = segments.len().saturating_sub(1);
     let (mut entries, mut errors, mut size) = (Vec::new(), Vec::new(), 0_u64);
-    for (index, one) in described.iter().enumerate() {
-        let (path, head) = match one {
-            Described::Data(data) => {
+    for (index, segment) in segments.iter().enumerate() {
+        let (path, head) = match segment {
+            SegmentSpec::Data(data) => {
                 size = size.saturating_add(data.len() as u64);
-                entries.push(Entry::Data { data: STANDARD.encode(data) });
+                entries.push(SloEntry::Data { data: STANDARD.encode(data) });
                 continue;
             }
-            Described::Object { path, .. } => (path, &heads[path]),
+            SegmentSpec::Object { path, .. } => (path, &infos[path]),
         };
         let outcome = match head {
-            Ok(head) => object_entry(one, head, index == last),
-            Err(refusal) => Err(vec![report::line(refusal.status)]),
+            Ok(head) => object_entry(segment, head, index == last),
+            Err(error) => Err(vec![report::status_line(error.status)]),
         };
         match outcome {
             Ok((entry, length)) => {
                 size = size.saturating_add(length);
-                entries.push(Entry::Object(entry));
+                entries.push(SloEntry::Object(entry));
             }
-            Err(found) => errors.extend(found.into_iter().map(|what| (escape(path), what))),
+            Err(reasons) => errors.extend(reasons.into_iter().map(|reason| (escape(path), reason))),
         }
     }
     match errors.is_empty() {
         true => Ok((entries, size)),
-        false => Err(Failure::Segments(errors)),
+        false => Err(ManifestError::Segments(errors)),
     }
 }
 
-/// The answer to `?multipart-manifest=get`: the manifest as it is stored, or as a client would send
-/// it. `headers` are those of the object that was found.
-pub async fn manifest(
-    call: &Call,
-    authority: &Authority,
-    found: Found,
+/// The body for `?multipart-manifest=get`: the stored manifest or, with `format=raw`, its upload form.
+/// `headers` are those of the object that was found.
+pub async fn manifest_body(
+    call: &SwiftCall,
+    access: &ClusterAccess,
+    resolved: ResolvedObject,
     headers: &mut HeaderMap,
-) -> Result<Content, Refusal> {
-    let Found { names, object, mut content, .. } = found;
-    if Large::of(&object).is_none() {
-        return Ok(content);
+) -> Result<ReadableData, SwiftError> {
+    let ResolvedObject { full_name, object, data: mut manifest_data, .. } = resolved;
+    if SloSummary::of(&object).is_none() {
+        return Ok(manifest_data);
     }
     if call.query.get("format") != Some("raw") {
         let kind = "application/json; charset=utf-8";
         headers::set(headers, "content-type", kind);
-        return Ok(content);
+        return Ok(manifest_data);
     }
-    let wants_bytes = content.origin.is_some();
+    let wants_bytes = manifest_data.source.is_some();
     if !wants_bytes {
-        let how = How { manifests: false, ..How::default() };
-        let place = Place { which: Which::Number(object.entry.version), ..names.place() };
-        content = authority.reader.find(place, how).await?.content;
+        let options = ResolveOptions { follow_manifests: false, ..ResolveOptions::default() };
+        let address =
+            VersionAddress { which: Which::Number(object.entry.version), ..full_name.address() };
+        manifest_data = access.reader.resolve(address, options).await?.data;
     }
-    let entries = read(&content).await?;
-    let raw = |entry: Entry| match entry {
-        Entry::Data { data } => serde_json::json!({ "data": data }),
-        Entry::Object(ObjectEntry { name, bytes, hash, range, .. }) => {
+    let entries = read_entries(&manifest_data).await?;
+    let raw = |entry: SloEntry| match entry {
+        SloEntry::Data { data } => serde_json::json!({ "data": data }),
+        SloEntry::Object(SloObjectEntry { name, bytes, hash, range, .. }) => {
             let mut raw = serde_json::json!({ "path": name, "etag": hash, "size_bytes": bytes });
             if let Some(range) = range {
                 raw["range"] = range.into();
@@ -296,8 +306,8 @@ pub async fn manifest(
         }
     };
     let bytes = Bytes::from(entries.into_iter().map(raw).collect::<Value>().to_string());
-    content.etag = Some(hex::encode(Md5::digest(&bytes)));
-    content.size = bytes.len() as u64;
-    content.origin = if wants_bytes { Some(Box::new(bytes)) } else { None };
-    Ok(content)
+    manifest_data.etag = Some(hex::encode(Md5::digest(&bytes)));
+    manifest_data.size = bytes.len() as u64;
+    manifest_data.source = if wants_bytes { Some(Box::new(bytes)) } else { None };
+    Ok(manifest_data)
 }

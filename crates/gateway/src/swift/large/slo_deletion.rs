@@ -2,19 +2,19 @@
 
 use crate::{
     objects::{
-        authority::Authority,
-        entry,
+        address::{FullObjectName, VersionAddress},
+        attributes::entry,
+        cluster_access::ClusterAccess,
         large::{
-            segments::MOST_LEVELS,
-            slo::{Entry, Large, read},
+            segments::MAX_NESTING,
+            slo::{SloEntry, SloSummary, read_entries},
         },
-        place::{Names, Place},
-        reader::{Found, How, Reader},
+        reader::{ResolveOptions, ResolvedObject, ResolvingReader},
     },
     swift::{
-        bulk::{delete::Deleter, report},
-        call::Call,
-        refusal::{Outcome, Refusal},
+        bulk::{delete::BulkDeleter, report},
+        call::SwiftCall,
+        error::{SwiftError, SwiftResult},
     },
 };
 use client::Which;
@@ -22,91 +22,107 @@ use futures::{FutureExt, future::BoxFuture};
 use http::StatusCode;
 
 /// A manifest that is to be deleted.
-struct Doomed {
-    names: Names,
+struct ManifestDeletion {
+    full_name: FullObjectName,
     which: Which,
-    /// Manifests that led to it.
+    /// The nesting depth.
     depth: u8,
-    found: Result<Found, Refusal>,
+    resolved: Result<ResolvedObject, SwiftError>,
 }
 
-/// Answers `DELETE ?multipart-manifest=delete`: the segments go, then the manifest, or the version of
-/// it that is named.
-pub async fn delete(call: Call, authority: Authority, which: Which) -> Outcome {
-    let form = report::form(&call.headers)?;
-    let manifest = Doomed::find(&authority.reader, call.place()?.names(), which, 0).await;
-    // Many clients read the status and not the report.
+/// Handles `DELETE ?multipart-manifest=delete`: deletes the segments, then the manifest or its given version.
+pub async fn delete(call: SwiftCall, access: ClusterAccess, which: Which) -> SwiftResult {
+    let format = report::accepted_format(&call.headers)?;
+    let manifest =
+        ManifestDeletion::find(&access.reader, call.address()?.full_name(), which, 0).await;
+    // The lock is checked before the response starts, because many clients read only the status and not the report.
     manifest.check_lock(call.now())?;
     let work = async move {
-        let mut deleter = Deleter::new(&call);
-        manifest.delete(&mut deleter, &authority.reader, call.now()).await;
-        deleter.finish().await.render(form, "delete")
+        let mut deleter = BulkDeleter::new(&call);
+        manifest.delete(&mut deleter, &access.reader, call.now()).await;
+        deleter.finish().await.render(format, "delete")
     };
-    Ok(report::patient(StatusCode::OK, form, false, work).await)
+    Ok(report::keep_alive_response(StatusCode::OK, format, false, work).await)
 }
 
-impl Doomed {
-    async fn find(reader: &Reader, names: Names, which: Which, depth: u8) -> Self {
-        let found = async {
-            if depth > MOST_LEVELS {
-                return Err(Refusal::bad("Manifests are nested too deep"));
+impl ManifestDeletion {
+    async fn find(
+        reader: &ResolvingReader,
+        full_name: FullObjectName,
+        which: Which,
+        depth: u8,
+    ) -> Self {
+        let resolved = async {
+            if depth > MAX_NESTING {
+                return Err(SwiftError::bad_request("Manifests are nested too deeply"));
             }
-            reader.may_read(&names.account, &names.container).await?;
-            let how = How { manifests: false, ..How::default() };
-            let found = reader.find(Place { which, ..names.place() }, how).await?;
-            Large::of(&found.object).ok_or_else(|| Refusal::bad("Not an SLO manifest"))?;
-            Ok(found)
+            reader.authorize_read(&full_name.account, &full_name.container).await?;
+            let options = ResolveOptions { follow_manifests: false, ..ResolveOptions::default() };
+            let resolved =
+                reader.resolve(VersionAddress { which, ..full_name.address() }, options).await?;
+            SloSummary::of(&resolved.object)
+                .ok_or_else(|| SwiftError::bad_request("Not an SLO manifest"))?;
+            Ok(resolved)
         };
-        let found = found.await;
-        Self { names, which, depth, found }
+        let resolved = resolved.await;
+        Self { full_name, which, depth, resolved }
     }
 
-    /// The store would keep a locked manifest, but only after its segments are gone.
-    fn check_lock(&self, now: u64) -> Result<(), Refusal> {
-        if self.found.as_ref().is_ok_and(|found| entry::is_locked(&found.object.entry, now)) {
-            let text = "The manifest is locked by a retention or a legal hold: neither it nor its \
-                        segments were deleted.";
-            return Err(Refusal::says(StatusCode::FORBIDDEN, text));
+    /// Rejects a locked manifest up front. The metadata nodes would reject it only after its segments were deleted.
+    fn check_lock(&self, now: u64) -> Result<(), SwiftError> {
+        if self
+            .resolved
+            .as_ref()
+            .is_ok_and(|resolved| entry::is_locked(&resolved.object.entry, now))
+        {
+            let text = "The manifest is protected by a retention or a legal hold. Neither it nor its \
+             segments were deleted.";
+            return Err(SwiftError::with_message(StatusCode::FORBIDDEN, text));
         }
         Ok(())
     }
 
-    async fn entries(&self, now: u64) -> Result<Vec<Entry>, Refusal> {
+    async fn entries(&self, now: u64) -> Result<Vec<SloEntry>, SwiftError> {
         self.check_lock(now)?;
-        let found = self.found.as_ref().map_err(Refusal::clone)?;
-        Ok(read(&found.content).await?)
+        let resolved = self.resolved.as_ref().map_err(SwiftError::clone)?;
+        Ok(read_entries(&resolved.data).await?)
     }
 
     /// Boxed: a segment can be a manifest itself.
     fn delete<'a>(
         self,
-        deleter: &'a mut Deleter<'_>,
-        reader: &'a Reader,
+        deleter: &'a mut BulkDeleter<'_>,
+        reader: &'a ResolvingReader,
         now: u64,
     ) -> BoxFuture<'a, ()> {
         async move {
-            let path = format!("/{}/{}", self.names.container, self.names.object);
+            let path = format!("/{}/{}", self.full_name.container, self.full_name.object);
             match self.entries(now).await {
                 Ok(entries) => {
                     for entry in entries {
-                        let Entry::Object(entry) = entry else { continue };
-                        match entry.named(&self.names) {
-                            Ok(named) if entry.sub_slo => {
+                        let SloEntry::Object(entry) = entry else { continue };
+                        match entry.path(&self.full_name) {
+                            Ok(full_name) if entry.sub_slo => {
                                 let inner =
-                                    Self::find(reader, named, Which::Current, self.depth + 1).await;
+                                    Self::find(reader, full_name, Which::Current, self.depth + 1)
+                                        .await;
                                 inner.delete(deleter, reader, now).await;
                             }
-                            Ok(named) => deleter.object(&entry.name, named, Which::Current).await,
-                            Err(error) => deleter.failed(&entry.name, Refusal::from(error).status),
+                            Ok(full_name) => {
+                                deleter.queue_object(&entry.name, full_name, Which::Current).await
+                            }
+                            Err(error) => {
+                                deleter.record_failure(&entry.name, SwiftError::from(error).status)
+                            }
                         }
                     }
-                    deleter.object(&path, self.names, self.which).await;
+                    deleter.queue_object(&path, self.full_name, self.which).await;
                 }
-                Err(refusal) if refusal.status == StatusCode::NOT_FOUND => deleter.missing += 1,
-                Err(refusal) if refusal.status == StatusCode::BAD_REQUEST => {
-                    deleter.wrong(&path, &refusal.text());
+                Err(failure) if failure.status == StatusCode::NOT_FOUND => deleter.not_found += 1,
+                Err(failure) if failure.status == StatusCode::BAD_REQUEST => {
+                    deleter.record_failure_reason(&path, &failure.text());
                 }
-                Err(refusal) => deleter.failed(&path, refusal.status),
+                Err(failure) => deleter.record_failure(&path, failure.status),
             }
         }
         .boxed()
