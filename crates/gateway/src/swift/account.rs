@@ -2,81 +2,87 @@
 
 use crate::{
     http::{headers, time},
-    objects::{authority::Authority, properties},
+    objects::{attributes::properties, cluster_access::ClusterAccess},
     swift::{
-        access::{acl::AccountAcl, authorize::ACCOUNT_ACL},
-        call::Call,
-        listing::{Form, Row, Wanted, container_row, render},
-        metadata::{self, Subject},
+        access::acl::AccountAcl,
+        authorize::ACCOUNT_ACL,
+        call::SwiftCall,
+        error::{SwiftError, SwiftResult},
+        listing::{ListingFormat, ListingRow, SwiftListParams, container_row, render},
+        metadata::{self, ResourceKind},
         quota,
-        refusal::{Outcome, Refusal},
     },
 };
 use client::{Account, Error, ListedName};
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
+use model::TEMP_URL_KEYS;
 use transport::full_body;
 
-/// Metadata of an account that only owners see.
-const SECRETS: [&str; 2] = ["temp-url-key", "temp-url-key-2"];
-
-/// Answers a request to an account.
-pub async fn answer(call: Call) -> Outcome {
-    let authority = call.authorize().await?;
+/// Handles a request to an account.
+pub async fn handle(call: SwiftCall) -> SwiftResult {
+    let access = call.authorize().await?;
     match call.method {
         Method::HEAD => {
-            let found = call.gateway.account_now(call.account()).await?;
+            let record = call.gateway.account_uncached(call.account()).await?;
             let mut response = Response::new(full_body(""));
             *response.status_mut() = StatusCode::NO_CONTENT;
-            show(&call, response.headers_mut(), found.as_deref(), &authority);
-            Form::of(&call.query, &call.headers)?.show(response.headers_mut());
+            write_headers(&call, response.headers_mut(), record.as_deref(), &access);
+            ListingFormat::negotiate(&call.query, &call.headers)?
+                .write_headers(response.headers_mut());
             Ok(response)
         }
-        Method::GET => list(&call, &authority).await,
-        Method::POST => post(&call, &authority).await,
-        _ => Err(Refusal::new(StatusCode::METHOD_NOT_ALLOWED)
+        Method::GET => list(&call, &access).await,
+        Method::POST => post(&call, &access).await,
+        _ => Err(SwiftError::new(StatusCode::METHOD_NOT_ALLOWED)
             .header(header::ALLOW, HeaderValue::from_static("HEAD, GET, POST, OPTIONS"))),
     }
 }
 
-/// Shows the headers of an account; one that was never used has nothing.
-fn show(call: &Call, headers: &mut HeaderMap, account: Option<&Account>, authority: &Authority) {
-    let sums = account.map_or((0, 0, 0), |a| (a.containers, a.live_objects, a.bytes));
-    headers::set(headers, "x-account-container-count", &sums.0.to_string());
-    headers::set(headers, "x-account-object-count", &sums.1.to_string());
-    headers::set(headers, "x-account-bytes-used", &sums.2.to_string());
-    let created = account.map_or_else(|| call.gateway.seams.now_micros(), |a| a.created);
-    headers::set(headers, "x-timestamp", &time::swift(created));
+/// Sets an account's response headers. An unused account has zero totals.
+fn write_headers(
+    call: &SwiftCall,
+    headers: &mut HeaderMap,
+    account: Option<&Account>,
+    access: &ClusterAccess,
+) {
+    let totals = account.map_or((0, 0, 0), |a| (a.containers, a.live_objects, a.bytes));
+    headers::set(headers, "x-account-container-count", &totals.0.to_string());
+    headers::set(headers, "x-account-object-count", &totals.1.to_string());
+    headers::set(headers, "x-account-bytes-used", &totals.2.to_string());
+    let created = account.map_or_else(|| call.gateway.env.now_micros(), |a| a.created);
+    headers::set(headers, "x-timestamp", &time::format_swift(created));
     let Some(account) = account else { return };
-    metadata::show(headers, &account.properties, Subject::Account);
-    quota::show_account(headers, &account.properties);
-    if authority.is_owner() {
-        if let Some(acl) = properties::own(&account.properties, ACCOUNT_ACL) {
+    metadata::write_headers(headers, &account.properties, ResourceKind::Account);
+    quota::write_account_headers(headers, &account.properties);
+    if access.is_owner() {
+        if let Some(acl) = properties::internal(&account.properties, ACCOUNT_ACL) {
             headers::set(headers, ACCOUNT_ACL, acl);
         }
     } else {
-        for secret in SECRETS {
-            headers.remove(format!("{}{secret}", Subject::Account.prefix()));
+        for secret in TEMP_URL_KEYS {
+            headers.remove(format!("{}{secret}", ResourceKind::Account.prefix()));
         }
     }
 }
 
-async fn list(call: &Call, authority: &Authority) -> Outcome {
-    let form = Form::of(&call.query, &call.headers)?;
-    let wanted = Wanted::of(&call.query)?;
-    let found = call.gateway.account_now(call.account()).await?;
+async fn list(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
+    let format = ListingFormat::negotiate(&call.query, &call.headers)?;
+    let params = SwiftListParams::parse(&call.query)?;
+    call.reserve(params.memory_bytes()).await?;
+    let record = call.gateway.account_uncached(call.account()).await?;
     let mut rows = Vec::new();
-    if found.is_some() && wanted.limit > 0 {
+    if record.is_some() && params.limit > 0 {
         let mut next = None;
         loop {
-            let mut query = authority
+            let mut query = access
                 .client()
                 .list_containers(call.account())
-                .prefix(&wanted.prefix)
-                .delimiter(&wanted.delimiter)
-                .marker(&wanted.marker)
-                .end_marker(&wanted.end_marker)
-                .reverse(wanted.reverse)
-                .limit(wanted.limit - rows.len() as u32);
+                .prefix(&params.prefix)
+                .delimiter(&params.delimiter)
+                .marker(&params.marker)
+                .end_marker(&params.end_marker)
+                .reverse(params.reverse)
+                .limit(params.limit - rows.len() as u32);
             if let Some(next) = next.take() {
                 query = query.resume(next);
             }
@@ -86,62 +92,62 @@ async fn list(call: &Call, authority: &Authority) -> Outcome {
             };
             rows.extend(page.items.into_iter().map(|item| match item {
                 ListedName::Entry(entry) => container_row(&entry),
-                ListedName::Prefix(prefix) => Row::Folded(prefix),
+                ListedName::Prefix(prefix) => ListingRow::Prefix(prefix),
             }));
             next = page.next;
-            if next.is_none() || rows.len() >= wanted.limit as usize {
+            if next.is_none() || rows.len() >= params.limit as usize {
                 break;
             }
         }
     }
-    let empty = rows.is_empty() && form == Form::Text;
-    let text = render(form, "account", &call.target.account.to_string(), rows);
+    let empty = rows.is_empty() && format == ListingFormat::Text;
+    let text = render(format, "account", &call.target.account.to_string(), rows);
     let mut response = Response::new(full_body(text));
     if empty {
         *response.status_mut() = StatusCode::NO_CONTENT;
     }
     let headers = response.headers_mut();
-    show(call, headers, found.as_deref(), authority);
-    form.show(headers);
+    write_headers(call, headers, record.as_deref(), access);
+    format.write_headers(headers);
     Ok(response)
 }
 
-async fn post(call: &Call, authority: &Authority) -> Outcome {
-    let mut changes = metadata::changes(&call.headers, Subject::Account)?;
+async fn post(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
+    let mut changes = metadata::changes(&call.headers, ResourceKind::Account)?;
     quota::change_account(call, &mut changes)?;
     let acl = match headers::text(&call.headers, ACCOUNT_ACL)? {
         None => None,
-        Some(_) if !authority.is_owner() => return Err(call.denied(&call.target.account)),
+        Some(_) if !access.is_owner() => return Err(call.denied(&call.target.account)),
         Some("") => Some(None),
         Some(text) => {
             let acl = AccountAcl::parse(text).map_err(|error| {
-                Refusal::bad(format!("X-Account-Access-Control invalid: {error}"))
+                SwiftError::bad_request(format!("X-Account-Access-Control invalid: {error}"))
             })?;
             Some((!acl.is_empty()).then(|| acl.to_json()))
         }
     };
     let account = call.account();
-    let client = authority.client();
+    let client = access.client();
     client.create_account(account).await?;
-    let before = call.gateway.account_now(account).await?.ok_or_else(Refusal::not_found)?;
-    let mut after: metadata::Changes = metadata::of_user(&before.properties)
+    let before = call.gateway.account_uncached(account).await?.ok_or_else(SwiftError::not_found)?;
+    let mut after: metadata::SwiftMetadataChanges = metadata::user_metadata(&before.properties)
         .map(|(key, value)| (key.to_owned(), Some(value.to_owned())))
         .collect();
-    let of_user = |key: &str| !key.starts_with(properties::OWN);
-    after.extend(changes.clone().into_iter().filter(|(key, _)| of_user(key)));
-    metadata::check(after.iter().filter_map(|(k, v)| Some((k.as_str(), v.as_deref()?))))?;
+    let is_user_key = |key: &str| !key.starts_with(properties::INTERNAL_PREFIX);
+    after.extend(changes.clone().into_iter().filter(|(key, _)| is_user_key(key)));
+    metadata::check_limits(after.iter().filter_map(|(k, v)| Some((k.as_str(), v.as_deref()?))))?;
     let mut update = client.update_account(account);
     for (key, value) in
-        changes.into_iter().chain(acl.map(|acl| (properties::own_key(ACCOUNT_ACL), acl)))
+        changes.into_iter().chain(acl.map(|acl| (properties::internal_key(ACCOUNT_ACL), acl)))
     {
         update = match value {
             Some(value) => update.set(key, value),
             None => update.remove(key),
         };
     }
-    let done = update.await;
-    call.gateway.forget_account(call.account());
-    done?;
+    let result = update.await;
+    call.gateway.invalidate_account(call.account());
+    result?;
     let mut response = Response::new(full_body(""));
     *response.status_mut() = StatusCode::NO_CONTENT;
     Ok(response)

@@ -1,43 +1,44 @@
 //! One request to an account, a container or an object.
 
 use crate::{
-    http::{body::Payload, query::Query},
-    objects::gateway::Gateway,
-    swift::{access::caller::Caller, path::Target, refusal::Refusal},
+    http::{body::RequestPayload, query::Query},
+    objects::{address::VersionAddress, gateway::Gateway},
+    swift::{access::caller::SwiftCaller, error::SwiftError, path::SwiftTarget},
 };
-use client::{AccountName, Container, ContainerName, ObjectName};
+use client::{AccountName, Container, ContainerName, ObjectName, Which};
 use http::{HeaderMap, Method};
 use std::{net::IpAddr, sync::Arc};
 
-/// A request, taken apart.
-pub struct Call {
-    /// The gateway that serves it.
+/// A parsed request.
+pub struct SwiftCall {
+    /// The gateway.
     pub gateway: Gateway,
-    /// Its method.
+    /// The method.
     pub method: Method,
-    /// To what.
-    pub target: Target,
-    /// The path as it came, escaped; not the target's where the host says a part of it.
+    /// The account, container or object addressed.
+    pub target: SwiftTarget,
+    /// The raw, percent-encoded path. With domain remapping it lacks the account or container, which the host name
+    /// supplies.
     pub path: String,
     /// The query.
     pub query: Query,
     /// The headers.
     pub headers: HeaderMap,
     /// The body.
-    pub body: Payload,
+    pub body: RequestPayload,
     /// The caller.
-    pub caller: Caller,
+    pub caller: SwiftCaller,
     /// Scheme and host under which the client reaches this gateway.
-    pub base: String,
-    /// Where it comes from.
+    pub base_url: String,
+    /// The client's address.
     pub remote: IpAddr,
-    /// The id of the transaction.
-    pub transaction: String,
+    /// The transaction ID.
+    pub transaction_id: String,
 }
 
-impl Call {
-    /// A further request of the same caller, without a body and a query.
-    pub fn further(&self, method: Method, target: Target) -> Self {
+impl SwiftCall {
+    /// A subrequest of the same caller, without a body or a query.
+    pub fn subrequest(&self, method: Method, target: SwiftTarget) -> Self {
         Self {
             gateway: self.gateway.clone(),
             method,
@@ -45,51 +46,92 @@ impl Call {
             target,
             query: Query::default(),
             headers: self.headers.clone(),
-            body: Payload::none(),
+            body: RequestPayload::none(),
             caller: self.caller.clone(),
-            base: self.base.clone(),
+            base_url: self.base_url.clone(),
             remote: self.remote,
-            transaction: self.transaction.clone(),
+            transaction_id: self.transaction_id.clone(),
         }
     }
 
-    /// The account's name in the store.
+    /// The account's name in Cairn, without the `AUTH_` prefix.
     pub fn account(&self) -> &AccountName {
         &self.target.account.name
     }
 
-    /// The container.
+    /// The target container.
     ///
     /// # Errors
-    /// 404 if the path names none.
-    pub fn container(&self) -> Result<&ContainerName, Refusal> {
-        self.target.container.as_ref().ok_or_else(Refusal::not_found)
+    /// 404 if the path has none.
+    pub fn container(&self) -> Result<&ContainerName, SwiftError> {
+        self.target.container.as_ref().ok_or_else(SwiftError::not_found)
     }
 
-    /// The object.
+    /// The target object.
     ///
     /// # Errors
-    /// 404 if the path names none.
-    pub fn object(&self) -> Result<&ObjectName, Refusal> {
-        self.target.object.as_ref().ok_or_else(Refusal::not_found)
+    /// 404 if the path has none.
+    pub fn object(&self) -> Result<&ObjectName, SwiftError> {
+        self.target.object.as_ref().ok_or_else(SwiftError::not_found)
     }
 
-    /// The container that the path names, for writing into it.
+    /// Looks up the target container for a write.
     ///
     /// # Errors
-    /// 404 if there is none.
-    pub async fn container_for_write(&self) -> Result<Arc<Container>, Refusal> {
+    /// 404 if it does not exist.
+    pub async fn container_for_write(&self) -> Result<Arc<Container>, SwiftError> {
         Ok(self.gateway.existing_container(self.account(), self.container()?).await?)
     }
 
-    /// Seconds since 1970, now.
+    /// Grows this request's memory reservation to `bytes`.
+    ///
+    /// # Errors
+    /// 503 if the caller's share of memory is exhausted.
+    pub async fn reserve(&self, bytes: u64) -> Result<(), SwiftError> {
+        Ok(self.gateway.reserve(Some(self.account()), bytes).await?)
+    }
+
+    /// The current time in seconds since 1970.
     pub fn now(&self) -> u64 {
-        self.gateway.seams.now_seconds()
+        self.gateway.env.now_seconds()
     }
 
     /// The text of a header, if it is UTF-8 and not empty.
     pub fn header(&self, name: &str) -> Option<&str> {
         let value = self.headers.get(name)?;
         std::str::from_utf8(value.as_bytes()).ok().map(str::trim).filter(|text| !text.is_empty())
+    }
+
+    /// The address of the target object's current version.
+    pub fn address(&self) -> Result<VersionAddress<'_>, SwiftError> {
+        Ok(VersionAddress {
+            account: self.account(),
+            container: self.container()?,
+            object: self.object()?,
+            which: Which::Current,
+        })
+    }
+
+    /// Whether the request is for a manifest itself instead of its segments.
+    pub fn wants_manifest(&self) -> bool {
+        self.query.get("multipart-manifest") == Some("get")
+    }
+
+    /// Whether the request is for a symlink itself instead of its target.
+    pub fn wants_link(&self) -> bool {
+        self.query.get("symlink") == Some("get")
+    }
+
+    /// The target's path without percent-encoding, as it is signed.
+    pub fn decoded_path(&self) -> String {
+        let mut path = format!("/v1/{}", self.target.account);
+        if let Some(container) = &self.target.container {
+            path = format!("{path}/{container}");
+        }
+        match &self.target.object {
+            Some(object) => format!("{path}/{object}"),
+            None if self.path.ends_with('/') => format!("{path}/"),
+            None => path,
+        }
     }
 }

@@ -2,87 +2,87 @@
 
 use crate::{
     http::{headers, time},
-    objects::{archive::MODES, authority::Authority, properties},
+    objects::{archive::MODES, attributes::properties, cluster_access::ClusterAccess},
     swift::{
-        access::{
-            acl,
-            authorize::{READ_ACL, WRITE_ACL},
-        },
-        answer::empty,
-        call::Call,
-        listing::{Form, Wanted, render},
-        metadata::{self, Changes, Subject},
+        access::acl,
+        authorize::{READ_ACL, WRITE_ACL},
+        call::SwiftCall,
+        error::{SwiftError, SwiftResult},
+        listing::{ListingFormat, SwiftListParams, render, rows::rows},
+        metadata::{self, ResourceKind, SwiftMetadataChanges},
         quota,
-        refusal::{Outcome, Refusal},
-        rows::rows,
-        versions::{self, ENABLED, change},
+        response::empty,
+        versions::{self, ENABLED_HEADER, parse_enabled},
         versions_location,
     },
 };
 use client::{Container, ContainerName, PolicyName, Versioning};
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode, header};
+use model::TEMP_URL_KEYS;
 use std::sync::Arc;
 use transport::full_body;
 
-/// Settings of a container that only owners see and set, in the gateway's own metadata.
-const OWNERS: [&str; 2] = [READ_ACL, WRITE_ACL];
+/// The internal properties that only owners can read and set.
+const OWNER_ONLY: [&str; 2] = [READ_ACL, WRITE_ACL];
 
-/// Headers with which Swift would copy a container to another cluster.
-const SYNC: [&str; 2] = ["x-container-sync-to", "x-container-sync-key"];
+/// The headers of Swift's container sync, which is not supported.
+const SYNC_HEADERS: [&str; 2] = ["x-container-sync-to", "x-container-sync-key"];
 
-/// When its settings were changed last, in microseconds since 1970.
-const CHANGED: &str = "changed";
+/// The internal property with the time of the last settings change, in microseconds since 1970.
+const CHANGED_AT_PROPERTY: &str = "changed";
 
-/// Times a PUT looks again when the container came or went meanwhile.
-const TRIES: u32 = 8;
+/// The maximum attempts of a PUT that races with the container's creation or deletion.
+const MAX_ATTEMPTS: u32 = 8;
 
-/// Metadata that only owners see and set.
-const SECRETS: [&str; 2] = ["temp-url-key", "temp-url-key-2"];
-
-/// Answers a request to a container.
-pub async fn answer(call: Call) -> Outcome {
-    let authority = call.authorize().await?;
+/// Handles a request to a container.
+pub async fn handle(call: SwiftCall) -> SwiftResult {
+    let access = call.authorize().await?;
     match call.method {
-        Method::HEAD => head(&call, &authority).await,
-        Method::GET => list(&call, &authority).await,
-        Method::PUT => put(&call, &authority).await,
-        Method::POST => post(&call, &authority).await,
-        Method::DELETE => delete(&call, &authority).await,
-        _ => Err(Refusal::new(StatusCode::METHOD_NOT_ALLOWED).header(
+        Method::HEAD => head(&call, &access).await,
+        Method::GET => list(&call, &access).await,
+        Method::PUT => put(&call, &access).await,
+        Method::POST => post(&call, &access).await,
+        Method::DELETE => delete(&call, &access).await,
+        _ => Err(SwiftError::new(StatusCode::METHOD_NOT_ALLOWED).header(
             header::ALLOW,
             HeaderValue::from_static("HEAD, GET, PUT, POST, DELETE, OPTIONS"),
         )),
     }
 }
 
-async fn existing(call: &Call) -> Result<Arc<Container>, Refusal> {
-    let found = call.gateway.container_now(call.account(), call.container()?).await?;
-    found.ok_or_else(Refusal::not_found)
+async fn fetch_container(call: &SwiftCall) -> Result<Arc<Container>, SwiftError> {
+    let record = call.gateway.container_uncached(call.account(), call.container()?).await?;
+    record.ok_or_else(SwiftError::not_found)
 }
 
-async fn head(call: &Call, authority: &Authority) -> Outcome {
-    let found = existing(call).await?;
+async fn head(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
+    let record = fetch_container(call).await?;
     let mut response = empty(StatusCode::NO_CONTENT);
-    show(call, response.headers_mut(), &found, authority).await?;
-    Form::of(&call.query, &call.headers)?.show(response.headers_mut());
+    write_headers(call, response.headers_mut(), &record, access).await?;
+    ListingFormat::negotiate(&call.query, &call.headers)?.write_headers(response.headers_mut());
     Ok(response)
 }
 
-/// Shows the headers of a container.
-async fn show(
-    call: &Call,
+/// Sets a container's response headers.
+async fn write_headers(
+    call: &SwiftCall,
     headers: &mut HeaderMap,
     container: &Container,
-    authority: &Authority,
-) -> Result<(), Refusal> {
+    access: &ClusterAccess,
+) -> Result<(), SwiftError> {
     headers::set(headers, "x-container-object-count", &container.live_objects.to_string());
     headers::set(headers, "x-container-bytes-used", &container.bytes.to_string());
-    headers::set(headers, "x-timestamp", &time::swift(container.created));
-    let changed = properties::own(&container.properties, CHANGED).and_then(|at| at.parse().ok());
-    headers::set(headers, "last-modified", &time::http(changed.unwrap_or(container.created)));
-    versions_location::show(headers, container);
+    headers::set(headers, "x-timestamp", &time::format_swift(container.created));
+    let changed = properties::internal(&container.properties, CHANGED_AT_PROPERTY)
+        .and_then(|at| at.parse().ok());
+    headers::set(
+        headers,
+        "last-modified",
+        &time::format_http(changed.unwrap_or(container.created)),
+    );
+    versions_location::write_headers(headers, container);
     if let Some(enabled) = versions::enabled(container) {
-        headers::set(headers, ENABLED, if enabled { "True" } else { "False" });
+        headers::set(headers, ENABLED_HEADER, if enabled { "True" } else { "False" });
     }
     headers::set(headers, "accept-ranges", "bytes");
     let policy = match &container.policy {
@@ -90,103 +90,105 @@ async fn show(
         None => call.gateway.map().await?.default_policy.clone(),
     };
     headers::set(headers, "x-storage-policy", policy.as_str());
-    metadata::show(headers, &container.properties, Subject::Container);
-    if authority.is_owner() {
-        for name in OWNERS {
-            if let Some(text) = properties::own(&container.properties, name) {
+    metadata::write_headers(headers, &container.properties, ResourceKind::Container);
+    if access.is_owner() {
+        for name in OWNER_ONLY {
+            if let Some(text) = properties::internal(&container.properties, name) {
                 headers::set(headers, name, text);
             }
         }
     } else {
-        for secret in SECRETS {
-            headers.remove(format!("{}{secret}", Subject::Container.prefix()));
+        for secret in TEMP_URL_KEYS {
+            headers.remove(format!("{}{secret}", ResourceKind::Container.prefix()));
         }
     }
     Ok(())
 }
 
-async fn list(call: &Call, authority: &Authority) -> Outcome {
+async fn list(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
     let versions = call.query.has("versions");
-    let form = match versions {
-        true => Form::of_versions(&call.query, &call.headers)?,
-        false => Form::of(&call.query, &call.headers)?,
+    let format = match versions {
+        true => ListingFormat::negotiate_for_versions(&call.query, &call.headers)?,
+        false => ListingFormat::negotiate(&call.query, &call.headers)?,
     };
-    let wanted = Wanted::of(&call.query)?;
-    let found = existing(call).await?;
-    if versions && !authority.is_owner() {
+    let params = SwiftListParams::parse(&call.query)?;
+    let record = fetch_container(call).await?;
+    if versions && !access.is_owner() {
         return Err(call.denied(&call.target.account));
     }
-    let rows = rows(call, authority, &wanted, versions).await?;
-    let empty = rows.is_empty() && form == Form::Text;
-    let text = render(form, "container", found.name.as_str(), rows);
+    let rows = rows(call, access, &params, versions).await?;
+    let is_empty_text = rows.is_empty() && format == ListingFormat::Text;
+    let text = render(format, "container", record.name.as_str(), rows);
     let mut response = Response::new(full_body(text));
-    if empty {
+    if is_empty_text {
         *response.status_mut() = StatusCode::NO_CONTENT;
     }
-    show(call, response.headers_mut(), &found, authority).await?;
-    form.show(response.headers_mut());
+    write_headers(call, response.headers_mut(), &record, access).await?;
+    format.write_headers(response.headers_mut());
     Ok(response)
 }
 
 /// The changes that a PUT or POST makes.
-fn changes(call: &Call, authority: &Authority) -> Result<Changes, Refusal> {
-    if SYNC.into_iter().any(|name| call.header(name).is_some()) {
-        let text = "This container would not be copied anywhere: there is no container sync here. \
-                    Leave out X-Container-Sync-To and X-Container-Sync-Key.";
-        return Err(Refusal::bad(text));
+fn changes(call: &SwiftCall, access: &ClusterAccess) -> Result<SwiftMetadataChanges, SwiftError> {
+    if SYNC_HEADERS.into_iter().any(|name| call.header(name).is_some()) {
+        let text = "Container sync is not supported. Remove X-Container-Sync-To and \
+         X-Container-Sync-Key from the request.";
+        return Err(SwiftError::bad_request(text));
     }
-    let mut changes = metadata::changes(&call.headers, Subject::Container)?;
+    let mut changes = metadata::changes(&call.headers, ResourceKind::Container)?;
     quota::check_container_change(&changes)?;
-    if !authority.is_owner() {
-        // A key for signatures lets its owner give anybody access, for good.
-        changes.retain(|key, _| !SECRETS.contains(&key.as_str()));
+    if !access.is_owner() {
+        // A temporary URL key would let its holder grant anybody permanent access.
+        changes.retain(|key, _| !TEMP_URL_KEYS.contains(&key.as_str()));
     }
-    if let Some(enabled) = change(&call.headers)? {
+    if let Some(enabled) = parse_enabled(&call.headers)? {
         let enabled = if enabled { "true" } else { "false" };
-        changes.insert(properties::own_key(ENABLED), Some(enabled.to_owned()));
+        changes.insert(properties::internal_key(ENABLED_HEADER), Some(enabled.to_owned()));
     }
     versions_location::change(&call.headers, &mut changes)?;
-    // A caller who may only write does not decide about the rights of others.
-    for name in OWNERS.into_iter().filter(|_| authority.is_owner()) {
+    // Only owners may change ACLs.
+    for name in OWNER_ONLY.into_iter().filter(|_| access.is_owner()) {
         let removed = call.headers.contains_key(name.replacen("x-", "x-remove-", 1));
         let value = match headers::text(&call.headers, name)? {
-            Some(text) => Some(acl::clean(name, text).map_err(Refusal::bad)?),
+            Some(text) => Some(acl::normalize(name, text).map_err(SwiftError::bad_request)?),
             None if removed => None,
             None => continue,
         };
-        changes.insert(properties::own_key(name), value.filter(|text| !text.is_empty()));
+        changes.insert(properties::internal_key(name), value.filter(|text| !text.is_empty()));
     }
     Ok(changes)
 }
 
-/// Refuses a change that has a container keep versions in itself and in another: it is one or the
-/// other, also while versions are disabled.
-fn check_versions(found: Option<&Container>, changes: &Changes) -> Result<(), Refusal> {
+/// Rejects combining native versioning, even if disabled, with an archive container.
+fn check_versions(
+    record: Option<&Container>,
+    changes: &SwiftMetadataChanges,
+) -> Result<(), SwiftError> {
     let has = |header: &str| {
-        let key = properties::own_key(header);
-        let kept = found.and_then(|found| properties::own(&found.properties, header));
-        changes.get(&key).map_or(kept.is_some(), Option::is_some)
+        let key = properties::internal_key(header);
+        let stored = record.and_then(|record| properties::internal(&record.properties, header));
+        changes.get(&key).map_or(stored.is_some(), Option::is_some)
     };
-    let changed = |header: &str| changes.contains_key(&properties::own_key(header));
+    let changed = |header: &str| changes.contains_key(&properties::internal_key(header));
     let archives = MODES.map(|(_, header)| header);
-    let is_changed = changed(ENABLED) || archives.into_iter().any(changed);
-    if is_changed && has(ENABLED) && archives.into_iter().any(has) {
+    let is_changed = changed(ENABLED_HEADER) || archives.into_iter().any(changed);
+    if is_changed && has(ENABLED_HEADER) && archives.into_iter().any(has) {
         let text = "Cannot enable object versioning on a container that is already using the \
                     legacy versioned writes feature.";
-        return Err(Refusal::bad(text));
+        return Err(SwiftError::bad_request(text));
     }
     Ok(())
 }
 
-async fn put(call: &Call, authority: &Authority) -> Outcome {
-    let changes = changes(call, authority)?;
+async fn put(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
+    let changes = changes(call, access)?;
     check_versions(None, &changes)?;
     let policy = policy(call).await?;
     let container = call.container()?;
-    let client = authority.client();
+    let client = access.client();
     let versioning = versions::versioning(&call.headers, Versioning::Suspended)?
         .unwrap_or(Versioning::Suspended);
-    for _ in 0..TRIES {
+    for _ in 0..MAX_ATTEMPTS {
         let mut create = client.create_container(call.account(), container).versioning(versioning);
         if let Some(policy) = &policy {
             create = create.policy(policy.clone());
@@ -197,86 +199,92 @@ async fn put(call: &Call, authority: &Authority) -> Outcome {
             }
         }
         let created = create.await;
-        call.gateway.forget_container(call.account(), container);
-        call.gateway.forget_account(call.account());
+        call.gateway.invalidate_container(call.account(), container);
+        call.gateway.invalidate_account(call.account());
         if created? {
             return Ok(empty(StatusCode::CREATED));
         }
-        match update_existing(call, authority, policy.as_ref(), changes.clone()).await {
-            // It was removed meanwhile.
-            Err(refusal) if refusal.status == StatusCode::NOT_FOUND => {}
+        match update_existing(call, access, policy.as_ref(), changes.clone()).await {
+            // The container was deleted concurrently.
+            Err(error) if error.status == StatusCode::NOT_FOUND => {}
             outcome => return outcome,
         }
     }
-    Err(Refusal::new(StatusCode::CONFLICT))
+    Err(SwiftError::new(StatusCode::CONFLICT))
 }
 
-/// The PUT of a container that is there already.
+/// Handles a PUT of an existing container.
 async fn update_existing(
-    call: &Call,
-    authority: &Authority,
+    call: &SwiftCall,
+    access: &ClusterAccess,
     policy: Option<&PolicyName>,
-    changes: Changes,
-) -> Outcome {
-    let found = existing(call).await?;
+    changes: SwiftMetadataChanges,
+) -> SwiftResult {
+    let record = fetch_container(call).await?;
     if let Some(policy) = policy
-        && !is_of_policy(call, &found, policy).await?
+        && !has_policy(call, &record, policy).await?
     {
-        return Err(Refusal::new(StatusCode::CONFLICT));
+        return Err(SwiftError::new(StatusCode::CONFLICT));
     }
-    update(call, authority, &found, changes).await?;
+    update(call, access, &record, changes).await?;
     Ok(empty(StatusCode::ACCEPTED))
 }
 
-/// The policy a request names.
-async fn policy(call: &Call) -> Result<Option<PolicyName>, Refusal> {
+/// The policy in `X-Storage-Policy`, if any.
+async fn policy(call: &SwiftCall) -> Result<Option<PolicyName>, SwiftError> {
     let Some(name) = call.header("x-storage-policy") else { return Ok(None) };
-    let unknown = || Refusal::bad(format!("Invalid X-Storage-Policy '{name}'"));
+    let unknown = || SwiftError::bad_request(format!("Invalid X-Storage-Policy '{name}'"));
     let map = call.gateway.map().await?;
-    let found = map.policies.iter().find(|p| p.name.as_str().eq_ignore_ascii_case(name));
-    Ok(Some(found.ok_or_else(unknown)?.name.clone()))
+    let record = map.policies.iter().find(|p| p.name.as_str().eq_ignore_ascii_case(name));
+    Ok(Some(record.ok_or_else(unknown)?.name.clone()))
 }
 
-async fn is_of_policy(
-    call: &Call,
-    found: &Container,
+async fn has_policy(
+    call: &SwiftCall,
+    record: &Container,
     policy: &PolicyName,
-) -> Result<bool, Refusal> {
-    match &found.policy {
-        Some(own) => Ok(own == policy),
+) -> Result<bool, SwiftError> {
+    match &record.policy {
+        Some(container_policy) => Ok(container_policy == policy),
         None => Ok(call.gateway.map().await?.default_policy == *policy),
     }
 }
 
-async fn post(call: &Call, authority: &Authority) -> Outcome {
-    let changes = changes(call, authority)?;
-    let found = existing(call).await?;
-    update(call, authority, &found, changes).await?;
+async fn post(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
+    let changes = changes(call, access)?;
+    let record = fetch_container(call).await?;
+    update(call, access, &record, changes).await?;
     Ok(empty(StatusCode::NO_CONTENT))
 }
 
 async fn update(
-    call: &Call,
-    authority: &Authority,
-    found: &Container,
-    changes: Changes,
-) -> Result<(), Refusal> {
-    check_versions(Some(found), &changes)?;
-    let mut after: Changes = metadata::of_user(&found.properties)
+    call: &SwiftCall,
+    access: &ClusterAccess,
+    record: &Container,
+    changes: SwiftMetadataChanges,
+) -> Result<(), SwiftError> {
+    check_versions(Some(record), &changes)?;
+    let mut changes = changes;
+    if !access.is_owner() {
+        quota::keep_container_quotas(&record.properties, &mut changes)?;
+    }
+    let mut after: SwiftMetadataChanges = metadata::user_metadata(&record.properties)
         .map(|(key, value)| (key.to_owned(), Some(value.to_owned())))
         .collect();
     after.extend(
         changes
             .iter()
-            .filter(|(k, _)| !k.starts_with(properties::OWN))
+            .filter(|(k, _)| !k.starts_with(properties::INTERNAL_PREFIX))
             .map(|(k, v)| (k.clone(), v.clone())),
     );
-    metadata::check(after.iter().filter_map(|(k, v)| Some((k.as_str(), v.as_deref()?))))?;
-    // A request counts as a change of the container; changes of its objects do not.
-    let mut changes = changes;
-    changes.insert(properties::own_key(CHANGED), Some(call.gateway.seams.now_micros().to_string()));
-    let mut update = authority.client().update_container(call.account(), &found.name);
-    if let Some(versioning) = versions::versioning(&call.headers, found.versioning)? {
+    metadata::check_limits(after.iter().filter_map(|(k, v)| Some((k.as_str(), v.as_deref()?))))?;
+    // A PUT or POST updates the container's `Last-Modified`; changes of its objects do not.
+    changes.insert(
+        properties::internal_key(CHANGED_AT_PROPERTY),
+        Some(call.gateway.env.now_micros().to_string()),
+    );
+    let mut update = access.client().update_container(call.account(), &record.name);
+    if let Some(versioning) = versions::versioning(&call.headers, record.versioning)? {
         update = update.versioning(versioning);
     }
     for (key, value) in changes {
@@ -285,35 +293,35 @@ async fn update(
             None => update.remove(key),
         };
     }
-    let done = update.await;
-    call.gateway.forget_container(call.account(), &found.name);
-    Ok(done?)
+    let result = update.await;
+    call.gateway.invalidate_container(call.account(), &record.name);
+    Ok(result?)
 }
 
-async fn delete(call: &Call, authority: &Authority) -> Outcome {
-    remove(call, authority, call.container()?).await?;
+async fn delete(call: &SwiftCall, access: &ClusterAccess) -> SwiftResult {
+    remove(call, access, call.container()?).await?;
     Ok(empty(StatusCode::NO_CONTENT))
 }
 
-/// Deletes a container that nothing is in.
+/// Deletes an empty container.
 ///
 /// # Errors
-/// 404 if there is none, 409 if something is in it, if only delete markers.
+/// 404 if it does not exist, 409 if it holds anything, even delete markers.
 pub async fn remove(
-    call: &Call,
-    authority: &Authority,
+    call: &SwiftCall,
+    access: &ClusterAccess,
     container: &ContainerName,
-) -> Result<(), Refusal> {
-    let done = authority.client().delete_container(call.account(), container).await;
-    call.gateway.forget_container(call.account(), container);
-    call.gateway.forget_account(call.account());
-    if let Err(error @ client::Error::Conflict(_)) = &done
+) -> Result<(), SwiftError> {
+    let result = access.client().delete_container(call.account(), container).await;
+    call.gateway.invalidate_container(call.account(), container);
+    call.gateway.invalidate_account(call.account());
+    if let Err(error @ client::Error::Conflict(_)) = &result
         && !error.is_frozen()
-        && let Ok(Some(found)) = call.gateway.container(call.account(), container).await
-        && versions::enabled(&found).is_some()
+        && let Ok(Some(record)) = call.gateway.container(call.account(), container).await
+        && versions::enabled(&record).is_some()
     {
         let text = "Delete all versions before deleting container.";
-        return Err(Refusal::says(StatusCode::CONFLICT, text));
+        return Err(SwiftError::with_message(StatusCode::CONFLICT, text));
     }
-    Ok(done?)
+    Ok(result?)
 }

@@ -1,17 +1,18 @@
-//! The handlers of calls.
+//! Selects the handler for a request to an account, a container or an object.
 
 use crate::swift::{
-    access::caller::Caller,
+    access::caller::SwiftCaller,
     account,
     bulk::{delete, extract},
-    call::Call,
-    container, object,
-    refusal::Outcome,
+    call::SwiftCall,
+    container,
+    error::SwiftResult,
+    object, rate_limit,
 };
 use http::Method;
 
-/// Does what a call asks.
-pub async fn answer_call(call: Call) -> Outcome {
+/// Dispatches a call to its handler.
+pub async fn handle_call(call: SwiftCall) -> SwiftResult {
     let bulk = match call.method {
         Method::POST | Method::DELETE => call.query.has("bulk-delete"),
         Method::PUT => call.query.has("extract-archive"),
@@ -19,15 +20,16 @@ pub async fn answer_call(call: Call) -> Outcome {
     };
     if bulk {
         return match (&call.caller, &call.method) {
-            // The signature is for one path, and not for the query that would name many.
-            (Caller::Signed(_), _) => Err(call.denied(&call.target.account)),
+            // A signature covers one path, not a query that selects many objects.
+            (SwiftCaller::Signed(_), _) => Err(call.denied(&call.target.account)),
             (_, &Method::PUT) => Box::pin(extract::extract(call)).await,
             _ => Box::pin(delete::delete(call)).await,
         };
     }
+    rate_limit::throttle(&call).await?;
     match (&call.target.container, &call.target.object) {
-        (_, Some(_)) => object::answer(call).await,
-        (Some(_), None) => Box::pin(container::answer(call)).await,
-        (None, None) => Box::pin(account::answer(call)).await,
+        (_, Some(_)) => object::handle(call).await,
+        (Some(_), None) => Box::pin(container::handle(call)).await,
+        (None, None) => Box::pin(account::handle(call)).await,
     }
 }

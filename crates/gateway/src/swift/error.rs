@@ -1,46 +1,46 @@
-//! How requests are refused.
+//! Error responses.
 
 use crate::http::path::escape;
 use http::{HeaderName, HeaderValue, Response, StatusCode, header};
 use std::borrow::Cow;
 use transport::{Body, full_body};
 
-/// An answer that says no.
+/// An error response.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{status}: {}", self.text())]
-pub struct Refusal {
+pub struct SwiftError {
     /// The status.
     pub status: StatusCode,
-    /// Whether what is said is a page.
+    /// Whether `text` is HTML.
     html: bool,
-    /// The text of the answer; if there is none, the status' own words.
+    /// The message; `None` for the status's default text.
     text: Option<Cow<'static, str>>,
     /// Further headers.
     headers: Vec<(HeaderName, HeaderValue)>,
 }
 
-/// An answer or a refusal.
-pub type Outcome<T = Response<Body>> = Result<T, Refusal>;
+/// A result with an error response.
+pub type SwiftResult<T = Response<Body>> = Result<T, SwiftError>;
 
-impl Refusal {
-    /// With the status' own words.
+impl SwiftError {
+    /// An error with the status's default text.
     pub fn new(status: StatusCode) -> Self {
         Self { status, html: true, text: None, headers: Vec::new() }
     }
 
-    /// With words of its own.
-    pub fn says(status: StatusCode, text: impl Into<Cow<'static, str>>) -> Self {
+    /// An error with a message.
+    pub fn with_message(status: StatusCode, text: impl Into<Cow<'static, str>>) -> Self {
         Self { html: false, text: Some(text.into()), ..Self::new(status) }
     }
 
-    /// With a page of its own.
+    /// An error with an HTML page.
     pub fn page(status: StatusCode, page: String) -> Self {
-        Self { html: true, ..Self::says(status, page) }
+        Self { html: true, ..Self::with_message(status, page) }
     }
 
-    /// 400 with words.
-    pub fn bad(text: impl Into<Cow<'static, str>>) -> Self {
-        Self::says(StatusCode::BAD_REQUEST, text)
+    /// 400 with a message.
+    pub fn bad_request(text: impl Into<Cow<'static, str>>) -> Self {
+        Self::with_message(StatusCode::BAD_REQUEST, text)
     }
 
     /// 404.
@@ -54,20 +54,20 @@ impl Refusal {
         self
     }
 
-    /// Adds a header of this text, if it can be one.
-    pub fn with(self, name: HeaderName, text: &str) -> Self {
+    /// Adds a header, unless the text is not a valid header value.
+    pub fn text_header(self, name: HeaderName, text: &str) -> Self {
         match HeaderValue::from_str(text) {
             Ok(value) => self.header(name, value),
             Err(_) => self,
         }
     }
 
-    /// The text of the answer.
+    /// The error message.
     pub fn text(&self) -> Cow<'static, str> {
         self.text.clone().unwrap_or_else(|| explanation(self.status).into())
     }
 
-    /// The answer.
+    /// Builds the response.
     pub fn into_response(self) -> Response<Body> {
         let text = match self.text {
             Some(page) if self.html => page.into_owned(),

@@ -1,23 +1,26 @@
-//! The one table from what went wrong to statuses.
+//! The mapping from errors to HTTP statuses.
 
 use crate::{
-    http::{body::BodyError, headers, path::NoName, query},
-    objects::{entry::DELETED, error, level::NotReady, place::Names},
+    http::{body::BodyError, headers, path::InvalidPathName, query},
+    objects::{
+        address::FullObjectName, attributes::entry::DELETE_MARKER_TYPE, error,
+        shared::level::NotReadyError,
+    },
     swift::{
-        path::{Account, Target, invalid_utf8},
-        refusal::{Refusal, challenge},
+        error::{SwiftError, challenge},
+        path::{SwiftAccount, SwiftTarget, invalid_utf8},
         versions,
     },
 };
 use client::{Error, ErrorKind};
 use http::{HeaderName, HeaderValue, StatusCode, header};
 
-/// 499, which Swift gives where the client went away in the middle of its body.
+/// 499, Swift's status for a client that disconnected while sending its body.
 pub fn client_closed() -> StatusCode {
     StatusCode::from_u16(499).unwrap_or(StatusCode::BAD_REQUEST)
 }
 
-impl From<&BodyError> for Refusal {
+impl From<&BodyError> for SwiftError {
     fn from(error: &BodyError) -> Self {
         Self::new(match error {
             BodyError::Timeout => StatusCode::REQUEST_TIMEOUT,
@@ -27,106 +30,114 @@ impl From<&BodyError> for Refusal {
     }
 }
 
-fn location(names: &Names) -> String {
-    Target::of(names).url_path()
+fn location(full_name: &FullObjectName) -> String {
+    SwiftTarget::of(full_name).url_path()
 }
 
-impl From<BodyError> for Refusal {
+impl From<BodyError> for SwiftError {
     fn from(error: BodyError) -> Self {
         Self::from(&error)
     }
 }
 
-impl From<query::NotUtf8> for Refusal {
-    fn from(_: query::NotUtf8) -> Self {
+impl From<query::InvalidQueryText> for SwiftError {
+    fn from(_: query::InvalidQueryText) -> Self {
         invalid_utf8()
     }
 }
 
-impl From<headers::NotUtf8> for Refusal {
-    fn from(_: headers::NotUtf8) -> Self {
-        Self::bad("Metadata must be valid UTF-8")
+impl From<headers::InvalidHeaderText> for SwiftError {
+    fn from(_: headers::InvalidHeaderText) -> Self {
+        Self::bad_request("Metadata must be valid UTF-8")
     }
 }
 
-impl From<NotReady> for Refusal {
-    fn from(why: NotReady) -> Self {
-        Self::says(StatusCode::SERVICE_UNAVAILABLE, why.to_string())
+impl From<NotReadyError> for SwiftError {
+    fn from(cause: NotReadyError) -> Self {
+        Self::with_message(StatusCode::SERVICE_UNAVAILABLE, cause.to_string())
     }
 }
 
-impl From<NoName> for Refusal {
-    fn from(_: NoName) -> Self {
+impl From<InvalidPathName> for SwiftError {
+    fn from(_: InvalidPathName) -> Self {
         invalid_utf8()
     }
 }
 
-impl From<error::Error> for Refusal {
+impl From<error::Error> for SwiftError {
     fn from(error: error::Error) -> Self {
         use error::Error::*;
-        let conflict = |text: String| Self::says(StatusCode::CONFLICT, text);
-        let version = HeaderName::from_static(versions::ID);
+        let conflict = |text: String| Self::with_message(StatusCode::CONFLICT, text);
+        let version = HeaderName::from_static(versions::VERSION_ID_HEADER);
         match error {
-            Store(error) => Self::from(&*error),
-            Absent => Self::not_found(),
-            Deleted(marker) => Self::not_found()
-                .header(header::CONTENT_TYPE, HeaderValue::from_static(DELETED))
-                .with(version, &versions::id(marker)),
-            Unauthenticated(account) => Self::new(StatusCode::UNAUTHORIZED)
-                .with(header::WWW_AUTHENTICATE, &challenge(&Account::named(&account).to_string())),
+            Client(error) => Self::from(&*error),
+            NotFound => Self::not_found(),
+            DeleteMarker(marker) => Self::not_found()
+                .header(header::CONTENT_TYPE, HeaderValue::from_static(DELETE_MARKER_TYPE))
+                .text_header(version, &versions::format_id(marker)),
+            Unauthenticated(account) => Self::new(StatusCode::UNAUTHORIZED).text_header(
+                header::WWW_AUTHENTICATE,
+                &challenge(&SwiftAccount::from_stored_name(&account).to_string()),
+            ),
             Denied => Self::new(StatusCode::FORBIDDEN),
             Busy | TooDeep => Self::new(StatusCode::CONFLICT),
-            Changed | Unreadable(_) => conflict(error.to_string()),
-            TooManyLinks(most) => {
-                conflict(format!("Too many levels of symbolic links, maximum allowed is {most}"))
+            // 503 rather than Swift's 498 (rate limited), because more clients retry a 503.
+            SlowDown => {
+                Self::with_message(StatusCode::SERVICE_UNAVAILABLE, format!("Slow down: {error}"))
+                    .header(header::RETRY_AFTER, 1)
             }
-            OtherTarget { expected, found } => conflict(format!(
+            Changed | Unreadable(_) => conflict(error.to_string()),
+            TooManyLinks(max) => {
+                conflict(format!("Too many levels of symbolic links, maximum allowed is {max}"))
+            }
+            TargetMismatch { expected, found } => conflict(format!(
                 "Object Etag '{found}' does not match X-Symlink-Target-Etag header '{expected}'"
             )),
-            Target(names, error) => {
-                Self::from(*error).with(header::CONTENT_LOCATION, &location(&names))
+            Target(full_name, error) => {
+                Self::from(*error).text_header(header::CONTENT_LOCATION, &location(&full_name))
             }
-            // Clients do not learn which segment: they may have no right to know what there is.
+            // The segment is not disclosed: the client may have no right to know that it exists.
             Segment(_, error) => match Self::from(*error) {
-                refusal if refusal.status.is_server_error() => refusal,
+                failure if failure.status.is_server_error() => failure,
                 _ => Self::new(StatusCode::CONFLICT),
             },
-            Segments(_, error) => Self::from(*error),
-            NeedsKey => Self::says(StatusCode::FORBIDDEN, error.to_string()),
-            Interrupted | WrongSeal => {
-                Self::says(StatusCode::INTERNAL_SERVER_ERROR, error.to_string())
+            SegmentListing(_, error) => Self::from(*error),
+            NeedsKey => Self::with_message(StatusCode::FORBIDDEN, error.to_string()),
+            Interrupted | WrongMasterKey => {
+                Self::with_message(StatusCode::INTERNAL_SERVER_ERROR, error.to_string())
             }
-            QuotaExceeded => Self::says(StatusCode::PAYLOAD_TOO_LARGE, "Upload exceeds quota."),
+            QuotaExceeded => {
+                Self::with_message(StatusCode::PAYLOAD_TOO_LARGE, "Upload exceeds quota.")
+            }
             NoArchive => Self::new(StatusCode::PRECONDITION_FAILED),
-            ExpiresOtherwise => {
+            ExpiryMismatch => {
                 let text = "X-If-Delete-At and X-Delete-At do not match";
-                Self::says(StatusCode::PRECONDITION_FAILED, text)
+                Self::with_message(StatusCode::PRECONDITION_FAILED, text)
             }
         }
     }
 }
 
-impl From<Error> for Refusal {
+impl From<Error> for SwiftError {
     fn from(error: Error) -> Self {
         Self::from(&error)
     }
 }
 
-impl From<&Error> for Refusal {
+impl From<&Error> for SwiftError {
     fn from(error: &Error) -> Self {
+        if let Some(error) = error::gateway_cause(error) {
+            return Self::from(error.clone());
+        }
         if let Error::Source(source) = error {
-            // The source of a copy could not be read.
-            if let Some(error) = error::behind(error) {
-                return Self::from(error.clone());
-            }
             let reason = source.get_ref();
             let reason = reason.and_then(|inner| inner.downcast_ref::<BodyError>());
             return reason.map_or_else(|| Self::new(client_closed()), Self::from);
         }
         if error.kind() == ErrorKind::Indeterminate {
-            tracing::warn!(%error, "the outcome of a request is not known");
-            let text = "It is not known whether this was done. Look before you try again.";
-            return Self::says(StatusCode::SERVICE_UNAVAILABLE, text);
+            tracing::warn!(%error, "a request failed with an unknown outcome");
+            let text = "It is not known whether the request was applied. Check before you retry.";
+            return Self::with_message(StatusCode::SERVICE_UNAVAILABLE, text);
         }
         let status = match error {
             Error::EtagMismatch { .. } => StatusCode::UNPROCESSABLE_ENTITY,
@@ -152,15 +163,15 @@ impl From<&Error> for Refusal {
         };
         match status.is_server_error() {
             true => {
-                // Internal errors are for the log alone: they name addresses.
+                // Internal errors are only logged, since they contain addresses.
                 tracing::warn!(%error, %status, "a request failed");
                 Self::new(status)
             }
-            // Nor are its versions anybody's business who asked for a condition.
+            // A failed precondition must not disclose the object's versions.
             false if status == StatusCode::NOT_FOUND || error.kind() == ErrorKind::Precondition => {
                 Self::new(status)
             }
-            false => Self::says(status, error.to_string()),
+            false => Self::with_message(status, error.to_string()),
         }
     }
 }

@@ -1,13 +1,13 @@
 //! `/info`: the features of this gateway.
 
 use crate::{
-    config::Rates,
-    objects::{gateway::Gateway, large::link, pace},
+    config::RateLimits,
+    objects::{gateway::Gateway, large::symlink, shared::rate_limiter},
     swift::{
         access::{signature, tempurl},
         bulk::report,
+        error::SwiftResult,
         limits,
-        refusal::Outcome,
     },
 };
 use http::{HeaderValue, Response, header};
@@ -15,8 +15,8 @@ use serde_json::json;
 use std::num::NonZeroU32;
 use transport::full_body;
 
-/// Answers `GET /info`.
-pub async fn answer(gateway: &Gateway) -> Outcome {
+/// Handles `GET /info`.
+pub async fn handle(gateway: &Gateway) -> SwiftResult {
     let map = gateway.map().await?;
     let policy = |policy: &client::Policy| match policy.name == map.default_policy {
         true => {
@@ -24,8 +24,9 @@ pub async fn answer(gateway: &Gateway) -> Outcome {
         }
         false => json!({ "name": policy.name.as_str(), "aliases": policy.name.as_str() }),
     };
-    let volumes =
-        |policy: &client::Policy| map.pool_of(&policy.name).iter().filter(|it| it.exists()).count();
+    let volumes = |policy: &client::Policy| {
+        map.pool_of(&policy.name).iter().filter(|volume| volume.exists()).count()
+    };
     let usable = map.policies.iter().filter(|policy| policy.method.width() <= volumes(policy));
     let mut info = json!({
         "swift": {
@@ -69,13 +70,13 @@ pub async fn answer(gateway: &Gateway) -> Outcome {
             "max_failed_extractions": limits::BULK_FAILURES,
         },
         "dlo": {},
-        "symlink": { "symloop_max": link::MOST, "static_links": true },
+        "symlink": { "symloop_max": symlink::MAX_DEPTH, "static_links": true },
         "slo": {
             "allow_async_delete": false,
             "max_manifest_segments": limits::MANIFEST_SEGMENTS,
             "max_manifest_size": limits::MANIFEST_BYTES,
             "min_segment_size": 1,
-            "yield_frequency": report::SIGN_OF_LIFE.as_secs(),
+            "yield_frequency": report::KEEP_ALIVE_INTERVAL.as_secs(),
         },
         "container_quotas": {},
         "account_quotas": {},
@@ -84,13 +85,13 @@ pub async fn answer(gateway: &Gateway) -> Outcome {
         info["domain_remap"] = json!({ "default_reseller_prefix": null });
     }
     let rates = gateway.config.rates;
-    if rates != Rates::default() {
-        let of_containers = rates.containers.map_or(0, NonZeroU32::get);
-        let of_objects: Vec<_> = rates.objects.iter().map(|rate| (0, rate.get())).collect();
+    if rates != RateLimits::default() {
+        let container_rate = rates.containers.map_or(0, NonZeroU32::get);
+        let object_rates: Vec<_> = rates.objects.iter().map(|rate| (0, rate.get())).collect();
         info["ratelimit"] = json!({
-            "account_ratelimit": of_containers,
-            "max_sleep_time_seconds": pace::MOST_WAIT.as_secs(),
-            "container_ratelimits": of_objects,
+            "account_ratelimit": container_rate,
+            "max_sleep_time_seconds": rate_limiter::MAX_WAIT.as_secs(),
+            "container_ratelimits": object_rates,
             "container_listing_ratelimits": [],
         });
     }

@@ -1,16 +1,19 @@
-//! Listings of accounts and containers: their parameters and their forms.
+//! Listings of accounts and containers: their parameters and formats. `rows` reads a container's entries.
+
+pub(crate) mod rows;
 
 use crate::{
     http::{path::escape, query::Query, time},
     objects::{
-        entry::{self, DELETED},
-        large::link::Link,
+        attributes::entry::{self, DELETE_MARKER_TYPE},
+        large::symlink::SwiftSymlink,
+        shared::reservation::LISTING_BYTES,
     },
     swift::{
+        error::SwiftError,
         limits,
-        path::Account,
-        refusal::Refusal,
-        versions::{id, were_set},
+        path::SwiftAccount,
+        versions::{format_id, was_configured},
     },
 };
 use client::{Container, ContainerEntry, ObjectEntry, VersionId};
@@ -18,10 +21,10 @@ use http::{HeaderMap, HeaderValue, StatusCode, header};
 use serde_json::{Map, Value, json};
 use std::fmt::Write;
 
-/// The forms of a listing.
+/// The format of a listing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Form {
-    /// A name a line.
+pub enum ListingFormat {
+    /// One name per line.
     Text,
     /// JSON.
     Json,
@@ -29,12 +32,12 @@ pub enum Form {
     Xml,
 }
 
-impl Form {
-    /// The form a client wants: the one that `format` names, or else the first that it accepts.
+impl ListingFormat {
+    /// The requested format, from the `format` parameter or else from `Accept`.
     ///
     /// # Errors
-    /// 406 if it accepts none.
-    pub fn of(query: &Query, headers: &HeaderMap) -> Result<Self, Refusal> {
+    /// 406 if the client accepts no supported format.
+    pub fn negotiate(query: &Query, headers: &HeaderMap) -> Result<Self, SwiftError> {
         if let Some(format) = query.get("format") {
             return Ok(match format.to_ascii_lowercase().as_str() {
                 "json" => Self::Json,
@@ -48,31 +51,31 @@ impl Form {
         if accept.trim().is_empty() { Ok(Self::Text) } else { Self::accepted(accept) }
     }
 
-    /// The form a list of media types likes best.
+    /// The preferred format in an `Accept` header.
     ///
     /// # Errors
-    /// 400 if it is none, 406 if it has none of ours.
-    pub fn accepted(accept: &str) -> Result<Self, Refusal> {
-        best(accept)
+    /// 400 if the header is malformed, 406 if it lists no supported type.
+    pub fn accepted(accept: &str) -> Result<Self, SwiftError> {
+        best_format(accept)
     }
 
-    /// The form of a listing of versions, which is JSON and nothing else.
+    /// The format of a version listing, which is always JSON.
     ///
     /// # Errors
-    /// 406 for another.
-    pub fn of_versions(query: &Query, headers: &HeaderMap) -> Result<Self, Refusal> {
+    /// 406 if the client requests another.
+    pub fn negotiate_for_versions(query: &Query, headers: &HeaderMap) -> Result<Self, SwiftError> {
         let text = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok());
         if !query.has("format") && text.is_none_or(|accept| accept.trim() == "*/*") {
             return Ok(Self::Json);
         }
-        match Self::of(query, headers) {
+        match Self::negotiate(query, headers) {
             Ok(Self::Json) => Ok(Self::Json),
-            _ => Err(Refusal::new(StatusCode::NOT_ACCEPTABLE)),
+            _ => Err(SwiftError::new(StatusCode::NOT_ACCEPTABLE)),
         }
     }
 
-    /// Says in which form an answer is, and that there are others.
-    pub fn show(self, headers: &mut HeaderMap) {
+    /// Sets `Content-Type` and `Vary`.
+    pub fn write_headers(self, headers: &mut HeaderMap) {
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(self.content_type()));
         headers.insert(header::VARY, HeaderValue::from_static("Accept"));
     }
@@ -86,15 +89,15 @@ impl Form {
     }
 }
 
-fn best(accept: &str) -> Result<Form, Refusal> {
-    let malformed = || Refusal::bad("Invalid Accept header");
+fn best_format(accept: &str) -> Result<ListingFormat, SwiftError> {
+    let malformed = || SwiftError::bad_request("Invalid Accept header");
     let known = [
-        ("text/plain", Form::Text),
-        ("application/json", Form::Json),
-        ("application/xml", Form::Xml),
-        ("text/xml", Form::Xml),
+        ("text/plain", ListingFormat::Text),
+        ("application/json", ListingFormat::Json),
+        ("application/xml", ListingFormat::Xml),
+        ("text/xml", ListingFormat::Xml),
     ];
-    let mut liked: Option<(u32, usize, Form)> = None;
+    let mut preferred: Option<(u32, usize, ListingFormat)> = None;
     for part in accept.split(',').map(str::trim).filter(|part| !part.is_empty()) {
         let mut fields = part.split(';').map(str::trim);
         let range = fields.next().unwrap_or_default();
@@ -107,58 +110,65 @@ fn best(accept: &str) -> Result<Form, Refusal> {
                 weight = (value.clamp(0.0, 1.0) * 1000.0) as u32;
             }
         }
-        let exact = usize::from(main != "*") + usize::from(sub != "*");
-        for (kind, form) in known {
-            let (of, is) = kind.split_once('/').unwrap_or_default();
-            let fits = (main == "*" || main == of) && (sub == "*" || sub == is);
-            let better = liked.is_none_or(|(w, e, _)| (weight, exact) > (w, e));
+        let specificity = usize::from(main != "*") + usize::from(sub != "*");
+        for (kind, format) in known {
+            let (known_main, known_sub) = kind.split_once('/').unwrap_or_default();
+            let fits = (main == "*" || main == known_main) && (sub == "*" || sub == known_sub);
+            let better = preferred.is_none_or(|(w, e, _)| (weight, specificity) > (w, e));
             if fits && weight > 0 && better {
-                liked = Some((weight, exact, form));
+                preferred = Some((weight, specificity, format));
             }
         }
     }
-    liked.map(|(_, _, form)| form).ok_or_else(|| Refusal::new(StatusCode::NOT_ACCEPTABLE))
+    preferred
+        .map(|(_, _, format)| format)
+        .ok_or_else(|| SwiftError::new(StatusCode::NOT_ACCEPTABLE))
 }
 
-/// Which part of a listing a client wants.
+/// The parameters of a listing.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Wanted {
-    /// Names that begin with this.
+pub struct SwiftListParams {
+    /// List names with this prefix.
     pub prefix: String,
-    /// The text that folds names.
+    /// The delimiter that groups names into common prefixes.
     pub delimiter: String,
-    /// Names behind this one.
+    /// List names after this one.
     pub marker: String,
-    /// Names before this one.
+    /// List names before this one.
     pub end_marker: String,
-    /// Most entries.
+    /// The maximum number of entries.
     pub limit: u32,
-    /// From the last name to the first.
+    /// List in descending order.
     pub reverse: bool,
-    /// Only what is directly below the prefix, and nothing folded.
+    /// List only the objects directly below the prefix, without common prefixes.
     pub path: bool,
 }
 
-impl Wanted {
-    /// From the query.
+impl SwiftListParams {
+    /// The memory needed for the listing: one page from the metadata nodes, plus about 300 bytes for each rendered row.
+    pub fn memory_bytes(&self) -> u64 {
+        LISTING_BYTES + u64::from(self.limit) * 300
+    }
+
+    /// Parses the query.
     ///
     /// # Errors
-    /// 412 for a limit that is too high.
-    pub fn of(query: &Query) -> Result<Self, Refusal> {
+    /// 412 if the limit is too high.
+    pub fn parse(query: &Query) -> Result<Self, SwiftError> {
         let text = |name| query.get(name).unwrap_or_default().to_owned();
-        let digits = query.filled("limit").filter(|l| l.bytes().all(|b| b.is_ascii_digit()));
+        let digits = query.non_empty("limit").filter(|l| l.bytes().all(|b| b.is_ascii_digit()));
         let limit = match digits {
             None => limits::LISTING,
             Some(digits) => match digits.parse::<u32>() {
                 Ok(limit) if limit <= limits::LISTING => limit,
                 _ => {
-                    let most = limits::LISTING;
-                    let text = format!("Maximum limit is {most}");
-                    return Err(Refusal::says(StatusCode::PRECONDITION_FAILED, text));
+                    let max = limits::LISTING;
+                    let text = format!("Maximum limit is {max}");
+                    return Err(SwiftError::with_message(StatusCode::PRECONDITION_FAILED, text));
                 }
             },
         };
-        let mut wanted = Self {
+        let mut params = Self {
             prefix: text("prefix"),
             delimiter: text("delimiter"),
             marker: text("marker"),
@@ -167,13 +177,13 @@ impl Wanted {
             reverse: query.is_true("reverse"),
             path: false,
         };
-        if let Some(whole) = query.get("path") {
-            let path = whole.trim_end_matches('/');
-            wanted.prefix = if whole.is_empty() { String::new() } else { format!("{path}/") };
-            wanted.delimiter = "/".to_owned();
-            wanted.path = true;
+        if let Some(value) = query.get("path") {
+            let path = value.trim_end_matches('/');
+            params.prefix = if value.is_empty() { String::new() } else { format!("{path}/") };
+            params.delimiter = "/".to_owned();
+            params.path = true;
         }
-        Ok(wanted)
+        Ok(params)
     }
 
     /// Whether a name is between the markers.
@@ -186,39 +196,40 @@ impl Wanted {
     }
 }
 
-/// The XML of entries of a kind, where clients find the elements by their place. Other fields of
-/// the JSON are left out.
-pub struct Kind {
+/// The XML layout of an entry. Clients locate elements by position, so other JSON fields are omitted.
+pub struct XmlLayout {
     /// The name of the element of an entry.
     pub element: &'static str,
     /// The names of the elements inside it, in their order.
-    pub inside: &'static [&'static str],
+    pub children: &'static [&'static str],
 }
 
 /// A container in the listing of its account.
-const CONTAINER: Kind =
-    Kind { element: "container", inside: &["name", "count", "bytes", "last_modified"] };
+const CONTAINER: XmlLayout =
+    XmlLayout { element: "container", children: &["name", "count", "bytes", "last_modified"] };
 
 /// An object in the listing of its container.
-pub const OBJECT: Kind =
-    Kind { element: "object", inside: &["name", "hash", "bytes", "content_type", "last_modified"] };
+pub const OBJECT: XmlLayout = XmlLayout {
+    element: "object",
+    children: &["name", "hash", "bytes", "content_type", "last_modified"],
+};
 
-/// An entry of a listing, as it is shown.
-pub enum Row {
+/// An entry of a listing, ready for rendering.
+pub enum ListingRow {
     /// An object or a container: the kind, its name, and its fields.
-    Entry(&'static Kind, String, Map<String, Value>),
-    /// Names folded into one.
-    Folded(String),
+    Entry(&'static XmlLayout, String, Map<String, Value>),
+    /// A common prefix.
+    Prefix(String),
 }
 
 /// A container in its account's listing.
-pub fn container_row(entry: &ContainerEntry) -> Row {
-    let mut shown = Map::new();
-    shown.insert("name".into(), entry.name.as_str().into());
-    shown.insert("count".into(), entry.live_objects.into());
-    shown.insert("bytes".into(), entry.bytes.into());
-    shown.insert("last_modified".into(), time::iso(entry.modified).into());
-    Row::Entry(&CONTAINER, entry.name.to_string(), shown)
+pub fn container_row(entry: &ContainerEntry) -> ListingRow {
+    let mut fields = Map::new();
+    fields.insert("name".into(), entry.name.as_str().into());
+    fields.insert("count".into(), entry.live_objects.into());
+    fields.insert("bytes".into(), entry.bytes.into());
+    fields.insert("last_modified".into(), time::format_iso(entry.modified).into());
+    ListingRow::Entry(&CONTAINER, entry.name.to_string(), fields)
 }
 
 /// Whether an object's properties matter to a listing.
@@ -227,89 +238,93 @@ pub fn needs_properties(entry: &ObjectEntry) -> bool {
 }
 
 /// An object in the listing of its container.
-pub fn object_row(entry: &ObjectEntry, account: &Account, container: &Container) -> Row {
-    let mut shown = object_members(entry, account);
+pub fn object_row(
+    entry: &ObjectEntry,
+    account: &SwiftAccount,
+    container: &Container,
+) -> ListingRow {
+    let mut fields = object_fields(entry, account);
     if let Some(since) = entry.current_since.filter(|since| *since > entry.modified) {
-        shown.insert("last_modified".into(), time::iso(since).into());
+        fields.insert("last_modified".into(), time::format_iso(since).into());
     }
     // Swift lists a current version as a link to it. Only clients that asked for versions expect that.
     if let Some(VersionId::Number(version)) = entry.id
-        && were_set(container)
+        && was_configured(container)
     {
-        let (account, id) = (escape(&account.to_string()), time::swift(version.0));
+        let (account, id) = (escape(&account.to_string()), time::format_swift(version.0));
         let (container, object) = (escape(container.name.as_str()), escape(entry.name.as_str()));
         let path = format!("/v1/{account}/{container}/{object}?version-id={id}");
-        shown.insert("symlink_path".into(), path.into());
-        shown.insert("version_symlink".into(), true.into());
+        fields.insert("symlink_path".into(), path.into());
+        fields.insert("version_symlink".into(), true.into());
     }
-    Row::Entry(&OBJECT, entry.name.to_string(), shown)
+    ListingRow::Entry(&OBJECT, entry.name.to_string(), fields)
 }
 
-fn object_members(entry: &ObjectEntry, account: &Account) -> Map<String, Value> {
-    let mut shown = Map::new();
-    shown.insert("name".into(), entry.name.as_str().into());
-    shown.insert("hash".into(), entry::md5(entry).unwrap_or_default().into());
-    shown.insert("bytes".into(), entry.notes.bytes.unwrap_or(entry.size).into());
-    shown.insert("content_type".into(), entry.media_type().into());
-    shown.insert("last_modified".into(), time::iso(entry.modified).into());
+fn object_fields(entry: &ObjectEntry, account: &SwiftAccount) -> Map<String, Value> {
+    let mut fields = Map::new();
+    fields.insert("name".into(), entry.name.as_str().into());
+    fields.insert("hash".into(), entry::md5(entry).unwrap_or_default().into());
+    fields.insert("bytes".into(), entry.notes.bytes.unwrap_or(entry.size).into());
+    fields.insert("content_type".into(), entry.media_type().into());
+    fields.insert("last_modified".into(), time::format_iso(entry.modified).into());
     if let Some(etag) = entry.notes.etag.as_ref().filter(|_| entry.parts.is_none()) {
-        shown.insert("slo_etag".into(), format!("\"{etag}\"").into());
+        fields.insert("slo_etag".into(), format!("\"{etag}\"").into());
     }
-    if let Some(link) = entry.properties.as_ref().and_then(Link::of) {
-        shown.insert("symlink_path".into(), link.path(account).into());
+    if let Some(link) = entry.properties.as_ref().and_then(SwiftSymlink::of) {
+        fields.insert("symlink_path".into(), link.path(account).into());
         if let Some(etag) = link.etag {
-            shown.insert("symlink_etag".into(), etag.into());
+            fields.insert("symlink_etag".into(), etag.into());
         }
         if let Some(bytes) = link.bytes {
-            shown.insert("symlink_bytes".into(), bytes.into());
+            fields.insert("symlink_bytes".into(), bytes.into());
         }
         if let Some(etag) = link.slo_etag {
-            shown.insert("slo_etag".into(), format!("\"{etag}\"").into());
+            fields.insert("slo_etag".into(), format!("\"{etag}\"").into());
         }
     }
-    shown
+    fields
 }
 
 /// A version of an object in its container's listing of versions.
-pub fn version_row(entry: &ObjectEntry, account: &Account) -> Row {
-    let mut shown = object_members(entry, account);
-    shown.insert("version_id".into(), id(entry.id.unwrap_or(VersionId::Null)).into());
-    shown.insert("is_latest".into(), entry.latest.into());
+pub fn version_row(entry: &ObjectEntry, account: &SwiftAccount) -> ListingRow {
+    let mut fields = object_fields(entry, account);
+    fields.insert("version_id".into(), format_id(entry.id.unwrap_or(VersionId::Null)).into());
+    fields.insert("is_latest".into(), entry.latest.into());
     if entry.marker {
-        shown.insert("content_type".into(), DELETED.into());
-        shown.insert("hash".into(), entry::MD5_OF_NOTHING.into());
+        fields.insert("content_type".into(), DELETE_MARKER_TYPE.into());
+        fields.insert("hash".into(), entry::EMPTY_MD5.into());
     }
-    Row::Entry(&OBJECT, entry.name.to_string(), shown)
+    ListingRow::Entry(&OBJECT, entry.name.to_string(), fields)
 }
 
-/// Writes a listing: `kind` is what it is of, `name` its name.
-pub fn render(form: Form, kind: &str, name: &str, rows: Vec<Row>) -> String {
-    match form {
-        Form::Text => {
+/// Renders a listing. `kind` is `account` or `container`, and `name` is its name.
+pub fn render(format: ListingFormat, kind: &str, name: &str, rows: Vec<ListingRow>) -> String {
+    match format {
+        ListingFormat::Text => {
             let mut text = String::new();
             for row in rows {
-                let (Row::Entry(_, name, _) | Row::Folded(name)) = row;
+                let (ListingRow::Entry(_, name, _) | ListingRow::Prefix(name)) = row;
                 text.push_str(&name);
                 text.push('\n');
             }
             text
         }
-        Form::Json => {
-            let shown = |row| match row {
-                Row::Entry(_, _, shown) => Value::Object(shown),
-                Row::Folded(prefix) => json!({ "subdir": prefix }),
+        ListingFormat::Json => {
+            let fields = |row| match row {
+                ListingRow::Entry(_, _, fields) => Value::Object(fields),
+                ListingRow::Prefix(prefix) => json!({ "subdir": prefix }),
             };
-            Value::Array(rows.into_iter().map(shown).collect()).to_string()
+            Value::Array(rows.into_iter().map(fields).collect()).to_string()
         }
-        Form::Xml => {
+        ListingFormat::Xml => {
             let mut xml = String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
             let _ = write!(xml, "<{kind} name=\"{}\">", escape_xml(name));
             for row in rows {
                 match row {
-                    Row::Entry(Kind { element, inside }, _, shown) => {
+                    ListingRow::Entry(XmlLayout { element, children }, _, fields) => {
                         let _ = write!(xml, "<{element}>");
-                        for name in *inside {
-                            let text = match shown.get(*name) {
+                        for name in *children {
+                            let text = match fields.get(*name) {
                                 Some(Value::String(text)) => escape_xml(text),
                                 Some(Value::Bool(true)) => "True".to_owned(),
                                 Some(Value::Bool(false)) => "False".to_owned(),
@@ -320,7 +335,7 @@ pub fn render(form: Form, kind: &str, name: &str, rows: Vec<Row>) -> String {
                         }
                         let _ = write!(xml, "</{element}>");
                     }
-                    Row::Folded(prefix) => {
+                    ListingRow::Prefix(prefix) => {
                         let prefix = escape_xml(&prefix);
                         let _ = match kind {
                             "account" => write!(xml, "<subdir name=\"{prefix}\"/>"),
@@ -338,7 +353,7 @@ pub fn render(form: Form, kind: &str, name: &str, rows: Vec<Row>) -> String {
     }
 }
 
-/// Text as it stands in XML. Characters that XML cannot have are replaced.
+/// Escapes text for XML. Characters that XML cannot represent are replaced.
 pub fn escape_xml(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {
@@ -363,42 +378,44 @@ mod tests {
     use http::HeaderValue;
     use proptest::prelude::*;
 
-    fn form(query: &str, accept: Option<&'static str>) -> Result<Form, u16> {
+    fn form(query: &str, accept: Option<&'static str>) -> Result<ListingFormat, u16> {
         let mut headers = HeaderMap::new();
         if let Some(accept) = accept {
             headers.insert(header::ACCEPT, HeaderValue::from_static(accept));
         }
-        Form::of(&Query::parse(query).unwrap(), &headers).map_err(|r| r.status.as_u16())
+        ListingFormat::negotiate(&Query::parse(query).unwrap(), &headers)
+            .map_err(|r| r.status.as_u16())
     }
 
     #[test]
-    fn the_form_is_the_one_asked_for_or_accepted() {
-        assert_eq!(form("", None), Ok(Form::Text));
-        assert_eq!(form("format=json", Some("text/xml")), Ok(Form::Json));
-        assert_eq!(form("format=XML", None), Ok(Form::Xml));
-        assert_eq!(form("format=what", None), Ok(Form::Text));
-        assert_eq!(form("", Some("application/json")), Ok(Form::Json));
-        assert_eq!(form("", Some("application/json;q=0.2, text/xml")), Ok(Form::Xml));
-        assert_eq!(form("", Some("*/*")), Ok(Form::Text));
-        assert_eq!(form("", Some(" ")), Ok(Form::Text));
-        assert_eq!(form("", Some("application/*")), Ok(Form::Json));
+    fn format_is_negotiated() {
+        assert_eq!(form("", None), Ok(ListingFormat::Text));
+        assert_eq!(form("format=json", Some("text/xml")), Ok(ListingFormat::Json));
+        assert_eq!(form("format=XML", None), Ok(ListingFormat::Xml));
+        assert_eq!(form("format=what", None), Ok(ListingFormat::Text));
+        assert_eq!(form("", Some("application/json")), Ok(ListingFormat::Json));
+        assert_eq!(form("", Some("application/json;q=0.2, text/xml")), Ok(ListingFormat::Xml));
+        assert_eq!(form("", Some("*/*")), Ok(ListingFormat::Text));
+        assert_eq!(form("", Some(" ")), Ok(ListingFormat::Text));
+        assert_eq!(form("", Some("application/*")), Ok(ListingFormat::Json));
         assert_eq!(form("", Some("image/png")), Err(406));
         assert_eq!(form("", Some("nonsense")), Err(400));
     }
 
     #[test]
-    fn what_is_wanted_is_read_as_in_swift() {
-        let wanted =
-            |query: &str| Wanted::of(&Query::parse(query).unwrap()).map_err(|r| r.status.as_u16());
-        assert_eq!(wanted("").unwrap().limit, 10_000);
-        assert_eq!(wanted("limit=7&marker=a&reverse=on").unwrap().limit, 7);
-        assert_eq!(wanted("limit=10001"), Err(412));
-        assert_eq!(wanted("limit=x").unwrap().limit, 10_000);
-        let path = wanted("path=a/b/").unwrap();
+    fn parameters_are_parsed_as_in_swift() {
+        let params = |query: &str| {
+            SwiftListParams::parse(&Query::parse(query).unwrap()).map_err(|r| r.status.as_u16())
+        };
+        assert_eq!(params("").unwrap().limit, 10_000);
+        assert_eq!(params("limit=7&marker=a&reverse=on").unwrap().limit, 7);
+        assert_eq!(params("limit=10001"), Err(412));
+        assert_eq!(params("limit=x").unwrap().limit, 10_000);
+        let path = params("path=a/b/").unwrap();
         assert_eq!((path.prefix.as_str(), path.delimiter.as_str(), path.path), ("a/b/", "/", true));
-        assert_eq!(wanted("path=").unwrap().prefix, "");
-        assert_eq!(wanted("path=/").unwrap().prefix, "/");
-        let between = |query: &str| wanted(query).unwrap().is_between("a/b/");
+        assert_eq!(params("path=").unwrap().prefix, "");
+        assert_eq!(params("path=/").unwrap().prefix, "/");
+        let between = |query: &str| params(query).unwrap().is_between("a/b/");
         for query in ["", "marker=a/b&end_marker=a/b/c", "reverse=on&marker=a/b/c&end_marker=a/b"] {
             assert!(between(query), "{query}");
         }
@@ -410,17 +427,20 @@ mod tests {
 
     #[test]
     fn xml_has_its_elements_in_their_order() {
-        let shown = |names: &[&str]| names.iter().map(|&n| (n.to_owned(), n.into())).collect();
+        let fields = |names: &[&str]| names.iter().map(|&n| (n.to_owned(), n.into())).collect();
         let object = ["bytes", "content_type", "hash", "last_modified", "name", "slo_etag"];
-        let rows = vec![Row::Entry(&OBJECT, "o".into(), shown(&object))];
-        let xml = render(Form::Xml, "container", "c", rows);
+        let rows = vec![ListingRow::Entry(&OBJECT, "o".into(), fields(&object))];
+        let xml = render(ListingFormat::Xml, "container", "c", rows);
         let expected = "<container name=\"c\"><object><name>name</name><hash>hash</hash>\
              <bytes>bytes</bytes><content_type>content_type</content_type>\
              <last_modified>last_modified</last_modified></object></container>";
         assert_eq!(xml.lines().last(), Some(expected));
-        let container = shown(&["bytes", "count", "last_modified", "name"]);
-        let rows = vec![Row::Entry(&CONTAINER, "c".into(), container), Row::Folded("d".into())];
-        let xml = render(Form::Xml, "account", "a", rows);
+        let container = fields(&["bytes", "count", "last_modified", "name"]);
+        let rows = vec![
+            ListingRow::Entry(&CONTAINER, "c".into(), container),
+            ListingRow::Prefix("d".into()),
+        ];
+        let xml = render(ListingFormat::Xml, "account", "a", rows);
         let expected = "<account name=\"a\"><container><name>name</name><count>count</count>\
              <bytes>bytes</bytes><last_modified>last_modified</last_modified></container>\
              <subdir name=\"d\"/></account>";
@@ -429,8 +449,8 @@ mod tests {
 
     #[test]
     fn names_are_escaped() {
-        let rows = || vec![Row::Folded("a<&\"'>\u{1}\n\u{7f}\u{85}".into())];
-        let xml = render(Form::Xml, "container", "c&d", rows());
+        let rows = || vec![ListingRow::Prefix("a<&\"'>\u{1}\n\u{7f}\u{85}".into())];
+        let xml = render(ListingFormat::Xml, "container", "c&d", rows());
         assert!(
             xml.contains(
                 "<container name=\"c&amp;d\"><subdir name=\"a&lt;&amp;&quot;'&gt;\u{fffd}&#10;\u{7f}\u{85}\">"
@@ -438,36 +458,36 @@ mod tests {
             "{xml}"
         );
         assert_eq!(
-            render(Form::Json, "container", "c", rows()),
+            render(ListingFormat::Json, "container", "c", rows()),
             "[{\"subdir\":\"a<&\\\"'>\\u0001\\n\u{7f}\u{85}\"}]"
         );
-        assert_eq!(render(Form::Text, "container", "c", vec![]), "");
+        assert_eq!(render(ListingFormat::Text, "container", "c", vec![]), "");
     }
 
     proptest! {
         #[test]
-        fn no_listing_asks_for_too_much(
+        fn limit_never_exceeds_the_maximum(
             text in "(limit|path|prefix|delimiter|marker|format|reverse)=[0-9a-z/%+]{0,12}(&limit=[0-9]{0,25})?",
             accept in "[a-z*/;q=0-9., -]{0,40}|\\PC{0,20}",
         ) {
             if let Ok(query) = Query::parse(&text) {
-                if let Ok(wanted) = Wanted::of(&query) {
-                    prop_assert!(wanted.limit <= limits::LISTING);
+                if let Ok(params) = SwiftListParams::parse(&query) {
+                    prop_assert!(params.limit <= limits::LISTING);
                 }
                 let mut headers = HeaderMap::new();
                 if let Ok(accept) = HeaderValue::from_str(&accept) {
                     headers.insert(header::ACCEPT, accept);
                 }
-                let _ = (Form::of(&query, &headers), Form::of_versions(&query, &headers));
+                let _ = (ListingFormat::negotiate(&query, &headers), ListingFormat::negotiate_for_versions(&query, &headers));
             }
         }
 
         #[test]
         fn no_name_breaks_a_listing(name in any::<String>()) {
-            let xml = render(Form::Xml, "container", &name, vec![Row::Folded(name.clone())]);
+            let xml = render(ListingFormat::Xml, "container", &name, vec![ListingRow::Prefix(name.clone())]);
             prop_assert_eq!(xml.matches(['<', '>']).count(), 2 * 7, "{}", xml);
             prop_assert!(!xml[40..].contains(|c| c < ' ' && c != '\n'));
-            let json = render(Form::Json, "container", &name, vec![Row::Folded(name.clone())]);
+            let json = render(ListingFormat::Json, "container", &name, vec![ListingRow::Prefix(name.clone())]);
             let read: Value = serde_json::from_str(&json).unwrap();
             prop_assert_eq!(read[0]["subdir"].as_str(), Some(name.as_str()));
         }

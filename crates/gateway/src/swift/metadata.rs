@@ -1,19 +1,22 @@
 //! Metadata of accounts, containers and objects: from headers into properties and back.
 //!
-//! `X-Object-Meta-Color: red` is the property `color`. The gateway's own properties have names that
-//! begin with [`properties::OWN`], which no header can name.
+//! `X-Object-Meta-Color: red` is the property `color`. The names of the gateway's internal properties begin with
+//! [`properties::INTERNAL_PREFIX`], which no header name can contain.
 
 use crate::{
     http::headers,
-    objects::{flat, large::dlo, properties},
-    swift::{limits, refusal::Refusal},
+    objects::{
+        attributes::{media_params, properties},
+        large::dlo,
+    },
+    swift::{error::SwiftError, limits},
 };
 use client::{Description, DescriptionChanges, Header, Properties};
 use http::HeaderMap;
 use std::collections::BTreeMap;
 
-/// Headers of objects that are kept as they come and shown again, and that a POST replaces.
-const KEPT: [Header; 6] = [
+/// The object headers that are stored and returned verbatim, and that a POST replaces.
+const STORED_HEADERS: [Header; 6] = [
     Header::Disposition,
     Header::Encoding,
     Header::CacheControl,
@@ -22,9 +25,9 @@ const KEPT: [Header; 6] = [
     Header::Robots,
 ];
 
-/// The kind of thing that metadata belongs to.
+/// The kind of resource that metadata belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Subject {
+pub enum ResourceKind {
     /// An account.
     Account,
     /// A container.
@@ -33,7 +36,7 @@ pub enum Subject {
     Object,
 }
 
-impl Subject {
+impl ResourceKind {
     /// The prefix of its metadata headers.
     pub fn prefix(self) -> &'static str {
         match self {
@@ -43,7 +46,7 @@ impl Subject {
         }
     }
 
-    fn removal(self) -> &'static str {
+    fn removal_prefix(self) -> &'static str {
         match self {
             Self::Account => "x-remove-account-meta-",
             Self::Container => "x-remove-container-meta-",
@@ -52,69 +55,78 @@ impl Subject {
     }
 }
 
-/// The media type that a request says, if it says one. Clients cannot set notes by it.
+/// The request's media type, if any, without the parameters reserved for internal attributes.
 ///
 /// # Errors
 /// 400 if it is too long.
-pub fn content_type(headers: &HeaderMap) -> Result<Option<&str>, Refusal> {
-    let said = headers::text(headers, "content-type")?.filter(|text| !text.is_empty());
-    match said.map_or(0, str::len) {
-        0..=limits::CONTENT_TYPE_BYTES => Ok(said.map(flat::bare)),
-        _ => {
-            Err(Refusal::bad(format!("Content-Type is longer than {}", limits::CONTENT_TYPE_BYTES)))
-        }
+pub fn content_type(headers: &HeaderMap) -> Result<Option<&str>, SwiftError> {
+    let media_type = headers::text(headers, "content-type")?.filter(|text| !text.is_empty());
+    match media_type.map_or(0, str::len) {
+        0..=limits::CONTENT_TYPE_BYTES => Ok(media_type.map(media_params::strip)),
+        _ => Err(SwiftError::bad_request(format!(
+            "Content-Type is longer than {}",
+            limits::CONTENT_TYPE_BYTES
+        ))),
     }
 }
 
 /// Changes of user metadata: the new value of a name, or `None` to remove it.
-pub type Changes = BTreeMap<String, Option<String>>;
+pub type SwiftMetadataChanges = BTreeMap<String, Option<String>>;
 
-/// The changes of user metadata that a request asks for.
+/// Parses the user metadata changes of a request.
 ///
 /// # Errors
-/// 400 for what is out of bounds, in Swift's words.
-pub fn changes(headers: &HeaderMap, subject: Subject) -> Result<Changes, Refusal> {
-    let mut changes = Changes::new();
+/// 400 with Swift's message if a limit is exceeded.
+pub fn changes(
+    headers: &HeaderMap,
+    kind: ResourceKind,
+) -> Result<SwiftMetadataChanges, SwiftError> {
+    let mut changes = SwiftMetadataChanges::new();
     for name in headers.keys() {
-        if let Some(removed) = name.as_str().strip_prefix(subject.removal()) {
+        if let Some(removed) = name.as_str().strip_prefix(kind.removal_prefix()) {
             changes.entry(removed.to_owned()).or_insert(None);
         }
     }
     for (name, bytes) in headers {
         if bytes.len() > limits::HEADER_BYTES {
-            return Err(Refusal::bad(format!("Header value too long: {}", shown(name.as_str()))));
+            return Err(SwiftError::bad_request(format!(
+                "Header value too long: {}",
+                title_case(name.as_str())
+            )));
         }
-        let Some(key) = name.as_str().strip_prefix(subject.prefix()) else { continue };
-        let value = match subject {
-            Subject::Object => headers::from_bytes(bytes.as_bytes()),
-            Subject::Account | Subject::Container => headers::utf8(bytes)?.to_owned(),
+        let Some(key) = name.as_str().strip_prefix(kind.prefix()) else { continue };
+        let value = match kind {
+            ResourceKind::Object => headers::from_bytes(bytes.as_bytes()),
+            ResourceKind::Account | ResourceKind::Container => headers::utf8(bytes)?.to_owned(),
         };
         if key.is_empty() {
-            return Err(Refusal::bad("Metadata name cannot be empty"));
+            return Err(SwiftError::bad_request("Metadata name cannot be empty"));
         }
         if bytes.len() > limits::META_VALUE_BYTES {
-            let (name, most) = (shown(name.as_str()), limits::META_VALUE_BYTES);
-            return Err(Refusal::bad(format!("Metadata value longer than {most}: {name}")));
+            let (name, max) = (title_case(name.as_str()), limits::META_VALUE_BYTES);
+            return Err(SwiftError::bad_request(format!(
+                "Metadata value longer than {max}: {name}"
+            )));
         }
         if key.len() > limits::META_NAME_BYTES {
-            let name = shown(name.as_str());
-            return Err(Refusal::bad(format!("Metadata name too long: {name}")));
+            let name = title_case(name.as_str());
+            return Err(SwiftError::bad_request(format!("Metadata name too long: {name}")));
         }
-        // One that comes again is a list.
+        // Repeated headers are joined with commas.
         let value = match changes.remove(key).flatten() {
             Some(before) => format!("{before},{value}"),
             None => value,
         };
-        // An empty value removes.
-        let set = (!value.is_empty() || subject == Subject::Object).then_some(value);
+        // An empty value removes the item, except on objects.
+        let set = (!value.is_empty() || kind == ResourceKind::Object).then_some(value);
         changes.insert(key.to_owned(), set);
     }
-    check(changes.iter().filter_map(|(k, v)| Some((k.as_str(), v.as_deref()?))))?;
+    check_limits(changes.iter().filter_map(|(k, v)| Some((k.as_str(), v.as_deref()?))))?;
     Ok(changes)
 }
 
-/// A name of a header as people write it.
-fn shown(name: &str) -> String {
+/// A header name in title case.
+fn title_case(name: &str) -> String {
     let capital = |part: &str| {
         let mut chars = part.chars();
         let first = chars.next().map(|c| c.to_ascii_uppercase());
@@ -123,78 +135,86 @@ fn shown(name: &str) -> String {
     name.split('-').map(capital).collect::<Vec<_>>().join("-")
 }
 
-/// Whether the user metadata of a thing is within its bounds.
+/// Checks the count and total size of user metadata.
 ///
 /// # Errors
-/// 400, in Swift's words.
-pub fn check<'a>(items: impl Iterator<Item = (&'a str, &'a str)>) -> Result<(), Refusal> {
+/// 400 with Swift's message.
+pub fn check_limits<'a>(items: impl Iterator<Item = (&'a str, &'a str)>) -> Result<(), SwiftError> {
     let (mut count, mut bytes) = (0, 0);
     for (name, value) in items {
         count += 1;
         bytes += name.len() + headers::value(value).map_or(0, |value| value.len());
     }
     if count > limits::META_COUNT {
-        let most = limits::META_COUNT;
-        return Err(Refusal::bad(format!("Too many metadata items; max {most}")));
+        let max = limits::META_COUNT;
+        return Err(SwiftError::bad_request(format!("Too many metadata items; max {max}")));
     }
     if bytes > limits::META_OVERALL_BYTES {
-        let most = limits::META_OVERALL_BYTES;
-        return Err(Refusal::bad(format!("Total metadata too large; max {most}")));
+        let max = limits::META_OVERALL_BYTES;
+        return Err(SwiftError::bad_request(format!("Total metadata too large; max {max}")));
     }
     Ok(())
 }
 
-/// The user metadata of a thing, without what the gateway keeps for itself.
-pub fn of_user(properties: &Properties) -> impl Iterator<Item = (&str, &str)> {
-    let own = |key: &str| key.starts_with(properties::OWN);
-    properties.iter().filter(move |(key, _)| !own(key)).map(|(k, v)| (k.as_str(), v.as_str()))
+/// The user metadata, without the gateway's internal properties.
+pub fn user_metadata(properties: &Properties) -> impl Iterator<Item = (&str, &str)> {
+    let is_internal = |key: &str| key.starts_with(properties::INTERNAL_PREFIX);
+    properties
+        .iter()
+        .filter(move |(key, _)| !is_internal(key))
+        .map(|(k, v)| (k.as_str(), v.as_str()))
 }
 
-/// Shows user metadata in headers. Properties that cannot be headers are left out; other programs
-/// may set them.
-pub fn show(headers: &mut HeaderMap, properties: &Properties, subject: Subject) {
-    for (key, text) in of_user(properties) {
-        let name = format!("{}{}", subject.prefix(), key.to_ascii_lowercase());
+/// Writes user metadata as headers. Other programs may set properties that are not valid headers; these are omitted.
+pub fn write_headers(headers: &mut HeaderMap, properties: &Properties, kind: ResourceKind) {
+    for (key, text) in user_metadata(properties) {
+        let name = format!("{}{}", kind.prefix(), key.to_ascii_lowercase());
         headers::set(headers, &name, text);
     }
 }
 
-/// Adds the metadata of a request to the description of an object, and its media type if it has one.
+/// Adds a request's metadata and media type to an object's metadata.
 ///
 /// # Errors
 /// As [`changes`] and [`content_type`].
-pub fn describe(headers: &HeaderMap, mut description: Description) -> Result<Description, Refusal> {
-    let text = |name| -> Result<_, Refusal> {
+pub fn apply_headers(
+    headers: &HeaderMap,
+    mut description: Description,
+) -> Result<Description, SwiftError> {
+    let text = |name| -> Result<_, SwiftError> {
         Ok(headers::text(headers, name)?.filter(|value| !value.is_empty()).map(str::to_owned))
     };
-    if let Some(said) = content_type(headers)? {
-        said.clone_into(&mut description.media_type);
+    if let Some(media_type) = content_type(headers)? {
+        media_type.clone_into(&mut description.media_type);
     }
-    let set = changes(headers, Subject::Object)?;
+    let set = changes(headers, ResourceKind::Object)?;
     description.properties.extend(set.into_iter().filter_map(|(key, value)| Some((key, value?))));
     if let Some(segments) = text(dlo::HEADER)? {
-        description.properties.insert(properties::own_key(dlo::HEADER), segments);
+        description.properties.insert(properties::internal_key(dlo::HEADER), segments);
     }
-    for header in KEPT {
+    for header in STORED_HEADERS {
         description.headers.extend(text(header.name())?.map(|value| (header, value)));
     }
     Ok(description)
 }
 
-/// Removes the metadata that clients set from the description of an object.
+/// Removes the items that clients set from an object's metadata.
 pub fn clear(description: &mut Description) {
-    description.properties.retain(|key, _| key.starts_with(properties::OWN));
-    dlo::Manifest::remove_from(&mut description.properties);
-    description.headers.retain(|header, _| !KEPT.contains(header));
+    description.properties.retain(|key, _| key.starts_with(properties::INTERNAL_PREFIX));
+    dlo::DloManifest::remove_from(&mut description.properties);
+    description.headers.retain(|header, _| !STORED_HEADERS.contains(header));
 }
 
-/// The changes of a POST: it replaces the metadata that clients set.
+/// The changes of a POST, which replaces the metadata that clients set.
 ///
 /// # Errors
-/// As [`describe`].
-pub fn posted(headers: &HeaderMap, mut before: Description) -> Result<DescriptionChanges, Refusal> {
+/// As [`apply_headers`].
+pub fn changes_of_post(
+    headers: &HeaderMap,
+    mut before: Description,
+) -> Result<DescriptionChanges, SwiftError> {
     clear(&mut before);
-    let after = describe(headers, before)?;
+    let after = apply_headers(headers, before)?;
     Ok(DescriptionChanges {
         media_type: content_type(headers)?.map(str::to_owned),
         headers: Some(after.headers),
@@ -203,13 +223,15 @@ pub fn posted(headers: &HeaderMap, mut before: Description) -> Result<Descriptio
     })
 }
 
-/// Shows the metadata of an object in headers.
-pub fn show_object(headers: &mut HeaderMap, description: &Description) {
-    show(headers, &description.properties, Subject::Object);
-    for (header, text) in description.headers.iter().filter(|(header, _)| KEPT.contains(header)) {
+/// Writes an object's metadata as headers.
+pub fn write_object_headers(headers: &mut HeaderMap, description: &Description) {
+    write_headers(headers, &description.properties, ResourceKind::Object);
+    for (header, text) in
+        description.headers.iter().filter(|(header, _)| STORED_HEADERS.contains(header))
+    {
         headers::set(headers, header.name(), text);
     }
-    if let Some(segments) = properties::own(&description.properties, dlo::HEADER) {
+    if let Some(segments) = properties::internal(&description.properties, dlo::HEADER) {
         headers::set(headers, dlo::HEADER, segments);
     }
 }
@@ -222,66 +244,66 @@ mod tests {
 
     #[test]
     fn metadata_is_set_and_removed_as_in_swift() {
-        let asked = headers::of(&[
+        let request = headers::from_pairs(&[
             ("X-Container-Meta-Color", "red"),
             ("X-Container-Meta-Empty", ""),
             ("X-Remove-Container-Meta-Old", "x"),
             ("X-Object-Meta-Other", "x"),
         ]);
-        let changes = changes(&asked, Subject::Container).unwrap();
+        let changes = changes(&request, ResourceKind::Container).unwrap();
         let expected = [("color", Some("red")), ("empty", None), ("old", None)]
             .map(|(k, v)| (k.into(), v.map(Into::into)));
-        assert_eq!(changes, Changes::from(expected));
+        assert_eq!(changes, SwiftMetadataChanges::from(expected));
     }
 
     #[test]
-    fn bounds_are_those_of_swift() {
-        let refused = |name: &str, text: &str| {
-            changes(&headers::of(&[(name, text)]), Subject::Object)
+    fn limits_match_swift() {
+        let error_text = |name: &str, text: &str| {
+            changes(&headers::from_pairs(&[(name, text)]), ResourceKind::Object)
                 .err()
                 .map(|r| r.text().into_owned())
         };
-        assert_eq!(refused("X-Object-Meta-A", &"v".repeat(256)), None);
-        let long = refused("X-Object-Meta-A", &"v".repeat(257));
+        assert_eq!(error_text("X-Object-Meta-A", &"v".repeat(256)), None);
+        let long = error_text("X-Object-Meta-A", &"v".repeat(257));
         assert_eq!(long.as_deref(), Some("Metadata value longer than 256: X-Object-Meta-A"));
-        assert!(refused(&format!("X-Object-Meta-{}", "k".repeat(129)), "v").is_some());
+        assert!(error_text(&format!("X-Object-Meta-{}", "k".repeat(129)), "v").is_some());
         assert_eq!(
-            refused("X-Object-Meta-", "v").as_deref(),
+            error_text("X-Object-Meta-", "v").as_deref(),
             Some("Metadata name cannot be empty")
         );
         let many: Vec<String> = (0..91).map(|n| format!("X-Object-Meta-{n}")).collect();
         let many: Vec<_> = many.iter().map(|name| (name.as_str(), "v")).collect();
-        assert!(changes(&headers::of(&many[..90]), Subject::Object).is_ok());
-        assert!(changes(&headers::of(&many), Subject::Object).is_err());
+        assert!(changes(&headers::from_pairs(&many[..90]), ResourceKind::Object).is_ok());
+        assert!(changes(&headers::from_pairs(&many), ResourceKind::Object).is_err());
     }
 
     #[test]
-    fn a_post_replaces_what_is_the_users_and_keeps_what_is_not() {
-        let put = headers::of(&[
+    fn post_replaces_user_metadata_and_keeps_internal_properties() {
+        let put = headers::from_pairs(&[
             ("x-object-meta-a", "1"),
             ("content-encoding", "gzip"),
             ("content-type", "a/b;swift_bytes=7"),
         ]);
-        let mut before = describe(&put, Description::default()).unwrap();
+        let mut before = apply_headers(&put, Description::default()).unwrap();
         assert_eq!(before.headers[&Header::Encoding], "gzip");
-        before.properties.insert(properties::own_key("slo"), "x".into());
+        before.properties.insert(properties::internal_key("slo"), "x".into());
         before.headers.insert(Header::Redirect, "/there".into());
-        let post = headers::of(&[("x-object-meta-b", "2")]);
-        let after = posted(&post, before.clone()).unwrap().apply_to(before.clone());
+        let post = headers::from_pairs(&[("x-object-meta-b", "2")]);
+        let after = changes_of_post(&post, before.clone()).unwrap().apply_to(before.clone());
         assert_eq!(after.flat_media_type(), "a/b");
         assert!(after.headers.keys().eq([&Header::Redirect]));
         let keys: Vec<_> = after.properties.keys().map(String::as_str).collect();
         assert_eq!(keys, ["b", "swift:slo"]);
-        let mut shown = HeaderMap::new();
-        show_object(&mut shown, &before);
-        assert_eq!(shown["x-object-meta-a"], "1");
-        assert_eq!(shown["content-encoding"], "gzip");
-        assert_eq!(shown.len(), 2);
+        let mut response = HeaderMap::new();
+        write_object_headers(&mut response, &before);
+        assert_eq!(response["x-object-meta-a"], "1");
+        assert_eq!(response["content-encoding"], "gzip");
+        assert_eq!(response.len(), 2);
     }
 
     proptest! {
         #[test]
-        fn no_metadata_does_harm_and_what_is_taken_is_shown(
+        fn accepted_metadata_round_trips(
             items in prop::collection::vec(
                 ("(x-remove-)?(x-)?(object|container|account)-meta-[a-z]{0,3}", prop::collection::vec(any::<u8>(), 0..9)),
                 0..9,
@@ -294,13 +316,13 @@ mod tests {
                     headers.insert(name, value);
                 }
             }
-            for subject in [Subject::Account, Subject::Container, Subject::Object] {
-                let Ok(changes) = changes(&headers, subject) else { continue };
+            for kind in [ResourceKind::Account, ResourceKind::Container, ResourceKind::Object] {
+                let Ok(changes) = changes(&headers, kind) else { continue };
                 let set: Properties = changes.into_iter().filter_map(|(k, v)| Some((k, v?))).collect();
-                let mut shown = HeaderMap::new();
-                show(&mut shown, &set, subject);
-                prop_assert_eq!(shown.len(), set.len());
-                for (name, value) in &shown {
+                let mut response = HeaderMap::new();
+                write_headers(&mut response, &set, kind);
+                prop_assert_eq!(response.len(), set.len());
+                for (name, value) in &response {
                     prop_assert_eq!(headers.get(name), Some(value));
                 }
             }

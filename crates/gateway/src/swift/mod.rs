@@ -1,8 +1,17 @@
-#![doc = include_str!("../../SWIFT.md")]
+//! The handlers of the Swift API. The manual describes it in `deploy/docs/use/swift.md`, and lists its features and
+//! differences in `deploy/docs/reference/swift-compatibility.md`.
+//!
+//! - `route` parses a request into a `call`, using `path` and `access`; `dispatch` selects its handler.
+//! - `authorize` and `rate_limit` admit the request.
+//! - `account`, `container`, `object`, `copy`, `large`, `bulk` and `info` are the handlers.
+//! - `metadata`, `object_headers`, `expiry`, `quota`, `versions`, `versions_location`, `listing`, `limits` and `upload`
+//!   are steps that handlers share.
+//! - `response`, `error` and `error_mapping` build responses.
+//! - `login` issues tokens, and `web` serves browsers.
 
 pub(crate) mod access;
 pub(crate) mod account;
-pub(crate) mod answer;
+pub mod authorize;
 pub(crate) mod bulk;
 pub(crate) mod call;
 pub(crate) mod container;
@@ -14,17 +23,18 @@ pub(crate) mod large;
 pub(crate) mod limits;
 pub(crate) mod listing;
 pub(crate) mod login;
+pub mod rate_limit;
+pub(crate) mod response;
 
+pub(crate) mod error;
+pub(crate) mod error_mapping;
 pub(crate) mod metadata;
 pub(crate) mod object;
 pub(crate) mod object_headers;
 pub(crate) mod path;
 pub(crate) mod quota;
-pub(crate) mod refusal;
 pub(crate) mod route;
-pub(crate) mod rows;
-pub(crate) mod statuses;
-pub(crate) mod store;
+pub(crate) mod upload;
 pub(crate) mod versions;
 pub(crate) mod versions_location;
 pub(crate) mod web;

@@ -1,62 +1,66 @@
-//! Headers about objects, in requests and answers.
+//! Object headers in requests and responses.
 
 use crate::{
-    http::media_type,
-    http::{headers, query::is_true, time},
+    http::{headers, media_type, query::is_true, time},
     objects::{
-        authority::Authority,
-        entry,
-        large::{link::Link, slo::Large},
-        reader::{Found, Kind},
+        attributes::entry,
+        cluster_access::ClusterAccess,
+        large::{slo::SloSummary, symlink::SwiftSymlink},
+        reader::{DataKind, ResolvedObject},
     },
-    swift::{call::Call, limits, metadata, path::Target, refusal::Refusal},
+    swift::{call::SwiftCall, error::SwiftError, limits, metadata, path::SwiftTarget},
 };
 use client::{Condition, Description, Object, ObjectName};
 use http::{HeaderMap, StatusCode, header};
 
-/// The header that tells readers of a manifest of segments that it is one.
+/// The header that marks a static large object.
 pub const IS_MANIFEST: &str = "x-static-large-object";
 
-/// The headers of an object, without its length and entity tag.
+/// An object's headers, without its length and ETag.
 pub fn of_object(object: &Object) -> HeaderMap {
     let entry = &object.entry;
     let mut headers = headers::for_object();
     headers::set(&mut headers, "content-type", &object.description.media_type);
-    headers::set(&mut headers, "x-timestamp", &time::swift(entry.modified));
-    if let Some(at) = entry::ends_at(entry) {
+    headers::set(&mut headers, "x-timestamp", &time::format_swift(entry.modified));
+    if let Some(at) = entry::expires_at(entry) {
         headers::set(&mut headers, "x-delete-at", &at.to_string());
     }
-    metadata::show_object(&mut headers, &object.description);
-    if Large::of(object).is_some() {
+    metadata::write_object_headers(&mut headers, &object.description);
+    if SloSummary::of(object).is_some() {
         headers::set(&mut headers, IS_MANIFEST, "True");
     }
-    if let Some(link) = Link::of(&object.properties) {
-        link.show(&mut headers);
+    if let Some(link) = SwiftSymlink::of(&object.properties) {
+        link.write_headers(&mut headers);
     }
     headers
 }
 
-/// The headers of an object that was found. Those of large objects include the entity tag, which is
-/// in quotes.
-pub fn shown(found: &Found) -> HeaderMap {
-    let mut headers = of_object(&found.object);
-    if let Some(etag) = found.content.etag.as_ref().filter(|_| !found.is_plain()) {
+/// The headers of an object that was found. For large objects they include the quoted ETag.
+pub fn of_resolved(resolved: &ResolvedObject) -> HeaderMap {
+    let mut headers = of_object(&resolved.object);
+    if let Some(etag) = resolved.data.etag.as_ref().filter(|_| !resolved.is_plain()) {
         headers::set(&mut headers, "etag", &format!("\"{etag}\""));
     }
-    if found.kind == Kind::Static {
-        let own = found.object.entry.md5.map(hex::encode).unwrap_or_default();
-        headers::set(&mut headers, "x-manifest-etag", &own);
+    if resolved.kind == DataKind::StaticLarge {
+        let manifest_etag = resolved.object.entry.md5.map(hex::encode).unwrap_or_default();
+        headers::set(&mut headers, "x-manifest-etag", &manifest_etag);
     }
-    if found.linked {
-        headers::set(&mut headers, "content-location", &Target::of(&found.names).url_path());
+    if resolved.via_symlink {
+        headers::set(
+            &mut headers,
+            "content-location",
+            &SwiftTarget::of(&resolved.full_name).url_path(),
+        );
     }
     headers
 }
 
-/// The description of an object that is stored. Its media type is the one that the client names, or a
-/// guess by the object's name.
-pub fn description(headers: &HeaderMap, object: &ObjectName) -> Result<Description, Refusal> {
-    let mut description = metadata::describe(headers, Description::default())?;
+/// The metadata of a new object. Its media type is the client's, or else guessed from the object's name.
+pub fn metadata_of_upload(
+    headers: &HeaderMap,
+    object: &ObjectName,
+) -> Result<Description, SwiftError> {
+    let mut description = metadata::apply_headers(headers, Description::default())?;
     let detect = headers::text(headers, "x-detect-content-type")?.is_some_and(is_true);
     if detect || description.media_type.is_empty() {
         media_type::guess(object.as_str()).clone_into(&mut description.media_type);
@@ -64,19 +68,19 @@ pub fn description(headers: &HeaderMap, object: &ObjectName) -> Result<Descripti
     Ok(description)
 }
 
-/// The bytes a client says it sends; none where it sends until it ends.
+/// The declared body length; `None` for a chunked body.
 ///
 /// # Errors
-/// 411 where it says nothing at all, 413 for more than one request may bring.
-pub fn announced(call: &Call) -> Result<Option<u64>, Refusal> {
+/// 411 if there is neither, 413 if the length exceeds the limit.
+pub fn declared_length(call: &SwiftCall) -> Result<Option<u64>, SwiftError> {
     match call.headers.get(header::CONTENT_LENGTH) {
         Some(length) => {
             let length = length.to_str().ok().and_then(|text| text.parse::<u64>().ok());
-            let length =
-                length.ok_or_else(|| Refusal::bad("Invalid Content-Length header value"))?;
+            let length = length
+                .ok_or_else(|| SwiftError::bad_request("Invalid Content-Length header value"))?;
             if length > limits::FILE_BYTES {
                 let text = "Your request is too large.";
-                return Err(Refusal::says(StatusCode::PAYLOAD_TOO_LARGE, text));
+                return Err(SwiftError::with_message(StatusCode::PAYLOAD_TOO_LARGE, text));
             }
             Ok(Some(length))
         }
@@ -84,35 +88,38 @@ pub fn announced(call: &Call) -> Result<Option<u64>, Refusal> {
             .header("transfer-encoding")
             .is_some_and(|t| !t.eq_ignore_ascii_case("chunked")) =>
         {
-            Err(Refusal::new(StatusCode::NOT_IMPLEMENTED))
+            Err(SwiftError::new(StatusCode::NOT_IMPLEMENTED))
         }
         None if call.headers.contains_key(header::TRANSFER_ENCODING) => Ok(None),
-        None => Err(Refusal::says(StatusCode::LENGTH_REQUIRED, "Missing Content-Length header.")),
+        None => Err(SwiftError::with_message(
+            StatusCode::LENGTH_REQUIRED,
+            "Missing Content-Length header.",
+        )),
     }
 }
 
-/// The condition under which an object is stored.
+/// The precondition of an upload, from `If-None-Match`.
 pub async fn precondition(
-    call: &Call,
-    authority: &Authority,
-) -> Result<Option<Condition>, Refusal> {
+    call: &SwiftCall,
+    access: &ClusterAccess,
+) -> Result<Option<Condition>, SwiftError> {
     match call.headers.get(header::IF_NONE_MATCH).map(|value| value.as_bytes().trim_ascii()) {
         None | Some(b"") => Ok(None),
         Some(b"*") => {
-            // So that nobody sends a large body for nothing; the commit checks it again.
-            match authority.reader.there(call.place()?).await? {
-                Some(_) => Err(Refusal::new(StatusCode::PRECONDITION_FAILED)),
+            // Fail before the client sends a large body. The commit checks again.
+            match access.reader.head_if_exists(call.address()?).await? {
+                Some(_) => Err(SwiftError::new(StatusCode::PRECONDITION_FAILED)),
                 None => Ok(Some(Condition::Absent)),
             }
         }
-        Some(_) => Err(Refusal::bad("If-None-Match only supports *")),
+        Some(_) => Err(SwiftError::bad_request("If-None-Match only supports *")),
     }
 }
 
-/// The MD5 a client says the content has.
-pub fn expected_etag(call: &Call) -> Result<Option<String>, Refusal> {
+/// The MD5 that the client declares.
+pub fn expected_etag(call: &SwiftCall) -> Result<Option<String>, SwiftError> {
     let Some(etag) = call.headers.get(header::ETAG) else { return Ok(None) };
-    // An entity tag that is no text matches nothing.
+    // An ETag that is not UTF-8 matches nothing.
     let etag = String::from_utf8_lossy(etag.as_bytes());
     let etag = etag.trim().trim_matches('"').to_ascii_lowercase();
     if etag.is_empty() {
@@ -120,6 +127,6 @@ pub fn expected_etag(call: &Call) -> Result<Option<String>, Refusal> {
     }
     match etag.len() == 32 && etag.bytes().all(|b| b.is_ascii_hexdigit()) {
         true => Ok(Some(etag)),
-        false => Err(Refusal::new(StatusCode::UNPROCESSABLE_ENTITY)),
+        false => Err(SwiftError::new(StatusCode::UNPROCESSABLE_ENTITY)),
     }
 }

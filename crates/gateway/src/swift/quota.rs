@@ -1,42 +1,70 @@
-//! Quotas of accounts and containers, as headers set and show them.
+//! The quota headers of accounts and containers.
 
 use crate::{
     http::headers,
-    objects::quota::{ACCOUNT_COUNT, BYTES, COUNT},
-    swift::{call::Call, metadata::Changes, refusal::Refusal},
+    objects::write::quota::{
+        ACCOUNT_OBJECT_LIMIT_PROPERTY, BYTE_LIMIT_PROPERTY, CONTAINER_OBJECT_LIMIT_PROPERTY,
+    },
+    swift::{call::SwiftCall, error::SwiftError, metadata::SwiftMetadataChanges},
 };
 use client::Properties;
 use http::{HeaderMap, HeaderName, StatusCode};
 
-/// The quotas of an account: the header, and the property that keeps it. That of bytes is the one
-/// that `X-Account-Meta-Quota-Bytes`, the older name, sets and shows.
-const OF_ACCOUNTS: [(&str, &str); 2] =
-    [("x-account-quota-bytes", BYTES), ("x-account-quota-count", ACCOUNT_COUNT)];
+/// Each account quota's header and property. The older `X-Account-Meta-Quota-Bytes` uses the same property as the byte
+/// quota.
+const ACCOUNT_QUOTAS: [(&str, &str); 2] = [
+    ("x-account-quota-bytes", BYTE_LIMIT_PROPERTY),
+    ("x-account-quota-count", ACCOUNT_OBJECT_LIMIT_PROPERTY),
+];
 
-/// Refuses quotas of a container that are no numbers.
-pub fn check_container_change(changes: &Changes) -> Result<(), Refusal> {
-    for (name, what) in [(BYTES, "Invalid bytes quota."), (COUNT, "Invalid count quota.")] {
+/// Rejects container quotas that are not numbers.
+pub fn check_container_change(changes: &SwiftMetadataChanges) -> Result<(), SwiftError> {
+    for (name, message) in [
+        (BYTE_LIMIT_PROPERTY, "Invalid bytes quota."),
+        (CONTAINER_OBJECT_LIMIT_PROPERTY, "Invalid count quota."),
+    ] {
         let value = changes.get(name).and_then(Option::as_deref);
         if value.is_some_and(|value| value.parse::<u64>().is_err()) {
-            return Err(Refusal::bad(what));
+            return Err(SwiftError::bad_request(message));
         }
     }
     Ok(())
 }
 
-/// Adds to the changes of an account what a request says of its quotas.
+/// Removes the quotas from a non-owner's changes. Unchanged values are accepted, so that a client can repeat
+/// the PUT that created the container.
 ///
 /// # Errors
-/// 403 for everybody but resellers, 400 for what is no number, and for quotas of a policy.
-pub fn change_account(call: &Call, changes: &mut Changes) -> Result<(), Refusal> {
+/// 403 if a quota would change.
+pub fn keep_container_quotas(
+    stored: &Properties,
+    changes: &mut SwiftMetadataChanges,
+) -> Result<(), SwiftError> {
+    for key in [BYTE_LIMIT_PROPERTY, CONTAINER_OBJECT_LIMIT_PROPERTY] {
+        if changes.remove(key).is_some_and(|value| value.as_ref() != stored.get(key)) {
+            let text = "Only the admins of the account can change a container's quotas.";
+            return Err(SwiftError::with_message(StatusCode::FORBIDDEN, text));
+        }
+    }
+    Ok(())
+}
+
+/// Adds a request's quota headers to the changes of an account.
+///
+/// # Errors
+/// 403 unless the caller is a reseller; 400 for a value that is not a number, and for per-policy quotas.
+pub fn change_account(
+    call: &SwiftCall,
+    changes: &mut SwiftMetadataChanges,
+) -> Result<(), SwiftError> {
     let removal = |name: &str| name.replacen("x-", "x-remove-", 1);
-    let of_policy = OF_ACCOUNTS.iter().any(|(name, _)| {
+    let has_policy_quota = ACCOUNT_QUOTAS.iter().any(|(name, _)| {
         let [set, removed] =
             [name.to_string(), removal(name)].map(|name| format!("{name}-policy-"));
         let mut names = call.headers.keys().map(HeaderName::as_str);
         names.any(|name| name.starts_with(&set) || name.starts_with(&removed))
     });
-    for (name, key) in OF_ACCOUNTS {
+    for (name, key) in ACCOUNT_QUOTAS {
         let value = match call.header(&removal(name)) {
             Some(_) => Some(""),
             None => headers::text(&call.headers, name)?.map(str::trim),
@@ -45,28 +73,28 @@ pub fn change_account(call: &Call, changes: &mut Changes) -> Result<(), Refusal>
             changes.insert(key.to_owned(), Some(value.to_owned()).filter(|text| !text.is_empty()));
         }
     }
-    let values: Vec<_> = OF_ACCOUNTS.iter().filter_map(|(_, key)| changes.get(*key)).collect();
-    if values.is_empty() && !of_policy {
+    let values: Vec<_> = ACCOUNT_QUOTAS.iter().filter_map(|(_, key)| changes.get(*key)).collect();
+    if values.is_empty() && !has_policy_quota {
         return Ok(());
     }
     if !call.caller.is_reseller() {
-        let text = "The quotas of an account are set by resellers.";
-        return Err(Refusal::says(StatusCode::FORBIDDEN, text));
+        let text = "Only resellers can set an account's quotas.";
+        return Err(SwiftError::with_message(StatusCode::FORBIDDEN, text));
     }
-    if of_policy {
-        let text = "An account has no quotas by storage policy here: set X-Account-Quota-Bytes or \
-                    X-Account-Quota-Count.";
-        return Err(Refusal::bad(text));
+    if has_policy_quota {
+        let text = "Account quotas per storage policy are not supported. Set X-Account-Quota-Bytes or \
+         X-Account-Quota-Count.";
+        return Err(SwiftError::bad_request(text));
     }
     match values.into_iter().flatten().all(|value| value.parse::<u64>().is_ok()) {
         true => Ok(()),
-        false => Err(Refusal::bad("Invalid quota: it must be a whole number.")),
+        false => Err(SwiftError::bad_request("Invalid quota: it must be a whole number.")),
     }
 }
 
-/// Shows the quotas of an account.
-pub fn show_account(headers: &mut HeaderMap, properties: &Properties) {
-    for (name, key) in OF_ACCOUNTS {
+/// Sets an account's quota headers.
+pub fn write_account_headers(headers: &mut HeaderMap, properties: &Properties) {
+    for (name, key) in ACCOUNT_QUOTAS {
         if let Some(text) = properties.get(key) {
             headers::set(headers, name, text);
         }

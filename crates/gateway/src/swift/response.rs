@@ -1,20 +1,19 @@
-//! Answers that are not refusals: without a body, and to readers of a content.
+//! Building responses: empty ones, and those with object data.
 
 use crate::{
     http::{
-        condition,
-        front::Front,
-        headers,
-        range::{self, Asked},
+        condition, headers,
+        range::{self, ResolvedRanges},
+        request_info::RequestInfo,
         time,
     },
     objects::{
-        content::{Content, Flow, Origin, flowing},
         error::Error,
+        readable_data::{DataSource, DataStream, ReadableData, streaming_body},
     },
     swift::{
-        call::Call,
-        refusal::{Outcome, Refusal, challenge},
+        call::SwiftCall,
+        error::{SwiftError, SwiftResult, challenge},
     },
 };
 use bytes::Bytes;
@@ -23,7 +22,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method, Response, StatusCode, hea
 use std::ops::Range;
 use transport::{Body, full_body};
 
-/// An answer without a body.
+/// A response without a body.
 pub fn empty(status: StatusCode) -> Response<Body> {
     let mut response = Response::new(full_body(""));
     *response.status_mut() = status;
@@ -32,44 +31,58 @@ pub fn empty(status: StatusCode) -> Response<Body> {
     response
 }
 
-/// Adds the headers that every answer has.
-pub fn finished(outcome: Outcome, front: &Front) -> Response<Body> {
-    let mut response = outcome.unwrap_or_else(Refusal::into_response);
+/// Adds the headers common to all responses.
+pub fn finalize(outcome: SwiftResult, info: &RequestInfo) -> Response<Body> {
+    let mut response = outcome.unwrap_or_else(SwiftError::into_response);
     let status = response.status();
     let headers = response.headers_mut();
-    // HTTP wants one with every 401, and some clients fail without it.
+    // HTTP requires `WWW-Authenticate` with every 401, and some clients fail without it.
     if status == StatusCode::UNAUTHORIZED && !headers.contains_key(header::WWW_AUTHENTICATE) {
         headers::set(headers, "www-authenticate", &challenge("unknown"));
     }
-    if let Some(id) = headers::value(&front.transaction) {
+    if let Some(id) = headers::value(&info.transaction_id) {
         headers.insert(const { HeaderName::from_static("x-trans-id") }, id.clone());
         headers.insert(const { HeaderName::from_static("x-openstack-request-id") }, id);
     }
     response
 }
 
-/// Takes from an error how long caches may keep the content: they would keep the error as long.
-pub fn without_lifetime(headers: &mut HeaderMap) {
+/// Removes the object's cache lifetime from an error response, so that caches do not keep the error.
+pub fn remove_cache_headers(headers: &mut HeaderMap) {
     headers.remove(header::CACHE_CONTROL);
     headers.remove(header::EXPIRES);
 }
 
-/// Answers a GET or HEAD of a content, of which this is shown without its length.
-pub async fn content(call: &Call, mut headers: HeaderMap, content: Content) -> Outcome {
-    let Content { size, open_ended, etag, modified, in_parts, parts, origin } = content;
+/// Responds to a GET or HEAD. `headers` are the object's headers, without its length.
+pub async fn with_data(
+    call: &SwiftCall,
+    mut headers: HeaderMap,
+    data: ReadableData,
+) -> SwiftResult {
+    let ReadableData {
+        size,
+        is_open_ended,
+        etag,
+        modified,
+        supports_multi_range: allows_multi_range,
+        part_ends: parts,
+        source,
+    } = data;
     let seconds = modified.div_ceil(1_000_000);
-    headers::set(&mut headers, "last-modified", &time::http_seconds(seconds));
+    headers::set(&mut headers, "last-modified", &time::format_http_seconds(seconds));
     headers.insert(header::ACCEPT_RANGES, HeaderValue::from_static("bytes"));
-    let tag = etag.unwrap_or_default();
-    if !tag.is_empty() && !headers.contains_key(header::ETAG) {
-        headers::set(&mut headers, "etag", &tag);
+    let etag_text = etag.unwrap_or_default();
+    if !etag_text.is_empty() && !headers.contains_key(header::ETAG) {
+        headers::set(&mut headers, "etag", &etag_text);
     }
-    if let Some(status) = condition::outcome(&call.headers, &tag, seconds, call.now()) {
+    if let Some(status) =
+        condition::failed_precondition(&call.headers, &etag_text, seconds, call.now())
+    {
         let mut response = match status {
             StatusCode::NOT_MODIFIED => Response::new(full_body("")),
             status => {
-                without_lifetime(&mut headers);
-                Refusal::new(status).into_response()
+                remove_cache_headers(&mut headers);
+                SwiftError::new(status).into_response()
             }
         };
         *response.status_mut() = status;
@@ -79,65 +92,73 @@ pub async fn content(call: &Call, mut headers: HeaderMap, content: Content) -> O
         }
         return Ok(response);
     }
-    let asked = call.headers.get(header::RANGE).and_then(|value| value.to_str().ok());
-    let asked = asked.filter(|_| condition::ranges_stand(&call.headers, &tag, seconds));
+    let ranges = call.headers.get(header::RANGE).and_then(|value| value.to_str().ok());
+    let ranges = ranges.filter(|_| condition::range_applies(&call.headers, &etag_text, seconds));
     let number = call.query.get("part-number").filter(|_| !parts.is_empty());
-    let asked = match (number, &call.method) {
+    let ranges = match (number, &call.method) {
         (Some(number), _) => {
             headers::set(&mut headers, "x-parts-count", &parts.len().to_string());
-            by_number(call, number, &parts)?
+            range_of_part(call, number, &parts)?
         }
-        (None, &Method::HEAD) => Asked::All,
-        (None, _) if open_ended => range::within(asked, size),
-        (None, _) => range::asked(asked, size),
+        (None, &Method::HEAD) => ResolvedRanges::All,
+        (None, _) if is_open_ended => range::resolve_within(ranges, size),
+        (None, _) => range::resolve(ranges, size),
     };
-    let asked = match asked {
-        Asked::Parts(parts) if parts.len() > 1 && !in_parts => Asked::All,
-        asked => asked,
-    };
-    let origin = origin.filter(|_| call.method != Method::HEAD);
-    let (status, length, body) = match (origin, asked) {
-        (Some(origin), Asked::All) if open_ended => {
-            (StatusCode::OK, size, flowing(origin.read(0..u64::MAX)?).await?)
+    let ranges = match ranges {
+        ResolvedRanges::Ranges(parts) if parts.len() > 1 && !allows_multi_range => {
+            ResolvedRanges::All
         }
-        (_, Asked::Unsatisfiable) => {
-            let mut response = Refusal::new(StatusCode::RANGE_NOT_SATISFIABLE).into_response();
+        ranges => ranges,
+    };
+    let source = source.filter(|_| call.method != Method::HEAD);
+    let (status, length, body) = match (source, ranges) {
+        (Some(source), ResolvedRanges::All) if is_open_ended => {
+            (StatusCode::OK, size, streaming_body(source.read(0..u64::MAX)?).await?)
+        }
+        (_, ResolvedRanges::Unsatisfiable) => {
+            let mut response = SwiftError::new(StatusCode::RANGE_NOT_SATISFIABLE).into_response();
             headers.remove(header::CONTENT_TYPE);
-            without_lifetime(&mut headers);
+            remove_cache_headers(&mut headers);
             response.headers_mut().extend(headers);
             headers::set(response.headers_mut(), "content-range", &format!("bytes */{size}"));
             return Ok(response);
         }
-        (Some(_), Asked::All) if size == 0 => (StatusCode::OK, 0, full_body("")),
-        (Some(origin), Asked::All) => (StatusCode::OK, size, flowing(origin.read(0..size)?).await?),
-        (origin, Asked::Parts(parts)) if parts.len() == 1 => {
+        (Some(_), ResolvedRanges::All) if size == 0 => (StatusCode::OK, 0, full_body("")),
+        (Some(source), ResolvedRanges::All) => {
+            (StatusCode::OK, size, streaming_body(source.read(0..size)?).await?)
+        }
+        (source, ResolvedRanges::Ranges(parts)) if parts.len() == 1 => {
             let part = parts[0].clone();
             let (first, last) = (part.start, part.end - 1);
-            let of = if open_ended { "*".to_owned() } else { size.to_string() };
-            headers::set(&mut headers, "content-range", &format!("bytes {first}-{last}/{of}"));
+            let total = if is_open_ended { "*".to_owned() } else { size.to_string() };
+            headers::set(&mut headers, "content-range", &format!("bytes {first}-{last}/{total}"));
             let length = part.end - part.start;
-            let body = match origin {
-                Some(origin) => flowing(origin.read(part)?).await?,
+            let body = match source {
+                Some(source) => streaming_body(source.read(part)?).await?,
                 None => full_body(""),
             };
             (StatusCode::PARTIAL_CONTENT, length, body)
         }
         (None, _) => (StatusCode::OK, size, full_body("")),
-        (Some(origin), Asked::Parts(parts)) => {
+        (Some(source), ResolvedRanges::Ranges(parts)) => {
             let kind = headers.get(header::CONTENT_TYPE).cloned();
-            let boundary = hex::encode(call.gateway.seams.bytes::<16>());
-            let several = Several::new(boundary, parts, size, kind.as_ref());
-            let value = format!("multipart/byteranges;boundary={}", several.boundary);
+            let boundary = hex::encode(call.gateway.env.random_bytes::<16>());
+            let multi_range = MultiRangeBody::new(boundary, parts, size, kind.as_ref());
+            let value = format!("multipart/byteranges;boundary={}", multi_range.boundary);
             headers::set(&mut headers, "content-type", &value);
-            let length = several.length();
-            (StatusCode::PARTIAL_CONTENT, length, flowing(several.flow(origin)).await?)
+            let length = multi_range.length();
+            (
+                StatusCode::PARTIAL_CONTENT,
+                length,
+                streaming_body(multi_range.into_stream(source)).await?,
+            )
         }
     };
-    if !open_ended || status == StatusCode::PARTIAL_CONTENT {
+    if !is_open_ended || status == StatusCode::PARTIAL_CONTENT {
         headers.insert(header::CONTENT_LENGTH, HeaderValue::from(length));
     }
-    // Said to who asks: a connection of HTTP/1.1 is kept anyway.
-    if call.header("connection").is_some_and(|said| said.eq_ignore_ascii_case("keep-alive")) {
+    // Echoed only on request: HTTP/1.1 connections are persistent anyway.
+    if call.header("connection").is_some_and(|text| text.eq_ignore_ascii_case("keep-alive")) {
         headers.insert(header::CONNECTION, HeaderValue::from_static("keep-alive"));
     }
     let mut response = Response::new(body);
@@ -146,24 +167,31 @@ pub async fn content(call: &Call, mut headers: HeaderMap, content: Content) -> O
     Ok(response)
 }
 
-/// The part of a content that a request names by its number.
-fn by_number(call: &Call, number: &str, parts: &[u64]) -> Result<Asked, Refusal> {
+/// The range of the part that `?part-number` selects.
+fn range_of_part(
+    call: &SwiftCall,
+    number: &str,
+    parts: &[u64],
+) -> Result<ResolvedRanges, SwiftError> {
     if call.headers.contains_key(header::RANGE) {
-        return Err(Refusal::bad("A request has a Range header or a part-number, not both"));
+        return Err(SwiftError::bad_request(
+            "A request cannot have both a Range header and a part-number",
+        ));
     }
     let count = parts.len();
-    let wrong = || Refusal::bad(format!("part-number must be an integer from 1 to {count}"));
-    range::part(number, parts).ok_or_else(wrong)
+    let invalid =
+        || SwiftError::bad_request(format!("part-number must be an integer from 1 to {count}"));
+    range::resolve_part(number, parts).ok_or_else(invalid)
 }
 
-/// Several parts of a content in one body.
-struct Several {
+/// A `multipart/byteranges` body.
+struct MultiRangeBody {
     parts: Vec<(Bytes, Range<u64>)>,
     end: Bytes,
     boundary: String,
 }
 
-impl Several {
+impl MultiRangeBody {
     fn new(
         boundary: String,
         parts: Vec<Range<u64>>,
@@ -189,14 +217,14 @@ impl Several {
         self.parts.iter().map(part).sum::<u64>() + self.end.len() as u64
     }
 
-    /// One part is opened when the one before it has gone, and before its head goes: a part that
-    /// cannot be read is refused while that is possible.
-    fn flow(self, origin: Box<dyn Origin>) -> Flow {
+    /// Opens each range after the previous one was sent, but before its own header, so that an unreadable first
+    /// range can still produce an error response.
+    fn into_stream(self, source: Box<dyn DataSource>) -> DataStream {
         let once = |bytes: Bytes| futures::stream::once(async move { Ok(bytes) });
         let end = once(self.end);
         futures::stream::iter(self.parts)
             .flat_map(move |(head, part)| {
-                let read = origin.read(part);
+                let read = source.read(part);
                 let part = async move {
                     let mut read = read?;
                     let first = read.next().await.transpose()?;

@@ -3,34 +3,34 @@
 use crate::{
     http::{headers, time},
     objects::{
-        authority::Authority,
-        write::{self, Upload},
+        cluster_access::ClusterAccess,
+        write::{self, ObjectUpload},
     },
-    swift::{answer::empty, call::Call, refusal::Outcome, versions},
+    swift::{call::SwiftCall, error::SwiftResult, response::empty, versions},
 };
 use client::{Container, VersionId};
 use http::{Response, StatusCode};
 use transport::Body;
 
-/// Stores an object as the call's target, in its container that was looked up.
+/// Stores an object at the call's target, in `container`.
 pub async fn store(
-    call: &Call,
-    authority: &Authority,
+    call: &SwiftCall,
+    access: &ClusterAccess,
     container: &Container,
-    upload: Upload,
-) -> Outcome {
-    let stored = write::store(authority, container, call.place()?, upload).await?;
-    Ok(stored_as(stored.id, stored.time, &stored.etag()))
+    upload: ObjectUpload,
+) -> SwiftResult {
+    let stored = write::store(access, container, call.address()?, upload).await?;
+    Ok(created_response(stored.id, stored.time, &stored.etag()))
 }
 
-/// The answer when an object was stored.
-pub fn stored_as(id: Option<VersionId>, micros: u64, etag: &str) -> Response<Body> {
+/// The response for a stored object.
+pub fn created_response(id: Option<VersionId>, micros: u64, etag: &str) -> Response<Body> {
     let mut response = empty(StatusCode::CREATED);
     let headers = response.headers_mut();
     headers::set(headers, "etag", etag);
-    headers::set(headers, "last-modified", &time::http(micros));
+    headers::set(headers, "last-modified", &time::format_http(micros));
     if let Some(id @ VersionId::Number(_)) = id {
-        headers::set(headers, versions::ID, &versions::id(id));
+        headers::set(headers, versions::VERSION_ID_HEADER, &versions::format_id(id));
     }
     response
 }

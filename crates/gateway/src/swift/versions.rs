@@ -1,34 +1,34 @@
-//! `X-Versions-Enabled` and `?version-id`: versions as headers and parameters name them.
+//! Swift's native versioning: `X-Versions-Enabled` and `?version-id`.
 
 use crate::{
     http::{headers, query::is_true, time},
     objects::{
-        authority::Authority,
-        place::{Names, Place},
-        properties,
-        reader::Found,
+        address::{FullObjectName, VersionAddress},
+        attributes::properties,
+        cluster_access::ClusterAccess,
+        reader::ResolvedObject,
     },
-    swift::{call::Call, path::Account, refusal::Refusal},
+    swift::{call::SwiftCall, error::SwiftError, path::SwiftAccount},
 };
 use client::{Container, Version, VersionId, Versioning, Which};
 use http::HeaderMap;
 
-/// The header that enables versions. The gateway's property of this name records that a client of
-/// Swift sent it; the container's versioning alone says whether versions are kept.
-pub const ENABLED: &str = "x-versions-enabled";
+/// The header that enables versioning. The internal property of this name records that a Swift client sent it; only the
+/// container's versioning mode determines whether versions are kept.
+pub const ENABLED_HEADER: &str = "x-versions-enabled";
 
-/// The header with the id of a revision.
-pub const ID: &str = "x-object-version-id";
+/// The header with a version's id.
+pub const VERSION_ID_HEADER: &str = "x-object-version-id";
 
-/// The id of the null revision.
+/// The id of the null version.
 pub const NULL: &str = "null";
 
-/// The setting that a PUT or POST of a container changes.
+/// Parses `X-Versions-Enabled`.
 ///
 /// # Errors
-/// 400 for what is neither true nor false.
-pub fn change(headers: &HeaderMap) -> Result<Option<bool>, Refusal> {
-    match headers::text(headers, ENABLED)?.map(str::trim) {
+/// 400 if the value is neither true nor false.
+pub fn parse_enabled(headers: &HeaderMap) -> Result<Option<bool>, SwiftError> {
+    match headers::text(headers, ENABLED_HEADER)?.map(str::trim) {
         None | Some("") => Ok(None),
         Some(text) if is_true(text) => Ok(Some(true)),
         Some(text)
@@ -36,103 +36,114 @@ pub fn change(headers: &HeaderMap) -> Result<Option<bool>, Refusal> {
         {
             Ok(Some(false))
         }
-        Some(_) => Err(Refusal::bad("X-Versions-Enabled must be true or false")),
+        Some(_) => Err(SwiftError::bad_request("X-Versions-Enabled must be true or false")),
     }
 }
 
-/// The versioning that a request gives a container which has `before`, if it changes that. A number of
-/// versions to keep, and a ban on overwrites, stay where they agree with the request.
-pub fn versioning(headers: &HeaderMap, before: Versioning) -> Result<Option<Versioning>, Refusal> {
-    Ok(change(headers)?.and_then(|enabled| match enabled {
-        true => (!before.keeps_versions()).then_some(Versioning::Unlimited),
-        false => (before != Versioning::Disabled).then_some(Versioning::Paused),
+/// The new versioning mode of a container whose mode is `current_mode`, if the request changes it. A limit on the
+/// number of versions, or a ban on overwrites, is kept if it agrees with the request.
+pub fn versioning(
+    headers: &HeaderMap,
+    current_mode: Versioning,
+) -> Result<Option<Versioning>, SwiftError> {
+    Ok(parse_enabled(headers)?.and_then(|enabled| match enabled {
+        true => (!current_mode.keeps_versions()).then_some(Versioning::Unlimited),
+        false => (current_mode != Versioning::Disabled).then_some(Versioning::Paused),
     }))
 }
 
-/// Whether a client of Swift has ever enabled or disabled the versions of a container.
-pub fn were_set(container: &Container) -> bool {
-    properties::own(&container.properties, ENABLED).is_some()
+/// Whether a Swift client has ever enabled or disabled the container's versioning.
+pub fn was_configured(container: &Container) -> bool {
+    properties::internal(&container.properties, ENABLED_HEADER).is_some()
 }
 
-/// Whether a container keeps versions; none if it never did, as far as is known.
+/// Whether a container keeps versions; `None` if versioning is not known to have ever been enabled.
 pub fn enabled(container: &Container) -> Option<bool> {
     let versioning = container.versioning;
-    (versioning.has_ids() || were_set(container)).then_some(versioning.keeps_versions())
+    (versioning.has_ids() || was_configured(container)).then_some(versioning.keeps_versions())
 }
 
 /// The id of a version, as clients see it.
-pub fn id(id: VersionId) -> String {
+pub fn format_id(id: VersionId) -> String {
     match id {
-        VersionId::Number(version) => time::swift(version.0),
+        VersionId::Number(version) => time::format_swift(version.0),
         VersionId::Null => NULL.to_owned(),
     }
 }
 
-/// Which version of an object a request names. Versions are the owner's business.
+/// The version that a request addresses. Only owners may access versions.
 ///
 /// # Errors
-/// 400 for what is no version, or in a container without any; 403 for who is no owner.
-pub async fn named(call: &Call, of: &Names, authority: &Authority) -> Result<Which, Refusal> {
+/// 400 for an invalid id or an unversioned container; 403 for a non-owner.
+pub async fn requested_version(
+    call: &SwiftCall,
+    full_name: &FullObjectName,
+    access: &ClusterAccess,
+) -> Result<Which, SwiftError> {
     let Some(text) = call.query.get("version-id").filter(|text| !text.is_empty()) else {
         return Ok(Which::Current);
     };
     if call.method == http::Method::POST {
-        return Err(Refusal::bad("POST to a specific version is not allowed"));
+        return Err(SwiftError::bad_request("POST to a specific version is not allowed"));
     }
-    let mut container = call.gateway.existing_container(&of.account, &of.container).await?;
-    if !authority.is_owner() {
-        return Err(call.denied(&Account::named(&of.account)));
+    let mut container =
+        call.gateway.existing_container(&full_name.account, &full_name.container).await?;
+    if !access.is_owner() {
+        return Err(call.denied(&SwiftAccount::from_stored_name(&full_name.account)));
     }
     if text == NULL {
         return Ok(Which::Null);
     }
     if enabled(&container).is_none() {
-        // Versions may have been enabled just now, and the store has told this id.
-        let now = call.gateway.container_now(&of.account, &of.container).await?;
-        container = now.ok_or_else(Refusal::not_found)?;
+        // Versioning may have been enabled since the container was cached.
+        let fresh_container =
+            call.gateway.container_uncached(&full_name.account, &full_name.container).await?;
+        container = fresh_container.ok_or_else(SwiftError::not_found)?;
     }
     if enabled(&container).is_none() {
-        return Err(Refusal::bad(
+        return Err(SwiftError::bad_request(
             "version-aware operations require that the container is versioned",
         ));
     }
-    let micros =
-        time::parse_swift(text).ok_or_else(|| Refusal::bad("Invalid version parameter"))?;
+    let micros = time::parse_swift(text)
+        .ok_or_else(|| SwiftError::bad_request("Invalid version parameter"))?;
     Ok(Which::Number(Version(micros)))
 }
 
-/// The id that the reader of a place is told; none where versions were never enabled.
-pub async fn told(
-    call: &Call,
-    asked: Place<'_>,
-    found: &Found,
-) -> Result<Option<VersionId>, Refusal> {
-    let is_here =
-        found.names.account == *asked.account && found.names.container == *asked.container;
-    Ok(match asked.which {
+/// The version id to report to a reader; `None` if versioning was never enabled.
+pub async fn reported_version(
+    call: &SwiftCall,
+    requested: VersionAddress<'_>,
+    resolved: &ResolvedObject,
+) -> Result<Option<VersionId>, SwiftError> {
+    let is_same_container = resolved.full_name.account == *requested.account
+        && resolved.full_name.container == *requested.container;
+    Ok(match requested.which {
         Which::Number(version) => Some(VersionId::Number(version)),
         Which::Null => Some(VersionId::Null),
-        Which::Current if is_here && found.object.entry.id.is_some() => found.object.entry.id,
-        // The target of a link into another container is no version here, as in Swift. Nor has the
-        // store ids where disabling versions left the versioning as it was.
+        Which::Current if is_same_container && resolved.object.entry.id.is_some() => {
+            resolved.object.entry.id
+        }
+        // As in Swift, a symlink's target in another container is not a version here. An entry also has no ID if a
+        // request to disable versioning left the container's versioning mode unchanged.
         Which::Current => {
-            let container = call.gateway.container(asked.account, asked.container).await?;
+            let container = call.gateway.container(requested.account, requested.container).await?;
             container.and_then(|container| enabled(&container)).map(|_| VersionId::Null)
         }
     })
 }
 
-/// Shows the version of an object that is read, and the URL of just that version.
-pub async fn show(
-    call: &Call,
+/// Sets the headers with the version ID of an object that is read, and with the URL of that version.
+pub async fn write_headers(
+    call: &SwiftCall,
     headers: &mut HeaderMap,
-    asked: Place<'_>,
-    found: &Found,
-) -> Result<(), Refusal> {
-    let Some(told) = told(call, asked, found).await? else { return Ok(()) };
-    headers::set(headers, ID, &id(told));
-    if told != VersionId::Null && asked.which == Which::Current && !found.linked {
-        let url = format!("{}?version-id={}", call.target.url_path(), id(told));
+    requested: VersionAddress<'_>,
+    resolved: &ResolvedObject,
+) -> Result<(), SwiftError> {
+    let Some(version) = reported_version(call, requested, resolved).await? else { return Ok(()) };
+    headers::set(headers, VERSION_ID_HEADER, &format_id(version));
+    if version != VersionId::Null && requested.which == Which::Current && !resolved.via_symlink {
+        let url = format!("{}?version-id={}", call.target.url_path(), format_id(version));
         headers::set(headers, "content-location", &url);
     }
     Ok(())

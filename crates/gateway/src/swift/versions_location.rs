@@ -1,21 +1,21 @@
-//! `X-Versions-Location` and `X-History-Location`: the archive of a container, as headers name it.
+//! `X-Versions-Location` and `X-History-Location`: the headers that set a container's archive.
 
 use crate::{
     http::{
         headers,
         path::{escape, unescape},
     },
-    objects::{archive::MODES, properties},
-    swift::{metadata::Changes, path::container_name, refusal::Refusal},
+    objects::{archive::MODES, attributes::properties},
+    swift::{error::SwiftError, metadata::SwiftMetadataChanges, path::container_name},
 };
 use client::Container;
 use http::HeaderMap;
 
-/// The changes that a PUT or POST makes to the archive of a container.
+/// Adds the archive changes of a PUT or POST to `changes`.
 ///
 /// # Errors
-/// 400 for two archives, or for what is no name of a container.
-pub fn change(headers: &HeaderMap, changes: &mut Changes) -> Result<(), Refusal> {
+/// 400 if both headers are set, or for an invalid container name.
+pub fn change(headers: &HeaderMap, changes: &mut SwiftMetadataChanges) -> Result<(), SwiftError> {
     let mut set = None;
     for (_, header) in MODES {
         let removed = headers.contains_key(header.replacen("x-", "x-remove-", 1));
@@ -25,11 +25,11 @@ pub fn change(headers: &HeaderMap, changes: &mut Changes) -> Result<(), Refusal>
                 if set.is_some() {
                     let text =
                         "Only one of X-Versions-Location or X-History-Location may be specified";
-                    return Err(Refusal::bad(text));
+                    return Err(SwiftError::bad_request(text));
                 }
                 let name = unescape(text)?;
                 if name.contains('/') {
-                    return Err(Refusal::bad("Container name cannot contain slashes"));
+                    return Err(SwiftError::bad_request("Container name cannot contain slashes"));
                 }
                 set = Some((header, container_name(&name)?));
                 continue;
@@ -37,21 +37,21 @@ pub fn change(headers: &HeaderMap, changes: &mut Changes) -> Result<(), Refusal>
             None if removed => {}
             None => continue,
         }
-        changes.insert(properties::own_key(header), None);
+        changes.insert(properties::internal_key(header), None);
     }
     if let Some((header, container)) = set {
         for (_, other) in MODES {
-            changes.insert(properties::own_key(other), None);
+            changes.insert(properties::internal_key(other), None);
         }
-        changes.insert(properties::own_key(header), Some(container.to_string()));
+        changes.insert(properties::internal_key(header), Some(container.to_string()));
     }
     Ok(())
 }
 
-/// Shows the archive of a container.
-pub fn show(headers: &mut HeaderMap, container: &Container) {
+/// Sets the response header with a container's archive.
+pub fn write_headers(headers: &mut HeaderMap, container: &Container) {
     for (_, header) in MODES {
-        if let Some(name) = properties::own(&container.properties, header) {
+        if let Some(name) = properties::internal(&container.properties, header) {
             headers::set(headers, header, &escape(name));
         }
     }
@@ -63,15 +63,15 @@ mod tests {
     use http::{HeaderName, HeaderValue};
 
     #[test]
-    fn an_archive_is_one_or_the_other() {
+    fn archive_modes_are_mutually_exclusive() {
         let changed = |pairs: &[(&'static str, &'static str)]| {
             let pairs = pairs.iter().map(|(name, value)| {
                 (HeaderName::from_static(name), HeaderValue::from_static(value))
             });
-            let mut changes = Changes::new();
+            let mut changes = SwiftMetadataChanges::new();
             change(&pairs.collect(), &mut changes).map(|()| changes).map_err(|r| r.status.as_u16())
         };
-        let key = |name: &str| properties::own_key(name);
+        let key = |name: &str| properties::internal_key(name);
         let (stack, history) = (key("x-versions-location"), key("x-history-location"));
         let expected = [(stack.clone(), Some("a b".to_owned())), (history.clone(), None)];
         assert_eq!(changed(&[("x-versions-location", "a%20b")]), Ok(expected.into()));
@@ -80,6 +80,6 @@ mod tests {
         let both = [("x-versions-location", "a"), ("x-history-location", "b")];
         assert_eq!(changed(&both), Err(400));
         assert_eq!(changed(&[("x-versions-location", "a/b")]), Err(400));
-        assert_eq!(changed(&[]), Ok(Changes::new()));
+        assert_eq!(changed(&[]), Ok(SwiftMetadataChanges::new()));
     }
 }

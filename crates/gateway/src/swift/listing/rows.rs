@@ -1,66 +1,69 @@
-//! The rows of a container's listing, read from the store page by page.
+//! The rows of a container's listing, read from the metadata nodes page by page.
 
 use crate::{
     http::time,
-    objects::authority::Authority,
+    objects::cluster_access::ClusterAccess,
     swift::{
-        call::Call,
-        listing::{Row, Wanted, needs_properties, object_row, version_row},
-        refusal::Refusal,
+        call::SwiftCall,
+        error::SwiftError,
+        listing::{ListingRow, SwiftListParams, needs_properties, object_row, version_row},
         versions::NULL,
     },
 };
 use client::{Container, ListedName, Listing, ObjectEntry, Version};
 
-/// The entries of a container that are wanted.
+/// Reads the entries of a container that match the parameters.
 pub async fn rows(
-    call: &Call,
-    authority: &Authority,
-    wanted: &Wanted,
+    call: &SwiftCall,
+    access: &ClusterAccess,
+    params: &SwiftListParams,
     versions: bool,
-) -> Result<Vec<Row>, Refusal> {
+) -> Result<Vec<ListingRow>, SwiftError> {
     let account = &call.target.account;
     let container = call.gateway.existing_container(&account.name, call.container()?).await?;
+    call.reserve(params.memory_bytes()).await?;
     let row = |entry: &ObjectEntry| match versions {
         true => version_row(entry, account),
         false => object_row(entry, account, &container),
     };
-    let after = call.query.filled("version_marker").filter(|_| versions);
-    if after.is_some() && wanted.marker.is_empty() {
-        return Err(Refusal::bad("version_marker param requires marker"));
+    let after = call.query.non_empty("version_marker").filter(|_| versions);
+    if after.is_some() && params.marker.is_empty() {
+        return Err(SwiftError::bad_request("version_marker param requires marker"));
     }
     let after = match after {
-        Some(NULL) => Some(authority.null_marker(&container, &wanted.marker).await?),
+        Some(NULL) => Some(access.resolve_null_marker(&container, &params.marker).await?),
         Some(text) => {
             let micros = time::parse_swift(text);
-            Some(Version(micros.ok_or_else(|| Refusal::bad("Invalid version_marker param"))?))
+            Some(Version(
+                micros.ok_or_else(|| SwiftError::bad_request("Invalid version_marker param"))?,
+            ))
         }
         None => None,
     };
     let mut rows = Vec::new();
-    let mut next = after.map(|version| (wanted.marker.clone(), Some(version)));
-    while rows.len() < wanted.limit as usize {
-        let limit = wanted.limit - rows.len() as u32;
-        let query = |properties| page(call, authority, wanted, limit, &next, versions, properties);
+    let mut next = after.map(|version| (params.marker.clone(), Some(version)));
+    while rows.len() < params.limit as usize {
+        let limit = params.limit - rows.len() as u32;
+        let query = |properties| page(call, access, params, limit, &next, versions, properties);
         let mut page = query(false).await?;
-        // The targets of links are properties, which most listings do without.
-        let lacks = |item: &ListedName<ObjectEntry>| match item {
+        // Symlink targets are properties, which most listings do not need to fetch.
+        let lacks_properties = |item: &ListedName<ObjectEntry>| match item {
             ListedName::Entry(entry) => needs_properties(entry),
             ListedName::Prefix(_) => false,
         };
-        if page.items.iter().any(lacks) {
+        if page.items.iter().any(lacks_properties) {
             page = query(true).await?;
         }
         for item in page.items {
             match item {
-                ListedName::Entry(entry) if wanted.path && entry.name.as_str() == wanted.prefix => {
+                ListedName::Entry(entry) if params.path && entry.name.as_str() == params.prefix => {
                 }
                 ListedName::Entry(entry) => rows.push(row(&entry)),
-                ListedName::Prefix(name) if wanted.path && !wanted.is_between(&name) => {}
-                ListedName::Prefix(name) if wanted.path => {
-                    rows.extend(named(call, authority, &container, &name).await?)
+                ListedName::Prefix(name) if params.path && !params.is_between(&name) => {}
+                ListedName::Prefix(name) if params.path => {
+                    rows.extend(exact_entry(call, access, &container, &name).await?)
                 }
-                ListedName::Prefix(prefix) => rows.push(Row::Folded(prefix)),
+                ListedName::Prefix(prefix) => rows.push(ListingRow::Prefix(prefix)),
             }
         }
         next = page.next;
@@ -71,15 +74,14 @@ pub async fn rows(
     Ok(rows)
 }
 
-/// The entry of just this name, if there is one: below a path, the objects that stand for
-/// directories are listed.
-async fn named(
-    call: &Call,
-    authority: &Authority,
+/// The entry with exactly this name, if any. A `path` listing includes directory marker objects.
+async fn exact_entry(
+    call: &SwiftCall,
+    access: &ClusterAccess,
     container: &Container,
     name: &str,
-) -> Result<Option<Row>, Refusal> {
-    let list = authority
+) -> Result<Option<ListingRow>, SwiftError> {
+    let list = access
         .client()
         .list_objects(call.account(), &container.name)
         .prefix(name)
@@ -93,24 +95,24 @@ async fn named(
     }))
 }
 
-/// Some entries of a container.
+/// Reads one page from the metadata nodes.
 async fn page(
-    call: &Call,
-    authority: &Authority,
-    wanted: &Wanted,
+    call: &SwiftCall,
+    access: &ClusterAccess,
+    params: &SwiftListParams,
     limit: u32,
     next: &Option<(String, Option<Version>)>,
     versions: bool,
     properties: bool,
-) -> Result<Listing<ObjectEntry>, Refusal> {
-    let mut query = authority
+) -> Result<Listing<ObjectEntry>, SwiftError> {
+    let mut query = access
         .client()
         .list_objects(call.account(), call.container()?)
-        .prefix(&wanted.prefix)
-        .delimiter(&wanted.delimiter)
-        .marker(&wanted.marker)
-        .end_marker(&wanted.end_marker)
-        .reverse(wanted.reverse)
+        .prefix(&params.prefix)
+        .delimiter(&params.delimiter)
+        .marker(&params.marker)
+        .end_marker(&params.end_marker)
+        .reverse(params.reverse)
         .versions(versions)
         .properties(properties)
         .limit(limit);
