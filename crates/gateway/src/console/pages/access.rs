@@ -1,47 +1,47 @@
-//! Users and access keys. Operators see all users; everybody has keys of their own.
+//! Users and access keys. Operators see all users; every user sees their own keys.
 
 use crate::console::{
-    call::Call,
-    failure::{Failure, Result},
+    failure::{ConsoleError, Result},
+    format::timestamp,
     links::link,
-    names::{Markup, name},
-    reply::{self, Outcome, Section},
-    words::moment,
+    markup::{Markup, name},
+    reply::{self, HandlerResult, Section},
+    request::UserRequest,
 };
 use askama::Template;
 use client::{AccessKeyId, AccessKeyInfo, Role, SecretKey, User, UserName};
 use model::Right;
 
-/// Users on a page.
-const PAGE: usize = 200;
+/// The number of users per page.
+const PAGE_SIZE: usize = 200;
 
 #[derive(Template)]
 #[template(path = "access.html")]
-struct Access {
+struct AccessPage {
     keys: Markup,
-    /// Only for operators.
-    users: Option<Vec<Row>>,
+    /// All users; `None` unless the viewer is an operator.
+    users: Option<Vec<UserRow>>,
     next: Option<String>,
     roles: [(Role, &'static str); 7],
 }
 
-struct Row {
+struct UserRow {
     name: Markup,
     link: String,
-    may: &'static str,
+    rights: &'static str,
     changed: String,
 }
 
 #[derive(Template)]
 #[template(path = "keys.html")]
-struct Keys {
+struct KeyList {
     create: String,
     keys: Vec<(AccessKeyInfo, String, String)>,
 }
 
 #[derive(Template)]
 #[template(path = "key.html")]
-struct NewKey<'a> {
+struct NewAccessKeyPage<'a> {
     user: Markup,
     id: &'a str,
     secret: &'a str,
@@ -49,7 +49,7 @@ struct NewKey<'a> {
     region: &'a str,
 }
 
-/// The rights of a role.
+/// Describes the rights of a role.
 pub fn rights(role: Role) -> &'static str {
     match role {
         Role::Operator => "everything",
@@ -57,8 +57,8 @@ pub fn rights(role: Role) -> &'static str {
         Role::Admin => "everything in one account",
         Role::Writer => "write in one account",
         Role::Reader => "read one account",
-        Role::Member => "as access lists grant",
-        Role::Service => "as a service of Swift",
+        Role::Member => "only what ACLs grant",
+        Role::Service => "act as a Swift service",
     }
 }
 
@@ -67,69 +67,83 @@ pub fn roles() -> [(Role, &'static str); 7] {
     Role::ALL.map(|role| (role, rights(role)))
 }
 
-/// The page of a user.
-pub fn link_of(user: &UserName) -> String {
+/// The URL of a user's page.
+pub fn user_link(user: &UserName) -> String {
     link("user", &[("user", &user.to_string())])
 }
 
-/// The page.
-pub async fn show(call: &Call) -> Outcome {
-    let mut access = Access {
-        keys: keys_of(call, &call.user.name).await?,
+/// Renders the page.
+pub async fn show(request: &UserRequest) -> HandlerResult {
+    let mut access = AccessPage {
+        keys: render_key_list(request, &request.user.name).await?,
         users: None,
         next: None,
         roles: roles(),
     };
-    if call.may(Right::Cluster) {
-        let (users, from) =
-            (Box::pin(call.client().users().list(None)).await?, call.optional::<UserName>("from")?);
+    if request.may(Right::Cluster) {
+        let (users, from) = (
+            Box::pin(request.client().users().list(None)).await?,
+            request.optional::<UserName>("from")?,
+        );
         let mut users =
             users.iter().filter(|user| from.as_ref().is_none_or(|from| user.name >= *from));
-        let row = |User { name: user, role, changed, .. }: &User| Row {
+        let row = |User { name: user, role, changed, .. }: &User| UserRow {
             name: name(&user.to_string()),
-            link: link_of(user),
-            may: rights(*role),
-            changed: moment(*changed),
+            link: user_link(user),
+            rights: rights(*role),
+            changed: timestamp(*changed),
         };
-        access.users = Some(users.by_ref().take(PAGE).map(row).collect());
+        access.users = Some(users.by_ref().take(PAGE_SIZE).map(row).collect());
         access.next = users.next().map(|user| link("access", &[("from", &user.name.to_string())]));
     }
     reply::page(Section::Access, "Access", &access)
 }
 
-/// The access keys of a user, with their buttons.
-pub async fn keys_of(call: &Call, user: &UserName) -> Result<Markup> {
+/// Renders a user's access keys, with their buttons.
+pub async fn render_key_list(request: &UserRequest, user: &UserName) -> Result<Markup> {
     let action = |id: &str| link("key", &[("user", &user.to_string()), ("id", id)]);
-    let keys = Box::pin(call.client().access_keys().list(Some(user))).await?;
+    let keys = Box::pin(request.client().access_keys().list(Some(user))).await?;
     let row = |key: AccessKeyInfo| {
-        let (made, action) = (moment(key.created), action(key.id.as_str()));
-        (key, made, action)
+        let (created, action) = (timestamp(key.created), action(key.id.as_str()));
+        (key, created, action)
     };
-    Ok(Markup::of(&Keys { create: action(""), keys: keys.into_iter().map(row).collect() }))
+    Ok(Markup::of(&KeyList { create: action(""), keys: keys.into_iter().map(row).collect() }))
 }
 
-/// Makes an access key.
-pub async fn new_key(call: &Call, user: &UserName) -> Result<(AccessKeyId, SecretKey)> {
-    let seams = &call.gateway.seams;
-    let (id, secret) = (AccessKeyId::generate(seams.bytes()), SecretKey::generate(seams.bytes()));
-    Box::pin(call.client().access_keys().create(user, &id, &secret, None)).await?;
+/// Creates an access key.
+pub async fn create_access_key(
+    request: &UserRequest,
+    user: &UserName,
+) -> Result<(AccessKeyId, SecretKey)> {
+    let env = &request.gateway.env;
+    let (id, secret) =
+        (AccessKeyId::generate(env.random_bytes()), SecretKey::generate(env.random_bytes()));
+    Box::pin(request.client().access_keys().create(user, &id, &secret, None)).await?;
     Ok((id, secret))
 }
 
-/// Makes, turns off, turns on or deletes an access key.
-pub async fn change_key(call: &Call) -> Outcome {
-    let (user, keys) = (call.parsed::<UserName>("user")?, call.client().access_keys());
-    match call.text("do") {
+/// Creates, disables, enables or deletes an access key.
+pub async fn change_key(request: &UserRequest) -> HandlerResult {
+    let (user, keys) = (request.required::<UserName>("user")?, request.client().access_keys());
+    match request.text("do") {
         "create" => {
-            let (id, secret) = new_key(call, &user).await?;
-            let url = call.s3_url().unwrap_or_else(|| "https://ADDRESS-OF-S3".to_owned());
-            let (user, region) = (name(&user.to_string()), &call.gateway.config.s3.region);
-            let key = NewKey { user, id: id.as_str(), secret: secret.reveal(), url: &url, region };
+            let (id, secret) = create_access_key(request, &user).await?;
+            let url = request.s3_url().unwrap_or_else(|| "https://ADDRESS-OF-S3".to_owned());
+            let (user, region) = (name(&user.to_string()), &request.gateway.config.s3.region);
+            let key = NewAccessKeyPage {
+                user,
+                id: id.as_str(),
+                secret: secret.reveal(),
+                url: &url,
+                region,
+            };
             return reply::page(Section::Access, "New access key", &key);
         }
-        turn @ ("on" | "off") => keys.update(&call.parsed("id")?, Some(turn == "on"), None).await?,
-        "delete" => keys.delete(&call.parsed("id")?).await?,
-        _ => return Err(Failure::invalid("the form names no change")),
+        action @ ("on" | "off") => {
+            keys.update(&request.required("id")?, Some(action == "on"), None).await?
+        }
+        "delete" => keys.delete(&request.required("id")?).await?,
+        _ => return Err(ConsoleError::invalid("the form has no valid action")),
     }
-    reply::see(&if user == call.user.name { "access".to_owned() } else { link_of(&user) })
+    reply::redirect(&if user == request.user.name { "access".to_owned() } else { user_link(&user) })
 }

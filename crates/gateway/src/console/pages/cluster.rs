@@ -1,14 +1,14 @@
-//! Metadata nodes, backups, policies, level and secrets. Only policies are changed here: the rest needs a
-//! terminal on the machines.
+//! The cluster page: metadata nodes, backups, policies, feature level and secret fingerprints. Only policies can be
+//! changed here: the rest needs a terminal on the machines.
 
 use crate::console::{
-    call::Call,
-    failure::{Failure, Result},
+    failure::{ConsoleError, Result},
+    format::{format_bytes, format_count, timestamp},
     links::Folder,
-    names::{Markup, name, prose},
-    pages::pieces::Facts,
-    reply::{self, Outcome, Section},
-    words::{count, human, moment},
+    markup::{Markup, name, prose},
+    pages::components::FactList,
+    reply::{self, HandlerResult, Section},
+    request::UserRequest,
 };
 use askama::Template;
 use client::{
@@ -16,121 +16,143 @@ use client::{
 };
 use model::BACKUPS_CONTAINER;
 
-/// Backups that are listed.
-const MOST_BACKUPS: u32 = 10;
+/// The maximum number of backups listed.
+const MAX_BACKUPS: u32 = 10;
 
 #[derive(Template)]
 #[template(path = "cluster.html")]
-struct Shown {
-    nodes: Vec<Node>,
+struct ClusterPage {
+    nodes: Vec<NodeRow>,
     backups: Vec<(String, String)>,
     policies: Vec<(PolicyName, String, String)>,
     facts: Markup,
 }
 
-struct Node {
+struct NodeRow {
     address: Markup,
-    part: String,
-    trouble: Option<Markup>,
+    role: String,
+    error: Option<Markup>,
 }
 
-/// The page.
-pub async fn show(call: &Call) -> Outcome {
-    let (look, cluster) = (call.look().await?, call.cluster());
-    let map = &look.survey.map;
+/// Renders the page.
+pub async fn show(request: &UserRequest) -> HandlerResult {
+    let (snapshot, cluster) = (request.cluster_snapshot().await?, request.cluster());
+    let map = &snapshot.survey.map;
     let (members, levels) =
         tokio::join!(Box::pin(cluster.members()), Box::pin(cluster.levels(&[])));
-    let mut facts = Facts::default();
-    facts.name("id", &map.cluster.to_string()).say("partitions", &map.partitions.len().to_string());
-    facts.say(
-        "level",
+    let mut facts = FactList::default();
+    facts
+        .add_name("ID", &map.cluster.to_string())
+        .add_text("partitions", &map.partitions.len().to_string());
+    facts.add_text(
+        "feature level",
         &match levels {
-            Ok(it) if it.current < it.known => {
-                format!("{}; `cairn cluster upgrade` raises it to {}", it.current, it.known)
+            Ok(levels) if levels.current < levels.known => {
+                format!(
+                    "{}; `cairn cluster upgrade` upgrades it to {}",
+                    levels.current, levels.known
+                )
             }
-            Ok(it) => it.current.to_string(),
-            Err(error) => format!("not known: {error}"),
+            Ok(levels) => levels.current.to_string(),
+            Err(error) => format!("unknown: {error}"),
         },
     );
-    facts.name("secret here", &call.settings.keys.secret.fingerprints().join(", also accepted: "));
-    let node = |it: MemberReport| {
-        let part = match (it.member.leaving, it.votes) {
-            (true, _) => "leaves",
-            (_, true) => "votes",
-            _ => "does not vote yet",
+    facts.add_name(
+        "secret fingerprint",
+        &request.settings.keys.secret.fingerprints().join(", also accepted: "),
+    );
+    let node = |report: MemberReport| {
+        let role = match (report.member.leaving, report.votes) {
+            (true, _) => "leaving",
+            (_, true) => "voter",
+            _ => "not a voter yet",
         };
-        let part = format!("{part}, leads {}", count(it.leads.into(), "partition"));
-        Node { address: name(&it.member.address), part, trouble: it.trouble.as_deref().map(prose) }
+        let role = format!("{role}, leads {}", format_count(report.leads.into(), "partition"));
+        NodeRow {
+            address: name(&report.member.address),
+            role,
+            error: report.trouble.as_deref().map(prose),
+        }
     };
-    let shown = Shown {
+    let page = ClusterPage {
         nodes: members?.nodes.into_iter().map(node).collect(),
-        backups: Box::pin(backups(call)).await?,
-        policies: map.policies.iter().map(|policy| row(map, policy)).collect(),
+        backups: Box::pin(backups(request)).await?,
+        policies: map.policies.iter().map(|policy| policy_row(map, policy)).collect(),
         facts: facts.markup(),
     };
-    reply::page(Section::Cluster, "Cluster", &shown)
+    reply::page(Section::Cluster, "Cluster", &page)
 }
 
-/// The words and the link of each, the newest first.
-async fn backups(call: &Call) -> Result<Vec<(String, String)>> {
+/// The label and URL of each backup, newest first.
+async fn backups(request: &UserRequest) -> Result<Vec<(String, String)>> {
     let folder = Folder {
         account: SYSTEM_ACCOUNT.parse()?,
         container: BACKUPS_CONTAINER.parse()?,
         prefix: String::new(),
     };
-    let list = call.client().list_objects(&folder.account, &folder.container).reverse(true);
-    let items = match list.limit(MOST_BACKUPS).await {
+    let list = request.client().list_objects(&folder.account, &folder.container).reverse(true);
+    let items = match list.limit(MAX_BACKUPS).await {
         Err(Error::NoSuchAccount(_) | Error::NoSuchContainer(_)) => Vec::new(),
         page => page?.items,
     };
     let entries = items.into_iter().filter_map(ListedName::entry);
     let link = |name: &str| folder.link("download", &[("name", name)]);
     Ok(entries
-        .map(|it| (format!("{}, {}", moment(it.modified), human(it.size)), link(it.name.as_str())))
+        .map(|entry| {
+            (
+                format!("{}, {}", timestamp(entry.modified), format_bytes(entry.size)),
+                link(entry.name.as_str()),
+            )
+        })
         .collect())
 }
 
-fn row(map: &ClusterMap, policy: &Policy) -> (PolicyName, String, String) {
+fn policy_row(map: &ClusterMap, policy: &Policy) -> (PolicyName, String, String) {
     let method = match policy.method {
-        Method::Copies { copies } => format!("{copies} × the whole"),
-        Method::Erasure { data, parity } => format!("{data} data, {parity} parity"),
+        Method::Copies { copies: 1 } => "1 copy".to_owned(),
+        Method::Copies { copies } => format!("{copies} copies"),
+        Method::Erasure { data, parity } => format!("{data} data + {parity} parity"),
     };
     let (class, width) = (map.classes.get(&policy.name), policy.method.width());
-    let exist = map.pool(class).iter().filter(|volume| volume.exists()).count();
+    let volume_count = map.pool(class).iter().filter(|volume| volume.exists()).count();
     let notes = [
         (policy.name == map.default_policy).then(|| "default".to_owned()),
         class.map(|class| format!("class {class}")),
-        (width > exist).then(|| format!("needs {width} volumes, {exist} exist")),
+        (width > volume_count).then(|| format!("needs {width} volumes, {volume_count} exist")),
     ];
     (policy.name.clone(), method, notes.into_iter().flatten().collect::<Vec<_>>().join("; "))
 }
 
 /// Adds a policy, or makes one the default.
-pub async fn set_policy(call: &Call) -> Outcome {
-    let (cluster, name) = (call.cluster(), call.parsed::<PolicyName>("name")?);
-    let (map, is_new) = (cluster.map().await?, call.text("do") == "add");
+pub async fn set_policy(request: &UserRequest) -> HandlerResult {
+    let (cluster, name) = (request.cluster(), request.required::<PolicyName>("name")?);
+    let (map, is_new) = (cluster.map().await?, request.text("do") == "add");
     let policy = match (map.policy(&name), is_new) {
         (Ok(_), true) => {
-            return Err(Failure::invalid(
-                "there is a policy of this name: `cairn policy set` changes it",
+            return Err(ConsoleError::invalid(
+                "a policy with this name already exists: use `cairn policy set` to change \
+                 it",
             ));
         }
-        (Err(_), true) => match (call.parsed::<u8>("data")?, call.parsed::<u8>("parity")?) {
-            (1, more) => {
-                Policy::new(name.as_str(), Method::Copies { copies: more.saturating_add(1) })?
+        (Err(_), true) => {
+            match (request.required::<u8>("data")?, request.required::<u8>("parity")?) {
+                (1, extra_copies) => Policy::new(
+                    name.as_str(),
+                    Method::Copies { copies: extra_copies.saturating_add(1) },
+                )?,
+                (data, parity) => Policy::new(name.as_str(), Method::Erasure { data, parity })?,
             }
-            (data, parity) => Policy::new(name.as_str(), Method::Erasure { data, parity })?,
-        },
+        }
         (policy, false) => policy?.clone(),
     };
-    let exist = map.pool_of(&name).iter().filter(|volume| volume.exists()).count();
-    if !is_new && policy.method.width() > exist {
-        return Err(Failure::invalid(format!(
-            "{name} needs {} volumes, and there are {exist}",
+    let volume_count = map.pool_of(&name).iter().filter(|volume| volume.exists()).count();
+    if !is_new && policy.method.width() > volume_count {
+        return Err(ConsoleError::invalid(format!(
+            "{name} needs {} volumes, and there are {volume_count}",
             policy.method.width()
         )));
     }
     cluster.set_policy(policy, !is_new).await?;
-    call.memory.watch.forget().await;
-    reply::see("cluster")
+    request.state.health_cache.invalidate().await;
+    reply::redirect("cluster")
 }

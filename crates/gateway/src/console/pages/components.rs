@@ -1,35 +1,35 @@
-//! Pieces that several pages have.
+//! Components that several pages share.
 
 use crate::console::{
+    format::{capitalize, sentence},
     links::Folder,
-    names::{Markup, name, prose},
-    words::{capital, sentence},
+    markup::{Markup, name, prose},
 };
 use askama::Template;
 use client::{Advice, Topic, advice};
 
-/// Labels with their values.
+/// A list of labels with their values.
 #[derive(Default, Template)]
 #[template(
     ext = "html",
     source = "<dl>{% for (label, value) in self.0 %}<dt>{{ label }}<dd>{{ value }}{% endfor %}</dl>"
 )]
-pub struct Facts(Vec<(String, Markup)>);
+pub struct FactList(Vec<(String, Markup)>);
 
-impl Facts {
-    /// Adds a line of words, unless they are empty.
-    pub fn say(&mut self, label: &str, text: &str) -> &mut Self {
-        self.0.extend((!text.is_empty()).then(|| (capital(label), prose(text))));
+impl FactList {
+    /// Adds a line of text, unless the text is empty.
+    pub fn add_text(&mut self, label: &str, text: &str) -> &mut Self {
+        self.0.extend((!text.is_empty()).then(|| (capitalize(label), prose(text))));
         self
     }
 
-    /// Adds a line with a name, unless that is empty.
-    pub fn name(&mut self, label: &str, text: &str) -> &mut Self {
-        self.0.extend((!text.is_empty()).then(|| (capital(label), name(text))));
+    /// Adds a line with a user-supplied name, unless the name is empty.
+    pub fn add_name(&mut self, label: &str, text: &str) -> &mut Self {
+        self.0.extend((!text.is_empty()).then(|| (capitalize(label), name(text))));
         self
     }
 
-    /// The list.
+    /// Renders the list.
     pub fn markup(&self) -> Markup {
         Markup::of(self)
     }
@@ -40,19 +40,23 @@ impl Facts {
     ext = "html",
     source = r#"<p>{{ verdict }}</p>{% for (text, step) in notes %}<p><span class="alert">{{ text }}</span> {{ step }}</p>{% endfor %}"#
 )]
-struct Plan {
+struct AdviceBlock {
     verdict: Markup,
     notes: Vec<(Markup, Markup)>,
 }
 
-/// The sentences of the command line about a plan, with its warnings.
-pub fn plan(topic: Topic<'_>) -> Markup {
-    let Advice { verdict, notes } = advice(topic);
-    let said = |text: &str| prose(&sentence(text));
+/// Renders a plan and its warnings in the command line's wording.
+pub fn render_plan(topic: Topic<'_>) -> Markup {
+    advice_block(advice(topic))
+}
+
+/// Renders a verdict with its notes.
+pub fn advice_block(Advice { verdict, notes }: Advice) -> Markup {
+    let render = |text: &str| prose(&sentence(text));
     let notes = notes
         .iter()
-        .map(|note| (said(&note.text), note.step.as_deref().map(said).unwrap_or_default()));
-    Markup::of(&Plan { verdict: said(&verdict), notes: notes.collect() })
+        .map(|note| (render(&note.text), note.step.as_deref().map(render).unwrap_or_default()));
+    Markup::of(&AdviceBlock { verdict: render(&verdict), notes: notes.collect() })
 }
 
 #[derive(Template)]
@@ -60,25 +64,27 @@ pub fn plan(topic: Topic<'_>) -> Markup {
     ext = "html",
     source = r#"<nav class="crumbs" aria-label="Folders">{% for (label, link) in self.0 %}<a href="{{ link }}">{{ label }}</a> / {% endfor %}</nav>"#
 )]
-struct Crumbs(Vec<(Markup, String)>);
+struct BreadcrumbList(Vec<(Markup, String)>);
 
-/// Links to the levels of a folder.
-pub fn crumbs(levels: Vec<(&str, String)>) -> Markup {
-    Markup::of(&Crumbs(levels.into_iter().map(|(label, link)| (name(label), link)).collect()))
+/// Renders the breadcrumb links of a folder, given each one's label and URL.
+pub fn crumbs(links: Vec<(&str, String)>) -> Markup {
+    Markup::of(&BreadcrumbList(
+        links.into_iter().map(|(label, link)| (name(label), link)).collect(),
+    ))
 }
 
-/// The form by which files go to a folder, and the script's report of them.
+/// A folder's upload form, with the script's progress display.
 #[derive(Template)]
 #[template(path = "uploads.html")]
-pub struct Uploads {
+pub struct UploadForm {
     action: String,
-    /// The page that shows the files; empty if that is this one.
+    /// The page to open after the upload; empty to stay on the current page.
     then: String,
 }
 
-impl Uploads {
-    /// For a folder. With `create`, the first file makes its container.
-    pub fn to(folder: &Folder, create: bool) -> Markup {
+impl UploadForm {
+    /// The form for a folder. With `create`, the first upload creates the container.
+    pub fn for_folder(folder: &Folder, create: bool) -> Markup {
         let action = folder.link("upload", &[("create", if create { "yes" } else { "" })]);
         Markup::of(&Self {
             action,

@@ -1,18 +1,18 @@
-//! Deleting names, folders and containers: first a question, then rounds of a bounded time.
+//! Deleting objects, folders and containers: a confirmation, then time-limited rounds of one request each.
 
 use crate::{
     console::{
-        call::Call,
-        failure::{Failure, Result},
+        failure::{ConsoleError, Result},
+        format::{format_bytes, format_count, sentence},
         links::{Folder, link},
-        names::{Markup, name, prose},
-        pages::pieces::crumbs,
-        reply::{self, Outcome, Section},
-        selection::Chosen,
-        words::{count, human, sentence},
+        markup::{Markup, name, prose},
+        pages::components::crumbs,
+        reply::{self, HandlerResult, Section},
+        request::UserRequest,
+        selection::SelectedEntry,
     },
     objects::{
-        archive::{Archive, Mode},
+        archive::{ArchiveMode, VersionArchive},
         delete::delete_many,
     },
 };
@@ -22,18 +22,18 @@ use model::Right;
 use std::{collections::VecDeque, time::Duration};
 use tokio::time::Instant;
 
-/// One request deletes for so long.
-const ROUND: Duration = Duration::from_secs(10);
+/// The time limit of a round.
+const ROUND_DURATION: Duration = Duration::from_secs(10);
 
-/// Names in one call.
+/// The batch size.
 const BATCH: u32 = 1000;
 
-/// The same where each takes several calls.
+/// The batch size with an archive, where each deletion needs several calls.
 const ARCHIVE_BATCH: u32 = 50;
 
 #[derive(Template)]
 #[template(path = "delete.html")]
-struct Deletion {
+struct DeletePage {
     crumbs: Markup,
     action: String,
     back: String,
@@ -50,194 +50,222 @@ enum Stage {
         name: Markup,
         contents: Option<String>,
     },
-    /// Some are gone, and more are to come.
+    /// A round has finished, and more remain.
     Round {
-        gone: String,
+        deleted: String,
     },
-    /// The work has ended, and some were refused.
-    Refused {
-        gone: String,
-        kept: String,
-        why: Markup,
+    /// All rounds have finished, but some deletions failed.
+    Incomplete {
+        deleted: String,
+        remaining: String,
+        error: Markup,
     },
 }
 
-/// The state that a round hands to the next.
-struct Sweep<'a> {
-    call: &'a Call,
+/// The progress of a deletion, which each round passes to the next.
+struct DeleteProgress<'a> {
+    request: &'a UserRequest,
     container: Container,
-    /// Whether the container goes too. It is then swept twice: for its versions, and for its delete markers.
-    /// Those stay if a version does, which would otherwise be seen again.
-    is_whole: bool,
-    chosen: VecDeque<Chosen>,
-    /// The last entry that was done in the first of the chosen.
+    /// Whether the container is deleted too. That needs two passes over it: the first deletes the versions, and the
+    /// second the delete markers. If a version cannot be deleted, the markers are kept, so that the version does not
+    /// become current again.
+    deletes_container: bool,
+    selection: VecDeque<SelectedEntry>,
+    /// The listing marker within the first selected folder.
     after: (String, Option<Version>),
-    gone: u64,
-    kept: u64,
-    why: String,
+    deleted: u64,
+    failed: u64,
+    last_error: String,
 }
 
-/// Asks, or deletes for a round.
-pub async fn delete(call: &Call) -> Outcome {
-    call.need(Right::Write)?;
-    let (folder, is_whole) = (call.folder()?, call.query.has("whole"));
-    let container = call.container(&folder).await?;
-    let mut sweep = Sweep {
-        chosen: match is_whole && !call.query.has("chosen") {
-            true => vec![Chosen::Folder(String::new()); 2].into(),
-            false => Chosen::all(call)?.into(),
+/// Asks for confirmation, or runs one round.
+pub async fn delete(request: &UserRequest) -> HandlerResult {
+    request.require(Right::Write)?;
+    let (folder, deletes_container) = (request.folder()?, request.query.has("whole"));
+    let container = request.container(&folder).await?;
+    let mut progress = DeleteProgress {
+        selection: match deletes_container && !request.query.has("chosen") {
+            // The root folder is selected twice, once for each pass.
+            true => vec![SelectedEntry::Folder(String::new()); 2].into(),
+            false => SelectedEntry::from_request(request)?.into(),
         },
-        after: (call.text("after").to_owned(), call.optional("version")?.map(Version)),
-        gone: call.optional("gone")?.unwrap_or(0),
-        kept: call.optional("kept")?.unwrap_or(0),
-        why: call.text("why").to_owned(),
-        call,
+        after: (request.text("after").to_owned(), request.optional("version")?.map(Version)),
+        deleted: request.optional("gone")?.unwrap_or(0),
+        failed: request.optional("kept")?.unwrap_or(0),
+        last_error: request.text("why").to_owned(),
+        request,
         container,
-        is_whole,
+        deletes_container,
     };
-    if !call.query.has("sure") {
-        return sweep.page(&folder, sweep.question(&folder), &[("sure", "yes")]);
+    if !request.query.has("sure") {
+        return progress.page(&folder, progress.confirmation(&folder), &[("sure", "yes")]);
     }
-    if is_whole
-        && contents(&sweep.container).is_some()
-        && call.text("typed") != folder.container.as_str()
+    if deletes_container
+        && contents(&progress.container).is_some()
+        && request.text("typed") != folder.container.as_str()
     {
-        return Err(Failure::invalid("that is not the container's name, so nothing was deleted"));
+        return Err(ConsoleError::invalid(
+            "the name that you typed is not the bucket's name, so nothing was deleted",
+        ));
     }
-    let end = Instant::now() + ROUND;
-    while !sweep.chosen.is_empty() && Instant::now() < end {
-        Box::pin(sweep.step()).await?;
+    let deadline = Instant::now() + ROUND_DURATION;
+    while !progress.selection.is_empty() && Instant::now() < deadline {
+        Box::pin(progress.step()).await?;
     }
-    sweep.finish(&folder).await
+    progress.finish(&folder).await
 }
 
-/// All that goes with a container; none if it is empty.
+/// A summary of a container's contents; `None` if it is empty.
 fn contents(container: &Container) -> Option<String> {
     let Container { objects, bytes, uploading, .. } = *container;
-    let open = (uploading > 0).then(|| format!(", and open uploads of {}", human(uploading)));
+    let uploads =
+        (uploading > 0).then(|| format!(", and incomplete uploads of {}", format_bytes(uploading)));
     (objects > 0 || uploading > 0).then(|| {
-        format!("{}, {}{}", count(objects, "object"), human(bytes), open.unwrap_or_default())
+        format!(
+            "{}, {}{}",
+            format_count(objects, "object"),
+            format_bytes(bytes),
+            uploads.unwrap_or_default()
+        )
     })
 }
 
-/// The fate of deleted objects.
+/// Describes to the user what happens to deleted objects.
 fn effect(container: &Container) -> &'static str {
-    match (Archive::of(container).map(|archive| archive.mode), container.versioning) {
-        (Some(Mode::Stack), _) => {
-            "That cannot be undone. Swift keeps an archive of this container: where that has an older \
-             version, it takes the object's place, and the name stays."
+    match (VersionArchive::of(container).map(|archive| archive.mode), container.versioning) {
+        (Some(ArchiveMode::Stack), _) => {
+            "This cannot be undone. The bucket has a Swift archive: if that holds an older \
+             version of an object, that version is restored under the same name."
         }
-        (Some(Mode::History), _) => "Swift keeps an archive of this container: they move there.",
+        (Some(ArchiveMode::History), _) => {
+            "The bucket has a Swift archive: the objects are moved there."
+        }
         (None, Versioning::Unlimited | Versioning::Keep(_) | Versioning::Newest(2..)) => {
-            "The container keeps their versions: tick “deleted ones too” to find them again."
+            "The bucket keeps their versions: select “Show deleted” to find them again."
         }
-        (None, _) => "That cannot be undone.",
+        (None, _) => "This cannot be undone.",
     }
 }
 
-impl Sweep<'_> {
-    fn question(&self, folder: &Folder) -> Stage {
-        if self.is_whole {
+impl DeleteProgress<'_> {
+    fn confirmation(&self, folder: &Folder) -> Stage {
+        if self.deletes_container {
             let contents = contents(&self.container);
             return Stage::Container { name: name(folder.container.as_str()), contents };
         }
-        let shown = |it: &Chosen| {
+        let entry = |selected: &SelectedEntry| {
             (
-                name(it.name().strip_prefix(&folder.prefix).unwrap_or(it.name())),
-                matches!(it, Chosen::Folder(_)),
+                name(selected.name().strip_prefix(&folder.prefix).unwrap_or(selected.name())),
+                matches!(selected, SelectedEntry::Folder(_)),
             )
         };
         Stage::Names {
-            names: self.chosen.iter().map(shown).collect(),
+            names: self.selection.iter().map(entry).collect(),
             effect: effect(&self.container),
         }
     }
 
-    /// Deletes a page of the first folder, or else the objects before it.
+    /// Deletes one batch: the leading selected objects, or else a page of the first selected folder.
     async fn step(&mut self) -> Result<()> {
-        let is_second = self.is_whole && self.chosen.len() == 1;
-        if is_second && self.kept > 0 {
-            self.chosen.clear();
+        let is_marker_pass = self.deletes_container && self.selection.len() == 1;
+        if is_marker_pass && self.failed > 0 {
+            self.selection.clear();
         }
-        let most = if Archive::of(&self.container).is_some() { ARCHIVE_BATCH } else { BATCH };
+        let batch_size =
+            if VersionArchive::of(&self.container).is_some() { ARCHIVE_BATCH } else { BATCH };
         let mut batch: Vec<(ObjectName, Which)> = Vec::new();
-        while let Some(Chosen::Object(name)) =
-            self.chosen.front().filter(|_| batch.len() < most as usize)
+        while let Some(SelectedEntry::Object(name)) =
+            self.selection.front().filter(|_| batch.len() < batch_size as usize)
         {
             batch.push((name.parse()?, Which::Current));
-            self.chosen.pop_front();
+            self.selection.pop_front();
         }
-        if let (true, Some(Chosen::Folder(prefix))) = (batch.is_empty(), self.chosen.front()) {
+        if let (true, Some(SelectedEntry::Folder(prefix))) =
+            (batch.is_empty(), self.selection.front())
+        {
             let list =
-                self.call.client().list_objects(&self.container.account, &self.container.name);
+                self.request.client().list_objects(&self.container.account, &self.container.name);
             let page = list
                 .prefix(prefix)
-                .versions(self.is_whole)
+                .versions(self.deletes_container)
                 .resume(self.after.clone())
-                .limit(most)
+                .limit(batch_size)
                 .await?;
             let entries = page.items.into_iter().filter_map(ListedName::entry);
-            let entries = entries.filter(|it| !self.is_whole || it.marker == is_second);
-            batch.extend(entries.map(|it| (it.name, self.is_whole.then_some(it.version).into())));
+            let entries =
+                entries.filter(|entry| !self.deletes_container || entry.marker == is_marker_pass);
+            batch.extend(
+                entries.map(|entry| {
+                    (entry.name, self.deletes_container.then_some(entry.version).into())
+                }),
+            );
             if page.next.is_none() {
-                self.chosen.pop_front();
+                self.selection.pop_front();
             }
             self.after = page.next.unwrap_or_default();
         }
         if batch.is_empty() {
             return Ok(());
         }
+        self.request
+            .wait_for_rate_limit(&self.container.account, Some(&self.container.name))
+            .await?;
         for outcome in
-            delete_many(&self.call.writer(&self.container)?, &self.container, batch).await?
+            delete_many(&self.request.write_access(&self.container)?, &self.container, batch)
+                .await?
         {
             match outcome {
-                Ok(_) => self.gone = self.gone.saturating_add(1),
-                Err(error) if error.is_absent() => {}
+                Ok(_) => self.deleted = self.deleted.saturating_add(1),
+                Err(error) if error.is_not_found() => {}
                 Err(error) if error.kind() == ErrorKind::Indeterminate => return Err(error.into()),
                 Err(error) => {
-                    (self.kept, self.why) = (self.kept.saturating_add(1), error.to_string())
+                    (self.failed, self.last_error) =
+                        (self.failed.saturating_add(1), error.to_string())
                 }
             }
         }
         Ok(())
     }
 
-    async fn finish(&self, folder: &Folder) -> Outcome {
-        let gone = count(self.gone, "object");
-        if !self.chosen.is_empty() {
-            let numbers = [Some(self.gone), Some(self.kept), self.after.1.map(|version| version.0)];
-            let [so_far, kept, version] =
-                numbers.map(|it| it.map(|it| it.to_string()).unwrap_or_default());
+    async fn finish(&self, folder: &Folder) -> HandlerResult {
+        let deleted = format_count(self.deleted, "object");
+        if !self.selection.is_empty() {
+            let numbers =
+                [Some(self.deleted), Some(self.failed), self.after.1.map(|version| version.0)];
+            let [deleted_count, failed_count, version] =
+                numbers.map(|number| number.map(|number| number.to_string()).unwrap_or_default());
             let state = [
                 ("sure", "yes"),
-                ("typed", self.call.text("typed")),
+                ("typed", self.request.text("typed")),
                 ("after", &self.after.0),
                 ("version", &version),
-                ("gone", &so_far),
-                ("kept", &kept),
-                ("why", &self.why),
+                ("gone", &deleted_count),
+                ("kept", &failed_count),
+                ("why", &self.last_error),
             ];
-            return self.page(folder, Stage::Round { gone }, &state);
+            return self.page(folder, Stage::Round { deleted }, &state);
         }
-        if self.kept > 0 {
-            let (kept, why) = (count(self.kept, "object"), prose(&sentence(&self.why)));
-            return self.page(folder, Stage::Refused { gone, kept, why }, &[]);
+        if self.failed > 0 {
+            let (remaining, error) =
+                (format_count(self.failed, "object"), prose(&sentence(&self.last_error)));
+            return self.page(folder, Stage::Incomplete { deleted, remaining, error }, &[]);
         }
-        if !self.is_whole {
-            return reply::see(&folder.link("folder", &[]));
+        if !self.deletes_container {
+            return reply::redirect(&folder.link("folder", &[]));
         }
-        self.call.client().delete_container(&folder.account, &folder.container).await?;
-        self.call.gateway.forget_bucket(&folder.account, &folder.container);
-        reply::see(&link("files", &[("account", folder.account.as_str())]))
+        self.request.wait_for_rate_limit(&folder.account, None).await?;
+        self.request.client().delete_container(&folder.account, &folder.container).await?;
+        self.request.gateway.invalidate_bucket(&folder.account, &folder.container);
+        reply::redirect(&link("files", &[("account", folder.account.as_str())]))
     }
 
-    fn page(&self, folder: &Folder, stage: Stage, state: &[(&str, &str)]) -> Outcome {
-        let whole = [("whole", if self.is_whole { "yes" } else { "" })];
-        let deletion = Deletion {
-            crumbs: crumbs(folder.levels()),
+    fn page(&self, folder: &Folder, stage: Stage, state: &[(&str, &str)]) -> HandlerResult {
+        let whole = [("whole", if self.deletes_container { "yes" } else { "" })];
+        let deletion = DeletePage {
+            crumbs: crumbs(folder.breadcrumbs()),
             action: folder.link("delete", &[&whole, state].concat()),
             back: folder.link("folder", &[]),
-            values: self.chosen.iter().map(Chosen::value).collect(),
+            values: self.selection.iter().map(SelectedEntry::form_value).collect(),
             stage,
         };
         reply::page(Section::Files, "Delete", &deletion)

@@ -1,126 +1,140 @@
-//! The containers of an account, and the first page of an empty store.
+//! The buckets of an account, or the welcome page if it has none.
 
 use crate::console::{
-    call::Call,
     failure::Result,
+    format::{format_bytes, format_number, sentence},
     links::{Folder, link},
-    names::{Markup, name, prose},
-    pages::pieces::{Facts, Uploads},
-    picture::{Cell, is_one_disk},
-    reply::{self, Outcome, Section},
-    words::{grouped, human},
+    markup::{Markup, name, prose},
+    pages::components::{FactList, UploadForm},
+    reply::{self, HandlerResult, Section},
+    request::UserRequest,
+    topology::VolumeCell,
 };
 use askama::Template;
-use client::{AccountName, ContainerEntry, Error, ListedName, Topic, advice};
+use client::{AccountName, ContainerEntry, Error, ListedName};
 use futures::{StreamExt, TryStreamExt};
 use model::Right;
 
-/// Names on a page.
-pub const PAGE: u32 = 200;
+/// The number of names per page.
+pub const PAGE_SIZE: u32 = 200;
 
-/// The container that takes the first files of an account.
-const FIRST: &str = "files";
+/// The container that is created for an account's first upload.
+const FIRST_CONTAINER: &str = "files";
 
 #[derive(Template)]
 #[template(path = "files.html")]
-struct Files {
+struct FilesPage {
     account: Markup,
     action: String,
     may_write: bool,
-    rows: Vec<Row>,
+    rows: Vec<ContainerRow>,
     next: Option<String>,
-    /// Only for users who belong to no account.
+    /// The list of all accounts; `None` for users who belong to an account.
     accounts: Option<Vec<(Markup, String)>>,
-    /// Only for an account without containers.
-    start: Option<Start>,
+    /// The welcome section; `None` if the account has containers.
+    start: Option<WelcomeSection>,
 }
 
-struct Row {
+struct ContainerRow {
     name: Markup,
     link: String,
     objects: String,
     size: String,
 }
 
-struct Start {
+struct WelcomeSection {
     uploads: Markup,
     endpoints: Markup,
-    safety: Option<Safety>,
+    safety: Option<SafetyPanel>,
 }
 
-struct Safety {
-    cells: Vec<Cell>,
+struct SafetyPanel {
+    cells: Vec<VolumeCell>,
     verdict: Markup,
-    is_one_disk: bool,
+    /// Facts about the layout, such as volumes that share a disk.
+    notes: Vec<Markup>,
 }
 
-/// A page of containers.
-pub async fn show(call: &Call) -> Outcome {
-    call.need(Right::Read)?;
-    let (account, after) = (call.account()?, call.text("after"));
+/// Renders a page of containers.
+pub async fn show(request: &UserRequest) -> HandlerResult {
+    request.require(Right::Read)?;
+    let (account, after) = (request.account()?, request.text("after"));
     let (items, next) =
-        match call.client().list_containers(&account).marker(after).limit(PAGE).await {
+        match request.client().list_containers(&account).marker(after).limit(PAGE_SIZE).await {
             Err(Error::NoSuchAccount(_)) => (Vec::new(), None),
             page => page.map(|page| (page.items, page.next))?,
         };
-    let row = |entry: ContainerEntry| Row {
+    let row = |entry: ContainerEntry| ContainerRow {
         name: name(entry.name.as_str()),
-        objects: grouped(entry.live_objects),
-        size: human(entry.bytes),
-        link: root(&account, entry.name).link("folder", &[]),
+        objects: format_number(entry.live_objects),
+        size: format_bytes(entry.bytes),
+        link: root_folder(&account, entry.name).link("folder", &[]),
     };
     let rows: Vec<_> = items.into_iter().filter_map(ListedName::entry).map(row).collect();
     let page = |after: &str| link("files", &[("account", account.as_str()), ("after", after)]);
-    let mut files = Files {
+    let mut files = FilesPage {
         account: name(account.as_str()),
         action: page(""),
-        may_write: call.may(Right::Write),
+        may_write: request.may(Right::Write),
         next: next.map(|(after, _)| page(&after)),
         accounts: None,
         start: None,
         rows,
     };
     if files.rows.is_empty() && after.is_empty() && files.may_write {
-        files.start = Some(start(call, &root(&account, FIRST.parse()?)).await);
+        files.start =
+            Some(welcome_section(request, &root_folder(&account, FIRST_CONTAINER.parse()?)).await);
     }
-    if call.may(Right::Accounts) {
-        files.accounts = Some(accounts(call).await?);
+    if request.may(Right::Accounts) {
+        files.accounts = Some(accounts(request).await?);
     }
     reply::page(Section::Files, "Files", &files)
 }
 
-fn root(account: &AccountName, container: client::ContainerName) -> Folder {
+fn root_folder(account: &AccountName, container: client::ContainerName) -> Folder {
     Folder { account: account.clone(), container, prefix: String::new() }
 }
 
-async fn accounts(call: &Call) -> Result<Vec<(Markup, String)>> {
-    let first = call.client().all_accounts().take(PAGE as usize);
+async fn accounts(request: &UserRequest) -> Result<Vec<(Markup, String)>> {
+    let first = request.client().all_accounts().take(PAGE_SIZE as usize);
     let entry = |account: AccountName| {
         (name(account.as_str()), link("files", &[("account", account.as_str())]))
     };
     Ok(first.map_ok(entry).try_collect().await?)
 }
 
-async fn start(call: &Call, folder: &Folder) -> Start {
-    let mut endpoints = Facts::default();
-    endpoints.name("S3", &call.s3_url().unwrap_or_default());
-    endpoints.name("Swift", &call.swift_url().map(|url| url + "/auth/v1.0").unwrap_or_default());
-    let safety = call.look().await.ok().map(|look| {
-        let volumes = look.survey.map.volumes.iter().filter(|volume| volume.exists());
-        Safety {
-            is_one_disk: is_one_disk(&look.survey.map.volumes),
-            cells: volumes.take(PAGE as usize).map(Cell::of).collect(),
-            verdict: prose(&advice(Topic::Health(&look.health)).verdict),
+async fn welcome_section(request: &UserRequest, folder: &Folder) -> WelcomeSection {
+    let mut endpoints = FactList::default();
+    endpoints.add_name("S3", &request.s3_url().unwrap_or_default());
+    endpoints
+        .add_name("Swift", &request.swift_url().map(|url| url + "/auth/v1.0").unwrap_or_default());
+    let safety = request.cluster_snapshot().await.ok().map(|snapshot| {
+        let volumes = snapshot.survey.map.volumes.iter().filter(|volume| volume.exists());
+        SafetyPanel {
+            notes: snapshot
+                .safety
+                .warnings
+                .iter()
+                .map(|warning| prose(&sentence(&warning.note().text)))
+                .collect(),
+            cells: volumes.take(PAGE_SIZE as usize).map(VolumeCell::of).collect(),
+            verdict: prose(&snapshot.safety.advice.verdict),
         }
     });
-    Start { uploads: Uploads::to(folder, true), endpoints: endpoints.markup(), safety }
+    WelcomeSection {
+        uploads: UploadForm::for_folder(folder, true),
+        endpoints: endpoints.markup(),
+        safety,
+    }
 }
 
-/// Makes a container.
-pub async fn create(call: &Call) -> Outcome {
-    let folder = root(&call.account()?, call.text("container").trim().parse()?);
-    // Other names could be neither shared nor reached by S3.
+/// Creates a container.
+pub async fn create(request: &UserRequest) -> HandlerResult {
+    let folder = root_folder(&request.account()?, request.text("container").trim().parse()?);
+    // Only valid S3 bucket names are accepted: S3 could not reach other containers, so their objects could not be
+    // shared.
     s3::route::check_bucket_name(folder.container.as_str())?;
-    call.client().create_container(&folder.account, &folder.container).await?;
-    reply::see(&folder.link("folder", &[]))
+    request.wait_for_rate_limit(&folder.account, None).await?;
+    request.client().create_container(&folder.account, &folder.container).await?;
+    reply::redirect(&folder.link("folder", &[]))
 }

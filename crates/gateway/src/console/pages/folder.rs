@@ -1,47 +1,47 @@
-//! A page of the names in a folder. It is neither sorted nor searched: both would read everything.
+//! One page of a folder's listing. It offers no sorting or search, because both would read the whole container.
 
 use crate::{
     console::{
-        call::Call,
         failure::Result,
+        format::{format_bytes, format_count, timestamp},
         links::Folder,
-        names::{Markup, name, spelled},
+        markup::{Markup, name, plain_name},
         pages::{
-            files::PAGE,
-            pieces::{Uploads, crumbs},
+            components::{UploadForm, crumbs},
+            files::PAGE_SIZE,
         },
-        reply::{self, Outcome, Section},
-        selection::Chosen,
-        words::{count, human, moment},
+        reply::{self, HandlerResult, Section},
+        request::UserRequest,
+        selection::SelectedEntry,
     },
-    objects::whole,
+    objects::resolve,
 };
 use askama::Template;
 use client::{ListedName, ObjectEntry, Upload, UploadsQuery};
 use model::Right;
 
-/// Open uploads that are listed.
-const MOST_OPEN: u32 = 20;
+/// The maximum number of incomplete multipart uploads listed.
+const MAX_INCOMPLETE_UPLOADS: u32 = 20;
 
 #[derive(Template)]
 #[template(path = "folder.html")]
-struct Listing<'a> {
+struct FolderPage<'a> {
     folder: &'a Folder,
     crumbs: Markup,
     title: Markup,
     contents: String,
     uploads: Option<Markup>,
-    left: Vec<Left>,
+    incomplete: Vec<IncompleteUpload>,
     begin: &'a str,
     keeps_versions: bool,
     with_deleted: bool,
-    rows: Vec<Row>,
+    rows: Vec<EntryRow>,
     next: Option<String>,
-    /// The value that chooses the whole folder.
+    /// The form value that selects the whole folder.
     all: String,
 }
 
-struct Row {
+struct EntryRow {
     name: Markup,
     label: String,
     value: String,
@@ -51,55 +51,61 @@ struct Row {
     changed: String,
 }
 
-/// An upload that is not complete.
-struct Left {
+/// An incomplete multipart upload.
+struct IncompleteUpload {
     name: Markup,
     state: String,
     abort: String,
 }
 
-/// The page.
-pub async fn show(call: &Call) -> Outcome {
-    let (folder, begin, with_deleted) =
-        (call.folder()?, call.text("begin"), call.query.has("deleted"));
-    let list = call.client().list_objects(&folder.account, &folder.container);
-    let list =
-        list.prefix([&folder.prefix, begin].concat()).delimiter("/").with_deleted(with_deleted);
-    let list = async { Ok(list.marker(call.text("after")).limit(PAGE).await?) };
-    let (container, page, left) =
-        Box::pin(futures::future::try_join3(call.container(&folder), list, left(call, &folder)))
-            .await?;
-    let mut levels = folder.levels();
-    let title = levels.pop().unwrap_or_default().0;
+/// Renders the page.
+pub async fn show(request: &UserRequest) -> HandlerResult {
+    let (folder, name_prefix, with_deleted) =
+        (request.folder()?, request.text("begin"), request.query.has("deleted"));
+    let list = request.client().list_objects(&folder.account, &folder.container);
+    let list = list
+        .prefix([&folder.prefix, name_prefix].concat())
+        .delimiter("/")
+        .with_deleted(with_deleted);
+    let list = async { Ok(list.marker(request.text("after")).limit(PAGE_SIZE).await?) };
+    let (container, page, incomplete) = Box::pin(futures::future::try_join3(
+        request.container(&folder),
+        list,
+        incomplete_uploads(request, &folder),
+    ))
+    .await?;
+    let mut parents = folder.breadcrumbs();
+    let title = parents.pop().unwrap_or_default().0;
     let deleted = if with_deleted { "on" } else { "" };
-    let listing = Listing {
+    let listing = FolderPage {
         folder: &folder,
-        crumbs: crumbs(levels),
+        crumbs: crumbs(parents),
         title: name(title),
         contents: format!(
             "{}, {}",
-            count(container.live_objects, "object"),
-            human(container.live_bytes)
+            format_count(container.live_objects, "object"),
+            format_bytes(container.live_bytes)
         ),
-        uploads: call.may(Right::Write).then(|| Uploads::to(&folder, false)),
-        left,
-        begin,
+        uploads: request.may(Right::Write).then(|| UploadForm::for_folder(&folder, false)),
+        incomplete,
+        begin: name_prefix,
         keeps_versions: container.versioning.has_ids(),
         with_deleted,
         rows: page.items.iter().map(|item| row(&folder, item)).collect(),
         next: page.next.map(|(after, _)| {
-            folder.link("folder", &[("begin", begin), ("deleted", deleted), ("after", &after)])
+            folder
+                .link("folder", &[("begin", name_prefix), ("deleted", deleted), ("after", &after)])
         }),
-        all: Chosen::Folder(folder.prefix.clone()).value(),
+        all: SelectedEntry::Folder(folder.prefix.clone()).form_value(),
     };
     reply::page(Section::Files, title, &listing)
 }
 
-fn row(folder: &Folder, item: &ListedName<ObjectEntry>) -> Row {
-    let (chosen, link, size, changed) = match item {
+fn row(folder: &Folder, item: &ListedName<ObjectEntry>) -> EntryRow {
+    let (selected, link, size, changed) = match item {
         ListedName::Prefix(prefix) => (
-            Chosen::Folder(prefix.clone()),
-            folder.at(prefix).link("folder", &[]),
+            SelectedEntry::Folder(prefix.clone()),
+            folder.with_prefix(prefix).link("folder", &[]),
             "folder".to_owned(),
             String::new(),
         ),
@@ -107,18 +113,18 @@ fn row(folder: &Folder, item: &ListedName<ObjectEntry>) -> Row {
             let size = if entry.marker {
                 "deleted".to_owned()
             } else {
-                human(whole::listed(entry).0.size)
+                format_bytes(resolve::logical_entry(entry).0.size)
             };
-            let link = folder.at("").link("object", &[("name", entry.name.as_str())]);
-            (Chosen::Object(entry.name.to_string()), link, size, moment(entry.modified))
+            let link = folder.with_prefix("").link("object", &[("name", entry.name.as_str())]);
+            (SelectedEntry::Object(entry.name.to_string()), link, size, timestamp(entry.modified))
         }
     };
-    let rest = chosen.name().strip_prefix(&folder.prefix).unwrap_or(chosen.name());
-    let is_folder = matches!(chosen, Chosen::Folder(_));
-    Row {
-        name: name(rest),
-        label: spelled(rest),
-        value: chosen.value(),
+    let relative_name = selected.name().strip_prefix(&folder.prefix).unwrap_or(selected.name());
+    let is_folder = matches!(selected, SelectedEntry::Folder(_));
+    EntryRow {
+        name: name(relative_name),
+        label: plain_name(relative_name),
+        value: selected.form_value(),
         link,
         is_folder,
         size,
@@ -126,27 +132,34 @@ fn row(folder: &Folder, item: &ListedName<ObjectEntry>) -> Row {
     }
 }
 
-async fn left(call: &Call, folder: &Folder) -> Result<Vec<Left>> {
-    if !call.may(Right::Write) {
+async fn incomplete_uploads(
+    request: &UserRequest,
+    folder: &Folder,
+) -> Result<Vec<IncompleteUpload>> {
+    if !request.may(Right::Write) {
         return Ok(Vec::new());
     }
-    let query =
-        UploadsQuery { prefix: folder.prefix.clone(), limit: MOST_OPEN, ..UploadsQuery::default() };
-    let page = call.client().list_uploads(&folder.account, &folder.container, query).await?;
-    let left = |Upload { object, id, bytes, created, .. }: Upload| Left {
+    let query = UploadsQuery {
+        prefix: folder.prefix.clone(),
+        limit: MAX_INCOMPLETE_UPLOADS,
+        ..UploadsQuery::default()
+    };
+    let page = request.client().list_uploads(&folder.account, &folder.container, query).await?;
+    let row = |Upload { object, id, bytes, created, .. }: Upload| IncompleteUpload {
         name: name(object.as_str().strip_prefix(&folder.prefix).unwrap_or(object.as_str())),
-        state: format!("{} since {}", human(bytes), moment(created)),
+        state: format!("{}, started {}", format_bytes(bytes), timestamp(created)),
         abort: folder
             .link("upload-abort", &[("name", object.as_str()), ("upload", &id.to_string())]),
     };
-    Ok(page.items.into_iter().filter_map(ListedName::entry).map(left).collect())
+    Ok(page.items.into_iter().filter_map(ListedName::entry).map(row).collect())
 }
 
-/// Shows the names with a beginning. A form with GET would lose the folder, or change its line breaks.
-pub async fn filter(call: &Call) -> Outcome {
-    reply::see(
-        &call
-            .folder()?
-            .link("folder", &[("begin", call.text("begin")), ("deleted", call.text("deleted"))]),
+/// Redirects to a listing filtered by prefix. A GET form would lose the folder, or alter line breaks in it.
+pub async fn filter(request: &UserRequest) -> HandlerResult {
+    reply::redirect(
+        &request.folder()?.link(
+            "folder",
+            &[("begin", request.text("begin")), ("deleted", request.text("deleted"))],
+        ),
     )
 }

@@ -1,118 +1,117 @@
-//! Health: the sentence of `cairn cluster health`, the picture, and the next steps.
+//! The health page: the verdict of `cairn cluster health`, the topology diagram, and recommended actions.
 
 use crate::console::{
-    call::Call,
-    links::of_volume,
-    names::{Markup, prose},
-    pages::pieces::Facts,
-    picture::{Picture, Spare, is_one_disk},
-    reply::{self, Outcome, Section},
-    watch::Look,
-    words::{capital, count, fill, grouped, human, sentence},
+    format::{capitalize, format_bytes, format_count, sentence, used_percent},
+    health_cache::ClusterSnapshot,
+    links::volume_link,
+    markup::{Markup, prose},
+    pages::components::FactList,
+    reply::{self, HandlerResult, Section},
+    request::UserRequest,
+    topology::{FailureImpact, TopologyDiagram},
 };
 use askama::Template;
-use client::{Administrative, Advice, Liveness, Note, Survey, Topic, Verdict, Worker, advice};
+use client::{Administrative, Liveness, Note, Survey, Worker};
+use diagnosis::{PolicyRow, note_heading};
 
 #[derive(Template)]
 #[template(path = "health.html")]
-struct Shown {
-    verdict: Markup,
-    is_risk: bool,
-    is_one_disk: bool,
+struct HealthPage {
+    /// The first sentence of the verdict.
+    headline: Markup,
+    /// The remaining sentences of the verdict.
+    summary: Markup,
+    is_critical: bool,
     size: String,
-    picture: Picture,
-    steps: Vec<Step>,
-    policies: Vec<Policy>,
-    work: Vec<Job>,
+    topology: TopologyDiagram,
+    /// The notes that need an operator's attention.
+    tasks: Vec<NoteItem>,
+    /// The notes that only describe how the cluster is set up.
+    setup: Vec<NoteItem>,
+    policies: Vec<PolicyRow>,
+    workers: Vec<WorkerItem>,
     facts: Markup,
 }
 
-struct Step {
+struct NoteItem {
     fact: Markup,
     step: Option<Markup>,
-    /// Labels and links.
+    /// The label and the URL of each button.
     buttons: Vec<(String, String)>,
 }
 
-struct Policy {
-    name: String,
-    metachunks: String,
-    at_best: i32,
-    now: i32,
-    without_host: i32,
-}
-
-struct Job {
+struct WorkerItem {
     name: &'static str,
     state: String,
     permille: Option<u32>,
     detail: String,
 }
 
-/// The page.
-pub async fn show(call: &Call) -> Outcome {
-    let look = call.look().await?;
-    let Look { survey, health, .. } = &*look;
-    let Advice { verdict, notes } = advice(Topic::Health(health));
-    let is_plain = |note: &Note| {
-        ["room", "proof", "small", "count"].contains(&note.label) && note.step.is_none()
+/// Renders the page.
+pub async fn show(request: &UserRequest) -> HandlerResult {
+    let snapshot = request.cluster_snapshot().await?;
+    let ClusterSnapshot { survey, safety, .. } = &*snapshot;
+    let is_fact = |note: &&Note| {
+        ["room", "proof", "backup", "small", "count"].contains(&note.label) && note.step.is_none()
     };
-    let (plain, steps): (Vec<_>, Vec<_>) = notes.into_iter().partition(is_plain);
+    let (fact_notes, notes): (Vec<&Note>, Vec<&Note>) =
+        safety.advice.notes.iter().partition(is_fact);
+    let (setup, tasks): (Vec<&Note>, Vec<&Note>) =
+        notes.into_iter().partition(|note| safety.is_setup_note(note));
 
     let volumes = survey.map.volumes.iter().filter(|volume| volume.exists());
-    let (capacity, free) = volumes.clone().fold((0u64, 0u64), |sum, it| {
-        (sum.0.saturating_add(it.capacity), sum.1.saturating_add(it.free))
+    let (capacity, free) = volumes.clone().fold((0u64, 0u64), |sum, volume| {
+        (sum.0.saturating_add(volume.capacity), sum.1.saturating_add(volume.free))
     });
-    let mut facts = Facts::default();
-    facts.say(
+    let mut facts = FactList::default();
+    facts.add_text(
         "metadata",
         &match survey.map.nodes.len() {
             1 => "one node".to_owned(),
-            nodes => format!("{} of {nodes} nodes answer", survey.nodes.len()),
+            nodes => format!("{} of {nodes} nodes respond", survey.nodes.len()),
         },
     );
-    facts.say("free", &format!("{} on the volumes", human(free)));
-    for note in &plain {
-        facts.say(note.label, &note.text);
+    facts.add_text("free space", &format!("{} on the volumes", format_bytes(free)));
+    for note in &fact_notes {
+        facts.add_text(note_heading(note.label), &note.text);
     }
-    let policies = health.proved().map(|it| Policy {
-        name: it.policy.to_string(),
-        metachunks: grouped(it.metachunks),
-        at_best: it.at_best,
-        now: it.now.losses,
-        without_host: it.without_host.losses,
-    });
-    let shown = Shown {
-        verdict: prose(&verdict),
-        is_risk: matches!(health.verdict, Verdict::Lost { .. } | Verdict::Reduced { survives: 0 }),
-        is_one_disk: is_one_disk(&survey.map.volumes),
+    let verdict = &safety.advice.verdict;
+    let (headline, summary) =
+        verdict.split_at(verdict.find(". ").map_or(verdict.len(), |dot| dot + 1));
+    let page = HealthPage {
+        headline: prose(headline),
+        summary: prose(summary),
+        is_critical: safety.is_critical(),
         size: format!(
-            "{}, {} % full",
-            count(volumes.count() as u64, "volume"),
-            fill(capacity, free)
+            "{}, disks {} % full",
+            format_count(volumes.count() as u64, "volume"),
+            used_percent(capacity, free)
         ),
-        picture: Picture::new(&survey.map.volumes, &|domain| Spare::of(survey, health, domain)),
-        steps: steps.iter().map(|note| step(survey, note)).collect(),
-        policies: policies.collect(),
-        work: work(survey),
+        topology: TopologyDiagram::new(&survey.map.volumes, &|domain| {
+            FailureImpact::of(survey, safety, domain)
+        }),
+        tasks: tasks.into_iter().map(|note| note_item(survey, note)).collect(),
+        setup: setup.into_iter().map(|note| note_item(survey, note)).collect(),
+        policies: safety.rows(),
+        workers: workers(survey),
         facts: facts.markup(),
     };
-    reply::page(Section::Health, "Health", &shown)
+    reply::page(Section::Health, "Health", &page)
 }
 
-/// A page of nothing but its frame, from which the script takes the sentence in the bar.
-pub async fn state(call: &Call) -> Outcome {
-    call.look().await?;
-    reply::page(Section::None, "Health", &Facts::default())
+/// An empty page, which the script polls for the verdict in the top bar.
+pub async fn state(request: &UserRequest) -> HandlerResult {
+    request.cluster_snapshot().await?;
+    reply::page(Section::None, "Health", &FactList::default())
 }
 
-fn step(survey: &Survey, note: &Note) -> Step {
+fn note_item(survey: &Survey, note: &Note) -> NoteItem {
     let page = |label: &str, link: &str| (label.to_owned(), link.to_owned());
     let mut buttons = Vec::new();
     if let Some(volume) = note.volume.and_then(|id| survey.map.volume(id)) {
-        buttons.push(page(&format!("Volume {}", volume.id), &of_volume("volume", volume.id)));
+        buttons.push(page(&format!("Volume {}", volume.id), &volume_link("volume", volume.id)));
         if volume.liveness == Liveness::Down && volume.administrative != Administrative::Out {
-            buttons.push(page("It is dead: rebuild now…", &of_volume("rebuild", volume.id)));
+            buttons.push(page("The disk is dead: rebuild…", &volume_link("rebuild", volume.id)));
         }
     }
     buttons.extend(match note.label {
@@ -121,26 +120,27 @@ fn step(survey: &Survey, note: &Note) -> Step {
         "disks" | "room" => Some(page("Add a disk…", "volumes#add")),
         _ => None,
     });
-    Step {
-        fact: prose(&capital(&note.text)),
-        step: note.step.as_deref().map(|it| prose(&sentence(it))),
+    NoteItem {
+        fact: prose(&capitalize(&note.text)),
+        step: note.step.as_deref().map(|step| prose(&sentence(step))),
         buttons,
     }
 }
 
-fn work(survey: &Survey) -> Vec<Job> {
-    let all = [
+fn workers(survey: &Survey) -> Vec<WorkerItem> {
+    let labels = [
         (Worker::Repair, "Repair"),
         (Worker::Moves, "Drains and rebalance"),
-        (Worker::Scrub, "Scrub reads every chunk"),
+        (Worker::Scrub, "Scrub (reads every chunk)"),
         (Worker::Comparison, "Comparison of disks and metadata"),
     ];
-    let job = |(worker, name)| {
-        let it = survey.worker(worker);
-        let last = it.last_pass(survey.time).map(|last| format!("Last pass {last}."));
-        let detail =
-            format!("{} {}", it.speed(it.per_second), last.unwrap_or_default()).trim().to_owned();
-        Job { name, state: it.state(survey.time), permille: it.permille, detail }
+    let item = |(worker, name)| {
+        let health = survey.worker(worker);
+        let last = health.last_pass(survey.time).map(|last| format!("Last pass {last}."));
+        let detail = format!("{} {}", health.speed(health.per_second), last.unwrap_or_default())
+            .trim()
+            .to_owned();
+        WorkerItem { name, state: health.state(survey.time), permille: health.permille, detail }
     };
-    all.map(job).into()
+    labels.map(item).into()
 }

@@ -1,13 +1,16 @@
-//! One host: whether it may stop, its pause and its drain.
+//! The host page: whether the host can be stopped safely, and pausing or draining it.
 
 use crate::console::{
-    call::Call,
-    failure::{Failure, Result},
+    failure::{ConsoleError, Result},
+    format::format_duration,
     links::link,
-    names::{Markup, name},
-    pages::{pieces::plan, volumes::table},
-    reply::{self, Outcome, Section},
-    words::span,
+    markup::{Markup, name},
+    pages::{
+        components::{advice_block, render_plan},
+        volumes::table,
+    },
+    reply::{self, HandlerResult, Section},
+    request::UserRequest,
 };
 use askama::Template;
 use client::{Administrative, Survey, Topic, VolumeId};
@@ -16,7 +19,7 @@ use std::time::Duration;
 
 #[derive(Template)]
 #[template(path = "host.html")]
-struct Shown {
+struct HostPage {
     name: Markup,
     action: String,
     table: Markup,
@@ -26,49 +29,50 @@ struct Shown {
     may_drain: bool,
 }
 
-/// The full name of the host that a request names, and its volumes that are not out.
-fn named(call: &Call, survey: &Survey) -> Result<(String, Vec<VolumeId>)> {
-    let host = domain(&survey.map, call.text("host"))?;
-    let serving =
-        volumes_in(&survey.map, &host).filter(|it| it.administrative != Administrative::Out);
+/// The full name of the requested host, and its volumes that are not out.
+fn requested_host(request: &UserRequest, survey: &Survey) -> Result<(String, Vec<VolumeId>)> {
+    let host = domain(&survey.map, request.text("host"))?;
+    let serving = volumes_in(&survey.map, &host)
+        .filter(|volume| volume.administrative != Administrative::Out);
     let ids = serving.map(|volume| volume.id).collect();
     Ok((host, ids))
 }
 
-/// The page.
-pub async fn show(call: &Call) -> Outcome {
-    let survey = &call.look().await?.survey;
-    let (host, ids) = named(call, survey)?;
+/// Renders the page.
+pub async fn show(request: &UserRequest) -> HandlerResult {
+    let survey = &request.cluster_snapshot().await?.survey;
+    let (host, ids) = requested_host(request, survey)?;
     let (volumes, drain) = (volumes_in(&survey.map, &host), survey.drain_plan(&ids));
     let until = volumes
         .clone()
-        .filter(|it| it.is_paused(survey.time))
-        .find_map(|it| it.standing.paused_until);
-    let shown = Shown {
+        .filter(|volume| volume.is_paused(survey.time))
+        .find_map(|volume| volume.standing.paused_until);
+    let page = HostPage {
         name: name(&host),
         action: link("host", &[("host", &host)]),
-        table: table(&mut volumes.clone()),
-        stop: plan(Topic::Stop(&survey.may_stop(&host))),
-        paused: until.map(|until| span(until.saturating_sub(survey.time) / 1_000_000)),
+        table: table(survey, &mut volumes.clone()),
+        stop: advice_block(survey.stop_advice(&survey.may_stop(&host))),
+        paused: until.map(|until| format_duration(until.saturating_sub(survey.time) / 1_000_000)),
         may_drain: drain.obstacle.is_none() && !ids.is_empty(),
-        drain: plan(Topic::Drain(&drain)),
+        drain: render_plan(Topic::Drain(&drain)),
     };
-    reply::page(Section::Volumes, &host, &shown)
+    reply::page(Section::Volumes, &host, &page)
 }
 
 /// Pauses, resumes or drains a host.
-pub async fn change(call: &Call) -> Outcome {
-    let ((host, ids), cluster) = (named(call, &call.look().await?.survey)?, call.cluster());
-    match call.text("do") {
+pub async fn change(request: &UserRequest) -> HandlerResult {
+    let ((host, ids), cluster) =
+        (requested_host(request, &request.cluster_snapshot().await?.survey)?, request.cluster());
+    match request.text("do") {
         "drain" => drop(Box::pin(cluster.drain_volumes(&ids)).await?),
-        deed @ ("pause" | "resume") => {
-            let seconds = if deed == "pause" { call.parsed("seconds")? } else { 0 };
+        action @ ("pause" | "resume") => {
+            let seconds = if action == "pause" { request.required("seconds")? } else { 0 };
             for id in ids {
                 cluster.pause_volume(id, Duration::from_secs(seconds)).await?;
             }
         }
-        _ => return Err(Failure::invalid("the form names no change")),
+        _ => return Err(ConsoleError::invalid("the form has no valid action")),
     }
-    call.memory.watch.forget().await;
-    reply::see(&link("host", &[("host", &host)]))
+    request.state.health_cache.invalidate().await;
+    reply::redirect(&link("host", &[("host", &host)]))
 }

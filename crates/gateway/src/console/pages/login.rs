@@ -1,10 +1,10 @@
-//! The ways in: a link that is good once, or name and key.
+//! Logging in with a single-use login URL, or with a name and key.
 
 use crate::console::{
-    call::{Call, Visit},
-    failure::Failure,
-    reply::{self, Outcome, Section},
-    session::{self, in_time},
+    failure::ConsoleError,
+    reply::{self, HandlerResult, Section},
+    request::{ConsoleRequest, UserRequest},
+    session::{self, with_timeout},
 };
 use askama::Template;
 use client::{Error, ErrorKind, Role, UserKey, UserName};
@@ -14,30 +14,34 @@ use std::net::IpAddr;
 
 #[derive(Template)]
 #[template(path = "login.html")]
-struct Login<'a> {
-    trouble: &'a str,
+struct LoginPage<'a> {
+    error_text: &'a str,
     name: &'a str,
     is_exposed: bool,
 }
 
 #[derive(Template)]
-#[template(path = "enter.html")]
-struct Enter;
+#[template(path = "login_link.html")]
+struct LoginLinkPage;
 
-/// Operators begin at Health, all others at Files.
-pub async fn home(call: &Call) -> Outcome {
-    reply::see(if call.user.role == Role::Operator { "health" } else { "files" })
+/// Redirects operators to the Health page, and other users to Files.
+pub async fn home(request: &UserRequest) -> HandlerResult {
+    reply::redirect(if request.user.role == Role::Operator { "health" } else { "files" })
 }
 
-/// The form for name and key.
-pub async fn show(visit: &Visit) -> Outcome {
-    let outdated = "Your session has ended: the user got another key or role, or was deleted. Log in \
-                    with the present key, or ask an operator for it.";
-    form(visit, if visit.query.has("outdated") { outdated } else { "" })
+/// Renders the login form.
+pub async fn show(request: &ConsoleRequest) -> HandlerResult {
+    let outdated = "Your session has ended because your key or role was changed, or your user was deleted. \
+     Log in with your current key, or ask an operator for it.";
+    form(request, if request.query.has("outdated") { outdated } else { "" })
 }
 
-fn form(visit: &Visit, trouble: &str) -> Outcome {
-    let login = Login { trouble, name: visit.text("user"), is_exposed: is_exposed(&visit.base) };
+fn form(request: &ConsoleRequest, error_text: &str) -> HandlerResult {
+    let login = LoginPage {
+        error_text,
+        name: request.text("user"),
+        is_exposed: is_exposed(&request.base_url),
+    };
     reply::page(Section::None, "Log in", &login)
 }
 
@@ -49,50 +53,58 @@ fn is_exposed(base: &str) -> bool {
     url.scheme_str() != Some("https") && !is_local
 }
 
-/// Checks name and key. The store limits the tries.
-pub async fn log_in(visit: &Visit) -> Outcome {
-    let wrong = || {
-        form(visit, "The name or the key is wrong. A user of an account is written account:user.")
+/// Checks the user name and key. The metadata nodes rate-limit failed attempts.
+pub async fn log_in(request: &ConsoleRequest) -> HandlerResult {
+    let wrong_credentials = || {
+        form(
+            request,
+            "The user name or the key is wrong. If you belong to an account, enter your name as \
+         account:user.",
+        )
     };
-    let (name, key) = (visit.text("user").trim(), visit.text("key").trim());
+    let (name, key) = (request.text("user").trim(), request.text("key").trim());
     let (Ok(name), Ok(key)) = (name.parse::<UserName>(), key.parse::<UserKey>()) else {
-        return wrong();
+        return wrong_credentials();
     };
-    match in_time(async { Ok(Box::pin(visit.gateway.authenticate(&name, &key)).await?) }).await {
-        Ok(user) => session::begin(visit, user, "./").await,
-        Err(Failure { kind: ErrorKind::Denied | ErrorKind::Unauthenticated, .. }) => wrong(),
+    match with_timeout(async { Ok(Box::pin(request.gateway.authenticate(&name, &key)).await?) })
+        .await
+    {
+        Ok(user) => session::begin(request, user, "./").await,
+        Err(ConsoleError { kind: ErrorKind::Denied | ErrorKind::Unauthenticated, .. }) => {
+            wrong_credentials()
+        }
         Err(failure) => Err(failure),
     }
 }
 
-/// The page behind a link. Its code stands behind `#`, so only the button sends it.
-pub async fn show_link(_: &Visit) -> Outcome {
-    reply::page(Section::None, "Enter", &Enter)
+/// The page of a login URL. The code is in the URL's fragment, so it is sent only when the button is pressed.
+pub async fn show_link(_: &ConsoleRequest) -> HandlerResult {
+    reply::page(Section::None, "Log in", &LoginLinkPage)
 }
 
-/// Uses up the code of a link.
-pub async fn enter(visit: &Visit) -> Outcome {
-    let spent = || {
-        let trouble = "That link was used already, has expired, is not whole, or is older than the \
-                       user's key. The command \"cairn console\" makes a new one. Name and key work too.";
-        form(visit, trouble)
+/// Redeems the code of a login URL.
+pub async fn redeem_link(request: &ConsoleRequest) -> HandlerResult {
+    let invalid_link = || {
+        let error_text = "That link was already used, has expired, is incomplete, or is older than the user's \
+         key. Run \"cairn console\" for a new one, or log in with your user name and key.";
+        form(request, error_text)
     };
-    let Some((named, code)) = parse_link(visit.text("link")) else { return spent() };
-    let user = in_time(async {
-        let Some(user) = visit.gateway.user_now(&named).await? else { return Ok(None) };
-        match Box::pin(visit.own_cluster().redeem_login_code(&user, &code)).await {
+    let Some((user_name, code)) = parse_link(request.text("link")) else { return invalid_link() };
+    let user = with_timeout(async {
+        let Some(user) = request.gateway.user_uncached(&user_name).await? else { return Ok(None) };
+        match Box::pin(request.gateway_cluster().redeem_login_code(&user, &code)).await {
             Ok(()) => Ok(Some(user)),
             Err(Error::Denied(_)) => Ok(None),
             Err(error) => Err(error.into()),
         }
     });
     match user.await? {
-        Some(user) => session::begin(visit, (*user).clone(), "files").await,
-        None => spent(),
+        Some(user) => session::begin(request, (*user).clone(), "files").await,
+        None => invalid_link(),
     }
 }
 
-/// `USER.CODE`, alone or behind the `#` of a link.
+/// Parses `USER.CODE`, alone or as the fragment of a URL.
 fn parse_link(link: &str) -> Option<(UserName, [u8; 16])> {
     let (user, code) = link.trim().rsplit('#').next()?.rsplit_once('.')?;
     let user = percent_decode_str(user).decode_utf8().ok()?.parse().ok()?;
@@ -104,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_link_names_its_user_and_its_code() {
+    fn login_link_is_parsed_into_user_and_code() {
         let link = format!(" http://h/enter#a%3Ab.c.{} ", "07".repeat(16));
         assert_eq!(parse_link(&link), Some(("a:b.c".parse().unwrap(), [7; 16])));
         assert_eq!(["", "root.07", "#."].map(parse_link), [None, None, None]);

@@ -1,18 +1,18 @@
-//! The pages.
+//! The pages: a handler module and a template for each. `components` has the parts that they share.
 
 pub mod access;
 pub mod cluster;
+pub mod components;
 pub mod delete;
+pub mod error;
 pub mod files;
 pub mod folder;
 pub mod health;
 pub mod host;
 pub mod login;
 pub mod object;
-pub mod pieces;
 pub mod settings;
 pub mod share;
-pub mod trouble;
 pub mod user;
 pub mod volume;
 pub mod volumes;

@@ -1,4 +1,4 @@
-//! One object: its content, description, versions and chunks.
+//! The object page: preview, metadata, versions and chunks.
 
 mod changes;
 mod chunks;
@@ -7,68 +7,67 @@ pub use changes::change;
 
 use crate::{
     console::{
-        call::Call,
-        failure::{Failure, Result},
+        failure::{ConsoleError, Result},
+        format::{format_bytes, format_number, timestamp, timestamp_seconds},
         links::Folder,
-        names::{Markup, name, prose, spelled},
-        pages::pieces::{Facts, crumbs},
-        reply::{self, Outcome, Section},
-        selection::Chosen,
-        transfer::download::element,
-        words::{grouped, human, moment, second},
+        markup::{Markup, name, plain_name, prose},
+        pages::components::{FactList, crumbs},
+        reply::{self, HandlerResult, Section},
+        request::UserRequest,
+        selection::SelectedEntry,
+        transfer::download::preview_element,
     },
     objects::{
-        entry,
-        place::Place,
-        properties,
-        reader::{Found, How},
-        whole,
+        address::VersionAddress,
+        attributes::{entry, properties},
+        reader::{ResolveOptions, ResolvedObject},
+        resolve,
     },
 };
 use askama::Template;
-use chunks::Chunks;
+use chunks::ChunkTable;
 use client::{
     ErrorKind, KeyHolder, ListedName, Lock, Object, ObjectEntry, ObjectName, Version, Which,
 };
 use futures::TryStreamExt;
 use model::Right;
 
-/// So much of a text is shown.
-const TEXT_BYTES: u64 = 64 << 10;
+/// The maximum size of a text preview.
+const MAX_TEXT_BYTES: u64 = 64 << 10;
 
-/// A larger image is not fetched for the page.
-const IMAGE_BYTES: u64 = 32 << 20;
+/// The maximum size of an image preview.
+const MAX_IMAGE_BYTES: u64 = 32 << 20;
 
-/// Versions on a page.
-const MOST_VERSIONS: u32 = 50;
+/// The number of versions per page.
+const MAX_VERSIONS: u32 = 50;
 
 #[derive(Template)]
 #[template(path = "object.html")]
-struct Shown {
+struct ObjectPage {
     folder: Folder,
     crumbs: Markup,
     title: Markup,
     label: String,
     may_write: bool,
     may_manage: bool,
-    current: Option<Current>,
-    versions: Vec<Revision>,
+    current: Option<CurrentVersion>,
+    versions: Vec<VersionRow>,
     older: Option<String>,
 }
 
-/// The version that readers get.
-struct Current {
+/// The current version.
+struct CurrentVersion {
     download: Option<String>,
     share: String,
     value: String,
-    /// The address of changes to this very version.
+    /// The URL for changes to exactly this version.
     action: String,
     preview: Preview,
     facts: Markup,
     tags: Vec<(String, String)>,
-    /// Whether it has a legal hold, if its container has locks.
+    /// Whether the version has a legal hold; `None` if its container has no object lock.
     hold: Option<bool>,
-    chunks: Option<Chunks>,
+    chunks: Option<ChunkTable>,
 }
 
 enum Preview {
@@ -78,7 +77,7 @@ enum Preview {
     Unreadable(Markup),
 }
 
-struct Revision {
+struct VersionRow {
     time: String,
     size: String,
     is_current: bool,
@@ -86,104 +85,111 @@ struct Revision {
     action: String,
 }
 
-/// The page.
-pub async fn show(call: &Call) -> Outcome {
-    let object: ObjectName = call.parsed("name")?;
-    let folder = call.folder()?.around(object.as_str());
-    let container = call.container(&folder).await?;
-    let place = Place {
+/// Renders the page.
+pub async fn show(request: &UserRequest) -> HandlerResult {
+    let object: ObjectName = request.required("name")?;
+    let folder = request.folder()?.parent_of(object.as_str());
+    let container = request.container(&folder).await?;
+    let address = VersionAddress {
         account: &folder.account,
         container: &folder.container,
         object: &object,
         which: Which::Current,
     };
     let link = |page: &str, more: &[(&str, &str)]| {
-        folder.at("").link(page, &[&[("name", object.as_str())], more].concat())
+        folder.with_prefix("").link(page, &[&[("name", object.as_str())], more].concat())
     };
     let (mut versions, mut older) = (Vec::new(), None);
     if container.versioning.has_ids() {
-        let revision = |entry: &ObjectEntry| {
+        let version_row = |entry: &ObjectEntry| {
             let version = [("version", &*entry.version.to_string())];
-            Revision {
-                time: moment(entry.modified),
+            VersionRow {
+                time: timestamp(entry.modified),
                 size: if entry.marker {
                     "deleted".to_owned()
                 } else {
-                    human(whole::listed(entry).0.size)
+                    format_bytes(resolve::logical_entry(entry).0.size)
                 },
                 is_current: entry.latest,
                 download: (!entry.marker).then(|| link("download", &version)),
                 action: link("object", &version),
             }
         };
-        let (entries, next) = Box::pin(revisions(call, place)).await?;
-        versions = entries.iter().map(revision).collect();
+        let (entries, next) = Box::pin(list_versions(request, address)).await?;
+        versions = entries.iter().map(version_row).collect();
         older = next.map(|version| link("object", &[("before", &version.to_string())]));
     }
-    let current = match Box::pin(call.authority.reader.there(place)).await? {
-        Some(found) => {
-            Some(Box::pin(current(call, place, &found, container.lock.is_some(), &link)).await)
-        }
+    let current = match Box::pin(request.access.reader.head_if_exists(address)).await? {
+        Some(metadata) => Some(
+            Box::pin(current_version(request, address, &metadata, container.lock.is_some(), &link))
+                .await,
+        ),
         None if versions.is_empty() => {
-            return Err(Failure::new(
+            return Err(ConsoleError::new(
                 ErrorKind::NotFound,
-                &format!("there is no object {}", spelled(object.as_str())),
+                &format!("there is no object {}", plain_name(object.as_str())),
             ));
         }
         None => None,
     };
     let title = &object.as_str()[folder.prefix.len()..];
-    let shown = Shown {
-        crumbs: crumbs(folder.levels()),
+    let template = ObjectPage {
+        crumbs: crumbs(folder.breadcrumbs()),
         title: name(title),
-        label: spelled(title),
-        may_write: call.may(Right::Write),
-        may_manage: call.may(Right::Manage),
+        label: plain_name(title),
+        may_write: request.may(Right::Write),
+        may_manage: request.may(Right::Manage),
         current,
         versions,
         older,
         folder: folder.clone(),
     };
-    reply::page(Section::Files, title, &shown)
+    reply::page(Section::Files, title, &template)
 }
 
-/// A page of the object's revisions, and the version before which the next one begins.
-async fn revisions(call: &Call, place: Place<'_>) -> Result<(Vec<ObjectEntry>, Option<Version>)> {
-    let list = call.client().list_objects(place.account, place.container).versions(true);
-    let mut list = list.prefix(place.object.as_str()).limit(MOST_VERSIONS);
-    if let Some(before) = call.optional("before")? {
-        list = list.resume((place.object.to_string(), Some(Version(before))));
+/// A page of the object's versions and delete markers, and the marker of the next page.
+async fn list_versions(
+    request: &UserRequest,
+    address: VersionAddress<'_>,
+) -> Result<(Vec<ObjectEntry>, Option<Version>)> {
+    let list = request.client().list_objects(address.account, address.container).versions(true);
+    let mut list = list.prefix(address.object.as_str()).limit(MAX_VERSIONS);
+    if let Some(before) = request.optional("before")? {
+        list = list.resume((address.object.to_string(), Some(Version(before))));
     }
     let page = list.await?;
     let next = page
         .next
-        .filter(|(name, _)| name == place.object.as_str())
+        .filter(|(name, _)| name == address.object.as_str())
         .and_then(|(_, version)| version);
     let entries = page.items.into_iter().filter_map(ListedName::entry);
-    Ok((entries.filter(|entry| entry.name == *place.object).collect(), next))
+    Ok((entries.filter(|entry| entry.name == *address.object).collect(), next))
 }
 
-type Link<'a> = &'a (dyn Fn(&str, &[(&str, &str)]) -> String + Sync);
+type LinkBuilder<'a> = &'a (dyn Fn(&str, &[(&str, &str)]) -> String + Sync);
 
-async fn current(
-    call: &Call,
-    place: Place<'_>,
+async fn current_version(
+    request: &UserRequest,
+    address: VersionAddress<'_>,
     object: &Object,
     has_locks: bool,
-    link: Link<'_>,
-) -> Current {
-    let is_sealed = object.encryption.as_ref().is_some_and(|it| it.by == KeyHolder::Customer);
-    let (preview, chunks) =
-        tokio::join!(Box::pin(preview(call, place)), Box::pin(Chunks::of(call, place, object)));
+    link: LinkBuilder<'_>,
+) -> CurrentVersion {
+    let has_customer_key =
+        object.encryption.as_ref().is_some_and(|encryption| encryption.by == KeyHolder::Customer);
+    let (preview, chunks) = tokio::join!(
+        Box::pin(preview(request, address)),
+        Box::pin(ChunkTable::of(request, address, object))
+    );
     let preview = match preview {
-        _ if is_sealed => Preview::Nothing,
+        _ if has_customer_key => Preview::Nothing,
         Ok(preview) => preview,
         Err(failure) => Preview::Unreadable(prose(&failure.text)),
     };
-    Current {
-        download: (!is_sealed).then(|| link("download", &[])),
+    CurrentVersion {
+        download: (!has_customer_key).then(|| link("download", &[])),
         share: link("share", &[]),
-        value: Chosen::Object(place.object.to_string()).value(),
+        value: SelectedEntry::Object(address.object.to_string()).form_value(),
         action: link("object", &[("version", &object.entry.version.to_string())]),
         preview,
         facts: facts(object),
@@ -193,57 +199,78 @@ async fn current(
     }
 }
 
-/// Images, sound and film are told by their media type, and text by its bytes.
-async fn preview(call: &Call, place: Place<'_>) -> Result<Preview> {
-    let Found { object, content, .. } = call.authority.reader.find(place, How::default()).await?;
-    match element(object.entry.media_type()) {
-        Some("img") if content.size > IMAGE_BYTES => return Ok(Preview::Nothing),
+/// Images, audio and video are detected by media type, and text by its bytes.
+async fn preview(request: &UserRequest, address: VersionAddress<'_>) -> Result<Preview> {
+    let ResolvedObject { object, data, .. } =
+        request.access.reader.resolve(address, ResolveOptions::default()).await?;
+    match preview_element(object.entry.media_type()) {
+        Some("img") if data.size > MAX_IMAGE_BYTES => return Ok(Preview::Nothing),
         Some(element) => return Ok(Preview::Media(element)),
         None => {}
     }
-    let Some(origin) = content.origin.filter(|_| content.size > 0) else {
+    let Some(source) = data.source.filter(|_| data.size > 0) else {
         return Ok(Preview::Nothing);
     };
     let bytes =
-        origin.read(0..content.size.min(TEXT_BYTES))?.try_collect::<Vec<_>>().await?.concat();
+        source.read(0..data.size.min(MAX_TEXT_BYTES))?.try_collect::<Vec<_>>().await?.concat();
     let text = bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid());
-    let is_cut = content.size > TEXT_BYTES;
-    // The cut may go through a character.
+    let is_cut = data.size > MAX_TEXT_BYTES;
+    // Truncation may split a character.
     let is_text = bytes.len() - text.len() < if is_cut { 4 } else { 1 } && !text.contains('\0');
     Ok(if is_text { Preview::Text { text: text.to_owned(), is_cut } } else { Preview::Nothing })
 }
 
 fn facts(object: &Object) -> Markup {
-    let (entry, etag) = whole::listed(&object.entry);
+    let (entry, etag) = resolve::logical_entry(&object.entry);
     let Lock { retention, hold } = entry.lock;
-    let retention =
-        retention.map(|it| format!("cannot be deleted before {} ({})", second(it.until), it.mode));
-    let encryption = object.encryption.as_ref().map(|it| match it.by {
-        KeyHolder::Cluster => "with a key of the cluster",
-        KeyHolder::Customer => "with a customer's key: only S3 opens it, with that key",
+    let retention = retention.map(|retention| {
+        format!(
+            "cannot be deleted before {} ({})",
+            timestamp_seconds(retention.until),
+            retention.mode
+        )
     });
-    let mut facts = Facts::default();
+    let encryption = object.encryption.as_ref().map(|encryption| match encryption.by {
+        KeyHolder::Cluster => "with a key of the cluster (SSE-S3)",
+        KeyHolder::Customer => {
+            "with a customer's key (SSE-C): readable only through S3, with that key"
+        }
+    });
+    let mut facts = FactList::default();
     facts
-        .say("size", &format!("{} ({} bytes)", human(entry.size), grouped(entry.size)))
-        .say("stored", &moment(entry.modified))
-        .name("type", entry.media_type())
-        .say(
+        .add_text(
+            "size",
+            &format!("{} ({} bytes)", format_bytes(entry.size), format_number(entry.size)),
+        )
+        .add_text("stored", &timestamp(entry.modified))
+        .add_name("type", entry.media_type())
+        .add_text(
             "kind",
-            &whole::Kind::of_version(&object.properties)
-                .map(|it| it.to_string())
+            &resolve::IndirectKind::of_version(&object.properties)
+                .map(|kind| kind.to_string())
                 .unwrap_or_default(),
         )
-        .name("entity tag", &etag.unwrap_or_default())
-        .say("encrypted", encryption.unwrap_or_default())
-        .say("expires", &entry::readable_until(&entry).map(second).unwrap_or_default())
-        .say("lock", &retention.unwrap_or_default())
-        .say("legal hold", if hold { "it cannot be deleted while the hold stands" } else { "" });
-    let own =
-        object.description.properties.iter().filter(|(key, _)| !key.starts_with(properties::OWN));
-    for (label, (key, value)) in
-        own.map(|it| ("property", it)).chain(object.description.tags.iter().map(|it| ("tag", it)))
+        .add_name("ETag", &etag.unwrap_or_default())
+        .add_text("encrypted", encryption.unwrap_or_default())
+        .add_text(
+            "expires",
+            &entry::readable_until(&entry).map(timestamp_seconds).unwrap_or_default(),
+        )
+        .add_text("lock", &retention.unwrap_or_default())
+        .add_text(
+            "legal hold",
+            if hold { "cannot be deleted until the hold is released" } else { "" },
+        );
+    let user_metadata = object
+        .description
+        .properties
+        .iter()
+        .filter(|(key, _)| !key.starts_with(properties::INTERNAL_PREFIX));
+    for (label, (key, value)) in user_metadata
+        .map(|pair| ("metadata", pair))
+        .chain(object.description.tags.iter().map(|pair| ("tag", pair)))
     {
-        facts.name(label, &format!("{key} = {value}"));
+        facts.add_name(label, &format!("{key} = {value}"));
     }
     facts.markup()
 }

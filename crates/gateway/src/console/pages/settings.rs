@@ -2,27 +2,28 @@
 
 use crate::{
     console::{
-        call::Call,
-        failure::{Failure, Result},
+        failure::{ConsoleError, Result},
+        format::{format_bytes, format_count, timestamp},
         links::Folder,
-        names::{Markup, name},
-        pages::pieces::{Facts, crumbs},
-        reply::{self, Outcome, Section},
-        words::{count, human, moment},
+        markup::{Markup, name},
+        pages::components::{FactList, crumbs},
+        reply::{self, HandlerResult, Section},
+        request::UserRequest,
     },
-    objects::{authority::Authority, bucket::check_no_archive, quota},
+    objects::{bucket::check_no_archive, cluster_access::ClusterAccess, write::quota},
 };
 use askama::Template;
 use client::{Container, DocumentKind, ErrorKind, Versioning};
-use model::Right;
-use s3::settings::Document;
+use model::{Right, units};
+use s3::settings::S3BucketConfig;
 use serde_json::json;
 use std::num::NonZeroU32;
 
-const GIB: f64 = (1u64 << 30) as f64;
+const GIB: u64 = 1 << 30;
+const DAY_SECONDS: u64 = 24 * 3600;
 
-/// The documents that the page has: field, heading, kind.
-const DOCUMENTS: [(&str, &str, DocumentKind); 3] = [
+/// The bucket configurations that the page edits: form field, heading and kind.
+const EDITABLE_CONFIGS: [(&str, &str, DocumentKind); 3] = [
     ("policy", "Bucket policy (JSON)", DocumentKind::Policy),
     ("lifecycle", "Lifecycle rules (XML)", DocumentKind::Lifecycle),
     ("cors", "CORS (XML)", DocumentKind::Cors),
@@ -30,188 +31,245 @@ const DOCUMENTS: [(&str, &str, DocumentKind); 3] = [
 
 #[derive(Template)]
 #[template(path = "settings.html")]
-struct Settings {
+struct SettingsPage {
     folder: Folder,
     crumbs: Markup,
     title: Markup,
     facts: Markup,
     may_write: bool,
-    /// The words of each, and whether it is the present one.
+    may_manage: bool,
+    /// Each versioning mode's label, and whether it is the current mode.
     versionings: Vec<(String, bool)>,
     quota: String,
     policies: Vec<(String, bool)>,
-    /// Only for users who may manage the account.
-    documents: Vec<Text>,
+    /// The editors for bucket configurations; empty unless the user may manage the account.
+    documents: Vec<ConfigEditor>,
 }
 
-struct Text {
+struct ConfigEditor {
     field: &'static str,
     heading: &'static str,
     text: String,
 }
 
-fn words(versioning: Versioning) -> String {
+fn versioning_label(versioning: Versioning) -> String {
     match versioning {
         Versioning::Suspended => "a write replaces the object".to_owned(),
         Versioning::Disabled => "an object cannot be overwritten".to_owned(),
         Versioning::Unlimited => "every version is kept".to_owned(),
         Versioning::Paused => "old versions stay, new ones are not kept".to_owned(),
-        Versioning::Keep(most) => format!("kept until a purge leaves {most}"),
-        Versioning::Newest(most) => format!("the newest {most} are kept"),
+        Versioning::Keep(limit) => format!("all are kept until a purge, which leaves {limit}"),
+        Versioning::Newest(limit) => format!("the newest {limit} are kept"),
     }
 }
 
-/// The choices of a container. Their words are the values of the field.
-fn versionings(container: &Container) -> Vec<Versioning> {
+/// The versioning modes offered for a container. Their labels are also the form values.
+fn versioning_options(container: &Container) -> Vec<Versioning> {
     let off =
         if container.versioning.has_ids() { Versioning::Paused } else { Versioning::Suspended };
-    let mut all = vec![off, Versioning::Unlimited, Versioning::Newest(3), Versioning::Newest(10)];
-    if !all.contains(&container.versioning) {
-        all.push(container.versioning);
+    let mut options =
+        vec![off, Versioning::Unlimited, Versioning::Newest(3), Versioning::Newest(10)];
+    if !options.contains(&container.versioning) {
+        options.push(container.versioning);
     }
-    all
+    options
 }
 
-/// The page.
-pub async fn show(call: &Call) -> Outcome {
-    let folder = call.folder()?.at("");
-    let container = call.container(&folder).await?;
+/// Renders the page.
+pub async fn show(request: &UserRequest) -> HandlerResult {
+    let folder = request.folder()?.with_prefix("");
+    let container = request.container(&folder).await?;
     let (settings, map) =
-        (Box::pin(call.gateway.settings(&container)).await?, call.gateway.map().await?);
+        (Box::pin(request.gateway.settings(&container)).await?, request.gateway.map().await?);
     let policy = container.policy.as_ref();
-    let mut facts = Facts::default();
+    let mut facts = FactList::default();
     facts
-        .say("created", &moment(container.created))
-        .say(
-            "with versions",
-            &format!("{}, {}", count(container.objects, "object"), human(container.bytes)),
+        .add_text("created", &timestamp(container.created))
+        .add_text(
+            "all versions",
+            &format!(
+                "{}, {}",
+                format_count(container.objects, "object"),
+                format_bytes(container.bytes)
+            ),
         )
-        .say("versions", &words(container.versioning))
-        .say("quota", &container.quota.map_or("none".to_owned(), human))
-        .name(
-            "most bytes (Swift)",
-            container.properties.get(quota::BYTES).map_or("", String::as_str),
+        .add_text("versions", &versioning_label(container.versioning))
+        .add_text("quota", &container.quota.map_or("none".to_owned(), format_bytes))
+        .add_name(
+            "byte quota (Swift)",
+            container.properties.get(quota::BYTE_LIMIT_PROPERTY).map_or("", String::as_str),
         )
-        .name(
-            "most objects (Swift)",
-            container.properties.get(quota::COUNT).map_or("", String::as_str),
+        .add_name(
+            "object quota (Swift)",
+            container
+                .properties
+                .get(quota::CONTAINER_OBJECT_LIMIT_PROPERTY)
+                .map_or("", String::as_str),
         )
-        .name("storage policy", policy.unwrap_or(&map.default_policy).as_str())
-        .say("locks", if container.lock.is_some() { "objects can be locked" } else { "" })
-        .say("public through S3", if settings.is_public() { "yes" } else { "no" });
+        .add_name("storage policy", policy.unwrap_or(&map.default_policy).as_str())
+        .add_text("locks", if container.lock.is_some() { "objects can be locked" } else { "" })
+        .add_text("public through S3", if settings.is_public() { "yes" } else { "no" });
 
     let text = |(field, heading, kind): (_, _, DocumentKind)| {
         let stored =
-            container.documents.get(&kind).map(|_| settings.show(kind, &container.account));
-        Text {
+            container.documents.get(&kind).map(|_| settings.render(kind, &container.account));
+        ConfigEditor {
             field,
             heading,
-            text: stored.map(|it| it.unwrap_or_else(|why| why.message.into())).unwrap_or_default(),
+            text: stored
+                .map(|text| text.unwrap_or_else(|error| error.message.into()))
+                .unwrap_or_default(),
         }
     };
-    let shown = Settings {
-        crumbs: crumbs(folder.levels()),
+    let page = SettingsPage {
+        crumbs: crumbs(folder.breadcrumbs()),
         title: name(folder.container.as_str()),
         facts: facts.markup(),
-        may_write: call.may(Right::Write),
-        versionings: versionings(&container)
+        may_write: request.may(Right::Write),
+        may_manage: request.may(Right::Manage),
+        versionings: versioning_options(&container)
             .into_iter()
-            .map(|it| (words(it), it == container.versioning))
+            .map(|mode| (versioning_label(mode), mode == container.versioning))
             .collect(),
-        quota: container.quota.map(|bytes| (bytes as f64 / GIB).to_string()).unwrap_or_default(),
+        quota: container
+            .quota
+            .map(|bytes| (bytes as f64 / GIB as f64).to_string())
+            .unwrap_or_default(),
         policies: map
             .policies
             .iter()
-            .map(|it| (it.name.to_string(), Some(&it.name) == policy))
+            .map(|option| (option.name.to_string(), Some(&option.name) == policy))
             .collect(),
-        documents: DOCUMENTS.into_iter().filter(|_| call.may(Right::Manage)).map(text).collect(),
+        documents: EDITABLE_CONFIGS
+            .into_iter()
+            .filter(|_| request.may(Right::Manage))
+            .map(text)
+            .collect(),
         folder,
     };
-    reply::page(Section::Files, "Settings", &shown)
+    reply::page(Section::Files, "Settings", &page)
 }
 
 /// Changes one setting.
-pub async fn change(call: &Call) -> Outcome {
-    let folder = call.folder()?;
-    let container = call.container(&folder).await?;
-    let update = call.client().update_container(&folder.account, &folder.container);
-    let changed = async {
-        let update = match call.text("do") {
+pub async fn change(request: &UserRequest) -> HandlerResult {
+    let folder = request.folder()?;
+    let container = request.container(&folder).await?;
+    let update = request.client().update_container(&folder.account, &folder.container);
+    let result = async {
+        let update = match request.text("do") {
             "versions" => {
                 check_no_archive(&container)?;
-                let chosen = versionings(&container)
+                let chosen = versioning_options(&container)
                     .into_iter()
-                    .find(|it| words(*it) == call.text("versions"));
-                update.versioning(chosen.ok_or_else(overtaken)?)
+                    .find(|mode| versioning_label(*mode) == request.text("versions"));
+                update.versioning(chosen.ok_or_else(changed_meanwhile)?)
             }
-            "quota" => update.quota(call.optional("quota")?.map(quota).transpose()?),
-            "storage" => update.policy(call.optional("storage")?),
+            "quota" => update.quota(request.query.non_empty("quota").map(parse_quota).transpose()?),
+            "storage" => update.policy(request.optional("storage")?),
             "public" if container.documents.contains_key(&DocumentKind::Policy) => {
-                return Err(overtaken());
+                return Err(changed_meanwhile());
             }
             "expire" if container.documents.contains_key(&DocumentKind::Lifecycle) => {
-                return Err(overtaken());
+                return Err(changed_meanwhile());
             }
             "public" => {
-                return put(call, &container, DocumentKind::Policy, &public(&container)?).await;
+                return put_config(
+                    request,
+                    &container,
+                    DocumentKind::Policy,
+                    &public_read_policy(&container)?,
+                )
+                .await;
             }
             "expire" => {
-                return put(
-                    call,
+                return put_config(
+                    request,
                     &container,
                     DocumentKind::Lifecycle,
-                    &expiry(call.parsed("days")?),
+                    &expiry_rule(parse_days(request.text("days"))?),
                 )
                 .await;
             }
             other => {
-                let found = DOCUMENTS.into_iter().find(|(field, ..)| *field == other);
-                let (.., kind) =
-                    found.ok_or_else(|| Failure::invalid("the form names no setting"))?;
-                return put(call, &container, kind, call.text("text").trim()).await;
+                let editable = EDITABLE_CONFIGS.into_iter().find(|(field, ..)| *field == other);
+                let (.., kind) = editable
+                    .ok_or_else(|| ConsoleError::invalid("the form has no valid setting"))?;
+                return put_config(request, &container, kind, request.text("text").trim()).await;
             }
         };
         Ok(update.await?)
     };
-    let changed = Box::pin(changed).await;
-    call.gateway.forget_container(&folder.account, &folder.container);
-    changed.and_then(|()| reply::see(&folder.link("settings", &[])))
+    let result = Box::pin(result).await;
+    request.gateway.invalidate_container(&folder.account, &folder.container);
+    result.and_then(|()| reply::redirect(&folder.link("settings", &[])))
 }
 
-fn overtaken() -> Failure {
-    Failure::new(ErrorKind::Conflict, "the setting was changed since the page was loaded")
+fn changed_meanwhile() -> ConsoleError {
+    ConsoleError::new(ErrorKind::Conflict, "the setting was changed since the page was loaded")
 }
 
-fn quota(gibibytes: f64) -> Result<u64> {
-    let bytes = Some(gibibytes * GIB).filter(|bytes| (1.0..i64::MAX as f64).contains(bytes));
-    Ok(bytes
-        .ok_or_else(|| Failure::invalid("a quota is above 0; an empty field removes it"))?
-        .round() as u64)
+/// Parses a quota. The default unit is GiB.
+fn parse_quota(text: &str) -> Result<u64> {
+    let bytes = Some(units::size(text, GIB)?).filter(|bytes| (1..i64::MAX as u64).contains(bytes));
+    bytes.ok_or_else(|| {
+        ConsoleError::invalid("the quota must be above 0; leave the field empty to remove it")
+    })
 }
 
-fn public(container: &Container) -> Result<String> {
-    // In other names, characters like `*` would be patterns.
+/// Parses an age. The default unit is days.
+fn parse_days(text: &str) -> Result<NonZeroU32> {
+    let has_unit = text.trim().ends_with(char::is_alphabetic);
+    let seconds =
+        units::duration(&if has_unit { text.to_owned() } else { format!("{text}d") })?.as_secs();
+    let days = u32::try_from(seconds / DAY_SECONDS).ok().filter(|_| seconds % DAY_SECONDS == 0);
+    days.and_then(NonZeroU32::new)
+        .ok_or_else(|| ConsoleError::invalid("the age must be a whole number of days, at least 1"))
+}
+
+fn public_read_policy(container: &Container) -> Result<String> {
+    // The name must be a valid S3 bucket name: in any other, characters like `*` would act as wildcards.
     s3::route::check_bucket_name(container.name.as_str())?;
     let objects = format!("arn:aws:s3:::{}/*", container.name);
     let statement = json!({ "Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": objects });
     Ok(format!("{:#}", json!({ "Version": "2012-10-17", "Statement": [statement] })))
 }
 
-fn expiry(days: NonZeroU32) -> String {
+fn expiry_rule(days: NonZeroU32) -> String {
     format!(
         "<LifecycleConfiguration><Rule><ID>expiry</ID><Filter/><Status>Enabled</Status>\
          <Expiration><Days>{days}</Days></Expiration></Rule></LifecycleConfiguration>"
     )
 }
 
-/// Stores a document, or removes it for an empty text. The store takes documents only from gateways, and
-/// has checked the user's account when it showed the container.
-async fn put(call: &Call, container: &Container, kind: DocumentKind, text: &str) -> Result<()> {
-    call.need(Right::Manage)?;
-    let own = Authority::of_gateway(&call.gateway);
+/// Stores a bucket configuration, or removes it if `text` is empty. The metadata nodes accept this only from gateways;
+/// they checked the user's account when `container` was looked up.
+async fn put_config(
+    request: &UserRequest,
+    container: &Container,
+    kind: DocumentKind,
+    text: &str,
+) -> Result<()> {
+    request.require(Right::Manage)?;
+    let gateway_access = ClusterAccess::of_gateway(&request.gateway);
     if text.is_empty() {
-        return Ok(own.client().put_document(container, kind, None).await?);
+        return Ok(gateway_access.client().put_document(container, kind, None).await?);
     }
-    let document = Document::parse(kind, text.as_bytes(), &container.account)?;
-    own.put_document(container, &*call.gateway.settings(container).await?, &document).await
+    let config = S3BucketConfig::parse(kind, text.as_bytes(), &container.account)?;
+    gateway_access
+        .put_bucket_config(container, &*request.gateway.settings(container).await?, &config)
+        .await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fields_accept_an_optional_unit() {
+        let quotas = ["1.5", "1.5 TiB", "0", "1,5"].map(|text| parse_quota(text).ok());
+        assert_eq!(quotas, [Some(3 << 29), Some(3 << 39), None, None]);
+        let ages =
+            ["30", "2 weeks", "1y", "36h", "0"].map(|text| parse_days(text).ok().map(u32::from));
+        assert_eq!(ages, [Some(30), Some(14), Some(365), None, None]);
+    }
 }

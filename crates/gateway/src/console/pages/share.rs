@@ -1,132 +1,159 @@
-//! Sharing an object by a link of S3, which an access key of the user signs.
+//! Sharing an object by a presigned S3 URL, signed with one of the user's access keys.
 
 use crate::{
     console::{
-        call::Call,
-        failure::{Failure, Result},
+        failure::{ConsoleError, Result},
+        format::timestamp_seconds,
         links::Folder,
-        names::{Markup, name},
-        pages::{access, pieces::crumbs},
-        reply::{self, Outcome, Section},
-        words::second,
+        markup::{Markup, name},
+        pages::{access, components::crumbs},
+        reply::{self, HandlerResult, Section},
+        request::UserRequest,
     },
-    objects::{authority::Authority, place::Place},
+    objects::{address::VersionAddress, cluster_access::ClusterAccess},
 };
 use askama::Template;
 use client::{AccessKeyId, Container, ErrorKind, ObjectName, SecretKey, Which};
 use http::Uri;
 use s3::query::{escape, escape_path};
 
-/// The longest life of a link of S3.
-const MOST_SECONDS: u64 = 7 * 24 * 3600;
+/// The maximum lifetime of a presigned URL.
+const MAX_LIFETIME_SECONDS: u64 = 7 * 24 * 3600;
 
 #[derive(Template)]
 #[template(path = "share.html")]
-struct Share {
+struct SharePage {
     crumbs: Markup,
     title: Markup,
     action: String,
     host: String,
     has_key: bool,
-    signed: Option<Signed>,
+    signed: Option<PresignedLink>,
 }
 
-struct Signed {
+struct PresignedLink {
     link: String,
     until: String,
     key: AccessKeyId,
 }
 
-/// The form, which shows the host before it is signed.
-pub async fn show(call: &Call) -> Outcome {
-    check_name(&call.folder()?)?;
-    let has_key = own_key(call).await?.is_some();
-    page(call, call.s3_url().unwrap_or_default(), has_key, None)
+/// Renders the form, in which the user can correct the S3 address before it is signed.
+pub async fn show(request: &UserRequest) -> HandlerResult {
+    check_bucket_name(&request.folder()?)?;
+    let has_key = find_signing_key(request).await?.is_some();
+    page(request, request.s3_url().unwrap_or_default(), has_key, None)
 }
 
-fn page(call: &Call, host: String, has_key: bool, signed: Option<Signed>) -> Outcome {
-    let object: ObjectName = call.parsed("name")?;
-    let folder = call.folder()?.around(object.as_str());
-    let (crumbs, title) = (crumbs(folder.levels()), name(&object.as_str()[folder.prefix.len()..]));
-    let action = folder.at("").link("share", &[("name", object.as_str())]);
-    reply::page(Section::Files, "Share", &Share { crumbs, title, action, host, has_key, signed })
+fn page(
+    request: &UserRequest,
+    host: String,
+    has_key: bool,
+    signed: Option<PresignedLink>,
+) -> HandlerResult {
+    let object: ObjectName = request.required("name")?;
+    let folder = request.folder()?.parent_of(object.as_str());
+    let (crumbs, title) =
+        (crumbs(folder.breadcrumbs()), name(&object.as_str()[folder.prefix.len()..]));
+    let action = folder.with_prefix("").link("share", &[("name", object.as_str())]);
+    reply::page(
+        Section::Files,
+        "Share",
+        &SharePage { crumbs, title, action, host, has_key, signed },
+    )
 }
 
-/// Signs a link.
-pub async fn sign(call: &Call) -> Outcome {
-    let (folder, object) = (call.folder()?, call.parsed::<ObjectName>("name")?);
+/// Creates a presigned URL.
+pub async fn sign(request: &UserRequest) -> HandlerResult {
+    let (folder, object) = (request.folder()?, request.required::<ObjectName>("name")?);
     let Folder { account, container, .. } = &folder;
-    Box::pin(call.authority.reader.head(Place {
+    Box::pin(request.access.reader.head(VersionAddress {
         account,
         container,
         object: &object,
         which: Which::Current,
     }))
     .await?;
-    check_name(&folder)?;
-    let origin = origin(call.text("host"))
-        .ok_or_else(|| Failure::invalid("the address must be like https://s3.example:9000"))?;
+    check_bucket_name(&folder)?;
+    let origin = origin(request.text("host")).ok_or_else(|| {
+        ConsoleError::invalid("the address must look like https://s3.example:9000")
+    })?;
     let path = path(container.as_str(), object.as_str());
-    let path =
-        path.ok_or_else(|| Failure::invalid("browsers change a link that has this name in it"))?;
-    let life = Some(call.parsed("seconds")?).filter(|life| (1..=MOST_SECONDS).contains(life));
-    let life = life.ok_or_else(|| Failure::invalid("a link is good for a week at most"))?;
-    Box::pin(check_reachable(call, &call.container(&folder).await?)).await?;
-    let (key, secret) = match own_key(call).await? {
+    let path = path.ok_or_else(|| {
+        ConsoleError::invalid(
+            "this object cannot be shared, because browsers would rewrite its name in a URL",
+        )
+    })?;
+    let lifetime = Some(request.required("seconds")?)
+        .filter(|lifetime| (1..=MAX_LIFETIME_SECONDS).contains(lifetime));
+    let lifetime =
+        lifetime.ok_or_else(|| ConsoleError::invalid("a link can be valid for at most 7 days"))?;
+    Box::pin(check_reachable(request, &request.container(&folder).await?)).await?;
+    let (key, secret) = match find_signing_key(request).await? {
         Some(pair) => pair,
-        None => access::new_key(call, &call.user.name).await?,
+        None => access::create_access_key(request, &request.user.name).await?,
     };
-    let now = call.gateway.seams.now_seconds();
-    let link = s3::signature::presign((&origin, &path), (&key, &secret), now, life)?;
-    page(call, origin, true, Some(Signed { link, until: second(now + life), key }))
+    let now = request.gateway.env.now_seconds();
+    let link = s3::signature::presign((&origin, &path), (&key, &secret), now, lifetime)?;
+    page(
+        request,
+        origin,
+        true,
+        Some(PresignedLink { link, until: timestamp_seconds(now + lifetime), key }),
+    )
 }
 
-fn check_name(folder: &Folder) -> Result<()> {
-    s3::route::check_bucket_name(folder.container.as_str()).map_err(|why| {
-        Failure::invalid(format!(
-            "links are those of S3, which does not reach this container. {}",
-            why.message
+fn check_bucket_name(folder: &Folder) -> Result<()> {
+    s3::route::check_bucket_name(folder.container.as_str()).map_err(|reason| {
+        ConsoleError::invalid(format!(
+            "share links use S3, which cannot reach this bucket. {}",
+            reason.message
         ))
     })
 }
 
-/// A key of the user that has all the user's rights.
-async fn own_key(call: &Call) -> Result<Option<(AccessKeyId, SecretKey)>> {
-    let keys = Box::pin(call.client().access_keys().list(Some(&call.user.name))).await?;
+/// Finds an enabled access key of the user that no policy restricts.
+async fn find_signing_key(request: &UserRequest) -> Result<Option<(AccessKeyId, SecretKey)>> {
+    let keys = Box::pin(request.client().access_keys().list(Some(&request.user.name))).await?;
     let Some(key) = keys.into_iter().find(|key| key.enabled && key.policy.is_none()) else {
         return Ok(None);
     };
-    let (own, master) = (Authority::of_gateway(&call.gateway), call.gateway.master_key().await?);
-    let opened = Box::pin(own.client().access_keys().open(&key.id, master)).await?;
-    Ok(opened.filter(|(key, _)| key.user == call.user.name).map(|(key, secret)| (key.id, secret)))
+    let (gateway_access, master) =
+        (ClusterAccess::of_gateway(&request.gateway), request.gateway.master_key().await?);
+    let opened = Box::pin(gateway_access.client().access_keys().open(&key.id, master)).await?;
+    Ok(opened
+        .filter(|(key, _)| key.user == request.user.name)
+        .map(|(key, secret)| (key.id, secret)))
 }
 
-/// S3 looks for a bucket in the signer's own account first, and then by the claim of its name.
-async fn check_reachable(call: &Call, container: &Container) -> Result<()> {
-    let home = call.home()?;
-    if container.account == home
-        || (call.gateway.container_now(&home, &container.name).await?.is_none()
-            && Authority::of_gateway(&call.gateway).secure_name(container).await?)
+/// Checks that the bucket name resolves to this container for the signer. S3 looks in the signer's own account
+/// first, then at the name's reservation.
+async fn check_reachable(request: &UserRequest, container: &Container) -> Result<()> {
+    let signer_account = request.own_account()?;
+    if container.account == signer_account
+        || (request.gateway.container_uncached(&signer_account, &container.name).await?.is_none()
+            && ClusterAccess::of_gateway(&request.gateway).ensure_bucket_name(container).await?)
     {
         return Ok(());
     }
-    let why = "for your key, this name leads to a container of another account: a user of this account can share it";
-    Err(Failure::new(ErrorKind::Conflict, why))
+    let reason = "with your access key, this name refers to a bucket of another account: ask a user of \
+     this bucket's account to share the object";
+    Err(ConsoleError::new(ErrorKind::Conflict, reason))
 }
 
-/// Scheme and host as browsers will send them: the host is signed.
+/// Normalizes the scheme and host to the form that browsers send, because the host is signed.
 fn origin(text: &str) -> Option<String> {
     let url: Uri = text.trim().to_ascii_lowercase().parse().ok()?;
     let (scheme, host) = (url.scheme_str()?, url.host()?);
-    let usual = [("http", 80), ("https", 443)].into_iter().find(|(name, _)| *name == scheme)?.1;
-    let port = url.port_u16().filter(|port| *port != usual).map(|port| format!(":{port}"));
+    let default_port =
+        [("http", 80), ("https", 443)].into_iter().find(|(name, _)| *name == scheme)?.1;
+    let port = url.port_u16().filter(|port| *port != default_port).map(|port| format!(":{port}"));
     (url.path() == "/" && url.query().is_none())
         .then(|| format!("{scheme}://{host}{}", port.unwrap_or_default()))
 }
 
-/// Browsers resolve the levels `.` and `..`, unless the slashes around them are escaped.
+/// The URL path of an object. Browsers resolve `.` and `..` segments unless the slashes around them are escaped.
 fn path(container: &str, object: &str) -> Option<String> {
-    let is_dots = |level: &str| [".", ".."].contains(&level);
+    let is_dots = |segment: &str| [".", ".."].contains(&segment);
     let key = if object.split('/').any(is_dots) { escape(object) } else { escape_path(object) };
     (!is_dots(object)).then(|| format!("/{container}/{key}"))
 }

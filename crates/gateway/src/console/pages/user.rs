@@ -1,18 +1,18 @@
-//! One user, for operators.
+//! The page of one user, for operators.
 
 use crate::console::{
-    call::Call,
-    failure::Failure,
-    names::{Markup, name},
-    pages::access::{keys_of, link_of, roles},
-    reply::{self, Outcome, Section},
+    failure::ConsoleError,
+    markup::{Markup, name},
+    pages::access::{render_key_list, roles, user_link},
+    reply::{self, HandlerResult, Section},
+    request::UserRequest,
 };
 use askama::Template;
 use client::{Role, UserKey, UserName};
 
 #[derive(Template)]
 #[template(path = "user.html")]
-struct Shown {
+struct UserPage {
     name: Markup,
     action: String,
     role: Role,
@@ -23,53 +23,57 @@ struct Shown {
 
 #[derive(Template)]
 #[template(path = "user_key.html")]
-struct NewKey<'a> {
+struct NewLoginKeyPage<'a> {
     name: Markup,
     key: &'a str,
     next: String,
 }
 
-/// The page.
-pub async fn show(call: &Call) -> Outcome {
-    let user = Box::pin(call.client().users().show(&call.parsed("user")?)).await?;
-    let shown = Shown {
+/// Renders the page.
+pub async fn show(request: &UserRequest) -> HandlerResult {
+    let user = Box::pin(request.client().users().show(&request.required("user")?)).await?;
+    let page = UserPage {
         name: name(&user.name.to_string()),
-        action: link_of(&user.name),
+        action: user_link(&user.name),
         role: user.role,
         roles: roles()
             .into_iter()
             .filter(|(role, _)| user.name.check_role(*role).is_ok())
             .collect(),
-        is_self: user.name == call.user.name,
-        keys: keys_of(call, &user.name).await?,
+        is_self: user.name == request.user.name,
+        keys: render_key_list(request, &user.name).await?,
     };
-    reply::page(Section::Access, &user.name.to_string(), &shown)
+    reply::page(Section::Access, &user.name.to_string(), &page)
 }
 
-/// Makes, changes or deletes a user.
-pub async fn change(call: &Call) -> Outcome {
-    let (user, users) = (call.text("user").trim().parse::<UserName>()?, call.client().users());
-    let (deed, key) = (call.text("do"), UserKey::generate(call.gateway.seams.bytes()));
-    match deed {
-        "role" | "delete" if user == call.user.name => {
-            return Err(Failure::invalid(
-                "you would lock yourself out: another operator can do that",
+/// Creates, changes or deletes a user.
+pub async fn change(request: &UserRequest) -> HandlerResult {
+    let (user, users) =
+        (request.text("user").trim().parse::<UserName>()?, request.client().users());
+    let (action, key) = (request.text("do"), UserKey::generate(request.gateway.env.random_bytes()));
+    match action {
+        "role" | "delete" if user == request.user.name => {
+            return Err(ConsoleError::invalid(
+                "you would lock yourself out: ask another operator to do this",
             ));
         }
-        "create" => users.create(&user, call.parsed("role")?, &key).await?,
+        "create" => users.create(&user, request.required("role")?, &key).await?,
         "key" => users.change(&user, None, Some(&key)).await?,
-        "role" => users.change(&user, Some(call.parsed("role")?), None).await?,
+        "role" => users.change(&user, Some(request.required("role")?), None).await?,
         "delete" => users.delete(&user).await?,
-        _ => return Err(Failure::invalid("the form names no change")),
+        _ => return Err(ConsoleError::invalid("the form has no valid action")),
     }
-    call.gateway.memory.users.remove(&user);
-    match deed {
-        "role" => reply::see(&link_of(&user)),
-        "delete" => reply::see("access"),
+    request.gateway.caches.users.remove(&user);
+    match action {
+        "role" => reply::redirect(&user_link(&user)),
+        "delete" => reply::redirect("access"),
         _ => {
-            let shown =
-                NewKey { name: name(&user.to_string()), key: key.reveal(), next: link_of(&user) };
-            reply::page(Section::Access, "New key", &shown)
+            let page = NewLoginKeyPage {
+                name: name(&user.to_string()),
+                key: key.reveal(),
+                next: user_link(&user),
+            };
+            reply::page(Section::Access, "New key", &page)
         }
     }
 }

@@ -1,38 +1,40 @@
-//! One volume, and the steps that replace its disk. Each step stands below its plan.
+//! The volume page, with the steps for replacing its disk. Each step is shown below its plan.
 
 use crate::console::{
-    call::Call,
-    failure::{Failure, Result},
-    links::{link, of_volume},
-    names::{Markup, name},
-    pages::pieces::{Facts, plan},
-    reply::{self, Outcome, Section},
-    words::{count, human, moment},
+    failure::{ConsoleError, Result},
+    format::{format_bytes, format_count, timestamp},
+    links::{link, volume_link},
+    markup::{Markup, name},
+    pages::components::{FactList, render_plan},
+    reply::{self, HandlerResult, Section},
+    request::UserRequest,
 };
 use askama::Template;
 use client::{Administrative, ErrorKind, Liveness, Survey, Topic, Volume, VolumeId};
-use diagnosis::{Rebuild, leaders, volume_state};
+use diagnosis::{RebuildProgress, leaders, volume_state};
 
 #[derive(Template)]
 #[template(path = "volume.html")]
-struct Shown {
+struct VolumePage {
     id: VolumeId,
     state: String,
     host: Markup,
     host_link: String,
-    /// The state that the button gives it, and the button's label.
-    switch: Option<(&'static str, &'static str)>,
+    /// The action and the label of the button that changes the volume's state.
+    toggle: Option<(&'static str, &'static str)>,
     may_rebuild: bool,
-    /// The kind of its daemon.
+    /// The daemon that serves the volume: `server` or `chunk`.
     daemon: &'static str,
     stage: Stage,
+    /// The volume that has replaced this one at its path or location.
+    successor: Option<VolumeId>,
     serial: Option<Markup>,
     path: Option<Markup>,
     disk: Markup,
     vitals: Markup,
 }
 
-/// How far the replacement is.
+/// The stage of the disk's replacement.
 enum Stage {
     Serving { plan: Markup, may_drain: bool },
     Draining { left: String },
@@ -44,62 +46,66 @@ enum Stage {
 
 #[derive(Template)]
 #[template(path = "rebuild.html")]
-struct RebuildPlan {
+struct RebuildPage {
     id: VolumeId,
     plan: Markup,
     is_up: bool,
 }
 
-fn named<'a>(call: &Call, survey: &'a Survey) -> Result<&'a Volume> {
-    let id = VolumeId(call.parsed("volume")?);
+fn requested_volume<'a>(request: &UserRequest, survey: &'a Survey) -> Result<&'a Volume> {
+    let id = VolumeId(request.required("volume")?);
     survey
         .map
         .volume(id)
-        .ok_or_else(|| Failure::new(ErrorKind::NotFound, &format!("there is no volume {id}")))
+        .ok_or_else(|| ConsoleError::new(ErrorKind::NotFound, &format!("there is no volume {id}")))
 }
 
-/// The page.
-pub async fn show(call: &Call) -> Outcome {
-    let survey = &call.look().await?.survey;
-    let volume = named(call, survey)?;
+/// Renders the page.
+pub async fn show(request: &UserRequest) -> HandlerResult {
+    let survey = &request.cluster_snapshot().await?.survey;
+    let volume = requested_volume(request, survey)?;
     let drive = volume.standing.drive.clone().unwrap_or_default();
-    let mut disk = Facts::default();
-    disk.name("place", volume.location.as_str())
-        .name("serial", &drive.serial)
-        .name("model", &drive.model)
-        .name("path", &drive.path)
-        .name("server", &volume.address)
-        .name("class", &volume.class().map(ToString::to_string).unwrap_or_default())
-        .say("free", &format!("{} of {}", human(volume.free), human(volume.capacity)));
-    let known = |text: &str| (!text.is_empty()).then(|| name(text));
-    let shown = Shown {
+    let mut disk = FactList::default();
+    disk.add_name("location", volume.location.as_str())
+        .add_name("serial number", &drive.serial)
+        .add_name("model", &drive.model)
+        .add_name("path", &drive.path)
+        .add_name("server", &volume.address)
+        .add_name("class", &volume.class().map(ToString::to_string).unwrap_or_default())
+        .add_text(
+            "free space",
+            &format!("{} of {}", format_bytes(volume.free), format_bytes(volume.capacity)),
+        );
+    let name_if_known = |text: &str| (!text.is_empty()).then(|| name(text));
+    let page = VolumePage {
         id: volume.id,
         state: volume_state(volume),
         host: name(volume.location.host()),
         host_link: link("host", &[("host", volume.location.host())]),
-        switch: match volume.administrative {
+        toggle: match volume.administrative {
             _ if !volume.exists() => None,
             Administrative::In => Some(("lock", "Lock: no new chunks")),
             Administrative::Locked => Some(("unlock", "Unlock")),
-            Administrative::Draining => Some(("unlock", "End the drain")),
+            Administrative::Draining => Some(("unlock", "Stop the drain")),
             Administrative::Out => {
-                (volume.liveness == Liveness::Up).then_some(("unlock", "Take it in again"))
+                (volume.liveness == Liveness::Up).then_some(("unlock", "Mark it in again"))
             }
         },
         may_rebuild: volume.administrative != Administrative::Out
             && volume.liveness == Liveness::Up,
-        daemon: if survey.map.nodes.iter().any(|it| it.address == volume.address) {
+        daemon: if survey.map.nodes.iter().any(|node| node.address == volume.address) {
             "server"
         } else {
             "chunk"
         },
         stage: stage(survey, volume),
-        serial: known(&drive.serial),
-        path: known(&drive.path),
+        successor: diagnosis::successor(&survey.map, volume).map(|successor| successor.id),
+        serial: name_if_known(&drive.serial),
+        path: name_if_known(&drive.path),
         disk: disk.markup(),
         vitals: vitals(survey, volume),
     };
-    reply::page(Section::Volumes, &format!("Volume {}", volume.id), &shown)
+    reply::page(Section::Volumes, &format!("Volume {}", volume.id), &page)
 }
 
 fn stage(survey: &Survey, volume: &Volume) -> Stage {
@@ -109,84 +115,96 @@ fn stage(survey: &Survey, volume: &Volume) -> Stage {
         _ if !volume.exists() => Stage::Empty,
         (Administrative::Out, _) if is_empty => Stage::Empty,
         (Administrative::Out, _) => {
-            let partitions: Vec<_> = survey.map.partitions.iter().map(|it| it.id).collect();
-            let rebuild = Rebuild::of(id, &partitions, &leaders(&survey.nodes));
+            let partitions: Vec<_> =
+                survey.map.partitions.iter().map(|partition| partition.id).collect();
+            let rebuild = RebuildProgress::of(id, &partitions, &leaders(&survey.nodes));
             let progress = if rebuild.is_done() {
-                "a count checks the result".to_owned()
+                "a redundancy scan is verifying the result".to_owned()
             } else {
                 rebuild.progress()
             };
             Stage::Rebuilding { progress }
         }
         (_, Liveness::Down) => {
-            Stage::Dead { plan: plan(Topic::Rebuild(&survey.rebuild_plan(volume))) }
+            Stage::Dead { plan: render_plan(Topic::Rebuild(&survey.rebuild_plan(volume))) }
         }
         (Administrative::Draining, _) if is_empty => Stage::Drained,
         (Administrative::Draining, _) => Stage::Draining {
-            left: format!("{}, {}", count(load.chunks, "chunk"), human(load.bytes)),
+            left: format!("{}, {}", format_count(load.chunks, "chunk"), format_bytes(load.bytes)),
         },
         _ => {
             let drain = survey.drain_plan(&[id]);
-            Stage::Serving { plan: plan(Topic::Drain(&drain)), may_drain: drain.obstacle.is_none() }
+            Stage::Serving {
+                plan: render_plan(Topic::Drain(&drain)),
+                may_drain: drain.obstacle.is_none(),
+            }
         }
     }
 }
 
 fn vitals(survey: &Survey, volume: &Volume) -> Markup {
     let (load, scrub) = (survey.load(volume.id), volume.vitals.scrub.clone().unwrap_or_default());
-    let mut facts = Facts::default();
-    facts.say(
-        "silent since",
+    let mut facts = FactList::default();
+    facts.add_text(
+        "down since",
         &volume
             .standing
             .down_since
             .filter(|_| volume.liveness == Liveness::Down)
-            .map(moment)
+            .map(timestamp)
             .unwrap_or_default(),
     );
-    facts.say("trouble", volume.trouble.as_deref().unwrap_or_default());
+    facts.add_text("error", volume.trouble.as_deref().unwrap_or_default());
     if survey.uncounted() == 0 {
-        facts.say("in use", &format!("{}, {}", count(load.chunks, "chunk"), human(load.bytes)));
+        facts.add_text(
+            "Cairn's data",
+            &format!("{}, {}", format_count(load.chunks, "chunk"), format_bytes(load.bytes)),
+        );
     }
     if volume.liveness == Liveness::Up {
         let slow = if volume.vitals.slow { ", far more than on the others" } else { "" };
-        facts.say(
-            "a read or sync",
+        facts.add_text(
+            "read or sync latency",
             &format!("{:.1} ms{slow}", volume.vitals.latency_micros as f64 / 1000.0),
         );
-        facts.say(
-            "read in full",
-            &scrub.read_since.map_or("not yet".to_owned(), |it| format!("since {}", moment(it))),
+        facts.add_text(
+            "last full scrub",
+            &scrub
+                .read_since
+                .map_or("none yet".to_owned(), |since| format!("started {}", timestamp(since))),
         );
-        facts.say("damaged", &format!("{} in the last pass", count(scrub.damaged, "chunk")));
+        facts.add_text(
+            "damaged",
+            &format!("{} in the last scrub", format_count(scrub.damaged, "chunk")),
+        );
     }
     facts.markup()
 }
 
-/// The plan of a rebuild.
-pub async fn plan_rebuild(call: &Call) -> Outcome {
-    let survey = &call.look().await?.survey;
-    let rebuild = survey.rebuild_plan(named(call, survey)?);
-    let shown = RebuildPlan {
+/// Renders the plan of a rebuild, for confirmation.
+pub async fn plan_rebuild(request: &UserRequest) -> HandlerResult {
+    let survey = &request.cluster_snapshot().await?.survey;
+    let rebuild = survey.rebuild_plan(requested_volume(request, survey)?);
+    let page = RebuildPage {
         id: rebuild.volume.id,
-        plan: plan(Topic::Rebuild(&rebuild)),
+        plan: render_plan(Topic::Rebuild(&rebuild)),
         is_up: rebuild.is_up,
     };
-    reply::page(Section::Volumes, "Rebuild", &shown)
+    reply::page(Section::Volumes, "Rebuild", &page)
 }
 
-/// Carries out a step. The cluster checks it again.
-pub async fn change(call: &Call) -> Outcome {
-    let (cluster, id) = (call.cluster(), VolumeId(call.parsed("volume")?));
-    match call.text("do") {
+/// Performs an action on a volume. The cluster checks its preconditions again.
+pub async fn change(request: &UserRequest) -> HandlerResult {
+    let (cluster, id) = (request.cluster(), VolumeId(request.required("volume")?));
+    match request.text("do") {
         "lock" => cluster.lock_volume(id).await?,
         "unlock" => cluster.unlock_volume(id).await?,
         "drain" => drop(Box::pin(cluster.drain_volumes(&[id])).await?),
         "remove" => Box::pin(cluster.remove_volume(id)).await?,
-        // Without force, a volume that came back since the plan is refused.
-        "rebuild" => cluster.rebuild_volume(id, call.query.has("force")).await?,
-        _ => return Err(Failure::invalid("the form names no change")),
+        // Without `force`, the rebuild is rejected if the volume has come back up since the plan.
+        "rebuild" => cluster.rebuild_volume(id, request.query.has("force")).await?,
+        _ => return Err(ConsoleError::invalid("the form has no valid action")),
     }
-    call.memory.watch.forget().await;
-    reply::see(&of_volume("volume", id))
+    request.state.health_cache.invalidate().await;
+    reply::redirect(&volume_link("volume", id))
 }

@@ -1,14 +1,14 @@
 //! The background workers, and garbage that waits for an operator.
 
 use crate::console::{
-    call::Call,
-    failure::{Failure, Result},
-    names::{Markup, prose},
-    reply::{self, Outcome, Section},
-    words::{sentence, span},
+    failure::{ConsoleError, Result},
+    format::{format_duration, sentence},
+    markup::{Markup, prose},
+    reply::{self, HandlerResult, Section},
+    request::UserRequest,
 };
 use askama::Template;
-use client::{Topic, VolumeId, Worker, WorkerChange, WorkerHealth, advice};
+use client::{VolumeId, Worker, WorkerChange, WorkerHealth};
 use model::Unit;
 
 /// The unit of the field for a rate in bytes.
@@ -16,74 +16,82 @@ const MIB: u64 = 1 << 20;
 
 #[derive(Template)]
 #[template(path = "work.html")]
-struct Work {
+struct WorkPage {
     garbage: Vec<(VolumeId, Markup)>,
-    rows: Vec<Row>,
+    rows: Vec<WorkerRow>,
 }
 
-struct Row {
+struct WorkerRow {
     worker: Worker,
     state: String,
     is_paused: bool,
     has_passes: bool,
     permille: Option<u32>,
     detail: String,
-    trouble: Option<Markup>,
+    error: Option<Markup>,
     unit: Option<&'static str>,
 }
 
-/// The page.
-pub async fn show(call: &Call) -> Outcome {
-    let look = call.look().await?;
-    let notes = advice(Topic::Health(&look.health)).notes.into_iter();
-    let held = notes.filter(|note| ["garbage", "trash"].contains(&note.label));
-    let garbage = held.filter_map(|note| Some((note.volume?, prose(&sentence(&note.text)))));
-    let rows = look.health.workers.iter().map(|worker| row(worker, look.survey.time));
-    reply::page(Section::Work, "Work", &Work { garbage: garbage.collect(), rows: rows.collect() })
+/// Renders the page.
+pub async fn show(request: &UserRequest) -> HandlerResult {
+    let snapshot = request.cluster_snapshot().await?;
+    let notes = snapshot.safety.advice.notes.iter();
+    let garbage_notes = notes.filter(|note| ["garbage", "trash"].contains(&note.label));
+    let garbage =
+        garbage_notes.filter_map(|note| Some((note.volume?, prose(&sentence(&note.text)))));
+    let rows =
+        snapshot.safety.health.workers.iter().map(|worker| row(worker, snapshot.survey.time));
+    reply::page(
+        Section::Work,
+        "Work",
+        &WorkPage { garbage: garbage.collect(), rows: rows.collect() },
+    )
 }
 
-fn row(it: &WorkerHealth, now: u64) -> Row {
+fn row(health: &WorkerHealth, now: u64) -> WorkerRow {
     let details = [
-        (it.per_second > 0).then(|| it.speed(it.per_second)),
-        (it.rate > 0).then(|| format!("at most {}", it.speed(it.rate))),
-        it.period_seconds.map(|seconds| format!("period {}", span(seconds).replace(" 0h", ""))),
-        it.last_pass(now).map(|last| format!("last pass {last}")),
+        (health.per_second > 0).then(|| health.speed(health.per_second)),
+        (health.rate > 0).then(|| format!("at most {}", health.speed(health.rate))),
+        health
+            .period_seconds
+            .map(|seconds| format!("period {}", format_duration(seconds).replace(" 0h", ""))),
+        health.last_pass(now).map(|last| format!("last pass {last}")),
     ];
-    Row {
-        worker: it.worker,
-        state: it.state(now),
-        is_paused: it.paused_until.is_some(),
-        // A pass of the moves is a rebalance, which has a plan.
-        has_passes: it.worker.has_passes() && it.worker != Worker::Moves,
-        permille: it.permille,
+    WorkerRow {
+        worker: health.worker,
+        state: health.state(now),
+        is_paused: health.paused_until.is_some(),
+        // A pass of the `Moves` worker is a rebalance, which is started from its plan instead.
+        has_passes: health.worker.can_run() && health.worker != Worker::Moves,
+        permille: health.permille,
         detail: details.into_iter().flatten().collect::<Vec<_>>().join("; "),
-        trouble: it.trouble.as_deref().map(prose),
-        unit: it.unit.map(|unit| if unit == Unit::Bytes { "MiB/s" } else { "chunks/s" }),
+        error: health.trouble.as_deref().map(prose),
+        unit: health.unit.map(|unit| if unit == Unit::Bytes { "MiB/s" } else { "chunks/s" }),
     }
 }
 
-/// Changes a worker, or lets the comparison collect the garbage of a volume.
-pub async fn change(call: &Call) -> Outcome {
-    let (cluster, mut change) = (call.cluster(), WorkerChange::default());
-    let worker = call.parsed("worker")?;
-    match call.text("do") {
-        "pause" => change.pause_seconds = Some(call.parsed("seconds")?),
+/// Changes a worker's settings, or allows reconciliation to collect a volume's garbage.
+pub async fn change(request: &UserRequest) -> HandlerResult {
+    let (cluster, mut change) = (request.cluster(), WorkerChange::default());
+    let worker = request.required("worker")?;
+    match request.text("do") {
+        "pause" => change.pause_seconds = Some(request.required("seconds")?),
         "resume" => change.pause_seconds = Some(0),
-        "rate" => change.rate = Some(rate(call, worker)?),
+        "rate" => change.rate = Some(rate(request, worker)?),
         "run" => change.run = true,
         "allow" => {
-            cluster.allow_garbage(VolumeId(call.parsed("volume")?)).await?;
+            cluster.allow_garbage(VolumeId(request.required("volume")?)).await?;
             change.run = true;
         }
-        _ => return Err(Failure::invalid("the form names no change")),
+        _ => return Err(ConsoleError::invalid("the form has no valid action")),
     }
     cluster.set_worker(worker, change).await?;
-    call.memory.watch.forget().await;
-    reply::see("work")
+    request.state.health_cache.invalidate().await;
+    reply::redirect("work")
 }
 
-/// None is the default.
-fn rate(call: &Call, worker: Worker) -> Result<Option<u64>> {
+/// The form's rate; `None` selects the default.
+fn rate(request: &UserRequest, worker: Worker) -> Result<Option<u64>> {
     let unit = if worker.unit() == Some(Unit::Bytes) { MIB } else { 1 };
-    Ok(call.optional::<u32>("rate")?.map(|rate| u64::from(rate) * unit))
+    Ok(request.query.non_empty("rate").map(|text| model::units::rate(text, unit)).transpose()?)
 }

@@ -1,26 +1,26 @@
-// The console's one script: refreshing, uploads, copying. Pages work without it.
-// Text from outside reaches the page only as text nodes.
+// The console's only script: live refresh, uploads, select-all and copying. All pages work without it.
+// Untrusted text is inserted only as text nodes.
 
 const REFRESH_MS = 5000;
-const FILES_AT_ONCE = 3;
-const TRIES = 6;
-const MOST_TROUBLES = 20;
-// Refreshes that wait for the user to copy a selected text.
-const MOST_HELD = 2;
-// The characters that `names.rs` spells out.
+const MAX_CONCURRENT_UPLOADS = 3;
+const MAX_ATTEMPTS = 6;
+const MAX_LISTED_PROBLEMS = 20;
+// The maximum number of refreshes that are skipped while the user has selected text.
+const MAX_SKIPPED_REFRESHES = 2;
+// The characters that `markup.rs` shows as code points.
 const HIDDEN = /[\p{Cc}\u00ad\u034f\u061c\u115f\u1160\u17b4\u17b5\u180b-\u180f\u200b-\u200f\u202a-\u202e\u2060-\u206f\u2800\u3164\ufeff\uffa0\ufff0-\ufffb\u{e0000}-\u{e0fff}]|[^\S ]|^ | $|(?<= ) /gu;
 
 const byId = (id) => document.getElementById(id);
 const all = (selector, root = document) => [...root.querySelectorAll(selector)];
 const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 
-function make(tag, properties, ...children) {
+function newElement(tag, properties, ...children) {
   const element = Object.assign(document.createElement(tag), properties);
   element.append(...children);
   return element;
 }
 
-function spelled(text) {
+function plainName(text) {
   const number = (c) => `U+${c.codePointAt(0).toString(16).toUpperCase().padStart(4, "0")}`;
   return text.replace(HIDDEN, (c) => `[${c === " " ? "blank" : number(c)}]`);
 }
@@ -30,7 +30,7 @@ function human(bytes) {
   return `${unit ? (bytes / 1024 ** unit).toFixed(1) : bytes} ${["B", "KiB", "MiB", "GiB", "TiB"][unit]}`;
 }
 
-// Resolves to the request when it has ended, well or not. `fetch` gives neither documents nor progress.
+// Resolves to the finished request, even if it failed. Unlike `fetch`, XHR parses documents and reports progress.
 function request(method, url, { body, type, onProgress, timeout = 0 }) {
   return new Promise((done) => {
     const xhr = new XMLHttpRequest();
@@ -44,43 +44,43 @@ function request(method, url, { body, type, onProgress, timeout = 0 }) {
 
 // Refreshing
 
-let shownAt = new Date();
-let held = 0;
+let loadedAt = new Date();
+let skipped = 0;
 
-// Asks for a page, and exchanges the marked parts that it has. Tells whether it had all.
+// Fetches a page and replaces the marked elements with their new versions. Returns false if the page lacks one.
 async function refresh(url = location.href) {
   const { response: page } = await request("GET", url, { type: "document", timeout: 25000 });
   const isPage = Boolean(page?.getElementById("main"));
   byId("stale").hidden = isPage;
-  byId("stale").textContent = `The server does not answer. This page is from ${shownAt.toLocaleTimeString()}.`;
+  byId("stale").textContent = `The server is not responding. This page is from ${loadedAt.toLocaleTimeString()}.`;
   if (!isPage) return true;
-  shownAt = new Date();
+  loadedAt = new Date();
   const parts = all("[data-live], [data-follows]").map((old) => [old, page.getElementById(old.id)]);
-  for (const [old, part] of parts) if (part && !old.isEqualNode(part)) exchange(old, part);
+  for (const [old, part] of parts) if (part && !old.isEqualNode(part)) replaceElement(old, part);
   if (!page.getElementById("state")) byId("state")?.replaceChildren();
   return parts.every(([, part]) => part);
 }
 
-// Keeps the keyboard's place.
-function exchange(old, part) {
+// Replaces an element, and preserves the keyboard focus.
+function replaceElement(old, part) {
   const controls = (root) => all("a, button, input, select, summary", root);
-  const key = (it) => [it.tagName, it.getAttribute("href"), it.name, it.getAttribute("value")].join();
+  const key = (node) => [node.tagName, node.getAttribute("href"), node.name, node.getAttribute("value")].join();
   const focused = old.contains(document.activeElement) && key(document.activeElement);
   old.replaceWith(part);
-  controls(part).find((it) => key(it) === focused)?.focus({ preventScroll: true });
+  controls(part).find((control) => key(control) === focused)?.focus({ preventScroll: true });
 }
 
 async function keepFresh() {
   for (;;) {
     await pause(REFRESH_MS);
-    held = getSelection().isCollapsed ? 0 : held + 1;
-    if (document.hidden || (held > 0 && held <= MOST_HELD)) continue;
-    // Another page has come in this one's place: an outage, its end, or the login.
+    skipped = getSelection().isCollapsed ? 0 : skipped + 1;
+    if (document.hidden || (skipped > 0 && skipped <= MAX_SKIPPED_REFRESHES)) continue;
+    // The server sent a different page: an outage has begun or ended, or the session has expired.
     if (!(await refresh())) return location.reload();
   }
 }
 
-// On pages that stand still, only the operator's sentence about health follows the cluster.
+// On pages without live elements, only the verdict in the navigation bar is refreshed.
 async function keepStateFresh() {
   for (;;) {
     await pause(2 * REFRESH_MS);
@@ -90,26 +90,26 @@ async function keepStateFresh() {
 
 // Uploads
 
-class Uploads {
+class UploadQueue {
   waiting = [];
   running = new Set();
-  troubles = [];
+  problems = [];
   files = 0;
   stored = 0;
   bytes = 0;
   sent = 0;
-  // Drops whose folders are still being read.
+  // The number of drops whose folders are still being read.
   reading = 0;
 
   constructor(form) {
     this.form = form;
-    this.place = new URL(form.action).searchParams;
+    this.target = new URL(form.action).searchParams;
   }
 
   add(file, path) {
     this.files += 1;
     this.bytes += file.size;
-    this.queue({ file, path, name: (this.place.get("prefix") ?? "") + path, taken: "", sent: 0 });
+    this.queue({ file, path, name: (this.target.get("prefix") ?? "") + path, taken: "", sent: 0 });
   }
 
   // Adds the files below a dropped entry. An empty folder becomes a name that ends with a slash.
@@ -119,15 +119,15 @@ class Uploads {
       if (entry.isFile) return this.add(await new Promise((done, fail) => entry.file(done, fail)), path);
       const reader = entry.createReader();
       for (let isEmpty = true; ; isEmpty = false) {
-        // Each call gives 100 names at most.
+        // Each call returns at most 100 entries.
         const entries = await new Promise((done, fail) => reader.readEntries(done, fail));
         if (!entries.length) return isEmpty && this.add(new File([], ""), `${path}/`);
         for (const inner of entries) await this.addEntry(inner);
       }
     } catch (error) {
       this.files += 1;
-      this.troubles.push({ path, error: `It cannot be read: ${error.message}` });
-      this.show(true);
+      this.problems.push({ path, error: `The file cannot be read: ${error.message}` });
+      this.scheduleDraw(true);
     }
   }
 
@@ -137,8 +137,8 @@ class Uploads {
   }
 
   next() {
-    while (this.running.size < FILES_AT_ONCE && this.waiting.length) this.run(this.waiting.shift());
-    this.show();
+    while (this.running.size < MAX_CONCURRENT_UPLOADS && this.waiting.length) this.run(this.waiting.shift());
+    this.scheduleDraw();
   }
 
   async run(job) {
@@ -153,8 +153,8 @@ class Uploads {
     this.running.delete(job);
     job.sent = 0;
     if (exists || job.error) {
-      this.troubles.push(job);
-      this.show(true);
+      this.problems.push(job);
+      this.scheduleDraw(true);
     } else {
       this.stored += 1;
       this.sent += job.file.size;
@@ -166,10 +166,10 @@ class Uploads {
   async send(job) {
     const { file, taken } = job;
     const begun = await this.post("begin", { name: job.name, taken, size: file.size, modified: file.lastModified });
-    // An empty folder that exists needs no question.
+    // Do not ask about an empty folder that already exists.
     if (begun.exists) return { exists: !job.name.endsWith("/") };
     const { name, upload, part_bytes: partBytes } = begun;
-    const progress = (start) => (loaded) => ((job.sent = start + loaded), this.show());
+    const progress = (start) => (loaded) => ((job.sent = start + loaded), this.scheduleDraw());
     if (!upload) return this.post("whole", { name, taken, size: file.size }, file, progress(0));
     for (let part = 1, start = 0; start < file.size; part += 1, start += partBytes) {
       if (begun.stored.includes(part)) continue;
@@ -178,29 +178,29 @@ class Uploads {
     return this.post("complete", { name, taken, upload });
   }
 
-  // Tries again after a broken connection, and while the store is unavailable.
+  // Retries after a broken connection, and while the cluster is unavailable.
   async post(step, fields, body, onProgress) {
-    const query = new URLSearchParams([...this.place, ...Object.entries(fields)]);
-    for (let tries = 1; ; tries += 1) {
+    const query = new URLSearchParams([...this.target, ...Object.entries(fields)]);
+    for (let attempt = 1; ; attempt += 1) {
       const { status, response } = await request("POST", `upload-${step}?${query}`, { body, type: "json", onProgress });
       if (status === 200 && response) return response;
-      if (tries === TRIES || ![0, 502, 503, 504].includes(status)) {
-        const broken = "No answer came: the connection broke, or the file has changed. Look whether it was stored.";
-        throw new Error(response?.error ?? (status ? `A proxy answered with status ${status}.` : broken));
+      if (attempt === MAX_ATTEMPTS || ![0, 502, 503, 504].includes(status)) {
+        const broken = "No response: the connection broke, or the file changed. Check whether it was stored.";
+        throw new Error(response?.error ?? (status ? `A proxy responded with status ${status}.` : broken));
       }
-      await pause(250 * 2 ** tries);
+      await pause(250 * 2 ** attempt);
     }
   }
 
-  // Settles troubles: `taken` is "replace", "both", "" for another try, or undefined to skip.
-  settle(jobs, taken) {
-    const settled = new Set(jobs);
-    this.troubles = this.troubles.filter((job) => !settled.has(job));
+  // Resolves failed or conflicting uploads. `taken` is "replace", "both", "" to retry, or undefined to skip.
+  resolve(jobs, taken) {
+    const resolved = new Set(jobs);
+    this.problems = this.problems.filter((job) => !resolved.has(job));
     for (const job of jobs) {
       if (taken !== undefined && job.file) this.queue({ ...job, taken: taken || job.taken });
       else this.bytes -= job.file?.size ?? 0;
     }
-    this.show(true);
+    this.scheduleDraw(true);
     this.finish();
   }
 
@@ -212,63 +212,66 @@ class Uploads {
     this.reading += 1;
     for (const entry of entries) await this.addEntry(entry);
     this.reading -= 1;
-    this.show();
+    this.scheduleDraw();
     this.finish();
   }
 
   finish() {
     if (this.isBusy) return;
     if (!this.form.dataset.then) refresh();
-    else if (this.stored && !this.troubles.length) location.assign(this.form.dataset.then);
+    else if (this.stored && !this.problems.length) location.assign(this.form.dataset.then);
   }
 
-  // Draws ten times a second at most, however many files there are.
-  show(withTroubles = false) {
-    this.troublesChanged ||= withTroubles;
+  // Schedules a redraw. There are at most ten per second, regardless of the number of files.
+  scheduleDraw(withProblems = false) {
+    this.problemsChanged ||= withProblems;
     this.timer ??= setTimeout(() => ((this.timer = undefined), this.draw()), 100);
   }
 
   draw() {
     const running = [...this.running];
     const sent = running.reduce((sum, job) => sum + job.sent, this.sent);
-    const title = `${this.isBusy ? "Uploading" : "Uploaded"}: ${this.stored} of ${this.files} files`;
-    const row = (...children) => make("li", {}, make("div", { className: "work" }, ...children));
-    const named = (job) => make("bdi", {}, spelled(job.path));
+    const total = `${this.files} file${this.files === 1 ? "" : "s"}`;
+    const title = `${this.isBusy ? "Uploading" : "Uploaded"}: ${this.stored} of ${total}`;
+    const row = (...children) => newElement("li", {}, newElement("div", { className: "work" }, ...children));
+    const named = (job) => newElement("bdi", {}, plainName(job.path));
     byId("uploads").hidden = false;
     if (byId("uploads-title").textContent !== title) byId("uploads-title").textContent = title;
     byId("uploads-bytes").textContent = `${human(sent)} of ${human(this.bytes)}`;
     byId("uploads").querySelector("progress").value = this.bytes ? sent / this.bytes : this.stored / this.files;
-    const state = (job) => make("span", { className: "quiet" }, `${human(job.sent)} of ${human(job.file.size)}`);
+    const state = (job) => newElement("span", { className: "quiet" }, `${human(job.sent)} of ${human(job.file.size)}`);
     byId("uploads-running").replaceChildren(...running.map((job) => row(named(job), state(job))));
-    if (!this.troublesChanged) return;
-    this.troublesChanged = false;
+    if (!this.problemsChanged) return;
+    this.problemsChanged = false;
 
     const rows = [];
     const kinds = [
-      [this.troubles.filter((job) => !job.error), [["Replace", "replace"], ["Keep both", "both"], ["Skip"]]],
-      [this.troubles.filter((job) => job.error), [["Try again", ""], ["Skip"]]],
+      [this.problems.filter((job) => !job.error), [["Replace", "replace"], ["Keep both", "both"], ["Skip"]]],
+      [this.problems.filter((job) => job.error), [["Try again", ""], ["Skip"]]],
     ];
     for (const [jobs, choices] of kinds) {
       const button = (some) => ([label, taken]) =>
-        make("button", { className: "link", onclick: () => this.settle(some, taken) }, label);
-      const line = (some, ...words) =>
-        row(make("span", {}, ...words), make("span", { className: "actions" }, ...choices.map(button(some))));
-      const alert = (text) => make("span", { className: "alert" }, text);
-      if (jobs.length > 1) rows.push(line(jobs, alert(`All ${jobs.length} that ${jobs[0].error ? "failed" : "exist"}`)));
-      for (const job of jobs.slice(0, MOST_TROUBLES)) {
-        const why = job.error ? ` – ${spelled(job.error)}` : "";
-        rows.push(line([job], alert(job.error ? "Failed: " : "Exists already: "), named(job), why));
+        newElement("button", { className: "link", onclick: () => this.resolve(some, taken) }, label);
+      const actions = (some) => newElement("span", { className: "actions" }, ...choices.map(button(some)));
+      const line = (some, ...words) => row(newElement("span", {}, ...words), actions(some));
+      const alert = (text) => newElement("span", { className: "alert" }, text);
+      const kind = jobs[0]?.error ? "failed" : "existing";
+      if (jobs.length > 1) rows.push(line(jobs, alert(`All ${jobs.length} ${kind} files`)));
+      for (const job of jobs.slice(0, MAX_LISTED_PROBLEMS)) {
+        const reason = job.error ? ` – ${plainName(job.error)}` : "";
+        rows.push(line([job], alert(job.error ? "Failed: " : "Already exists: "), named(job), reason));
       }
     }
-    byId("uploads-troubles").replaceChildren(...rows);
+    byId("uploads-problems").replaceChildren(...rows);
   }
 }
 
-function offerUploads(form) {
-  const uploads = new Uploads(form);
+function enableUploads(form) {
+  const uploads = new UploadQueue(form);
   for (const plain of all("[data-plain]", form)) plain.hidden = true;
   for (const button of all("[data-choose]", form)) {
-    const input = make("input", { type: "file", multiple: true, webkitdirectory: button.dataset.choose === "folder" });
+    const webkitdirectory = button.dataset.choose === "folder";
+    const input = newElement("input", { type: "file", multiple: true, webkitdirectory });
     input.onchange = () => {
       for (const file of input.files) uploads.add(file, file.webkitRelativePath || file.name);
       input.value = "";
@@ -281,16 +284,41 @@ function offerUploads(form) {
   addEventListener("drop", (event) => {
     event.preventDefault();
     mark(false);
-    // The items are gone once this handler has returned.
+    // The items are only accessible until this handler returns.
     const entries = [...event.dataTransfer.items].map((item) => item.webkitGetAsEntry()).filter(Boolean);
     if (entries.length) uploads.drop(entries);
   });
   addEventListener("beforeunload", (event) => uploads.isBusy && event.preventDefault());
 }
 
-// Small helps
+// Selection
 
-// Moves the code of a link from the address into the form, and names its user.
+const rowBoxes = () => all("#selection [name=chosen]");
+
+// Updates the select-all box and the count. The style sheet shows and hides the selection bar.
+function showSelection() {
+  const selectAll = byId("select-all");
+  if (!selectAll) return;
+  const boxes = rowBoxes();
+  const selected = boxes.filter((box) => box.checked).length;
+  selectAll.checked = selected === boxes.length;
+  selectAll.indeterminate = selected > 0 && selected < boxes.length;
+  byId("selection-count").textContent = `${selected} selected`;
+}
+
+// Listens on the document, because a refresh replaces the table.
+function enableSelectAll() {
+  document.addEventListener("change", ({ target }) => {
+    if (target.id === "select-all") for (const box of rowBoxes()) box.checked = target.checked;
+    if (target.closest("#selection")) showSelection();
+  });
+  // Browsers restore checked boxes when the user navigates back.
+  addEventListener("pageshow", showSelection);
+}
+
+// Login links and copying
+
+// Moves the code of a login link from the URL into the form, and shows its user.
 function fillLink(form) {
   const code = location.hash.slice(1);
   const user = new URLSearchParams(`user=${code.slice(0, Math.max(0, code.lastIndexOf(".")))}`).get("user");
@@ -298,18 +326,19 @@ function fillLink(form) {
   history.replaceState(null, "", location.pathname);
   form.elements.link.value = code;
   form.elements.link.parentElement.hidden = true;
-  form.querySelector("bdi").textContent = spelled(user);
+  form.querySelector("bdi").textContent = plainName(user);
   form.querySelector("[data-named]").hidden = false;
 }
 
 // Over plain HTTP to another machine there is no `navigator.clipboard`.
 function copy(button) {
   getSelection().selectAllChildren(byId(button.dataset.copy));
-  button.textContent = document.execCommand("copy") ? "Copied" : "Selected: copy it by hand";
+  button.textContent = document.execCommand("copy") ? "Copied" : "Selected: copy it manually";
 }
 
 document.documentElement.classList.add("scripted");
-if (byId("upload")) offerUploads(byId("upload"));
+if (byId("upload")) enableUploads(byId("upload"));
+if (byId("names")) enableSelectAll();
 if (byId("enter")) {
   fillLink(byId("enter"));
   addEventListener("hashchange", () => fillLink(byId("enter")));
@@ -317,5 +346,5 @@ if (byId("enter")) {
 if (document.querySelector("[data-live]")) keepFresh();
 else if (document.querySelector("nav a[href=health]")) keepStateFresh();
 for (const button of all("[data-copy]")) button.onclick = () => copy(button);
-// The next round of a deletion. The pause leaves time to stop.
+// Starts the next round of a deletion. The delay lets the user stop it.
 for (const button of all("[data-press]")) setTimeout(() => button.click(), 1000);

@@ -1,13 +1,13 @@
-//! Changes of one version: current, removed, tags, lock.
+//! Changes to one version: making it current, deleting it, and setting its tags or lock.
 
 use crate::{
     console::{
-        call::Call,
-        failure::{Failure, Result},
+        failure::{ConsoleError, Result},
         links::Folder,
-        reply::{self, Outcome},
+        reply::{self, HandlerResult},
+        request::UserRequest,
     },
-    objects::{delete::delete, place::Place, whole::Kind},
+    objects::{address::VersionAddress, delete::delete, resolve::IndirectKind},
 };
 use client::{
     DescriptionChanges, LockMode, LockObject, ObjectName, Retention, Tags, Version, Which,
@@ -16,77 +16,94 @@ use jiff::{civil::Date, tz::TimeZone};
 use model::Right;
 use s3::{query::escape, settings::tags};
 
-/// Carries out the button that was pressed.
-pub async fn change(call: &Call) -> Outcome {
-    let (folder, object, version) =
-        (call.folder()?, call.parsed::<ObjectName>("name")?, Version(call.parsed("version")?));
-    let (client, Folder { account, container, .. }) = (call.client(), &folder);
-    let place = Place { account, container, object: &object, which: Which::Number(version) };
+/// Performs the action of the button that was pressed.
+pub async fn change(request: &UserRequest) -> HandlerResult {
+    let (folder, object, version) = (
+        request.folder()?,
+        request.required::<ObjectName>("name")?,
+        Version(request.required("version")?),
+    );
+    let (client, Folder { account, container, .. }) = (request.client(), &folder);
+    let address =
+        VersionAddress { account, container, object: &object, which: Which::Number(version) };
     let mut next = folder.link("object", &[("name", object.as_str())]);
-    match call.text("do") {
+    request.wait_for_rate_limit(account, Some(container)).await?;
+    match request.text("do") {
         "current" => drop(client.make_current(account, container, &object, version).await?),
         "remove" => {
-            Box::pin(delete(&call.authority, &call.container(&folder).await?, place, None)).await?;
-            let rest = client
+            Box::pin(delete(&request.access, &request.container(&folder).await?, address, None))
+                .await?;
+            let remaining = client
                 .list_objects(account, container)
                 .versions(true)
                 .prefix(object.as_str())
                 .limit(1)
                 .await?;
-            if rest.items.into_iter().filter_map(|it| it.entry()).all(|it| it.name != object) {
-                next = folder.around(object.as_str()).link("folder", &[]);
+            if remaining
+                .items
+                .into_iter()
+                .filter_map(|item| item.entry())
+                .all(|entry| entry.name != object)
+            {
+                next = folder.parent_of(object.as_str()).link("folder", &[]);
             }
         }
         "tags" => {
-            let changes =
-                DescriptionChanges { tags: Some(tags_of(call)?), ..DescriptionChanges::default() };
+            let changes = DescriptionChanges {
+                tags: Some(form_tags(request)?),
+                ..DescriptionChanges::default()
+            };
             client.describe_object(account, container, &object, changes).version(version).await?;
         }
-        "hold" => drop(lock(call, place).await?.hold(true).await?),
+        "hold" => drop(lock_request(request, address).await?.hold(true).await?),
         "release" => drop(
             client.lock_object(account, container, &object).version(version).hold(false).await?,
         ),
         "retain" => {
-            let lock = lock(call, place).await?.retention(Some(retention(call)?));
-            if call.may(Right::Manage) { lock.bypass_governance() } else { lock }.await?;
+            let lock = lock_request(request, address).await?.retention(Some(retention(request)?));
+            if request.may(Right::Manage) { lock.bypass_governance() } else { lock }.await?;
         }
-        _ => return Err(Failure::invalid("the form names no change")),
+        _ => return Err(ConsoleError::invalid("the form has no valid action")),
     }
-    reply::see(&next)
+    reply::redirect(&next)
 }
 
-/// They are checked as for S3. A row without a key is left out.
-fn tags_of(call: &Call) -> Result<Tags> {
+/// The form's tags, validated as for S3. Rows without a key are ignored.
+fn form_tags(request: &UserRequest) -> Result<Tags> {
     let rows =
-        call.query.all("tag").zip(call.query.all("value")).filter(|(key, _)| !key.is_empty());
+        request.query.all("tag").zip(request.query.all("value")).filter(|(key, _)| !key.is_empty());
     let rows: Vec<_> =
         rows.map(|(key, value)| format!("{}={}", escape(key), escape(value))).collect();
     Ok(tags::from_header(&rows.join("&"))?)
 }
 
-async fn lock(call: &Call, place: Place<'_>) -> Result<LockObject> {
-    let object = Box::pin(call.authority.reader.head(place)).await?;
-    match Kind::of(&object.entry, &object.properties) {
+async fn lock_request(request: &UserRequest, address: VersionAddress<'_>) -> Result<LockObject> {
+    let object = Box::pin(request.access.reader.head(address)).await?;
+    match IndirectKind::of(&object.entry, &object.properties) {
         Some(kind) => {
-            Err(Failure::invalid(format!("a lock would not protect the content of a {kind}")))
+            Err(ConsoleError::invalid(format!("a lock would not protect the data of a {kind}")))
         }
-        None => Ok(call
+        None => Ok(request
             .client()
-            .lock_object(place.account, place.container, place.object)
-            .which(place.which)),
+            .lock_object(address.account, address.container, address.object)
+            .which(address.which)),
     }
 }
 
-/// Until the start of a day in UTC.
-fn retention(call: &Call) -> Result<Retention> {
-    let until = call.parsed::<Date>("until")?.to_zoned(TimeZone::UTC).map_err(Failure::invalid)?;
+/// The form's retention, which lasts until the start of a day in UTC.
+fn retention(request: &UserRequest) -> Result<Retention> {
+    let until = request
+        .required::<Date>("until")?
+        .to_zoned(TimeZone::UTC)
+        .map_err(ConsoleError::invalid)?;
     let until = u64::try_from(until.timestamp().as_second())
         .ok()
-        .filter(|it| *it > call.gateway.seams.now_seconds());
-    let mode =
-        if call.text("mode") == "compliance" { LockMode::Compliance } else { LockMode::Governance };
-    Ok(Retention {
-        mode,
-        until: until.ok_or_else(|| Failure::invalid("the day must be in the future"))?,
-    })
+        .filter(|until| *until > request.gateway.env.now_seconds());
+    let mode = if request.text("mode") == "compliance" {
+        LockMode::Compliance
+    } else {
+        LockMode::Governance
+    };
+    let until = until.ok_or_else(|| ConsoleError::invalid("the date must be in the future"))?;
+    Ok(Retention { mode, until }.check_typed(request.gateway.env.now_seconds())?)
 }

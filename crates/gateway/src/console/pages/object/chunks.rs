@@ -2,122 +2,143 @@
 
 use crate::{
     console::{
-        call::Call,
-        names::{Markup, prose},
-        words::{count, sentence},
+        format::{format_count, sentence},
+        markup::{Markup, prose},
+        request::UserRequest,
     },
-    objects::place::Place,
+    objects::address::VersionAddress,
 };
 use client::{Explained, Fitness, LocatedChunk, Object, SmallPlace, Topic, advice};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Every chunk is asked for, so a larger object is left to the command line.
-const MOST_BYTES: u64 = 16 << 30;
+/// The page queries every chunk, so larger objects are left to the command line.
+const MAX_OBJECT_BYTES: u64 = 16 << 30;
 
-/// The page waits so long for the chunk servers.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// The timeout for querying the chunk servers.
+const EXPLAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Chunks in the table, beside those of the first metachunk.
-const MOST_TROUBLES: usize = 50;
+/// The maximum number of unhealthy chunks listed, besides the first metachunk.
+const MAX_UNHEALTHY_CHUNKS: usize = 50;
 
-/// The first metachunk, and all chunks that are not in order.
-pub struct Chunks {
-    /// The losses that it survives.
+/// The chunks of the first metachunk, and the unhealthy ones of the others.
+pub struct ChunkTable {
+    /// How many losses the object survives.
     pub verdict: Markup,
     /// The chunks.
-    pub rows: Vec<Row>,
-    /// Their number and policy.
+    pub rows: Vec<ChunkRow>,
+    /// The number of chunks and the storage policy.
     pub summary: String,
 }
 
 /// A chunk.
-pub struct Row {
+pub struct ChunkRow {
     /// Its metachunk and position.
     pub position: String,
     /// Its volume.
     pub volume: String,
     /// Its state.
     pub state: &'static str,
-    /// Whether it is in order.
-    pub is_fit: bool,
+    /// Whether it is healthy.
+    pub is_healthy: bool,
 }
 
-impl Chunks {
-    /// Asks the chunk servers. None for an object without bytes.
-    pub async fn of(call: &Call, place: Place<'_>, object: &Object) -> Option<Self> {
+impl ChunkTable {
+    /// Queries the chunk servers. Returns `None` for an empty object.
+    pub async fn of(
+        request: &UserRequest,
+        address: VersionAddress<'_>,
+        object: &Object,
+    ) -> Option<Self> {
         let entry = Some(&object.entry).filter(|entry| entry.size > 0)?;
-        let said = |text: &str| Self {
+        let message = |text: &str| Self {
             verdict: prose(&sentence(text)),
             rows: Vec::new(),
             summary: String::new(),
         };
-        if entry.size > MOST_BYTES {
-            return Some(said(
-                "it has too many chunks for this page: `cairn object explain` checks them",
+        if entry.size > MAX_OBJECT_BYTES {
+            return Some(message(
+                "the object has too many chunks for this page: check them with `cairn object \
+                 explain`",
             ));
         }
-        let client = call.client().until(Instant::now() + PATIENCE);
+        let client = request.client().until(Instant::now() + EXPLAIN_TIMEOUT);
         let explain = client.explain_object(
-            place.account,
-            place.container,
-            place.object,
+            address.account,
+            address.container,
+            address.object,
             Some(entry.version),
         );
         let Explained { placed, states, explanation } =
-            match tokio::time::timeout(PATIENCE, explain).await {
+            match tokio::time::timeout(EXPLAIN_TIMEOUT, explain).await {
                 Ok(Ok(explained)) => explained,
                 Ok(Err(error)) => {
-                    return Some(said(&format!("the state of its chunks is not known: {error}")));
+                    return Some(message(&format!("the state of the chunks is unknown: {error}")));
                 }
                 Err(_) => {
-                    return Some(said(
-                        "the state of its chunks is not known: their servers are slow",
+                    return Some(message(
+                        "the state of the chunks is unknown: the chunk servers did not \
+                         respond in time",
                     ));
                 }
             };
         let verdict = match (&explanation, placed.small) {
             (Some(explanation), _) => advice(Topic::Object(explanation)).verdict,
             (None, Some(SmallPlace::Waiting { .. })) => {
-                return Some(said(
-                    "it is small, and as safe as the metadata until it is packed, within a minute",
+                return Some(message(
+                    "this small object is stored in the metadata, and is as safe as the \
+                     metadata until it is packed, normally within a minute",
                 ));
             }
-            (None, Some(_)) => return Some(said("it is small, and shares a pack with others")),
+            (None, Some(_)) => {
+                return Some(message(
+                    "this small object is stored in a pack, together with other small objects",
+                ));
+            }
             (None, None) => return None,
         };
         let chunks = &placed.located.chunks;
-        let row_of = |chunk: &LocatedChunk| (chunk.extent, chunk.name.blob, chunk.name.metachunk);
-        let width = chunks.chunk_by(|a, b| row_of(a) == row_of(b)).next().map_or(0, <[_]>::len);
-        let all = chunks.iter().zip(states).enumerate();
-        let shown = all.filter(|(at, (_, state))| *at < width || *state != Fitness::Present);
-        let rows = shown
-            .take(width + MOST_TROUBLES)
-            .map(|(_, (chunk, state))| Row::of(chunk, state))
+        let metachunk_of =
+            |chunk: &LocatedChunk| (chunk.extent, chunk.name.blob, chunk.name.metachunk);
+        let width =
+            chunks.chunk_by(|a, b| metachunk_of(a) == metachunk_of(b)).next().map_or(0, <[_]>::len);
+        let indexed = chunks.iter().zip(states).enumerate();
+        let listed =
+            indexed.filter(|(index, (_, state))| *index < width || *state != Fitness::Present);
+        let rows = listed
+            .take(width + MAX_UNHEALTHY_CHUNKS)
+            .map(|(_, (chunk, state))| ChunkRow::of(chunk, state))
             .collect();
-        let rest = if chunks.len() > width {
-            " The table has the first metachunk, and chunks with trouble."
+        let note = if chunks.len() > width {
+            " Large objects are stored in several pieces. The table shows the first piece, \
+             and any unhealthy chunks of the others."
         } else {
             ""
         };
-        let summary =
-            format!("{}, policy {}.{rest}", count(chunks.len() as u64, "chunk"), entry.policy);
+        let summary = format!(
+            "{}, policy {}.{note}",
+            format_count(chunks.len() as u64, "chunk"),
+            entry.policy
+        );
         Some(Self { verdict: prose(&verdict), rows, summary })
     }
 }
 
-impl Row {
+impl ChunkRow {
     fn of(chunk: &LocatedChunk, fitness: Fitness) -> Self {
         Self {
-            position: format!("{}.{}", chunk.name.metachunk, chunk.name.position),
+            position: match chunk.name.metachunk {
+                0 => chunk.name.position.to_string(),
+                metachunk => format!("{} of piece {metachunk}", chunk.name.position),
+            },
             volume: chunk.volume.as_ref().map_or("none".to_owned(), |volume| volume.id.to_string()),
-            is_fit: fitness == Fitness::Present,
+            is_healthy: fitness == Fitness::Present,
             state: match fitness {
                 Fitness::Present => "present",
-                Fitness::InRepair => "in repair",
+                Fitness::InRepair => "being repaired",
                 Fitness::Damaged => "damaged",
                 Fitness::Missing => "missing",
-                Fitness::Off => "silent",
+                Fitness::Off => "unavailable",
             },
         }
     }
