@@ -1,20 +1,20 @@
-//! The files that pages load. Their addresses have their hashes, so browsers keep them for good.
+//! Static assets. Their URLs contain content hashes, so browsers can cache them permanently.
 
 use http::{HeaderValue, Response, header};
 use sha2::{Digest, Sha256};
 use std::sync::LazyLock;
 use transport::{Body, full_body};
 
-/// A file in the binary.
+/// A static file that is embedded in the binary.
 pub struct Asset {
-    /// Its address.
+    /// Its relative URL.
     pub link: String,
     media_type: &'static str,
     text: &'static str,
 }
 
 /// The style sheet, the script and the icon.
-pub static ALL: LazyLock<[Asset; 3]> = LazyLock::new(|| {
+pub static ASSETS: LazyLock<[Asset; 3]> = LazyLock::new(|| {
     let files = [
         ("css", "text/css; charset=utf-8", include_str!("static/console.css")),
         ("js", "text/javascript; charset=utf-8", include_str!("static/console.js")),
@@ -26,10 +26,10 @@ pub static ALL: LazyLock<[Asset; 3]> = LazyLock::new(|| {
     })
 });
 
-/// The file of a name. A page of another release gets this one's, and does not keep it.
+/// Serves an asset by name. A page of another release gets this release's file, which is then not cached.
 pub fn find(name: &str) -> Option<Response<Body>> {
-    let (_, ending) = name.strip_prefix("console-")?.rsplit_once('.')?;
-    let asset = ALL.iter().find(|asset| asset.link.rsplit('.').next() == Some(ending))?;
+    let (_, extension) = name.strip_prefix("console-")?.rsplit_once('.')?;
+    let asset = ASSETS.iter().find(|asset| asset.link.rsplit('.').next() == Some(extension))?;
     let mut response = Response::new(full_body(asset.text));
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(asset.media_type));

@@ -1,124 +1,122 @@
-//! Failures in the words of a page: the fact, and the next step.
+//! Errors for display on a page: what happened, and what to do next.
 
 use crate::{
-    http::{body::BodyError, query::NotUtf8},
+    http::{body::BodyError, query::InvalidQueryText},
     objects::{
         error::{self, Error},
-        level::NotReady,
+        shared::level::NotReadyError,
     },
 };
 use client::ErrorKind;
 use http::StatusCode;
 use std::fmt::Display;
 
-/// The result of a step of a handler.
-pub type Result<T> = std::result::Result<T, Failure>;
+/// The result type of the console's handlers.
+pub type Result<T> = std::result::Result<T, ConsoleError>;
 
-/// The reason for which a request was not carried out.
+/// Why a request failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Failure {
+pub struct ConsoleError {
     /// Its kind.
     pub kind: ErrorKind,
-    /// The fact.
+    /// The error message.
     pub text: String,
 }
 
-impl Failure {
-    /// A failure of a kind.
+impl ConsoleError {
+    /// Creates an error of the given kind.
     pub fn new(kind: ErrorKind, text: &(impl Display + ?Sized)) -> Self {
         Self { kind, text: text.to_string() }
     }
 
-    /// A request that makes no sense.
+    /// An invalid request.
     pub fn invalid(text: impl Display) -> Self {
         Self::new(ErrorKind::Invalid, &text)
     }
 
-    /// The directory has no leader that answers.
+    /// The error for a cluster partition (partition 0) without a responsive leader.
     pub fn outage() -> Self {
-        NotReady::Unanswered.into()
+        NotReadyError::Unreachable.into()
     }
 
-    /// The status, the heading and the next step.
-    pub fn words(&self) -> (StatusCode, &'static str, &'static str) {
+    /// The HTTP status, the page's heading, and advice on what to do next.
+    pub fn presentation(&self) -> (StatusCode, &'static str, &'static str) {
         use {ErrorKind::*, StatusCode as S};
         match self.kind {
-            Invalid => (S::BAD_REQUEST, "That cannot be done", "Go back, and correct it."),
+            Invalid => (S::BAD_REQUEST, "Invalid request", "Go back, and correct it."),
             Unauthenticated => (S::FORBIDDEN, "You are not logged in", "Log in, then try again."),
-            Denied => (S::FORBIDDEN, "That is not allowed", "An operator can tell you more."),
-            NotFound | Drained => {
-                (S::NOT_FOUND, "It is not there", "Go back, and load that page again.")
-            }
+            Denied => (S::FORBIDDEN, "Access denied", "Ask an operator for access."),
+            NotFound | Drained => (S::NOT_FOUND, "Not found", "Go back, and reload that page."),
             AlreadyExists | Precondition | Conflict => {
-                (S::CONFLICT, "Something is in the way", "Go back, and load that page again.")
+                (S::CONFLICT, "Conflict", "Go back, and reload that page.")
             }
             Exhausted => {
-                (S::INSUFFICIENT_STORAGE, "A limit is reached", "Make room, or ask an operator.")
+                (S::INSUFFICIENT_STORAGE, "Limit reached", "Free some space, or ask an operator.")
             }
             Unavailable => {
-                (S::SERVICE_UNAVAILABLE, "The store cannot do that now", "Try again in a moment.")
+                (S::SERVICE_UNAVAILABLE, "Temporarily unavailable", "Try again in a moment.")
             }
             Indeterminate => (
                 S::SERVICE_UNAVAILABLE,
-                "It is not known whether that was done",
-                "Look before you try again.",
+                "The result is unknown",
+                "Check whether the change was made before you try again.",
             ),
             Corrupt | Internal => (
                 S::INTERNAL_SERVER_ERROR,
-                "The store has failed",
-                "Tell an operator: Health may name the cause.",
+                "Internal error",
+                "Contact an operator: the Health page may show the cause.",
             ),
         }
     }
 }
 
-impl From<client::Error> for Failure {
+impl From<client::Error> for ConsoleError {
     fn from(error: client::Error) -> Self {
         Error::from(error).into()
     }
 }
 
-impl From<Error> for Failure {
+impl From<Error> for ConsoleError {
     fn from(error: Error) -> Self {
         if error.is_dangling() {
             return Self::new(ErrorKind::NotFound, &error);
         }
-        let Error::Store(store) = &error else { return Self::new(error.kind(), &error) };
-        match (error::behind(store), &**store) {
-            (Some(behind), _) => behind.clone().into(),
-            // The browser sends it again.
-            (_, client::Error::Source(why)) => Self::new(ErrorKind::Unavailable, why),
+        let Error::Client(client_error) = &error else { return Self::new(error.kind(), &error) };
+        match (error::gateway_cause(client_error), &**client_error) {
+            (Some(cause), _) => cause.clone().into(),
+            // `Unavailable` makes the browser retry the upload.
+            (_, client::Error::Source(reason)) => Self::new(ErrorKind::Unavailable, reason),
             _ => Self::new(error.kind(), &error),
         }
     }
 }
 
-impl From<model::Error> for Failure {
+impl From<model::Error> for ConsoleError {
     fn from(error: model::Error) -> Self {
         Self::new(error.kind, &error)
     }
 }
 
-impl From<s3::Error> for Failure {
+impl From<s3::Error> for ConsoleError {
     fn from(error: s3::Error) -> Self {
         Self::invalid(error.message)
     }
 }
 
-impl From<NotReady> for Failure {
-    fn from(why: NotReady) -> Self {
-        Self::new(ErrorKind::Unavailable, &why)
+impl From<NotReadyError> for ConsoleError {
+    fn from(reason: NotReadyError) -> Self {
+        Self::new(ErrorKind::Unavailable, &reason)
     }
 }
 
-impl From<BodyError> for Failure {
+impl From<BodyError> for ConsoleError {
     fn from(error: BodyError) -> Self {
         Self::invalid(error)
     }
 }
 
-impl From<NotUtf8> for Failure {
-    fn from(error: NotUtf8) -> Self {
+impl From<InvalidQueryText> for ConsoleError {
+    fn from(error: InvalidQueryText) -> Self {
         Self::invalid(error)
     }
 }

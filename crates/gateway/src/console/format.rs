@@ -1,44 +1,32 @@
-//! Sizes, times and counts for people.
+//! Human-readable sizes, times and counts.
 
-pub use diagnosis::words::{human, span};
+pub use diagnosis::words::{format_bytes, format_count, format_duration, format_number};
 use jiff::Timestamp;
 
-/// `41,208`
-pub fn grouped(number: u64) -> String {
-    let digits = number.to_string();
-    let groups: Vec<_> = digits.as_bytes().rchunks(3).rev().map(String::from_utf8_lossy).collect();
-    groups.join(",")
-}
-
-/// `41,208 objects`
-pub fn count(number: u64, thing: &str) -> String {
-    format!("{} {thing}{}", grouped(number), if number == 1 { "" } else { "s" })
-}
-
-/// `12 Dec 2026, 14:03 UTC`, of microseconds since 1970.
-pub fn moment(micros: u64) -> String {
+/// Formats microseconds since 1970, as in `12 Dec 2026, 14:03 UTC`.
+pub fn timestamp(micros: u64) -> String {
     let time = micros.try_into().ok().and_then(|micros| Timestamp::from_microsecond(micros).ok());
     time.unwrap_or(Timestamp::MAX).strftime("%-d %b %Y, %H:%M UTC").to_string()
 }
 
-/// The same of seconds.
-pub fn second(seconds: u64) -> String {
-    moment(seconds.saturating_mul(1_000_000))
+/// Formats seconds since 1970 in the same way.
+pub fn timestamp_seconds(seconds: u64) -> String {
+    timestamp(seconds.saturating_mul(1_000_000))
 }
 
 /// The used share of a capacity, in per cent.
-pub fn fill(capacity: u64, free: u64) -> u64 {
+pub fn used_percent(capacity: u64, free: u64) -> u64 {
     (u128::from(capacity.saturating_sub(free)) * 100 / u128::from(capacity.max(1))) as u64
 }
 
-/// A clause as a sentence.
+/// Capitalizes a clause and ends it with a full stop.
 pub fn sentence(text: &str) -> String {
     let end = if text.ends_with(['.', '?']) { "" } else { "." };
-    capital(text) + end
+    capitalize(text) + end
 }
 
-/// A clause as a heading. A first word that may be a name, like `paris.r1`, stays as it is.
-pub fn capital(text: &str) -> String {
+/// Capitalizes a clause. A first word that may be a name, like `paris.r1`, is left unchanged.
+pub fn capitalize(text: &str) -> String {
     let word = text.split([' ', ':']).next().unwrap_or_default();
     match word.bytes().all(|byte| byte.is_ascii_lowercase()) && !word.is_empty() {
         true => text[..1].to_ascii_uppercase() + &text[1..],
@@ -52,10 +40,19 @@ mod tests {
 
     #[test]
     fn numbers_times_and_sentences_are_written_for_people() {
-        assert_eq!([0, 999, 1000, 41_208_000].map(grouped), ["0", "999", "1,000", "41,208,000"]);
-        assert_eq!([count(1, "object"), count(2000, "object")], ["1 object", "2,000 objects"]);
-        assert_eq!(second(86_400 + 3723), "2 Jan 1970, 01:02 UTC");
-        assert_eq!([fill(200, 50), fill(0, 0), fill(u64::MAX, 0)], [75, 0, 100]);
+        assert_eq!(
+            [0, 999, 1000, 41_208_000].map(format_number),
+            ["0", "999", "1,000", "41,208,000"]
+        );
+        assert_eq!(
+            [format_count(1, "object"), format_count(2000, "object")],
+            ["1 object", "2,000 objects"]
+        );
+        assert_eq!(timestamp_seconds(86_400 + 3723), "2 Jan 1970, 01:02 UTC");
+        assert_eq!(
+            [used_percent(200, 50), used_percent(0, 0), used_percent(u64::MAX, 0)],
+            [75, 0, 100]
+        );
         assert_eq!(
             ["it is down", "r1.a is off.", "é"].map(sentence),
             ["It is down.", "r1.a is off.", "é."]

@@ -1,4 +1,4 @@
-//! The defences against other pages in the user's browser.
+//! CSRF protection and security headers.
 
 use http::{HeaderMap, HeaderValue, Method, header};
 
@@ -7,11 +7,11 @@ const PAGE_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'sel
     media-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'; \
     require-trusted-types-for 'script'";
 
-/// Whether a request changes nothing, or comes from a page of the console at `base`.
+/// Whether a request is read-only, or comes from a page of the console at `base`.
 ///
-/// A page at another port of the same host posts with the console's cookie, whatever its `SameSite`; stored
-/// websites are such pages. Over plain HTTP to another machine, browsers send only `Origin`.
-pub fn admits(method: &Method, headers: &HeaderMap, base: &str) -> bool {
+/// A page on another port of the same host, such as a bucket's website, sends the console's cookie regardless
+/// of `SameSite`. Over plain HTTP to a remote host, browsers send `Origin` but not `Sec-Fetch-Site`.
+pub fn is_allowed(method: &Method, headers: &HeaderMap, base: &str) -> bool {
     let text = |name: &str| headers.get(name).map(|value| value.to_str().unwrap_or_default());
     if matches!(*method, Method::GET | Method::HEAD) {
         return true;
@@ -27,9 +27,9 @@ pub fn admits(method: &Method, headers: &HeaderMap, base: &str) -> bool {
     scheme == own_scheme && own_hosts.into_iter().any(|own| own.eq_ignore_ascii_case(host))
 }
 
-/// Adds the headers of every answer, where it has none of its own.
-pub fn protect(headers: &mut HeaderMap) {
-    let all = [
+/// Adds the default security headers that a response does not set itself.
+pub fn add_security_headers(headers: &mut HeaderMap) {
+    let defaults = [
         (header::CONTENT_SECURITY_POLICY, PAGE_POLICY),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
         // `no-referrer` would turn `Origin` into `null`.
@@ -37,7 +37,7 @@ pub fn protect(headers: &mut HeaderMap) {
         (header::CACHE_CONTROL, "no-store"),
         (header::HeaderName::from_static("cross-origin-resource-policy"), "same-origin"),
     ];
-    for (name, value) in all {
+    for (name, value) in defaults {
         headers.entry(name).or_insert(HeaderValue::from_static(value));
     }
 }
@@ -48,8 +48,8 @@ mod tests {
     use crate::http::headers;
 
     #[test]
-    fn only_pages_of_the_console_may_post() {
-        let table: [(&[(&str, &str)], bool); 9] = [
+    fn cross_origin_posts_are_rejected() {
+        let cases: [(&[(&str, &str)], bool); 9] = [
             (&[("sec-fetch-site", "same-origin")], true),
             (&[("sec-fetch-site", "same-site"), ("origin", "http://h:9001")], false),
             (&[("sec-fetch-site", "none")], false),
@@ -60,10 +60,14 @@ mod tests {
             (&[("origin", "null")], false),
             (&[], false),
         ];
-        for (sent, expected) in table {
-            let sent = headers::of(sent);
-            assert_eq!(admits(&Method::POST, &sent, "http://h:9001/below"), expected, "{sent:?}");
-            assert!(admits(&Method::GET, &sent, "http://h:9001"));
+        for (sent, expected) in cases {
+            let sent = headers::from_pairs(sent);
+            assert_eq!(
+                is_allowed(&Method::POST, &sent, "http://h:9001/below"),
+                expected,
+                "{sent:?}"
+            );
+            assert!(is_allowed(&Method::GET, &sent, "http://h:9001"));
         }
     }
 }

@@ -1,89 +1,96 @@
-//! The survey of the cluster that all operators share, so that open pages cost the cluster little.
+//! A cached cluster report (`Survey`) shared by all operators, so that open pages put little load on the cluster.
 
-use crate::console::failure::{Failure, Result};
-use client::{Cluster, Health, Survey, Topic, advice};
+use crate::console::failure::{ConsoleError, Result};
+use client::{Cluster, Survey};
+use diagnosis::SafetyReport;
 use std::{sync::Arc, time::Duration};
 use tokio::{
     sync::Mutex,
     time::{Instant, timeout},
 };
 
-/// A survey is used for so long. Pages ask every five seconds.
-const FRESH: Duration = Duration::from_secs(3);
+/// The report's time to live. Pages poll every five seconds.
+const REPORT_TTL: Duration = Duration::from_secs(3);
 
-/// The sentence in the bar may be so old.
-const GLANCE: Duration = Duration::from_secs(30);
+/// The maximum age of the verdict in the top bar.
+const MAX_VERDICT_AGE: Duration = Duration::from_secs(30);
 
-/// A page waits so long for a new count, and so long for the whole survey.
-const PATIENCE: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(10));
+/// How long a page waits for a new census (redundancy scan) before it uses the last one.
+const CENSUS_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Counts for pages take one part in so many of the time at most.
-const COUNT_SHARE: u64 = 50;
+/// The timeout for the whole report.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A survey, and the health that follows from it.
-pub struct Look {
-    /// The survey.
+/// Censuses started by pages may run for at most `1 / CENSUS_TIME_DIVISOR` of the time.
+const CENSUS_TIME_DIVISOR: u64 = 50;
+
+/// A cluster report, and the health derived from it.
+pub struct ClusterSnapshot {
+    /// The cluster report.
     pub survey: Survey,
-    /// The health.
-    pub health: Health,
-    at: Instant,
+    /// The verdict and its details.
+    pub safety: SafetyReport,
+    fetched_at: Instant,
 }
 
-/// The latest look.
+/// The cache of the latest report.
 #[derive(Default)]
-pub struct Watch {
-    latest: parking_lot::Mutex<Option<Arc<Look>>>,
-    /// Held while the cluster is asked.
-    turn: Mutex<()>,
+pub struct HealthCache {
+    latest: parking_lot::Mutex<Option<Arc<ClusterSnapshot>>>,
+    /// Held while the cluster is queried.
+    refresh_lock: Mutex<()>,
 }
 
-impl Watch {
-    /// A look that is seconds old.
-    pub async fn look(&self, cluster: &Cluster) -> Result<Arc<Look>> {
-        let ask = async {
-            let _turn = self.turn.lock().await;
-            if let Some(look) = self.younger(FRESH) {
-                return Ok(look);
+impl HealthCache {
+    /// Returns a report that is at most `REPORT_TTL` old.
+    pub async fn snapshot(&self, cluster: &Cluster) -> Result<Arc<ClusterSnapshot>> {
+        let refresh = async {
+            let _guard = self.refresh_lock.lock().await;
+            if let Some(snapshot) = self.if_newer_than(REPORT_TTL) {
+                return Ok(snapshot);
             }
             let mut survey = Box::pin(cluster.survey()).await?;
-            if is_worth_counting(&survey) {
-                survey = Box::pin(cluster.count(PATIENCE.0)).await?;
+            if should_start_census(&survey) {
+                survey = Box::pin(cluster.count(CENSUS_TIMEOUT)).await?;
             }
-            let look = Arc::new(Look { health: survey.health(), survey, at: Instant::now() });
-            *self.latest.lock() = Some(look.clone());
-            Ok(look)
+            let safety = SafetyReport::new(&survey);
+            let snapshot = Arc::new(ClusterSnapshot { survey, safety, fetched_at: Instant::now() });
+            *self.latest.lock() = Some(snapshot.clone());
+            Ok(snapshot)
         };
-        timeout(PATIENCE.1, ask).await.map_err(|_| Failure::outage())?
+        timeout(REPORT_TIMEOUT, refresh).await.map_err(|_| ConsoleError::outage())?
     }
 
-    /// The sentence about health, for a page that must not wait for it.
-    pub async fn glance(self: &Arc<Self>, cluster: Cluster) -> Option<String> {
-        if self.younger(FRESH).is_none() && self.turn.try_lock().is_ok() {
-            let watch = self.clone();
-            let asking = tokio::spawn(async move { drop(watch.look(&cluster).await) });
-            if self.younger(GLANCE).is_none() {
-                let _ = timeout(Duration::from_millis(500), asking).await;
+    /// The verdict, for a page that must not wait for a new report.
+    pub async fn verdict(self: &Arc<Self>, cluster: Cluster) -> Option<String> {
+        if self.if_newer_than(REPORT_TTL).is_none() && self.refresh_lock.try_lock().is_ok() {
+            let cache = self.clone();
+            let refreshing = tokio::spawn(async move { drop(cache.snapshot(&cluster).await) });
+            if self.if_newer_than(MAX_VERDICT_AGE).is_none() {
+                let _ = timeout(Duration::from_millis(500), refreshing).await;
             }
         }
-        self.younger(GLANCE).map(|look| advice(Topic::Health(&look.health)).verdict)
+        self.if_newer_than(MAX_VERDICT_AGE).map(|snapshot| snapshot.safety.advice.verdict.clone())
     }
 
-    /// Makes the next page show a change that was just made.
-    pub async fn forget(&self) {
-        let _turn = self.turn.lock().await;
+    /// Invalidates the cache, so that the next page shows a change that was just made.
+    pub async fn invalidate(&self) {
+        let _guard = self.refresh_lock.lock().await;
         *self.latest.lock() = None;
     }
 
-    fn younger(&self, age: Duration) -> Option<Arc<Look>> {
-        self.latest.lock().clone().filter(|look| look.at.elapsed() < age)
+    fn if_newer_than(&self, age: Duration) -> Option<Arc<ClusterSnapshot>> {
+        self.latest.lock().clone().filter(|snapshot| snapshot.fetched_at.elapsed() < age)
     }
 }
 
-/// A count lacks the objects that were written since. Small clusters can count all the time.
-fn is_worth_counting(survey: &Survey) -> bool {
-    let counts = survey.partitions.values().filter_map(|report| report.census.as_ref());
-    let (took, began) = counts.fold((0, 0), |all, it| (all.0 + it.took, all.1.max(it.began)));
+/// Whether to start a new census, because the last one does not cover newer objects. Only small clusters qualify, and
+/// only within the time allowed by `CENSUS_TIME_DIVISOR`.
+fn should_start_census(survey: &Survey) -> bool {
+    let censuses = survey.partitions.values().filter_map(|report| report.census.as_ref());
+    let (total_duration, latest_start) =
+        censuses.fold((0, 0), |sum, census| (sum.0 + census.took, sum.1.max(census.began)));
     survey.is_counted()
         && survey.is_cheap()
-        && survey.time.saturating_sub(began) > took * COUNT_SHARE
+        && survey.time.saturating_sub(latest_start) > total_duration * CENSUS_TIME_DIVISOR
 }

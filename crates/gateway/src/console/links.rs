@@ -1,10 +1,10 @@
-//! Addresses of pages. All are relative, so a proxy may put the console below any path. Names travel in the
-//! query: in a path, browsers would turn `a/../b` into `b`.
+//! Page URLs. All are relative, so a proxy can mount the console at any path. Names are passed in the query,
+//! because in a path browsers would normalize `a/../b` to `b`.
 
 use client::{AccountName, ContainerName, VolumeId};
 use s3::query::escape;
 
-/// A page with parameters. Empty ones are left out.
+/// Builds the URL of a page. Parameters with empty values are omitted.
 pub fn link(page: &str, parameters: &[(&str, &str)]) -> String {
     let mut link = page.to_owned();
     for (name, value) in parameters.iter().filter(|(_, value)| !value.is_empty()) {
@@ -14,12 +14,12 @@ pub fn link(page: &str, parameters: &[(&str, &str)]) -> String {
     link
 }
 
-/// A page about a volume.
-pub fn of_volume(page: &str, id: VolumeId) -> String {
+/// Builds the URL of a page about a volume.
+pub fn volume_link(page: &str, id: VolumeId) -> String {
     format!("{page}?volume={id}")
 }
 
-/// The names of a container that begin with a prefix, which is empty or ends with a slash.
+/// A folder: a container and a prefix, which is empty or ends with a slash.
 #[derive(Debug, Clone)]
 pub struct Folder {
     /// The account.
@@ -31,39 +31,40 @@ pub struct Folder {
 }
 
 impl Folder {
-    /// A page about it.
-    pub fn link(&self, page: &str, more: &[(&str, &str)]) -> String {
+    /// The URL of a page for this folder.
+    pub fn link(&self, page: &str, extra_parameters: &[(&str, &str)]) -> String {
         let (account, container) = (self.account.as_str(), self.container.as_str());
-        let own = [("account", account), ("container", container), ("prefix", &self.prefix)];
-        link(page, &[&own, more].concat())
+        let folder_parameters =
+            [("account", account), ("container", container), ("prefix", &self.prefix)];
+        link(page, &[&folder_parameters, extra_parameters].concat())
     }
 
-    /// Another folder of its container.
-    pub fn at(&self, prefix: &str) -> Self {
+    /// The folder with another prefix in the same container.
+    pub fn with_prefix(&self, prefix: &str) -> Self {
         Self { prefix: prefix.to_owned(), ..self.clone() }
     }
 
-    /// The folder that has a name.
-    pub fn around(&self, name: &str) -> Self {
-        self.at(&name[..name.rfind('/').map_or(0, |slash| slash + 1)])
+    /// The folder that contains `name`.
+    pub fn parent_of(&self, name: &str) -> Self {
+        self.with_prefix(&name[..name.rfind('/').map_or(0, |slash| slash + 1)])
     }
 
-    /// The label and the link of each level, from the account down to this folder.
-    pub fn levels(&self) -> Vec<(&str, String)> {
+    /// The label and the link of each breadcrumb, from the account down to this folder.
+    pub fn breadcrumbs(&self) -> Vec<(&str, String)> {
         let account = self.account.as_str();
-        let mut levels = vec![
+        let mut crumbs = vec![
             (account, link("files", &[("account", account)])),
-            (self.container.as_str(), self.at("").link("folder", &[])),
+            (self.container.as_str(), self.with_prefix("").link("folder", &[])),
         ];
         let mut start = 0;
         for (slash, _) in self.prefix.match_indices('/') {
-            levels.push((
+            crumbs.push((
                 &self.prefix[start..slash],
-                self.at(&self.prefix[..=slash]).link("folder", &[]),
+                self.with_prefix(&self.prefix[..=slash]).link("folder", &[]),
             ));
             start = slash + 1;
         }
-        levels
+        crumbs
     }
 }
 
@@ -72,14 +73,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_travel_in_the_query() {
+    fn names_are_escaped_in_the_query() {
         assert_eq!(
             link("p", &[("a", ""), ("b", "x/../&\n+"), ("c", "1")]),
             "p?b=x%2F..%2F%26%0A%2B&c=1"
         );
         let (account, container) = ("a".parse().unwrap(), "c".parse().unwrap());
-        let folder = Folder { account, container, prefix: String::new() }.around("x//y/z");
-        let (labels, links): (Vec<_>, Vec<_>) = folder.levels().into_iter().unzip();
+        let folder = Folder { account, container, prefix: String::new() }.parent_of("x//y/z");
+        let (labels, links): (Vec<_>, Vec<_>) = folder.breadcrumbs().into_iter().unzip();
         assert_eq!(labels, ["a", "c", "x", "", "y"]);
         assert_eq!(links[3], "folder?account=a&container=c&prefix=x%2F%2F");
     }

@@ -1,9 +1,9 @@
-//! Text from users as HTML: markup is escaped, and characters that cannot be seen are spelled out.
+//! Renders user-supplied text as HTML: markup is escaped, and invisible characters are spelled out.
 
 use askama::filters::HtmlSafe;
 use std::fmt;
 
-/// HTML that a template takes as it is.
+/// HTML that templates insert unescaped.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Markup(String);
 
@@ -21,8 +21,8 @@ impl Markup {
         Self(template.render().expect("values of templates are written to a string without errors"))
     }
 
-    fn push(&mut self, c: char, spelling: Option<String>) {
-        match (spelling, c) {
+    fn push(&mut self, c: char, replacement: Option<String>) {
+        match (replacement, c) {
             (Some(word), _) => self.0.extend([r#"<span class="odd">"#, &word, "</span>"]),
             (_, '<') => self.0 += "&lt;",
             (_, '>') => self.0 += "&gt;",
@@ -34,9 +34,9 @@ impl Markup {
     }
 }
 
-/// The number of a character that has no shape, looks like a blank, or turns the direction of the text.
+/// The code point of a character that is invisible, looks like a space, or changes the text direction.
 /// `console.js` has the same list.
-fn number(c: char) -> Option<String> {
+fn code_point(c: char) -> Option<String> {
     let is_hidden = c.is_control()
         || (c.is_whitespace() && c != ' ')
         || matches!(c, '\u{ad}' | '\u{34f}' | '\u{61c}' | '\u{115f}' | '\u{1160}' | '\u{17b4}' | '\u{17b5}'
@@ -46,39 +46,42 @@ fn number(c: char) -> Option<String> {
     is_hidden.then(|| format!("U+{:04X}", u32::from(c)))
 }
 
-/// The characters of a name, with the words for those that a browser would hide.
+/// The characters of a name, each with a visible replacement if a browser would hide it.
 fn characters(name: &str) -> impl Iterator<Item = (char, Option<String>)> {
     name.char_indices().map(|(at, c)| {
-        let is_lost = c == ' ' && (at == 0 || at + 1 == name.len() || name[..at].ends_with(' '));
-        (c, number(c).or_else(|| is_lost.then(|| "blank".to_owned())))
+        let is_collapsed =
+            c == ' ' && (at == 0 || at + 1 == name.len() || name[..at].ends_with(' '));
+        (c, code_point(c).or_else(|| is_collapsed.then(|| "blank".to_owned())))
     })
 }
 
-/// A name, which keeps its direction to itself.
+/// Renders a name, with bidirectional isolation.
 pub fn name(text: &str) -> Markup {
     let mut markup = Markup("<bdi>".to_owned());
     if text.is_empty() {
         markup.push(' ', Some("no name".to_owned()));
     }
-    characters(text).for_each(|(c, spelling)| markup.push(c, spelling));
+    characters(text).for_each(|(c, replacement)| markup.push(c, replacement));
     markup.0 += "</bdi>";
     markup
 }
 
-/// A name for titles and labels, which take no markup.
-pub fn spelled(text: &str) -> String {
-    characters(text).map(|(c, word)| word.map_or(c.to_string(), |it| format!("[{it}]"))).collect()
+/// Renders a name as plain text, for titles and labels.
+pub fn plain_name(text: &str) -> String {
+    characters(text)
+        .map(|(c, word)| word.map_or(c.to_string(), |word| format!("[{word}]")))
+        .collect()
 }
 
-/// A sentence that may have names in it. Words between backticks are commands.
+/// Renders a sentence that may contain names. Text between backticks becomes code.
 pub fn prose(text: &str) -> Markup {
-    let (mut markup, mut ticks) = (Markup::default(), text.matches('`').count() / 2 * 2);
+    let (mut markup, mut backticks_left) = (Markup::default(), text.matches('`').count() / 2 * 2);
     for c in text.chars() {
-        if c == '`' && ticks > 0 {
-            markup.0 += if ticks % 2 == 0 { "<code>" } else { "</code>" };
-            ticks -= 1;
+        if c == '`' && backticks_left > 0 {
+            markup.0 += if backticks_left % 2 == 0 { "<code>" } else { "</code>" };
+            backticks_left -= 1;
         } else {
-            markup.push(c, number(c));
+            markup.push(c, code_point(c));
         }
     }
     markup
@@ -90,9 +93,9 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn names_are_text() {
+    fn names_are_escaped() {
         let odd = |word: &str| format!(r#"<span class="odd">{word}</span>"#);
-        let table = [
+        let cases = [
             ("снег 2.jpg", "снег 2.jpg".to_owned()),
             ("<b a='1'>\"&", "&lt;b a=&#39;1&#39;&gt;&quot;&amp;".to_owned()),
             ("a\u{202e}gpj.exe", format!("a{}gpj.exe", odd("U+202E"))),
@@ -100,10 +103,10 @@ mod tests {
             (" a  b ", format!("{0}a {0}b{0}", odd("blank"))),
             ("", odd("no name")),
         ];
-        for (text, inside) in table {
+        for (text, inside) in cases {
             assert_eq!(name(text).0, format!("<bdi>{inside}</bdi>"));
         }
-        assert_eq!(spelled("a\u{200b}<b> "), "a[U+200B]<b>[blank]");
+        assert_eq!(plain_name("a\u{200b}<b> "), "a[U+200B]<b>[blank]");
     }
 
     #[test]
@@ -113,10 +116,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_text_makes_an_element(text in "[<>\"'&` a\u{202e}\n]{0,40}|\\PC{0,1024}") {
+        fn no_input_creates_an_html_element(text in "[<>\"'&` a\u{202e}\n]{0,40}|\\PC{0,1024}") {
             for Markup(mut html) in [name(&text), prose(&text)] {
-                for own in ["<bdi>", "</bdi>", "<code>", "</code>", r#"<span class="odd">"#, "</span>"] {
-                    html = html.replace(own, "");
+                for own_tag in ["<bdi>", "</bdi>", "<code>", "</code>", r#"<span class="odd">"#, "</span>"] {
+                    html = html.replace(own_tag, "");
                 }
                 prop_assert!(!html.contains(['<', '>', '"', '\'', '\u{202e}', '\n']), "{}", html);
             }

@@ -1,31 +1,30 @@
-//! The console: pages for browsers, made by the server. `CONSOLE.md` is its manual.
+//! The web console, rendered on the server. Its manual is `deploy/docs/use/console.md`.
 //!
-//! It has no rights of its own: calls to the store carry a token of the user who looks. Only the shared
-//! survey, the documents of containers and the secret that signs a link are fetched as the gateway, after a
-//! check of the user's role.
+//! Calls to the cluster carry a token of the logged-in user. Only the shared cluster report, bucket configurations
+//! and the secret key for presigned URLs are fetched with the gateway's rights, after a check of the user's role.
 //!
-//! - `serve`: one request, through `guard`, `session` and `route` to a handler; `call` is that request.
-//! - `pages`: a page is two files of one name. The Rust file asks the store, the template shows the result.
-//! - `transfer`: uploads, downloads and tar. `selection`: the names that a user has chosen.
-//! - `reply`, `failure`: the answers. `assets`: the style sheet, the script and the icon.
-//! - `names`, `words`, `links`, `picture`: pure functions.
-//! - `watch`: the survey that all operators share.
+//! - `serve`: passes a request through `guard`, `session` and `route` to a handler; `request` defines that request.
+//! - `pages`: each page is a Rust file that queries the cluster, and a template of the same name.
+//! - `transfer`: uploads, downloads and tar. `selection`: the names that a user has selected.
+//! - `reply`, `failure`: responses. `assets`: the style sheet, the script and the icon.
+//! - `markup`, `format`, `links`, `topology`: pure functions.
+//! - `health_cache`: the cached cluster report that all operators share.
 
 mod assets;
-mod call;
 mod failure;
+mod format;
 mod guard;
+mod health_cache;
 mod links;
-mod names;
+mod markup;
 mod pages;
-mod picture;
 mod reply;
+mod request;
 mod route;
 mod selection;
 mod serve;
 mod session;
+mod topology;
 mod transfer;
-mod watch;
-mod words;
 
-pub use {call::Memory, serve::answer};
+pub use {request::ConsoleState, serve::handle};

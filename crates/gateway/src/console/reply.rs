@@ -1,10 +1,10 @@
-//! The answers of handlers, and the frame around every page.
+//! Handler responses, and the layout around every page.
 
 use crate::{
     console::{
         assets,
         failure::Result,
-        names::{self, Markup},
+        markup::{self, Markup},
     },
     http::headers,
 };
@@ -14,17 +14,17 @@ use http::{Response, StatusCode};
 use transport::{Body, full_body};
 
 /// The result of a handler.
-pub type Outcome = Result<Reply>;
+pub type HandlerResult = Result<Reply>;
 
-/// An answer.
+/// A handler's response.
 pub enum Reply {
-    /// A page, still without its frame.
-    Page(Page),
-    /// Any other.
+    /// A page, before the layout is applied.
+    Page(PageContent),
+    /// Any other response.
     Other(Box<Response<Body>>),
 }
 
-/// The entries of the bar on top.
+/// The sections in the navigation bar.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Section {
     Health,
@@ -37,53 +37,57 @@ pub enum Section {
 }
 
 /// The content of a page.
-pub struct Page {
-    /// Its entry in the bar.
+pub struct PageContent {
+    /// Its section in the navigation bar.
     pub section: Section,
-    /// Its status.
+    /// The HTTP status.
     pub status: StatusCode,
     title: String,
     content: Markup,
 }
 
-impl Page {
-    /// The page of a template.
+impl PageContent {
+    /// Renders a template as a page.
     pub fn new(section: Section, title: &str, template: &impl Template) -> Self {
         Self {
             section,
             status: StatusCode::OK,
-            title: names::spelled(title),
+            title: markup::plain_name(title),
             content: Markup::of(template),
         }
     }
 
-    /// The whole document, with the bar for a user and the sentence about health.
-    pub fn framed(self, user: Option<(&UserName, Role)>, state: Option<String>) -> Response<Body> {
+    /// Renders the page in the layout, with the user's navigation bar and the health summary.
+    pub fn with_layout(
+        self,
+        user: Option<(&UserName, Role)>,
+        verdict: Option<String>,
+    ) -> Response<Body> {
         use Section::*;
         let sections: &[Section] = match user {
             Some((_, Role::Operator)) => &[Health, Files, Volumes, Work, Access, Cluster],
             Some(_) => &[Files, Access],
             _ => &[],
         };
-        let entry = |it: &Section| (format!("{it:?}"), *it == self.section);
-        let [style, script, icon] = assets::ALL.each_ref().map(|asset| asset.link.as_str());
-        let layout = Layout {
+        let entry = |section: &Section| (format!("{section:?}"), *section == self.section);
+        let [style, script, icon] = assets::ASSETS.each_ref().map(|asset| asset.link.as_str());
+        let layout = PageLayout {
             page: &self,
             entries: sections.iter().map(entry).collect(),
-            user: user.map(|(name, _)| names::name(&name.to_string())),
-            state: state.as_deref().map(names::prose),
+            user: user.map(|(name, _)| markup::name(&name.to_string())),
+            state: verdict.as_deref().map(markup::prose),
             style,
             script,
             icon,
         };
-        document(self.status, "text/html; charset=utf-8", Markup::of(&layout).to_string())
+        text_response(self.status, "text/html; charset=utf-8", Markup::of(&layout).to_string())
     }
 }
 
 #[derive(Template)]
 #[template(path = "layout.html")]
-struct Layout<'a> {
-    page: &'a Page,
+struct PageLayout<'a> {
+    page: &'a PageContent,
     entries: Vec<(String, bool)>,
     user: Option<Markup>,
     state: Option<Markup>,
@@ -98,29 +102,29 @@ impl From<Response<Body>> for Reply {
     }
 }
 
-/// The page of a template.
-pub fn page(section: Section, title: &str, template: &impl Template) -> Outcome {
-    Ok(Reply::Page(Page::new(section, title, template)))
+/// Responds with a page rendered from a template.
+pub fn page(section: Section, title: &str, template: &impl Template) -> HandlerResult {
+    Ok(Reply::Page(PageContent::new(section, title, template)))
 }
 
-/// Sends the browser to a page, which reads the store again.
-pub fn see(link: &str) -> Outcome {
-    Ok(redirection(link).into())
+/// Redirects the browser to a page with a 303.
+pub fn redirect(link: &str) -> HandlerResult {
+    Ok(redirect_response(link).into())
 }
 
-/// The same as a response.
-pub fn redirection(link: &str) -> Response<Body> {
-    let mut response = document(StatusCode::SEE_OTHER, "text/plain", String::new());
+/// Builds a 303 response.
+pub fn redirect_response(link: &str) -> Response<Body> {
+    let mut response = text_response(StatusCode::SEE_OTHER, "text/plain", String::new());
     headers::set(response.headers_mut(), "location", link);
     response
 }
 
-/// An answer to the script.
+/// A JSON response for the script.
 pub fn json(status: StatusCode, value: &serde_json::Value) -> Response<Body> {
-    document(status, "application/json", value.to_string())
+    text_response(status, "application/json", value.to_string())
 }
 
-fn document(status: StatusCode, media_type: &str, text: String) -> Response<Body> {
+fn text_response(status: StatusCode, media_type: &str, text: String) -> Response<Body> {
     let mut response = Response::new(full_body(text));
     *response.status_mut() = status;
     headers::set(response.headers_mut(), "content-type", media_type);

@@ -1,170 +1,205 @@
 //! One request, with its parameters and its user.
 
 use crate::{
-    config::Console,
+    config::ConsoleConfig,
     console::{
-        failure::{Failure, Result},
+        failure::{ConsoleError, Result},
+        health_cache::{ClusterSnapshot, HealthCache},
         links::Folder,
-        watch::{Look, Watch},
     },
-    http::{body::Payload, query::Query},
-    objects::{archive::Archive, authority::Authority, gateway::Gateway},
+    http::{body::RequestPayload, query::Query},
+    objects::{
+        archive::VersionArchive, cluster_access::ClusterAccess, gateway::Gateway,
+        shared::rate_limiter::RateExceeded,
+    },
 };
-use client::{AccountName, Client, Cluster, Container, DocumentKind, ErrorKind, User, UserName};
+use client::{
+    AccountName, Client, Cluster, Container, ContainerName, DocumentKind, ErrorKind, User, UserName,
+};
 use http::{HeaderMap, Uri};
 use model::Right;
 use quick_cache::sync::Cache;
 use std::{fmt::Display, ops::Deref, str::FromStr, sync::Arc};
 use tokio::time::Instant;
 
-/// The account of users who belong to none, as on the command line.
+/// The account of users who have no account of their own, as on the command line.
 const DEFAULT_ACCOUNT: &str = "default";
 
-/// The things that a console remembers between requests. Cheap to clone.
+/// The console's state between requests. Cheap to clone.
 #[derive(Clone)]
-pub struct Memory {
-    /// The survey.
-    pub(super) watch: Arc<Watch>,
-    /// The revision of each operator, and when the directory last confirmed it.
+pub struct ConsoleState {
+    /// The cached cluster report.
+    pub(super) health_cache: Arc<HealthCache>,
+    /// Each operator's credential generation, and when the metadata last confirmed it.
     pub(super) operators: Arc<Cache<UserName, (u64, Instant)>>,
 }
 
-impl Default for Memory {
+impl Default for ConsoleState {
     fn default() -> Self {
-        Self { watch: Arc::default(), operators: Arc::new(Cache::new(256)) }
+        Self { health_cache: Arc::default(), operators: Arc::new(Cache::new(256)) }
     }
 }
 
-/// A request of anybody.
-pub struct Visit {
+/// A request, which may be unauthenticated.
+pub struct ConsoleRequest {
     /// The gateway.
     pub gateway: Gateway,
     /// The console's settings.
-    pub settings: Console,
-    /// Its memory.
-    pub memory: Memory,
-    /// The URL under which the browser reaches it.
-    pub base: String,
+    pub settings: ConsoleConfig,
+    /// The console's shared state.
+    pub state: ConsoleState,
+    /// The console's base URL, as the browser sees it.
+    pub base_url: String,
     /// The headers.
     pub headers: HeaderMap,
-    /// The parameters of the URL, then the fields of a form.
+    /// The URL's query parameters, followed by the form's fields.
     pub query: Query,
 }
 
-impl Visit {
-    /// A parameter; empty if it is not there.
+impl ConsoleRequest {
+    /// Returns a parameter, or an empty string if it is absent.
     pub fn text(&self, name: &str) -> &str {
         self.query.get(name).unwrap_or_default()
     }
 
-    /// A parameter that may be absent or empty.
+    /// Parses an optional parameter. An empty value counts as absent.
     pub fn optional<T: FromStr<Err: Display>>(&self, name: &str) -> Result<Option<T>> {
-        let wrong = |error| Failure::invalid(format!("the field \"{name}\" is wrong: {error}"));
-        self.query.filled(name).map(|text| text.parse().map_err(wrong)).transpose()
+        let invalid =
+            |error| ConsoleError::invalid(format!("the field \"{name}\" is invalid: {error}"));
+        self.query.non_empty(name).map(|text| text.parse().map_err(invalid)).transpose()
     }
 
-    /// A parameter that must be there.
-    pub fn parsed<T: FromStr<Err: Display>>(&self, name: &str) -> Result<T> {
+    /// Parses a required parameter.
+    pub fn required<T: FromStr<Err: Display>>(&self, name: &str) -> Result<T> {
         self.optional(name)?
-            .ok_or_else(|| Failure::invalid(format!("the field \"{name}\" is empty")))
+            .ok_or_else(|| ConsoleError::invalid(format!("the field \"{name}\" is empty")))
     }
 
-    /// The cluster as the gateway sees it.
-    pub fn own_cluster(&self) -> Cluster {
-        Authority::of_gateway(&self.gateway).client().cluster()
+    /// The administrative API, with the gateway's own rights.
+    pub fn gateway_cluster(&self) -> Cluster {
+        ClusterAccess::of_gateway(&self.gateway).client().cluster()
     }
 
-    /// The URL of S3 for the user's machine; none if this gateway does not serve it.
+    /// The S3 endpoint for the user's machine; `None` if this gateway does not serve S3.
     pub fn s3_url(&self) -> Option<String> {
-        self.gateway.config.s3.public_url.clone().or_else(|| self.beside(self.settings.s3_port?))
+        self.gateway
+            .config
+            .s3
+            .public_url
+            .clone()
+            .or_else(|| self.url_at_port(self.settings.s3_port?))
     }
 
-    /// The same of Swift.
+    /// The Swift endpoint for the user's machine; `None` if this gateway does not serve Swift.
     pub fn swift_url(&self) -> Option<String> {
-        self.gateway.config.public_url.clone().or_else(|| self.beside(self.settings.swift_port?))
+        self.gateway
+            .config
+            .public_url
+            .clone()
+            .or_else(|| self.url_at_port(self.settings.swift_port?))
     }
 
-    /// The host that the browser came to, with another port.
-    fn beside(&self, port: u16) -> Option<String> {
+    /// The URL of another port on the host that the browser connected to.
+    fn url_at_port(&self, port: u16) -> Option<String> {
         let scheme = if self.gateway.config.tls.is_some() { "https" } else { "http" };
-        Some(format!("{scheme}://{}:{port}", self.base.parse::<Uri>().ok()?.host()?))
+        Some(format!("{scheme}://{}:{port}", self.base_url.parse::<Uri>().ok()?.host()?))
     }
 }
 
 /// A request with a valid session.
-pub struct Call {
+pub struct UserRequest {
     /// The request.
-    pub visit: Visit,
+    pub request: ConsoleRequest,
     /// Its body, unless that was a form.
-    pub body: Payload,
+    pub body: RequestPayload,
     /// The user.
     pub user: Arc<User>,
-    /// The store, with that user's rights.
-    pub authority: Authority,
+    /// Access to the cluster with the user's rights.
+    pub access: ClusterAccess,
 }
 
-impl Deref for Call {
-    type Target = Visit;
-    fn deref(&self) -> &Visit {
-        &self.visit
+impl Deref for UserRequest {
+    type Target = ConsoleRequest;
+    fn deref(&self) -> &ConsoleRequest {
+        &self.request
     }
 }
 
-impl Call {
-    /// The store.
+impl UserRequest {
+    /// A client with the user's rights.
     pub fn client(&self) -> &Client {
-        self.authority.client()
+        self.access.client()
     }
 
-    /// Its calls for operators.
+    /// The administrative API.
     pub fn cluster(&self) -> Cluster {
         self.client().cluster()
     }
 
-    /// Whether the user's role has a right. The store also checks the account.
+    /// Whether the user's role has a right. Whether it applies to the account is checked by the metadata nodes.
     pub fn may(&self, right: Right) -> bool {
         self.user.role.reach() >= right
     }
 
-    /// Refuses a user whose role lacks a right.
-    pub fn need(&self, right: Right) -> Result<()> {
+    /// Rejects a user whose role lacks a right.
+    pub fn require(&self, right: Right) -> Result<()> {
         let User { name, role, .. } = &*self.user;
-        let refusal = || format!("{name} has the role {role}, which does not allow this");
-        self.may(right).then_some(()).ok_or_else(|| Failure::new(ErrorKind::Denied, &refusal()))
+        let message = || format!("{name} has the role {role}, which does not allow this");
+        self.may(right)
+            .then_some(())
+            .ok_or_else(|| ConsoleError::new(ErrorKind::Denied, &message()))
     }
 
-    /// The shared survey, for an operator.
-    pub async fn look(&self) -> Result<Arc<Look>> {
-        self.need(Right::Cluster)?;
-        Box::pin(self.memory.watch.look(&self.own_cluster())).await
+    /// Applies the rate limit for object writes or, without a container, for container creation and deletion.
+    /// Writes that the metadata nodes will deny anyway do not count against the limit.
+    pub async fn wait_for_rate_limit(
+        &self,
+        account: &AccountName,
+        container: Option<&ContainerName>,
+    ) -> Result<()> {
+        if !self.may(Right::Write) || self.user.name.account().is_some_and(|own| own != account) {
+            return Ok(());
+        }
+        let admission =
+            self.gateway.rate_limiter.throttle(self.gateway.config.rates, account, container).await;
+        let message = "too many writes are queued: the gateway's rate limit would delay this one by more \
+         than a minute";
+        admission.map_err(|RateExceeded| ConsoleError::new(ErrorKind::Unavailable, message))
+    }
+
+    /// The shared cluster report. Only for operators.
+    pub async fn cluster_snapshot(&self) -> Result<Arc<ClusterSnapshot>> {
+        self.require(Right::Cluster)?;
+        Box::pin(self.state.health_cache.snapshot(&self.gateway_cluster())).await
     }
 
     /// The account of the user's own containers.
-    pub fn home(&self) -> Result<AccountName> {
+    pub fn own_account(&self) -> Result<AccountName> {
         Ok(self.user.name.account().cloned().map_or_else(|| DEFAULT_ACCOUNT.parse(), Ok)?)
     }
 
-    /// The account that the request names, or else the user's.
+    /// The account in the request's parameters, or else the user's own.
     pub fn account(&self) -> Result<AccountName> {
-        self.optional("account")?.map_or_else(|| self.home(), Ok)
+        self.optional("account")?.map_or_else(|| self.own_account(), Ok)
     }
 
-    /// The folder that the request names.
+    /// The folder in the request's parameters.
     pub fn folder(&self) -> Result<Folder> {
-        let (account, container) = (self.account()?, self.parsed("container")?);
-        Ok(Folder { account, container, prefix: String::new() }.around(self.text("prefix")))
+        let (account, container) = (self.account()?, self.required("container")?);
+        Ok(Folder { account, container, prefix: String::new() }.parent_of(self.text("prefix")))
     }
 
-    /// The store for changes in a container that [`Self::container`] gave. Only gateways may write to a
-    /// container with an encryption setting, and its archive may be such a one.
-    pub fn writer(&self, container: &Container) -> Result<Authority> {
-        self.need(Right::Write)?;
+    /// The access with which to write to a container that [`Self::container`] returned. Only gateways may write to a
+    /// container with default encryption, so the gateway's access is used if the container has that configuration, or
+    /// has an archive container, which might have it.
+    pub fn write_access(&self, container: &Container) -> Result<ClusterAccess> {
+        self.require(Right::Write)?;
         let may_encrypt = container.documents.contains_key(&DocumentKind::Encryption)
-            || Archive::of(container).is_some();
-        Ok(if may_encrypt { self.authority.as_gateway() } else { self.authority.clone() })
+            || VersionArchive::of(container).is_some();
+        Ok(if may_encrypt { self.access.as_gateway() } else { self.access.clone() })
     }
 
-    /// The container of a folder as it is now. That proves the user's right to read its account.
+    /// Looks up a folder's container, bypassing the cache. Success proves that the user may read its account.
     pub async fn container(&self, folder: &Folder) -> Result<Container> {
         Ok(Box::pin(self.client().show_container(&folder.account, &folder.container)).await?)
     }

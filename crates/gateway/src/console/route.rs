@@ -1,12 +1,12 @@
 //! The handler of each method and page.
 
 use crate::console::{
-    call::{Call, Visit},
     pages::{
         access, cluster, delete, files, folder, health, host, login, object, settings, share, user,
         volume, volumes, work,
     },
-    reply::Outcome,
+    reply::HandlerResult,
+    request::{ConsoleRequest, UserRequest},
     session,
     transfer::{download, form, tar, upload},
 };
@@ -15,17 +15,17 @@ use http::Method;
 
 /// A handler.
 pub enum Route {
-    /// For anybody.
-    Open(for<'a> fn(&'a Visit) -> BoxFuture<'a, Outcome>),
-    /// For a user. The fields of a form join the parameters.
-    User(for<'a> fn(&'a Call) -> BoxFuture<'a, Outcome>),
-    /// For a user, and it reads the body itself.
-    Stream(for<'a> fn(&'a mut Call) -> BoxFuture<'a, Outcome>),
+    /// Needs no session.
+    Open(for<'a> fn(&'a ConsoleRequest) -> BoxFuture<'a, HandlerResult>),
+    /// Needs a session. Form fields are merged into the parameters.
+    User(for<'a> fn(&'a UserRequest) -> BoxFuture<'a, HandlerResult>),
+    /// Needs a session, and reads the body itself.
+    Stream(for<'a> fn(&'a mut UserRequest) -> BoxFuture<'a, HandlerResult>),
 }
 
 macro_rules! routes {
     ($($method:ident $page:literal $kind:ident $handler:path,)*) => {
-        /// The handler of a request. GET changes nothing.
+        /// Finds the handler of a request. GET handlers change nothing.
         pub fn of(method: &Method, page: &str) -> Option<Route> {
             let method = if method == Method::HEAD { &Method::GET } else { method };
             match (method, page) {
@@ -38,7 +38,7 @@ macro_rules! routes {
 
 routes! {
     GET "enter" Open login::show_link,
-    POST "enter" Open login::enter,
+    POST "enter" Open login::redeem_link,
     GET "login" Open login::show,
     POST "login" Open login::log_in,
     POST "logout" Open session::end,
@@ -57,7 +57,7 @@ routes! {
     POST "settings" User settings::change,
 
     POST "upload-begin" User upload::begin,
-    POST "upload-whole" Stream upload::whole,
+    POST "upload-whole" Stream upload::single_request,
     POST "upload-part" Stream upload::part,
     POST "upload-complete" User upload::complete,
     POST "upload-abort" User upload::abort,

@@ -1,36 +1,42 @@
-//! The names that a user has chosen in a folder.
+//! The names that a user has selected in a folder.
 
 use crate::{
     console::{
-        call::Call,
-        failure::{Failure, Result},
+        failure::{ConsoleError, Result},
+        request::UserRequest,
     },
     http::path,
 };
 
 /// An object, or all objects of a folder.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Chosen {
-    /// By its whole name.
+pub enum SelectedEntry {
+    /// An object, by its full name.
     Object(String),
-    /// By its prefix.
+    /// A folder, by its prefix.
     Folder(String),
 }
 
-impl Chosen {
-    /// Those of a request, in the form's order.
-    pub fn all(call: &Call) -> Result<Vec<Self>> {
-        let wrong = || Failure::invalid("a chosen name is malformed");
-        let all: Vec<_> =
-            call.query.all("chosen").map(Self::parse).collect::<Option<_>>().ok_or_else(wrong)?;
-        match all.is_empty() {
-            true => Err(Failure::invalid("nothing is chosen: tick the names first")),
-            false => Ok(all),
+impl SelectedEntry {
+    /// A request's selection, in the form's order.
+    pub fn from_request(request: &UserRequest) -> Result<Vec<Self>> {
+        let malformed = || ConsoleError::invalid("a selected name is malformed");
+        let entries: Vec<_> = request
+            .query
+            .all("chosen")
+            .map(Self::parse)
+            .collect::<Option<_>>()
+            .ok_or_else(malformed)?;
+        match entries.is_empty() {
+            true => {
+                Err(ConsoleError::invalid("nothing is selected: select files or folders first"))
+            }
+            false => Ok(entries),
         }
     }
 
-    /// The value of its field. The name is escaped, because browsers change line breaks in forms.
-    pub fn value(&self) -> String {
+    /// The form value of its checkbox. The name is escaped, because browsers change line breaks in forms.
+    pub fn form_value(&self) -> String {
         let kind = if matches!(self, Self::Object(_)) { 'o' } else { 'f' };
         format!("{kind}{}", path::escape(self.name()))
     }
@@ -56,11 +62,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_choice_survives_a_form() {
-        for chosen in [Chosen::Object("a\r\nb %41+/".into()), Chosen::Folder(String::new())] {
-            assert!(!chosen.value().contains(['\r', '\n']));
-            assert_eq!(Chosen::parse(&chosen.value()), Some(chosen));
+    fn selection_round_trips_through_a_form() {
+        for chosen in
+            [SelectedEntry::Object("a\r\nb %41+/".into()), SelectedEntry::Folder(String::new())]
+        {
+            assert!(!chosen.form_value().contains(['\r', '\n']));
+            assert_eq!(SelectedEntry::parse(&chosen.form_value()), Some(chosen));
         }
-        assert_eq!(["", "x", "é", "o%ff"].map(Chosen::parse), [None, None, None, None]);
+        assert_eq!(["", "x", "é", "o%ff"].map(SelectedEntry::parse), [None, None, None, None]);
     }
 }

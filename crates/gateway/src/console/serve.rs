@@ -1,19 +1,19 @@
-//! One request from its head to its answer: guard, session, handler, frame.
+//! The request pipeline: CSRF guard, session, handler, layout.
 
 use crate::{
     console::{
         assets,
-        call::{Call, Memory, Visit},
-        failure::{Failure, Result},
+        failure::{ConsoleError, Result},
+        format::sentence,
         guard,
-        pages::trouble,
-        reply::{self, Outcome, Reply, Section},
+        pages::error,
+        reply::{self, HandlerResult, Reply, Section},
+        request::{ConsoleRequest, ConsoleState, UserRequest},
         route::{self, Route},
-        session::{self, Sender},
-        words::sentence,
+        session::{self, SessionState},
     },
-    http::{body::Payload, front::Front, linger::RequestBody, query::Query},
-    objects::{authority::Authority, gateway::Gateway},
+    http::{body::RequestPayload, linger::RequestBody, query::Query, request_info::RequestInfo},
+    objects::{cluster_access::ClusterAccess, gateway::Gateway},
 };
 use client::{ErrorKind, Role, User};
 use http::{Method, Request, Response, StatusCode, Uri, header};
@@ -21,17 +21,17 @@ use serde_json::json;
 use std::sync::Arc;
 use transport::Body;
 
-/// The most bytes of a form: a page of the longest names, escaped twice.
-const FORM_BYTES: usize = 1 << 20;
+/// The maximum size of a form: enough for a page of the longest names, escaped twice.
+const MAX_FORM_BYTES: usize = 1 << 20;
 
-/// The same before a login.
-const OPEN_FORM_BYTES: usize = 16 << 10;
+/// The maximum size of a form before login.
+const MAX_LOGIN_FORM_BYTES: usize = 16 << 10;
 
-/// Answers a request.
-pub async fn answer(
+/// Handles a request.
+pub async fn handle(
     gateway: &Gateway,
-    memory: Memory,
-    front: &Front,
+    state: ConsoleState,
+    info: &RequestInfo,
     request: Request<RequestBody>,
 ) -> Response<Body> {
     let (head, body) = request.into_parts();
@@ -39,120 +39,134 @@ pub async fn answer(
         let error = "This gateway has no console: its settings lack `console`.";
         return reply::json(StatusCode::NOT_FOUND, &json!({ "error": error }));
     };
-    let (base, query) = (front.base.clone(), Query::default());
-    let visit =
-        Visit { gateway: gateway.clone(), settings, memory, base, headers: head.headers, query };
-    let body = Payload::new(body, gateway.config.idle_timeout);
+    let (base, query) = (info.base_url.clone(), Query::default());
+    let console_request = ConsoleRequest {
+        gateway: gateway.clone(),
+        settings,
+        state,
+        base_url: base,
+        headers: head.headers,
+        query,
+    };
+    let body = RequestPayload::new(body, gateway.config.idle_timeout);
     let mut response = match assets::find(head.uri.path().trim_start_matches('/')) {
         Some(asset) => asset,
-        None => respond(visit, &head.method, &head.uri, body).await,
+        None => respond(console_request, &head.method, &head.uri, body).await,
     };
-    guard::protect(response.headers_mut());
+    guard::add_security_headers(response.headers_mut());
     response
 }
 
 async fn respond(
-    mut visit: Visit,
+    mut request: ConsoleRequest,
     method: &Method,
     uri: &Uri,
-    mut body: Payload,
+    mut body: RequestPayload,
 ) -> Response<Body> {
-    let (outcome, user) = match admit(&mut visit, method, uri, &mut body).await {
-        Ok(Admitted::Answered(reply)) => (Ok(reply), None),
-        Ok(Admitted::User(route, user)) => {
-            let authority = Authority::of_user(&visit.gateway, &user, &visit.settings.keys.tokens);
-            let mut call = Call { visit, body, user, authority };
+    let (outcome, user) = match admit(&mut request, method, uri, &mut body).await {
+        Ok(AdmissionResult::Handled(reply)) => (Ok(reply), None),
+        Ok(AdmissionResult::User(route, user)) => {
+            request.gateway.set_user(&user.name);
+            let access =
+                ClusterAccess::of_user(&request.gateway, &user, &request.settings.keys.tokens);
+            let mut user_request = UserRequest { request, body, user, access };
             let outcome = match route {
-                Route::Open(handler) => handler(&call).await,
-                Route::User(handler) => handler(&call).await,
-                Route::Stream(handler) => handler(&mut call).await,
+                Route::Open(handler) => handler(&user_request).await,
+                Route::User(handler) => handler(&user_request).await,
+                Route::Stream(handler) => handler(&mut user_request).await,
             };
-            visit = call.visit;
-            (outcome, Some(call.user))
+            request = user_request.request;
+            (outcome, Some(user_request.user))
         }
         Err(failure) => (Err(failure), None),
     };
-    finish(&visit, method, outcome, user.as_deref()).await
+    finish(&request, method, outcome, user.as_deref()).await
 }
 
-enum Admitted {
-    Answered(Reply),
+enum AdmissionResult {
+    Handled(Reply),
     User(Route, Arc<User>),
 }
 
-/// Reads the parameters, and answers all requests that need or have no user.
+/// Parses the parameters and checks the session. Responds directly if the route needs no session, or if the request
+/// lacks a valid one.
 async fn admit(
-    visit: &mut Visit,
+    request: &mut ConsoleRequest,
     method: &Method,
     uri: &Uri,
-    body: &mut Payload,
-) -> Result<Admitted> {
-    if !guard::admits(method, &visit.headers, &visit.base) {
-        let why = "the request does not come from a page of the console, so nothing was done. Behind a \
+    body: &mut RequestPayload,
+) -> Result<AdmissionResult> {
+    if !guard::is_allowed(method, &request.headers, &request.base_url) {
+        let message = "the request does not come from a page of the console, so nothing was done. Behind a \
                    proxy, the setting `console_url` must name the address that the browser shows";
-        return Err(Failure::new(ErrorKind::Denied, why));
+        return Err(ConsoleError::new(ErrorKind::Denied, message));
     }
     let route = route::of(method, uri.path().strip_prefix('/').unwrap_or_default());
-    let route =
-        route.ok_or_else(|| Failure::new(ErrorKind::NotFound, "the console has no such page"))?;
+    let route = route
+        .ok_or_else(|| ConsoleError::new(ErrorKind::NotFound, "the console has no such page"))?;
     if let Route::Open(handler) = route {
-        visit.query = parameters(uri, Some((body, OPEN_FORM_BYTES))).await?;
-        return handler(visit).await.map(Admitted::Answered);
+        request.query = parameters(uri, Some((body, MAX_LOGIN_FORM_BYTES))).await?;
+        return handler(request).await.map(AdmissionResult::Handled);
     }
-    let user = match Box::pin(session::sender(visit)).await? {
-        Sender::Known(user) => user,
-        _ if is_of_script(visit) => {
-            return Err(Failure::new(ErrorKind::Unauthenticated, "the session has ended"));
+    let user = match Box::pin(session::authenticate(request)).await? {
+        SessionState::Valid(user) => user,
+        _ if wants_json(request) => {
+            return Err(ConsoleError::new(ErrorKind::Unauthenticated, "the session has ended"));
         }
-        Sender::Outdated => return reply::see("login?outdated").map(Admitted::Answered),
-        Sender::Stranger => return reply::see("login").map(Admitted::Answered),
+        SessionState::Outdated => {
+            return reply::redirect("login?outdated").map(AdmissionResult::Handled);
+        }
+        SessionState::Anonymous => return reply::redirect("login").map(AdmissionResult::Handled),
     };
-    visit.query =
-        parameters(uri, matches!(route, Route::User(_)).then_some((body, FORM_BYTES))).await?;
-    Ok(Admitted::User(route, user))
+    request.query =
+        parameters(uri, matches!(route, Route::User(_)).then_some((body, MAX_FORM_BYTES))).await?;
+    Ok(AdmissionResult::User(route, user))
 }
 
-async fn parameters(uri: &Uri, form: Option<(&mut Payload, usize)>) -> Result<Query> {
+async fn parameters(uri: &Uri, form: Option<(&mut RequestPayload, usize)>) -> Result<Query> {
     let mut text = uri.query().unwrap_or_default().to_owned();
-    if let Some((body, most)) = form {
-        text.extend(["&", str::from_utf8(&body.collect(most).await?).map_err(Failure::invalid)?]);
+    if let Some((body, max_bytes)) = form {
+        text.extend([
+            "&",
+            str::from_utf8(&body.collect(max_bytes).await?).map_err(ConsoleError::invalid)?,
+        ]);
     }
-    if text.matches('&').count() >= Query::MOST {
-        return Err(Failure::invalid("the request has too many fields"));
+    if text.matches('&').count() >= Query::MAX_PARAMETERS {
+        return Err(ConsoleError::invalid("the request has too many fields"));
     }
     Ok(Query::parse(&text)?)
 }
 
-fn is_of_script(visit: &Visit) -> bool {
-    visit.headers.get(header::ACCEPT).is_some_and(|value| value == "application/json")
+fn wants_json(request: &ConsoleRequest) -> bool {
+    request.headers.get(header::ACCEPT).is_some_and(|value| value == "application/json")
 }
 
 async fn finish(
-    visit: &Visit,
+    request: &ConsoleRequest,
     method: &Method,
-    outcome: Outcome,
+    outcome: HandlerResult,
     user: Option<&User>,
 ) -> Response<Body> {
     let page = match outcome {
         Ok(Reply::Other(response)) => return *response,
         Ok(Reply::Page(page)) => page,
         Err(failure) => {
-            let (status, _, step) = failure.words();
+            let (status, _, step) = failure.presentation();
             if status.is_server_error() {
-                tracing::warn!(error = failure.text, "a request of the console failed");
+                tracing::warn!(error = failure.text, "a console request failed");
             }
-            if is_of_script(visit) {
+            if wants_json(request) {
                 return reply::json(
                     status,
                     &json!({ "error": format!("{} {step}", sentence(&failure.text)) }),
                 );
             }
-            Box::pin(trouble::page(visit, &failure, method == Method::GET)).await
+            Box::pin(error::page(request, &failure, method == Method::GET)).await
         }
     };
     let mut state = None;
     if user.is_some_and(|user| user.role == Role::Operator) && page.section != Section::Health {
-        state = Box::pin(visit.memory.watch.glance(visit.own_cluster())).await;
+        state = Box::pin(request.state.health_cache.verdict(request.gateway_cluster())).await;
     }
-    page.framed(user.map(|user| (&user.name, user.role)), state)
+    page.with_layout(user.map(|user| (&user.name, user.role)), state)
 }

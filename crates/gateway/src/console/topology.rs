@@ -1,141 +1,165 @@
-//! The picture of racks, hosts and volumes.
+//! The topology diagram of racks, hosts and volumes.
 
 use crate::console::{
-    links::{link, of_volume},
-    names::{Markup, name},
-    words::fill,
+    format::used_percent,
+    links::{link, volume_link},
+    markup::{Markup, name},
 };
 use askama::Template;
-use client::{Administrative, Health, Liveness, Survey, Volume, VolumeId};
+use client::{Administrative, Finding, Liveness, Survey, Verdict, Volume, VolumeId, Warning};
+use diagnosis::SafetyReport;
 use std::collections::BTreeMap;
 
-/// Above so many volumes a host is one bar, and only volumes with trouble are drawn.
-const MOST_CELLS: usize = 300;
+/// With more volumes than this, each host is one bar, and only volumes in an abnormal state are drawn.
+const MAX_CELLS: usize = 300;
 
-/// The picture.
+/// The CSS class of each abnormal volume state, and its meaning.
+const LEGEND: [(&str, &str); 5] = [
+    ("down", "down: not responding"),
+    ("slow", "slow"),
+    ("drain", "draining: its chunks are moving to other volumes"),
+    ("locked", "locked: accepts no new chunks"),
+    ("out", "out: its chunks are rebuilt on other volumes"),
+];
+
+/// The diagram.
 #[derive(Template)]
-#[template(path = "picture.html")]
-pub struct Picture {
-    racks: Vec<Rack>,
+#[template(path = "topology.html")]
+pub struct TopologyDiagram {
+    racks: Vec<RackBox>,
     is_dense: bool,
+    /// The CSS class and the meaning of each abnormal state that occurs in the diagram.
+    legend: Vec<(&'static str, &'static str)>,
 }
 
-struct Rack {
-    /// None for hosts whose locations name no rack.
+struct RackBox {
+    /// `None` for hosts whose locations have no rack.
     name: Option<Markup>,
-    spare: Spare,
-    hosts: Vec<Host>,
+    impact: FailureImpact,
+    hosts: Vec<HostRow>,
 }
 
-struct Host {
+struct HostRow {
     name: Markup,
     link: String,
-    spare: Spare,
+    impact: FailureImpact,
     fill: u64,
-    cells: Vec<Cell>,
+    cells: Vec<VolumeCell>,
 }
 
-/// Whether every object can be read without a host or rack.
+/// The effect of the failure of a host or rack.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Spare {
-    Yes,
-    No,
+pub enum FailureImpact {
+    /// All objects stay readable, and the metadata keeps a majority.
+    Harmless,
+    /// The cluster depends on this host or rack because of its layout. Nothing has failed.
+    Required,
+    /// The cluster depends on this host or rack, and is already degraded.
+    Critical,
+    /// Without a current census, only a lower bound is known.
     Unknown,
 }
 
-impl Spare {
-    /// Of a host or rack, by its full name.
-    pub fn of(survey: &Survey, health: &Health, domain: &str) -> Self {
+impl FailureImpact {
+    /// Evaluates a host or rack, given by its full name.
+    pub fn of(survey: &Survey, safety: &SafetyReport, domain: &str) -> Self {
+        let health = &safety.health;
+        let impact_if_needed =
+            || if is_degraded(survey, safety) { Self::Critical } else { Self::Required };
         match health.tolerates_without(domain, 0) {
-            _ if !survey.keeps_majority_without(domain) => Self::No,
-            true => Self::Yes,
-            false if health.counted && health.exact => Self::No,
-            // Without a count of the present state, only a lower bound is known.
+            _ if !survey.keeps_majority_without(domain) => impact_if_needed(),
+            true => Self::Harmless,
+            false if health.counted && health.exact => impact_if_needed(),
             false => Self::Unknown,
         }
     }
 
-    fn words(&self) -> &'static str {
+    fn label(&self) -> &'static str {
         match self {
-            Self::Yes => "may fail",
-            Self::No => "must not fail now",
-            Self::Unknown => "being counted",
+            Self::Harmless => "can fail",
+            Self::Required => "must stay up",
+            Self::Critical => "must not fail now",
+            Self::Unknown => "being checked",
         }
     }
 
     fn is_risk(&self) -> bool {
-        *self == Self::No
+        *self == Self::Critical
     }
 }
 
-/// A volume.
+/// Whether chunks or metadata nodes are missing, or chunks are not spread over the hosts as they should be.
+fn is_degraded(survey: &Survey, SafetyReport { health, warnings, .. }: &SafetyReport) -> bool {
+    matches!(health.verdict, Verdict::Reduced { .. } | Verdict::Lost { .. })
+        || survey.nodes.len() < survey.map.nodes.len()
+        || health.findings.iter().any(|finding| matches!(finding, Finding::Crowded { .. }))
+        || warnings.iter().any(|warning| matches!(warning, Warning::HostNeeded { .. }))
+}
+
+/// The drawing of one volume.
 #[derive(Template)]
 #[template(path = "cell.html")]
-pub struct Cell {
+pub struct VolumeCell {
     id: VolumeId,
     link: String,
-    /// Its class in the style sheet; empty if nothing is wrong.
+    /// Its CSS class; empty for a volume that is up and in.
     kind: &'static str,
     label: String,
-    /// The height of its used space, of 30.
+    /// The height of its used space, out of 30.
     height: u64,
 }
 
-impl Cell {
-    /// Of a volume.
+impl VolumeCell {
+    /// Draws a volume.
     pub fn of(volume: &Volume) -> Self {
         let (kind, state) = match volume.administrative {
-            _ if volume.liveness == Liveness::Down => ("down", "silent"),
             Administrative::Out => ("out", "out"),
+            _ if volume.liveness == Liveness::Down => ("down", "down"),
             Administrative::Draining => ("drain", "draining"),
             _ if volume.vitals.slow => ("slow", "slow"),
             Administrative::Locked => ("locked", "locked"),
             Administrative::In => ("", "up"),
         };
-        let (id, fill) = (volume.id, fill(volume.capacity, volume.free));
+        let (id, fill) = (volume.id, used_percent(volume.capacity, volume.free));
         let label = format!("Volume {id}: {state}, {fill} % full");
-        Self { id, link: of_volume("volume", id), kind, label, height: fill * 30 / 100 }
+        Self { id, link: volume_link("volume", id), kind, label, height: fill * 30 / 100 }
     }
 }
 
-/// Whether all volumes are on one device, whose loss no policy survives.
-pub fn is_one_disk(volumes: &[Volume]) -> bool {
-    let volumes = volumes.iter().filter(|volume| volume.exists());
-    let mut disks = volumes.map(|it| Some((&it.address, &it.standing.drive.as_ref()?.device)));
-    let first = disks.next().flatten().filter(|(_, device)| !device.is_empty());
-    first.is_some() && disks.all(|disk| disk == first)
-}
-
-impl Picture {
-    /// Of the volumes that are not removed.
-    pub fn new(volumes: &[Volume], spare: &dyn Fn(&str) -> Spare) -> Self {
+impl TopologyDiagram {
+    /// Draws all volumes that are not removed.
+    pub fn new(volumes: &[Volume], impact: &dyn Fn(&str) -> FailureImpact) -> Self {
         let volumes = volumes.iter().filter(|volume| volume.exists());
-        let is_dense = volumes.clone().count() > MOST_CELLS;
+        let is_dense = volumes.clone().count() > MAX_CELLS;
         let mut racks = BTreeMap::<Option<&str>, BTreeMap<&str, Vec<&Volume>>>::new();
         for volume in volumes {
             let host = volume.location.host();
             let rack = host.rsplit_once('.').map(|(rack, _)| rack);
             racks.entry(rack).or_default().entry(host).or_default().push(volume);
         }
-        let host = |(full, volumes): (&str, Vec<&Volume>)| {
+        let host = |(full_name, volumes): (&str, Vec<&Volume>)| {
             let sum = |bytes: fn(&Volume) -> u64| {
-                volumes.iter().fold(0, |sum, it| bytes(it).saturating_add(sum))
+                volumes.iter().fold(0, |sum, volume| bytes(volume).saturating_add(sum))
             };
-            let cells = volumes.iter().map(|volume| Cell::of(volume));
-            Host {
-                name: name(full.rsplit('.').next().unwrap_or(full)),
-                link: link("host", &[("host", full)]),
-                spare: spare(full),
-                fill: fill(sum(|it| it.capacity), sum(|it| it.free)),
+            let cells = volumes.iter().map(|volume| VolumeCell::of(volume));
+            HostRow {
+                name: name(full_name.rsplit('.').next().unwrap_or(full_name)),
+                link: link("host", &[("host", full_name)]),
+                impact: impact(full_name),
+                fill: used_percent(sum(|volume| volume.capacity), sum(|volume| volume.free)),
                 cells: cells.filter(|cell| !is_dense || !cell.kind.is_empty()).collect(),
             }
         };
-        let rack = |(rack, hosts): (Option<&str>, BTreeMap<_, _>)| Rack {
+        let rack = |(rack, hosts): (Option<&str>, BTreeMap<_, _>)| RackBox {
             name: rack.map(name),
-            spare: rack.map_or(Spare::Unknown, spare),
+            impact: rack.map_or(FailureImpact::Unknown, impact),
             hosts: hosts.into_iter().map(host).collect(),
         };
-        Self { racks: racks.into_iter().map(rack).collect(), is_dense }
+        let racks: Vec<RackBox> = racks.into_iter().map(rack).collect();
+        let cells = || racks.iter().flat_map(|rack| &rack.hosts).flat_map(|host| &host.cells);
+        let legend =
+            LEGEND.into_iter().filter(|(kind, _)| cells().any(|cell| cell.kind == *kind)).collect();
+        Self { racks, is_dense, legend }
     }
 }
 
@@ -164,19 +188,23 @@ mod tests {
 
     #[test]
     fn racks_have_hosts_and_hosts_have_cells() {
-        let spare = |domain: &str| if domain == "paris.r1" { Spare::No } else { Spare::Yes };
-        let Picture { racks, .. } = Picture::new(&volumes(30), &spare);
-        let shape = racks.iter().map(|rack| (rack.spare, rack.hosts.len()));
-        assert!(shape.eq([(Spare::Yes, 2), (Spare::No, 1)]));
+        let impact = |domain: &str| {
+            if domain == "paris.r1" { FailureImpact::Critical } else { FailureImpact::Harmless }
+        };
+        let TopologyDiagram { racks, .. } = TopologyDiagram::new(&volumes(30), &impact);
+        let shape = racks.iter().map(|rack| (rack.impact, rack.hosts.len()));
+        assert!(shape.eq([(FailureImpact::Harmless, 2), (FailureImpact::Critical, 1)]));
         let host = &racks[0].hosts[0];
         assert_eq!((&*host.link, host.fill, host.cells.len()), ("host?host=paris.r0.h0", 40, 10));
-        assert_eq!(host.cells[3].label, "Volume 3: silent, 40 % full");
+        assert_eq!(host.cells[3].label, "Volume 3: down, 40 % full");
     }
 
     #[test]
-    fn a_large_cluster_shows_only_volumes_with_trouble() {
-        let Picture { racks, is_dense } = Picture::new(&volumes(301), &|_| Spare::Yes);
+    fn large_cluster_shows_only_abnormal_volumes() {
+        let TopologyDiagram { racks, is_dense, legend } =
+            TopologyDiagram::new(&volumes(301), &|_| FailureImpact::Harmless);
         let cells = racks.iter().flat_map(|rack| &rack.hosts).flat_map(|host| &host.cells);
         assert!(is_dense && cells.map(|cell| cell.id).eq([VolumeId(3)]));
+        assert_eq!(legend, [LEGEND[0]]);
     }
 }

@@ -1,17 +1,17 @@
-//! Uploads without the script: the files of a plain form, one after the other.
+//! Uploads without JavaScript: stores the files of a plain form, one after the other.
 
 use crate::{
     console::{
-        call::Call,
-        failure::{Failure, Result},
-        reply::{self, Outcome},
+        failure::{ConsoleError, Result},
+        format::format_count,
+        reply::{self, HandlerResult},
+        request::UserRequest,
         session,
         transfer::upload,
-        words::count,
     },
     http::{
-        body::Frames,
-        form_data::{Event, Form, parameters},
+        body::BodyFrames,
+        form_data::{FormEvent, FormParser, parameters},
     },
 };
 use client::{Container, ErrorKind, Source};
@@ -19,18 +19,21 @@ use futures::{SinkExt, TryStreamExt, channel::mpsc};
 use http::header;
 use std::io;
 
-struct Reader {
-    form: Form,
-    frames: Frames,
+struct FormReader {
+    form: FormParser,
+    frames: BodyFrames,
 }
 
-impl Reader {
-    async fn next(&mut self) -> Result<Event> {
+impl FormReader {
+    async fn next(&mut self) -> Result<FormEvent> {
         loop {
-            match self.form.next().map_err(Failure::invalid)? {
-                Event::More => {
+            match self.form.next().map_err(ConsoleError::invalid)? {
+                FormEvent::NeedInput => {
                     let bytes = self.frames.try_next().await?;
-                    self.form.push(&bytes.ok_or_else(|| Failure::invalid("the form breaks off"))?);
+                    self.form.push(
+                        &bytes
+                            .ok_or_else(|| ConsoleError::invalid("the form data is truncated"))?,
+                    );
                 }
                 event => return Ok(event),
             }
@@ -38,63 +41,72 @@ impl Reader {
     }
 }
 
-fn value(header: &str, name: &str) -> Option<String> {
+fn header_parameter(header: &str, name: &str) -> Option<String> {
     parameters(header).1.into_iter().find_map(|(given, value)| (given == name).then_some(value))
 }
 
-/// Stores the files of a form. Its field `replace` counts for the files behind it.
-pub async fn upload(call: &mut Call) -> Outcome {
-    let media_type = call.headers.get(header::CONTENT_TYPE).and_then(|it| it.to_str().ok());
-    let form = value(media_type.unwrap_or_default(), "boundary").and_then(|it| Form::new(&it));
-    let form = form.ok_or_else(|| Failure::invalid("the request is no form with files"))?;
-    let (mut reader, folder) = (Reader { form, frames: call.body.frames() }, call.folder()?);
-    let container = upload::destination(call, &folder).await?;
-    let (mut replaces, mut stored) = (false, 0);
+/// Stores the files of a form. The field `replace` applies to the files after it.
+pub async fn upload(request: &mut UserRequest) -> HandlerResult {
+    let media_type =
+        request.headers.get(header::CONTENT_TYPE).and_then(|header| header.to_str().ok());
+    let form = header_parameter(media_type.unwrap_or_default(), "boundary")
+        .and_then(|boundary| FormParser::new(&boundary));
+    let form = form.ok_or_else(|| ConsoleError::invalid("the request is not a multipart form"))?;
+    let (mut reader, folder) =
+        (FormReader { form, frames: request.body.frames() }, request.folder()?);
+    let container = upload::destination(request, &folder).await?;
+    let (mut replaces, mut stored_count) = (false, 0);
     loop {
-        let head = match reader.next().await? {
-            Event::Part(head) => head,
-            Event::End => return reply::see(&folder.link("folder", &[])),
+        let part_headers = match reader.next().await? {
+            FormEvent::Part(part_headers) => part_headers,
+            FormEvent::End => return reply::redirect(&folder.link("folder", &[])),
             _ => continue,
         };
-        let disposition = head.iter().find(|(name, _)| name == "content-disposition");
+        let disposition = part_headers.iter().find(|(name, _)| name == "content-disposition");
         let disposition = disposition.map_or("", |(_, value)| value);
-        replaces |= value(disposition, "name").is_some_and(|name| name == "replace");
-        let Some(file) = value(disposition, "filename").filter(|file| !file.is_empty()) else {
+        replaces |= header_parameter(disposition, "name").is_some_and(|name| name == "replace");
+        let Some(file) = header_parameter(disposition, "filename").filter(|file| !file.is_empty())
+        else {
             continue;
         };
         // Browsers escape these three, and nothing else.
         let file = file.replace("%22", "\"").replace("%0D", "\r").replace("%0A", "\n");
         let name = format!("{}{file}", folder.prefix);
-        store(call, &container, &name, &mut reader, replaces).await.map_err(
-            |Failure { kind, text }| {
-                let why = match kind {
-                    ErrorKind::AlreadyExists => "the name is taken; tick \"replace\"",
+        store(request, &container, &name, &mut reader, replaces).await.map_err(
+            |ConsoleError { kind, text }| {
+                let reason = match kind {
+                    ErrorKind::AlreadyExists => {
+                        "the name already exists; select \"Replace existing files\""
+                    }
                     _ => &text,
                 };
-                let before = count(stored, "file");
-                Failure::new(kind, &format!("the upload stopped at {file}, after {before}: {why}"))
+                let before = format_count(stored_count, "file");
+                ConsoleError::new(
+                    kind,
+                    &format!("the upload stopped at {file}, after {before}: {reason}"),
+                )
             },
         )?;
-        stored += 1;
+        stored_count += 1;
     }
 }
 
 async fn store(
-    call: &Call,
+    request: &UserRequest,
     container: &Container,
     name: &str,
-    reader: &mut Reader,
+    reader: &mut FormReader,
     replaces: bool,
 ) -> Result<()> {
-    session::confirm(&call.gateway, &call.user).await?;
+    session::check_still_valid(&request.gateway, &request.user).await?;
     let (mut sender, receiver) = mpsc::channel(1);
     let name = name.parse()?;
     let pump = async move {
         loop {
             let item = match reader.next().await {
-                Ok(Event::Data(bytes)) => Ok(bytes),
+                Ok(FormEvent::Data(bytes)) => Ok(bytes),
                 Ok(_) => return,
-                // The error keeps a part of the file from being stored as the whole.
+                // The error prevents a truncated file from being stored as complete.
                 Err(failure) => Err(io::Error::other(failure.text)),
             };
             let is_last = item.is_err();
@@ -105,7 +117,7 @@ async fn store(
     };
     tokio::join!(
         pump,
-        upload::store(call, container, &name, (Source::stream(receiver), None), replaces)
+        upload::store(request, container, &name, (Source::stream(receiver), None), replaces)
     )
     .1
 }

@@ -1,4 +1,5 @@
-//! Bytes between the browser and the store.
+//! File transfers between the browser and the cluster: downloads, tar archives, and uploads with and without
+//! JavaScript.
 
 pub mod download;
 pub mod form;

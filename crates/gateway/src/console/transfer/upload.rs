@@ -1,21 +1,20 @@
-//! The script's uploads. It asks before each file, then sends it whole or in parts.
+//! Uploads by the script, which calls `begin` for each file and then sends it whole or as a multipart upload.
 
 use crate::{
     console::{
-        call::Call,
-        failure::{Failure, Result},
+        failure::{ConsoleError, Result},
         links::Folder,
-        reply::{self, Outcome},
+        reply::{self, HandlerResult},
+        request::UserRequest,
     },
     http::media_type,
     objects::{
+        address::VersionAddress,
+        attributes::properties,
         encryption::DataKey,
         error::Error,
-        inflow, parts,
-        place::Place,
-        properties, quota,
-        request::Request,
-        write::{self, Upload},
+        write::{self, ObjectUpload, data_stream, multipart, quota},
+        write_context::ChangeContext,
     },
 };
 use client::{
@@ -24,114 +23,123 @@ use client::{
 };
 use http::StatusCode;
 use model::Right;
-use s3::object::completion::Completion;
+use s3::object::completion::CompletedUpload;
 use serde_json::{Value, json};
 
-/// The bytes of a part, and of the largest file that goes whole. A broken connection costs that much.
+/// The minimum part size, and the largest file sent in one request. A broken connection loses one part.
 const PART_BYTES: u64 = 64 << 20;
 
-/// The property by which an open upload knows its file again: size, time of the last change, and user.
-const FILE: &str = "console-file";
+/// The property that matches an incomplete upload to its file: size, modification time and user.
+const FILE_PROPERTY: &str = "console-file";
 
-/// Copies of one name that "keep both" numbers.
-const MOST_COPIES: u32 = 100;
+/// The maximum number of copies of a name that "keep both" creates.
+const MAX_COPIES: u32 = 100;
 
-/// Open uploads of one name that are looked at.
-const MOST_OPEN: u32 = 100;
+/// The maximum number of incomplete uploads searched for one to resume.
+const MAX_INCOMPLETE_UPLOADS: u32 = 100;
 
-fn answer(value: &Value) -> Outcome {
+fn json_reply(value: &Value) -> HandlerResult {
     Ok(reply::json(StatusCode::OK, value).into())
 }
 
-/// Tells whether a name is taken, and how the file is to be sent.
-pub async fn begin(call: &Call) -> Outcome {
-    let (folder, size) = (call.folder()?, call.parsed::<u64>("size")?);
-    let container = destination(call, &folder).await?;
-    let Some(name) = free_name(call, &folder).await? else {
-        return answer(&json!({ "exists": true }));
+/// Reports whether the name exists, and how to send the file.
+pub async fn begin(request: &UserRequest) -> HandlerResult {
+    let (folder, size) = (request.folder()?, request.required::<u64>("size")?);
+    let container = destination(request, &folder).await?;
+    let Some(name) = free_name(request, &folder).await? else {
+        return json_reply(&json!({ "exists": true }));
     };
-    if let Some(refusal) =
-        container.frozen.refusal(&container.name, call.gateway.seams.now_micros())
+    if let Some(rejection) =
+        container.frozen.refusal(&container.name, request.gateway.env.now_micros())
     {
-        return Err(refusal.into());
+        return Err(rejection.into());
     }
     if size <= PART_BYTES {
-        Box::pin(quota::check(&call.authority, &container.account, &container, Some(size))).await?;
-        return answer(&json!({ "name": name }));
+        Box::pin(quota::check(&request.access, &container.account, &container, Some(size))).await?;
+        return json_reply(&json!({ "name": name }));
     }
-    let file = format!("{size}-{}-{}", call.parsed::<i64>("modified")?, call.user.name);
-    let (id, stored) = match left_over(call, &container, &name, &file).await? {
+    let file = format!("{size}-{}-{}", request.required::<i64>("modified")?, request.user.name);
+    let (id, stored_parts) = match find_resumable(request, &container, &name, &file).await? {
         Some(page) => (page.upload.id, page.parts.iter().map(|part| part.number).collect()),
         None => {
-            let mut description = description(&name);
-            description.properties.insert(properties::own_key(FILE), file);
+            let mut description = new_metadata(&name);
+            description.properties.insert(properties::internal_key(FILE_PROPERTY), file);
             let mut protection = Protection::default();
-            if call.gateway.settings(&container).await?.encrypts_by_default() {
-                let key = DataKey::random(&call.gateway.seams);
-                protection.encryption = Some(key.seal_for_cluster(&call.gateway).await?);
+            if request.gateway.settings(&container).await?.encrypts_by_default() {
+                let key = DataKey::random(&request.gateway.env);
+                protection.encryption = Some(key.seal_with_master_key(&request.gateway).await?);
             }
-            let create = call.client().create_upload(&folder.account, &folder.container, &name);
+            let create = request.client().create_upload(&folder.account, &folder.container, &name);
             (create.description(description).protection(protection).await?, Vec::new())
         }
     };
-    answer(
-        &json!({ "name": name, "upload": id.to_string(), "part_bytes": part_bytes(size), "stored": stored }),
+    json_reply(
+        &json!({ "name": name, "upload": id.to_string(), "part_bytes": part_bytes(size), "stored": stored_parts }),
     )
 }
 
-/// The container that files go to. The page of an empty store has it made.
-pub async fn destination(call: &Call, folder: &Folder) -> Result<Container> {
-    call.need(Right::Write)?;
-    match call.container(folder).await {
-        Err(failure) if failure.kind == ErrorKind::NotFound && call.query.has("create") => {
-            call.client().create_container(&folder.account, &folder.container).await?;
-            call.container(folder).await
+/// The destination container. Uploads from an empty account's start page create it.
+pub async fn destination(request: &UserRequest, folder: &Folder) -> Result<Container> {
+    request.require(Right::Write)?;
+    match request.container(folder).await {
+        Err(failure) if failure.kind == ErrorKind::NotFound && request.query.has("create") => {
+            request.wait_for_rate_limit(&folder.account, None).await?;
+            request.client().create_container(&folder.account, &folder.container).await?;
+            request.container(folder).await
         }
-        found => found,
+        result => result,
     }
 }
 
-/// The name that the file gets; none if the user must be asked.
-async fn free_name(call: &Call, folder: &Folder) -> Result<Option<ObjectName>> {
-    let wanted: ObjectName = call.parsed("name")?;
-    let copies = match call.text("taken") {
-        "replace" => return Ok(Some(wanted)),
-        "both" => MOST_COPIES,
+/// Chooses the object name for a file; `None` if the name exists and the user must decide.
+async fn free_name(request: &UserRequest, folder: &Folder) -> Result<Option<ObjectName>> {
+    let requested: ObjectName = request.required("name")?;
+    let copies = match request.text("taken") {
+        "replace" => return Ok(Some(requested)),
+        "both" => MAX_COPIES,
         _ => 1,
     };
     for copy in 1..=copies {
-        let name = numbered(wanted.as_str(), copy).parse()?;
-        if Box::pin(call.authority.reader.there(place(folder, &name))).await?.is_none() {
+        let name = numbered(requested.as_str(), copy).parse()?;
+        if Box::pin(request.access.reader.head_if_exists(current_address(folder, &name)))
+            .await?
+            .is_none()
+        {
             return Ok(Some(name));
         }
     }
     match copies {
         1 => Ok(None),
-        _ => Err(Failure::invalid(format!("the name has {MOST_COPIES} copies: rename the file"))),
+        _ => Err(ConsoleError::invalid(format!(
+            "{MAX_COPIES} copies with this name already exist: rename the file"
+        ))),
     }
 }
 
-/// `a/b (2).txt`
+/// Adds a copy number to a name, as in `a/b (2).txt`.
 fn numbered(name: &str, copy: u32) -> String {
     let leaf = name.rfind('/').map_or(0, |slash| slash + 1);
     let dot = name.rfind('.').filter(|dot| *dot > leaf).unwrap_or(name.len());
     if copy == 1 { name.to_owned() } else { format!("{} ({copy}){}", &name[..dot], &name[dot..]) }
 }
 
-/// An upload of the same file that this user has left.
-async fn left_over(
-    call: &Call,
+/// This user's incomplete upload of the same file, if any.
+async fn find_resumable(
+    request: &UserRequest,
     container: &Container,
     name: &ObjectName,
     file: &str,
 ) -> Result<Option<PartsPage>> {
-    let query =
-        UploadsQuery { prefix: name.to_string(), limit: MOST_OPEN, ..UploadsQuery::default() };
-    let page = call.client().list_uploads(&container.account, &container.name, query).await?;
+    let query = UploadsQuery {
+        prefix: name.to_string(),
+        limit: MAX_INCOMPLETE_UPLOADS,
+        ..UploadsQuery::default()
+    };
+    let page = request.client().list_uploads(&container.account, &container.name, query).await?;
     let uploads = page.items.into_iter().filter_map(ListedName::entry);
-    for upload in uploads.filter(|it| it.object == *name) {
-        let page = Box::pin(parts::all(&call.authority, container, &upload)).await?;
-        if properties::own(&page.upload.description.properties, FILE) == Some(file) {
+    for upload in uploads.filter(|upload| upload.object == *name) {
+        let page = Box::pin(multipart::list_all_parts(&request.access, container, &upload)).await?;
+        if properties::internal(&page.upload.description.properties, FILE_PROPERTY) == Some(file) {
             return Ok(Some(page));
         }
     }
@@ -142,148 +150,171 @@ fn part_bytes(size: u64) -> u64 {
     PART_BYTES.max(size.div_ceil(MAX_PARTS.into()))
 }
 
-fn description(name: &ObjectName) -> Description {
+fn new_metadata(name: &ObjectName) -> Description {
     Description {
         media_type: media_type::guess(name.as_str()).to_owned(),
         ..Description::default()
     }
 }
 
-fn place<'a>(folder: &'a Folder, object: &'a ObjectName) -> Place<'a> {
-    Place { account: &folder.account, container: &folder.container, object, which: Which::Current }
+fn current_address<'a>(folder: &'a Folder, object: &'a ObjectName) -> VersionAddress<'a> {
+    VersionAddress {
+        account: &folder.account,
+        container: &folder.container,
+        object,
+        which: Which::Current,
+    }
 }
 
-/// Stores a file; without the wish to replace, only if its name is free.
+/// Stores a file. Unless `replaces`, the name must not exist.
 pub async fn store(
-    call: &Call,
+    request: &UserRequest,
     container: &Container,
     name: &ObjectName,
     (source, bytes): (Source, Option<u64>),
     replaces: bool,
 ) -> Result<()> {
-    let (description, condition) = (description(name), (!replaces).then_some(Condition::Absent));
-    let upload = Upload { source, bytes, etag: None, description, delete_at: None, condition };
-    let place = Place {
+    request.wait_for_rate_limit(&container.account, Some(&container.name)).await?;
+    let (description, condition) = (new_metadata(name), (!replaces).then_some(Condition::Absent));
+    let upload =
+        ObjectUpload { source, length: bytes, etag: None, description, delete_at: None, condition };
+    let address = VersionAddress {
         account: &container.account,
         container: &container.name,
         object: name,
         which: Which::Current,
     };
-    Box::pin(write::store(&call.writer(container)?, container, place, upload))
+    Box::pin(write::store(&request.write_access(container)?, container, address, upload))
         .await
-        .map_err(|it| refusal(it, replaces))?;
+        .map_err(|error| write_failure(error, replaces))?;
     Ok(())
 }
 
-/// A name that is taken has the kind `AlreadyExists`.
-fn refusal(error: Error, replaces: bool) -> Failure {
+/// Converts a write error, so that only a name conflict has the kind `AlreadyExists`.
+fn write_failure(error: Error, replaces: bool) -> ConsoleError {
     match &error {
-        Error::Store(store) if !replaces && store.kind() == ErrorKind::Precondition => {
-            Failure::new(ErrorKind::AlreadyExists, &error)
+        Error::Client(store) if !replaces && store.kind() == ErrorKind::Precondition => {
+            ConsoleError::new(ErrorKind::AlreadyExists, &error)
         }
         _ if replaces && error.kind() == ErrorKind::AlreadyExists => {
-            Failure::new(ErrorKind::Conflict, &error)
+            ConsoleError::new(ErrorKind::Conflict, &error)
         }
         _ => error.into(),
     }
 }
 
-/// Another writer may have taken the name since the script asked.
-fn stored(outcome: Result<()>) -> Outcome {
+/// Responds to a finished write. Another writer may have created the name since `begin`.
+fn write_reply(outcome: Result<()>) -> HandlerResult {
     match outcome {
-        Err(Failure { kind: ErrorKind::AlreadyExists, .. }) => answer(&json!({ "exists": true })),
-        outcome => outcome.and_then(|()| answer(&json!({}))),
+        Err(ConsoleError { kind: ErrorKind::AlreadyExists, .. }) => {
+            json_reply(&json!({ "exists": true }))
+        }
+        outcome => outcome.and_then(|()| json_reply(&json!({}))),
     }
 }
 
 /// Stores the body as an object.
-pub async fn whole(call: &mut Call) -> Outcome {
-    let content = (call.body.source(), Some(call.parsed("size")?));
-    let container = destination(call, &call.folder()?).await?;
-    stored(
-        store(call, &container, &call.parsed("name")?, content, call.text("taken") == "replace")
-            .await,
+pub async fn single_request(request: &mut UserRequest) -> HandlerResult {
+    let payload = (request.body.source(), Some(request.required("size")?));
+    let container = destination(request, &request.folder()?).await?;
+    write_reply(
+        store(
+            request,
+            &container,
+            &request.required("name")?,
+            payload,
+            request.text("taken") == "replace",
+        )
+        .await,
     )
 }
 
-/// The upload that a request names, with the size of its file.
-async fn open(call: &Call) -> Result<(Container, client::Upload, u64)> {
-    let container = destination(call, &call.folder()?).await?;
-    let (name, id) = (call.parsed("name")?, call.parsed("upload")?);
-    let upload = call
+/// Looks up the request's multipart upload, and the size of its file.
+async fn find_upload(request: &UserRequest) -> Result<(Container, client::Upload, u64)> {
+    let container = destination(request, &request.folder()?).await?;
+    request.wait_for_rate_limit(&container.account, Some(&container.name)).await?;
+    let (name, id) = (request.required("name")?, request.required("upload")?);
+    let upload = request
         .client()
         .list_parts(&container.account, &container.name, &name, id, 0, 0)
         .await?
         .upload;
-    let file = properties::own(&upload.description.properties, FILE);
+    let file = properties::internal(&upload.description.properties, FILE_PROPERTY);
     let size = file.and_then(|file| file.split('-').next()?.parse().ok());
     Ok((
         container,
         upload,
-        size.ok_or_else(|| Failure::invalid("another program began this upload"))?,
+        size.ok_or_else(|| ConsoleError::invalid("this upload was not started by the console"))?,
     ))
 }
 
 /// Stores the body as a part.
-pub async fn part(call: &mut Call) -> Outcome {
-    let (source, number) = (call.body.source(), call.parsed::<u32>("part")?);
-    let (container, upload, size) = open(call).await?;
+pub async fn part(request: &mut UserRequest) -> HandlerResult {
+    let (source, number) = (request.body.source(), request.required::<u32>("part")?);
+    let (container, upload, size) = find_upload(request).await?;
     let start =
         u64::from(number).checked_sub(1).and_then(|before| before.checked_mul(part_bytes(size)));
     let start = start
         .filter(|start| *start < size)
-        .ok_or_else(|| Failure::invalid("the file has no such part"))?;
-    let key = match upload.protection.encryption.as_ref().filter(|it| it.by == KeyHolder::Cluster) {
-        Some(sealed) => Some(DataKey::of_cluster(&call.gateway, sealed).await?),
+        .ok_or_else(|| ConsoleError::invalid("the file has no such part"))?;
+    let key = match upload
+        .protection
+        .encryption
+        .as_ref()
+        .filter(|encryption| encryption.by == KeyHolder::Cluster)
+    {
+        Some(sealed) => Some(DataKey::open_with_master_key(&request.gateway, sealed).await?),
         None => None,
     };
-    let (content, verify) =
-        ((source, Some(part_bytes(size).min(size - start))), inflow::expecting(None));
-    Box::pin(parts::put(
-        &call.writer(&container)?,
+    let (payload, verify) =
+        ((source, Some(part_bytes(size).min(size - start))), data_stream::expect_md5(None));
+    Box::pin(multipart::put(
+        &request.write_access(&container)?,
         &container,
         (&upload, number),
         key.as_ref(),
-        content,
+        payload,
         verify,
     ))
     .await?;
-    answer(&json!({}))
+    json_reply(&json!({}))
 }
 
-/// Makes the object of an upload that has all its parts.
-pub async fn complete(call: &Call) -> Outcome {
-    let (container, upload, size) = open(call).await?;
+/// Completes a multipart upload.
+pub async fn complete(request: &UserRequest) -> HandlerResult {
+    let (container, upload, size) = find_upload(request).await?;
     let PartsPage { upload, parts, .. } =
-        Box::pin(parts::all(&call.authority, &container, &upload)).await?;
-    let completion = Completion::of_parts(&upload, parts);
+        Box::pin(multipart::list_all_parts(&request.access, &container, &upload)).await?;
+    let completion = CompletedUpload::from_parts(&upload, parts);
     if completion.size != size {
-        return Err(Failure::invalid("parts of the file are missing: choose it again"));
+        return Err(ConsoleError::invalid("parts of the file are missing: choose the file again"));
     }
-    let replaces = call.text("taken") == "replace";
+    let replaces = request.text("taken") == "replace";
     let conditions = Vec::from_iter((!replaces).then_some(Condition::Absent));
-    let request = Request { conditions, ..Request::default() };
-    let completed = Box::pin(parts::complete(
-        &call.writer(&container)?,
+    let context = ChangeContext { conditions, ..ChangeContext::default() };
+    let completed = Box::pin(multipart::complete(
+        &request.write_access(&container)?,
         &container,
         &upload,
         &completion,
-        request,
+        context,
     ))
     .await;
-    let overtaken = || Failure::new(ErrorKind::Unavailable, "a part was sent again meanwhile");
-    stored(
+    let part_changed =
+        || ConsoleError::new(ErrorKind::Unavailable, "a part was sent again meanwhile");
+    write_reply(
         completed
-            .map_err(|it| refusal(it, replaces))
-            .and_then(|changed| changed.map(drop).ok_or_else(overtaken)),
+            .map_err(|error| write_failure(error, replaces))
+            .and_then(|changed| changed.map(drop).ok_or_else(part_changed)),
     )
 }
 
-/// Gives an upload up.
-pub async fn abort(call: &Call) -> Outcome {
-    let (folder, name, id) = (call.folder()?, call.parsed("name")?, call.parsed("upload")?);
-    call.client().abort_upload(&folder.account, &folder.container, &name, id).await?;
-    reply::see(&folder.link("folder", &[]))
+/// Aborts a multipart upload.
+pub async fn abort(request: &UserRequest) -> HandlerResult {
+    let (folder, name, id) =
+        (request.folder()?, request.required("name")?, request.required("upload")?);
+    request.client().abort_upload(&folder.account, &folder.container, &name, id).await?;
+    reply::redirect(&folder.link("folder", &[]))
 }
 
 #[cfg(test)]
@@ -291,7 +322,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_copy_keeps_its_ending() {
+    fn copy_keeps_its_extension() {
         let names = ["a.b/c.txt", "a.b/c", "a/.profile"];
         assert_eq!(names.map(|name| numbered(name, 1)), names);
         assert_eq!(
@@ -301,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn every_file_fits_into_the_parts_that_there_are() {
+    fn every_file_fits_the_part_limit() {
         for size in [PART_BYTES + 1, PART_BYTES * 10_000 + 1, u64::MAX] {
             assert!(size.div_ceil(part_bytes(size)) <= MAX_PARTS.into());
         }
