@@ -1,13 +1,27 @@
-//! The settings that all daemons of a cluster share.
+//! The `[cluster]` section: traffic between machines.
 
-use super::{Bytes, Span};
-use crate::arguments::Founding;
-use serde::{Deserialize, Serialize};
+use super::section::{ArgExt, section};
+use serde::Deserialize;
 use std::sync::Arc;
 use transport::{Connect, PublicKey, Secret, TcpConnector, TlsConnector};
 
+section! {
+    /// `[cluster]`
+    pub struct ClusterSection {}
+
+    /// The flags of `[cluster]`.
+    pub struct ClusterFlags {
+        /// TLS between machines: `offered` accepts TLS, `used` also connects with TLS, `required`
+        /// also rejects plaintext
+        #[arg(id = "cluster_tls", long = "cluster-tls", value_name = "MODE",
+              variable = "CAIRN_CLUSTER_TLS", hide_possible_values = true,
+              help_default = ClusterTls::default().as_str())]
+        tls: Option<ClusterTls>,
+    }
+}
+
 /// TLS between machines. Daemons that are one mode apart work together.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ClusterTls {
     #[default]
@@ -17,12 +31,21 @@ pub enum ClusterTls {
 }
 
 impl ClusterTls {
-    /// The key for credentials, if they are to speak TLS.
+    /// The mode as it is written in flags and in the file.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Offered => "offered",
+            Self::Used => "used",
+            Self::Required => "required",
+        }
+    }
+
+    /// The public key for a credentials file, if clients must connect with TLS.
     pub fn public_key(self, secret: &Secret) -> Option<PublicKey> {
         (self != Self::Offered).then(|| secret.public_key())
     }
 
-    /// The connector of whoever has the secret.
+    /// The connector for a process that has the cluster secret.
     pub fn connector(self, secret: &Secret) -> Arc<dyn Connect> {
         match self {
             Self::Offered => Arc::new(TcpConnector),
@@ -31,36 +54,4 @@ impl ClusterTls {
             }
         }
     }
-}
-
-/// `[cluster]`
-#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct ClusterSection {
-    pub tls: ClusterTls,
-}
-
-/// The sections for a machine that joins. Defaults are left out, and so is everything about one machine.
-pub fn shared(tls: ClusterTls, partitions: u32, given: &Founding) -> String {
-    let span = |name: &str, span: Option<Span>| match span?.0.as_millis() {
-        millis if millis % 1000 == 0 => Some(format!("{name} = \"{}s\"\n", millis / 1000)),
-        millis => Some(format!("{name} = \"{millis}ms\"\n")),
-    };
-    let lines = [
-        span("delete_grace", given.delete_grace),
-        span("volume_silence", given.volume_silence),
-        span("volume_grace", given.volume_grace),
-        span("upload_limit", given.upload_limit),
-        span("pack_after", given.pack_after),
-        span("pack_grace", given.pack_grace),
-        span("token_lifetime", given.token_lifetime),
-        span("capability_lifetime", given.capability_lifetime),
-        given.repair_room.map(|room| format!("repair_room = {room}\n")),
-        given.small_bytes.map(|Bytes(bytes)| format!("small_bytes = {bytes}\n")),
-    ];
-    let cluster = toml::to_string(&ClusterSection { tls }).unwrap_or_default();
-    format!(
-        "[cluster]\n{cluster}\n[metadata]\npartitions = {partitions}\n{}",
-        lines.into_iter().flatten().collect::<String>()
-    )
 }

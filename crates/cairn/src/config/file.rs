@@ -1,23 +1,27 @@
-//! The file of settings. Unknown keys are refused: a misspelt setting must not be silent.
+//! The settings file. Unknown keys are rejected, so that a misspelt setting is noticed.
 
-use super::{Bytes, Span, VolumeSpec, cluster::ClusterSection, s3::S3Section};
-use crate::{
-    arguments::{Common, Founding, LogFormat},
-    failure::usage,
+use super::{
+    cluster::ClusterSection,
+    daemons::{ChunkSection, MetaSection, ServerSection},
+    gateway::GatewaySection,
+    limits::LimitsSection,
+    log::LogSection,
+    metadata::MetadataSection,
+    policy::{self, PolicySection},
+    s3::S3Section,
 };
-use model::{Method, Policy, PolicyName, SmallObjects};
+use crate::failure::usage;
+use model::Policy;
 use serde::Deserialize;
-use std::{
-    num::NonZeroU32,
-    path::{Path, PathBuf},
-};
+use std::path::Path;
 
-/// All of the file; each daemon looks at its own section and at what is shared.
+/// The whole file. Each daemon reads its own section and the shared ones.
 #[derive(Debug, Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct File {
+pub struct SettingsFile {
     pub log: LogSection,
     pub cluster: ClusterSection,
+    pub limits: LimitsSection,
     pub server: ServerSection,
     pub meta: MetaSection,
     pub chunk: ChunkSection,
@@ -26,211 +30,84 @@ pub struct File {
     pub metadata: MetadataSection,
     #[serde(rename = "policy")]
     pub policies: Vec<PolicySection>,
+    /// Warnings about ambiguous values.
+    #[serde(skip)]
+    pub warnings: Vec<String>,
 }
 
-/// `[log]`
-#[derive(Debug, Default, PartialEq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct LogSection {
-    pub filter: Option<String>,
-    pub format: Option<LogFormat>,
-}
-
-/// `[server]`
-#[derive(Debug, Default, PartialEq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct ServerSection {
-    pub data: Option<PathBuf>,
-    pub listen: Option<String>,
-    pub advertise: Option<String>,
-    pub volumes: Vec<VolumeSpec>,
-    pub buckets: Vec<super::bucket::BucketSpec>,
-    pub swift_listen: Option<String>,
-    pub join: Vec<String>,
-}
-
-/// `[meta]`
-#[derive(Debug, Default, PartialEq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct MetaSection {
-    pub data: Option<PathBuf>,
-    pub listen: Option<String>,
-    pub advertise: Option<String>,
-    pub peers: Vec<String>,
-    pub join: Vec<String>,
-    pub secret: Option<PathBuf>,
-}
-
-/// `[chunk]`
-#[derive(Debug, Default, PartialEq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct ChunkSection {
-    pub data: Option<PathBuf>,
-    pub listen: Option<String>,
-    pub advertise: Option<String>,
-    pub meta: Vec<String>,
-    pub secret: Option<PathBuf>,
-    pub volumes: Vec<VolumeSpec>,
-    pub buckets: Vec<super::bucket::BucketSpec>,
-    pub reserve: Option<Bytes>,
-}
-
-/// `[gateway]`
-#[derive(Debug, Default, PartialEq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct GatewaySection {
-    pub listen: Option<String>,
-    pub advertise: Option<String>,
-    pub admin_listen: Option<String>,
-    pub meta: Vec<String>,
-    pub secret: Option<PathBuf>,
-    pub public_url: Option<String>,
-    pub swift_token_lifetime: Option<Span>,
-    pub idle_timeout: Option<Span>,
-    pub container_rate: Option<NonZeroU32>,
-    pub object_rate: Option<NonZeroU32>,
-    pub storage_domains: Vec<String>,
-    pub regions: Vec<String>,
-    pub cdn_listen: Option<String>,
-    pub cdn_url: Option<String>,
-    pub console_listen: Option<String>,
-    pub console_url: Option<String>,
-    pub tls_cert: Option<PathBuf>,
-    pub tls_key: Option<PathBuf>,
-}
-
-/// `[metadata]`
-#[derive(Debug, Default, PartialEq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct MetadataSection {
-    pub partitions: Option<u32>,
-    pub default_policy: Option<String>,
-    pub delete_grace: Option<Span>,
-    pub volume_silence: Option<Span>,
-    pub volume_grace: Option<Span>,
-    pub repairs_at_once: Option<usize>,
-    pub repair_room: Option<u8>,
-    pub upload_limit: Option<Span>,
-    pub small_bytes: Option<Bytes>,
-    pub pack_after: Option<Span>,
-    pub pack_grace: Option<Span>,
-    pub takeover_after: Option<Span>,
-    pub cache: Option<Bytes>,
-    pub snapshot_log: Option<Bytes>,
-    pub reserve: Option<Bytes>,
-    pub token_lifetime: Option<Span>,
-    pub capability_lifetime: Option<Span>,
-}
-
-/// `[[policy]]`
-#[derive(Debug, PartialEq, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct PolicySection {
-    pub name: PolicyName,
-    pub method: Method,
-    pub chunk_blocks: Option<u32>,
-    pub small: Option<SmallSection>,
-}
-
-/// The `small` of a policy.
-#[derive(Debug, PartialEq, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct SmallSection {
-    pub bytes: Bytes,
-    pub policy: PolicyName,
-}
-
-impl File {
-    /// The file a daemon was told of; without one, no settings.
-    pub fn load(common: &Common) -> anyhow::Result<Self> {
-        let Some(path) = &common.config else { return Ok(Self::default()) };
-        let text = std::fs::read_to_string(path)
+impl SettingsFile {
+    /// Loads the file given by `--config`, or returns empty settings without one.
+    pub fn load(path: Option<&Path>) -> anyhow::Result<Self> {
+        let Some(path) = path else { return Ok(Self::default()) };
+        let text = std::fs::read(path)
+            .and_then(|bytes| model::text::decode(&bytes))
             .map_err(|error| usage!("cannot read the configuration {}: {error}", path.display()))?;
-        Self::parse(&text, path)
+        Ok(Self { warnings: bare_duration_warnings(&text), ..Self::parse(&text, path)? })
     }
 
-    /// Reads settings; an error names `path`, the line and the key.
+    /// Parses settings. An error includes `path`, the line and the key.
     pub fn parse(text: &str, path: &Path) -> anyhow::Result<Self> {
         toml::from_str(text).map_err(|error| {
-            // The usual message quotes the line, which may hold a webhook's secret.
-            let why = match error.span().and_then(|span| text.get(..span.start)) {
-                Some(before) if text.lines().any(names_webhook) => {
+            // The TOML parser's message quotes the line, which may hold a webhook's secret.
+            let reason = match error.span().and_then(|span| text.get(..span.start)) {
+                Some(before) if text.lines().any(mentions_webhook) => {
                     format!("line {}: {}", before.split('\n').count(), error.message())
                 }
                 _ => error.to_string(),
             };
-            usage!("{}: {}", path.display(), why.trim_end())
+            let cause = error.span().and_then(|span| model::text::lookalike(text, span.start));
+            let cause = cause.map(|cause| format!("\n{cause}")).unwrap_or_default();
+            usage!("{}: {}{cause}", path.display(), reason.trim_end())
         })
     }
 
-    /// The operator's policies, checked.
+    /// The operator's policies, validated.
     pub fn policies(&self) -> anyhow::Result<Vec<Policy>> {
-        let mut policies = Vec::<Policy>::new();
-        for section in &self.policies {
-            if policies.iter().any(|p| p.name == section.name) {
-                return Err(usage!("policy {} is defined twice", section.name));
-            }
-            policies.push(section.policy()?);
-        }
-        for policy in &policies {
-            if let Some(small) = &policy.small {
-                known(&small.policy, &policies)
-                    .map_err(|e| e.context(format!("policy {}", policy.name)))?;
-            }
-        }
-        Ok(policies)
+        policy::resolve(&self.policies)
+    }
+
+    /// The name of each section that has flags, with its keys and their flags.
+    #[cfg(test)]
+    pub fn flags() -> Vec<(&'static str, Vec<(&'static str, clap::Arg)>)> {
+        vec![
+            ("log", LogSection::flags()),
+            ("cluster", ClusterSection::flags()),
+            ("limits", LimitsSection::flags()),
+            ("server", ServerSection::flags()),
+            ("gateway", GatewaySection::flags()),
+            ("s3", S3Section::flags()),
+            ("meta", MetaSection::flags()),
+            ("chunk", ChunkSection::flags()),
+            ("metadata", MetadataSection::flags()),
+        ]
     }
 }
 
-fn names_webhook(line: &str) -> bool {
+/// Returns a warning for each duration without a unit.
+pub fn bare_duration_warnings(text: &str) -> Vec<String> {
+    let sections: toml::Table = text.parse().unwrap_or_default();
+    let mut warnings = Vec::new();
+    for (section, keys) in &sections {
+        for (key, value) in keys.as_table().into_iter().flatten() {
+            let number = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+            // Only a duration setting accepts "1s" but rejects "x".
+            let accepts = |text: &str| {
+                toml::from_str::<SettingsFile>(&format!("{section}.{key} = '{text}'")).is_ok()
+            };
+            if number.parse::<f64>().is_ok_and(|number| number != 0.0)
+                && accepts("1s")
+                && !accepts("x")
+            {
+                warnings.push(format!(
+                    "{key} = {number} in [{section}] counts as {number} seconds: add a unit, as in \
+                     \"{number}s\" or \"{number}d\""
+                ));
+            }
+        }
+    }
+    warnings
+}
+
+fn mentions_webhook(line: &str) -> bool {
     !line.starts_with('#') && line.contains("webhook")
-}
-
-/// Refuses a policy that is neither built in nor the operator's.
-pub fn known(name: &PolicyName, own: &[Policy]) -> anyhow::Result<()> {
-    let names: Vec<_> =
-        Policy::built_in().into_iter().chain(own.iter().cloned()).map(|p| p.name).collect();
-    if names.contains(name) {
-        return Ok(());
-    }
-    let names: Vec<_> = names.iter().map(PolicyName::as_str).collect();
-    Err(usage!("there is no policy {name}; there are {}", names.join(", ")))
-}
-
-impl PolicySection {
-    fn policy(&self) -> anyhow::Result<Policy> {
-        let small = self.small.as_ref();
-        let policy = Policy {
-            name: self.name.clone(),
-            method: self.method,
-            chunk_blocks: self.chunk_blocks.unwrap_or(Policy::DEFAULT_CHUNK_BLOCKS),
-            small: small.map(|s| SmallObjects { bytes: s.bytes.0, policy: s.policy.clone() }),
-        };
-        Ok(policy.checked()?)
-    }
-}
-
-impl MetadataSection {
-    /// What flags and environment say, and where they say nothing, the file.
-    pub fn under(self, flags: Founding) -> Founding {
-        Founding {
-            partitions: flags.partitions.or(self.partitions),
-            default_policy: flags.default_policy.or(self.default_policy),
-            delete_grace: flags.delete_grace.or(self.delete_grace),
-            volume_silence: flags.volume_silence.or(self.volume_silence),
-            volume_grace: flags.volume_grace.or(self.volume_grace),
-            repairs_at_once: flags.repairs_at_once.or(self.repairs_at_once),
-            repair_room: flags.repair_room.or(self.repair_room),
-            upload_limit: flags.upload_limit.or(self.upload_limit),
-            small_bytes: flags.small_bytes.or(self.small_bytes),
-            pack_after: flags.pack_after.or(self.pack_after),
-            pack_grace: flags.pack_grace.or(self.pack_grace),
-            takeover_after: flags.takeover_after.or(self.takeover_after),
-            cache: flags.cache.or(self.cache),
-            snapshot_log: flags.snapshot_log.or(self.snapshot_log),
-            reserve: flags.reserve.or(self.reserve),
-            token_lifetime: flags.token_lifetime.or(self.token_lifetime),
-            capability_lifetime: flags.capability_lifetime.or(self.capability_lifetime),
-        }
-    }
 }

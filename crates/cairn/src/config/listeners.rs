@@ -1,67 +1,87 @@
 //! The addresses at which a gateway serves clients.
 
-use super::{Address, File, base_url, volume};
-use crate::arguments::GatewaySettings;
+use super::{
+    base_url,
+    gateway::{DEFAULT_CONSOLE, GatewaySection},
+    s3::{DEFAULT_S3_PORT, S3Section},
+    volume,
+};
 
-/// Stands in place of an address where nothing is to be served.
-const NONE: &str = "none";
+/// The address value that disables a listener.
+const DISABLED: &str = "none";
 
-/// The port of S3 unless the operator names another.
-const DEFAULT_S3_PORT: u16 = 9000;
+/// Where a process listens, and under which address others reach it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ListenAddress {
+    /// `host:port`; port 0 picks a free port.
+    pub listen: String,
+    /// `host:port`, if it differs from `listen`.
+    pub advertise: Option<String>,
+}
 
-/// The address of a server's console unless the operator names another.
-pub const DEFAULT_CONSOLE: &str = "127.0.0.1:9001";
+impl ListenAddress {
+    pub(super) fn new(listen: Option<String>, advertise: Option<String>, default: &str) -> Self {
+        Self { listen: listen.unwrap_or_else(|| default.to_owned()), advertise }
+    }
+}
 
 /// An address for each API that is served.
 #[derive(Debug, Clone)]
-pub struct Listeners {
-    pub swift: Option<Address>,
-    /// Public containers.
-    pub cdn: Option<Address>,
-    pub s3: Option<Address>,
-    /// Whether the operator named S3's address. If not, the daemon can start without it.
-    pub s3_named: bool,
-    pub website: Option<Address>,
-    pub console: Option<Address>,
-    /// Whether the operator named the console's address.
-    pub console_named: bool,
+pub struct ListenAddresses {
+    pub swift: Option<ListenAddress>,
+    /// The listener that serves public Swift containers.
+    pub cdn: Option<ListenAddress>,
+    pub s3: Option<ListenAddress>,
+    /// Whether the S3 address was set explicitly. If not, the daemon can start without it.
+    pub is_s3_explicit: bool,
+    pub website: Option<ListenAddress>,
+    pub console: Option<ListenAddress>,
+    /// Whether the console address was set explicitly.
+    pub is_console_explicit: bool,
     /// The console's URL behind a proxy.
     pub console_url: Option<String>,
 }
 
-impl Listeners {
-    /// Addresses that nobody named follow Swift's: they have its host, and are off if it is.
-    pub fn new(swift: Address, flags: &GatewaySettings, file: &File) -> anyhow::Result<Self> {
-        let swift = served(swift);
-        let at = |listen| served(Address { listen, advertise: None });
-        let cdn = flags.cdn_listen.clone().or_else(|| file.gateway.cdn_listen.clone());
-        let s3 = flags.s3.s3_listen.clone().or_else(|| file.s3.listen.clone());
-        let website = flags.s3.website_listen.clone().or_else(|| file.s3.website_listen.clone());
-        let console = flags.console_listen.clone().or_else(|| file.gateway.console_listen.clone());
-        let console_url = flags.console_url.as_ref().or(file.gateway.console_url.as_ref());
+impl ListenAddresses {
+    /// Unset S3 and CDN addresses derive from the Swift address: they use its host, and are disabled if Swift is
+    /// disabled.
+    pub fn new(
+        swift: ListenAddress,
+        gateway: &GatewaySection,
+        s3: &S3Section,
+    ) -> anyhow::Result<Self> {
+        let swift = if_enabled(swift);
+        let enabled_address = |listen| if_enabled(ListenAddress { listen, advertise: None });
+        let cdn = gateway.cdn_listen.clone();
         Ok(Self {
-            cdn: swift.as_ref().and_then(|swift| cdn.or_else(|| next_port(swift))).and_then(at),
-            s3_named: s3.is_some(),
-            s3: s3.map_or_else(|| swift.as_ref().and_then(default_s3), at),
-            website: website.and_then(at),
-            console_named: console.is_some(),
-            console: console.and_then(at),
-            console_url: console_url.map(|url| base_url(url)).transpose()?,
+            cdn: swift
+                .as_ref()
+                .and_then(|swift| cdn.or_else(|| next_port(swift)))
+                .and_then(enabled_address),
+            is_s3_explicit: s3.listen.is_some(),
+            s3: s3
+                .listen
+                .clone()
+                .map_or_else(|| swift.as_ref().and_then(default_s3), enabled_address),
+            website: s3.website_listen.clone().and_then(enabled_address),
+            is_console_explicit: gateway.console_listen.is_some(),
+            console: gateway.console_listen.clone().and_then(enabled_address),
+            console_url: gateway.console_url.as_deref().map(base_url).transpose()?,
             swift,
         })
     }
 
-    /// Those of a server, which has a console for its own machine unless it serves no Swift either.
+    /// Adds the default localhost console of `cairn server`, unless Swift is disabled.
     pub fn with_console(mut self) -> Self {
-        if let Some(swift) = self.swift.as_ref().filter(|_| !self.console_named) {
+        if let Some(swift) = self.swift.as_ref().filter(|_| !self.is_console_explicit) {
             let listen = if swift.listen.ends_with(":0") { "127.0.0.1:0" } else { DEFAULT_CONSOLE };
-            self.console = Some(Address { listen: listen.to_owned(), advertise: None });
+            self.console = Some(ListenAddress { listen: listen.to_owned(), advertise: None });
         }
         self
     }
 }
 
-fn next_port(swift: &Address) -> Option<String> {
+fn next_port(swift: &ListenAddress) -> Option<String> {
     let (host, port) = swift.listen.rsplit_once(':')?;
     match port.parse::<u16>().ok()? {
         0 => Some(format!("{host}:0")),
@@ -69,18 +89,19 @@ fn next_port(swift: &Address) -> Option<String> {
     }
 }
 
-fn default_s3(swift: &Address) -> Option<Address> {
-    let moved = |address: &str| Some(format!("{}:{DEFAULT_S3_PORT}", address.rsplit_once(':')?.0));
-    let advertise = swift.advertise.as_deref().and_then(moved);
-    Some(Address { listen: moved(&swift.listen)?, advertise })
+fn default_s3(swift: &ListenAddress) -> Option<ListenAddress> {
+    let with_s3_port =
+        |address: &str| Some(format!("{}:{DEFAULT_S3_PORT}", address.rsplit_once(':')?.0));
+    let advertise = swift.advertise.as_deref().and_then(with_s3_port);
+    Some(ListenAddress { listen: with_s3_port(&swift.listen)?, advertise })
 }
 
-/// Clients are told the host they came to, so that an operator who listens everywhere need not say
-/// how this machine is called.
-fn served(mut address: Address) -> Option<Address> {
-    let everywhere = ["0.0.0.0:", "[::]:"].iter().any(|any| address.listen.starts_with(any));
-    if address.advertise.is_none() && everywhere {
+/// Returns `None` for a disabled listener. A wildcard listener needs no `--advertise`, because clients are
+/// given the host that they connected to.
+fn if_enabled(mut address: ListenAddress) -> Option<ListenAddress> {
+    let is_wildcard = ["0.0.0.0:", "[::]:"].iter().any(|prefix| address.listen.starts_with(prefix));
+    if address.advertise.is_none() && is_wildcard {
         address.advertise = Some(format!("{}:0", volume::host_name()));
     }
-    (address.listen != NONE).then_some(address)
+    (address.listen != DISABLED).then_some(address)
 }

@@ -1,36 +1,74 @@
-//! The section `[s3]` under its flags, checked.
+//! The `[s3]` section: the S3 API of `cairn server` and `cairn gateway`.
 
-use super::{Span, base_url, either};
-use crate::{arguments::S3Settings, failure::usage};
+use super::{
+    TimeSpan, base_url,
+    section::{ArgExt, section},
+};
+use crate::failure::usage;
 use anyhow::Context;
-use gateway::{S3, Webhook};
+use gateway::{S3Config, WebhookConfig};
 use model::AccountName;
 use serde::Deserialize;
 use std::{fmt, path::PathBuf, time::Duration};
 
-/// With shorter days, gateways would do nothing but lifecycle passes.
-const SHORTEST_DAY: Duration = Duration::from_millis(100);
+/// The default S3 port.
+pub const DEFAULT_S3_PORT: u16 = 9000;
 
-/// `[s3]`
-#[derive(Debug, Default, PartialEq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct S3Section {
-    pub listen: Option<String>,
-    pub website_listen: Option<String>,
-    public_url: Option<String>,
-    region: Option<String>,
-    domains: Vec<String>,
-    website_domains: Vec<String>,
-    private_buckets: Option<bool>,
-    lifecycle_day: Option<Span>,
-    #[serde(rename = "webhook")]
-    webhooks: Vec<WebhookSection>,
+/// With a shorter day, gateways would do nothing but lifecycle passes.
+const MIN_LIFECYCLE_DAY: Duration = Duration::from_millis(100);
+
+section! {
+    /// `[s3]`. Webhooks have secrets, so they have no flags.
+    pub struct S3Section {
+        webhook: Vec<WebhookSection>,
+    }
+
+    /// The flags of `[s3]`.
+    #[command(next_help_heading = "S3")]
+    pub struct S3Flags {
+        /// Address of the S3 API; port 0 picks a free port, `none` disables it
+        #[arg(id = "s3_listen", long = "s3-listen", value_name = "HOST:PORT",
+              variable = "CAIRN_S3_LISTEN",
+              help_default = format!(
+                  "port {DEFAULT_S3_PORT} on the host of the Swift API, if that port is free"))]
+        listen: Option<String>,
+        /// Address for static website hosting [default: none]
+        #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_WEBSITE_LISTEN")]
+        website_listen: Option<String>,
+        /// Public URL of the S3 API behind a proxy; with https, requests are treated as secure
+        #[arg(id = "s3_url", long = "s3-url", value_name = "URL", variable = "CAIRN_S3_URL")]
+        public_url: Option<String>,
+        /// Region of all buckets. Signatures may use any region, but CreateBucket accepts only this
+        /// one
+        #[arg(id = "s3_region", long = "s3-region", value_name = "NAME",
+              variable = "CAIRN_S3_REGION",
+              help_default = S3Config::default().region + ", and CreateBucket accepts any region")]
+        region: Option<String>,
+        /// Domain for virtual-hosted-style requests, as in bucket.DOMAIN; may be repeated
+        #[arg(id = "s3_domains", long = "s3-domain", value_name = "DOMAIN",
+              variable = "CAIRN_S3_DOMAINS", list())]
+        domains: Vec<String>,
+        /// Domain for websites, as in bucket.DOMAIN; may be repeated. Any other host name is used
+        /// as the bucket name
+        #[arg(long = "website-domain", value_name = "DOMAIN", variable = "CAIRN_WEBSITE_DOMAINS",
+              list())]
+        website_domains: Vec<String>,
+        /// Create buckets with public access blocked and ACLs disabled, as AWS does
+        #[arg(long, value_name = "BOOL", variable = "CAIRN_PRIVATE_BUCKETS", num_args = 0..=1,
+              default_missing_value = "true", help_default = S3Config::default().private_buckets)]
+        private_buckets: Option<bool>,
+        /// Length of a day in lifecycle rules. For testing only: a shorter day deletes objects
+        /// early
+        #[arg(long, value_name = "TIME", variable = "CAIRN_LIFECYCLE_DAY",
+              help_default = TimeSpan(S3Config::default().lifecycle_day))]
+        lifecycle_day: Option<TimeSpan>,
+    }
 }
 
 /// `[[s3.webhook]]`
-#[derive(PartialEq, Deserialize)]
+#[derive(Clone, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct WebhookSection {
+pub struct WebhookSection {
     name: String,
     url: String,
     secret: Option<String>,
@@ -39,33 +77,34 @@ struct WebhookSection {
 }
 
 impl S3Section {
-    /// The settings: flags over this section over the gateway's defaults.
-    pub fn under(&self, flags: S3Settings) -> anyhow::Result<S3> {
-        let default = S3::default();
-        let region = flags.s3_region.or_else(|| self.region.clone()).unwrap_or(default.region);
+    /// The S3 configuration: the gateway's defaults, overridden by the operator's settings.
+    pub fn config(&self) -> anyhow::Result<S3Config> {
+        let default = S3Config::default();
+        let region = self.region.clone().unwrap_or(default.region);
         check_name("region", &region)?;
-        let day = flags.lifecycle_day.or(self.lifecycle_day);
-        let lifecycle_day = day.map_or(default.lifecycle_day, |span| span.0);
-        if !(SHORTEST_DAY..=default.lifecycle_day).contains(&lifecycle_day) {
-            return Err(usage!("a day of lifecycle rules lasts from 100ms to 1d"));
+        let lifecycle_day = self.lifecycle_day.map_or(default.lifecycle_day, |span| span.0);
+        if !(MIN_LIFECYCLE_DAY..=default.lifecycle_day).contains(&lifecycle_day) {
+            return Err(usage!("--lifecycle-day (lifecycle_day) must be from 100ms to 1d"));
         }
-        let url = flags.s3_url.or_else(|| self.public_url.clone());
-        let private = flags.private_buckets.or(self.private_buckets);
-        Ok(S3 {
-            public_url: url.as_deref().map(base_url).transpose()?,
+        let public_url = self.public_url.as_deref().map(base_url).transpose()?;
+        let mut domains = self.domains.clone();
+        domains.extend(public_url.as_deref().and_then(host_below_localhost));
+        Ok(S3Config {
+            public_url,
             region,
-            domains: domains(either(flags.s3_domains, self.domains.clone()))?,
-            website_domains: domains(either(flags.website_domains, self.website_domains.clone()))?,
-            private_buckets: private.unwrap_or(default.private_buckets),
+            enforces_region: self.region.is_some(),
+            domains: check_domains(domains)?,
+            website_domains: check_domains(self.website_domains.clone())?,
+            private_buckets: self.private_buckets.unwrap_or(default.private_buckets),
             webhooks: self.webhooks()?,
             lifecycle_day,
             ..default
         })
     }
 
-    fn webhooks(&self) -> anyhow::Result<Vec<Webhook>> {
-        let mut webhooks = Vec::<Webhook>::new();
-        for section in &self.webhooks {
+    fn webhooks(&self) -> anyhow::Result<Vec<WebhookConfig>> {
+        let mut webhooks = Vec::<WebhookConfig>::new();
+        for section in &self.webhook {
             let name = &section.name;
             check_name("webhook", name)?;
             if webhooks.iter().any(|webhook| webhook.name == *name) {
@@ -78,8 +117,8 @@ impl S3Section {
 }
 
 impl WebhookSection {
-    /// Errors do not quote the URL, which may hold a token.
-    fn webhook(&self) -> anyhow::Result<Webhook> {
+    /// Validates the webhook. Errors do not quote the URL, which may hold a token.
+    fn webhook(&self) -> anyhow::Result<WebhookConfig> {
         let url = self.url.parse::<http::Uri>().ok().filter(|url| {
             matches!(url.scheme_str(), Some("http" | "https"))
                 && url
@@ -90,15 +129,15 @@ impl WebhookSection {
         let secret = match (&self.secret, &self.secret_file) {
             (Some(secret), None) => secret.clone(),
             (None, Some(file)) => transport::read_private(file)?.trim_end().to_owned(),
-            _ => return Err(usage!("it needs either secret or secret_file")),
+            _ => return Err(usage!("set either `secret` or `secret_file`")),
         };
         if secret.is_empty() {
             return Err(usage!("its secret is empty"));
         }
         if self.accounts.is_empty() {
-            return Err(usage!("name the accounts whose buckets may use it"));
+            return Err(usage!("list the accounts whose buckets may use it in `accounts`"));
         }
-        Ok(Webhook { name: self.name.clone(), url, secret, accounts: self.accounts.clone() })
+        Ok(WebhookConfig { name: self.name.clone(), url, secret, accounts: self.accounts.clone() })
     }
 }
 
@@ -108,24 +147,33 @@ impl fmt::Debug for WebhookSection {
     }
 }
 
+/// The URL's host if it ends in `.localhost`. Unless it is listed as a domain, the gateway would mistake
+/// such a host for a virtual-hosted bucket.
+fn host_below_localhost(url: &str) -> Option<String> {
+    let host = url.parse::<http::Uri>().ok()?.host()?.to_ascii_lowercase();
+    host.ends_with(".localhost").then_some(host)
+}
+
 fn is_label(text: &str) -> bool {
-    let fits = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
-    (1..=63).contains(&text.len()) && text.bytes().all(fits)
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+    (1..=63).contains(&text.len()) && text.bytes().all(is_allowed)
 }
 
 fn check_name(kind: &str, name: &str) -> anyhow::Result<()> {
     match is_label(name) {
         true => Ok(()),
         false => {
-            Err(usage!("{name:?} is no name of a {kind}: use 1 to 63 letters, digits, - and _"))
+            Err(usage!("{name:?} is not a valid {kind} name: use 1 to 63 letters, digits, - and _"))
         }
     }
 }
 
-fn domains(named: Vec<String>) -> anyhow::Result<Vec<String>> {
-    let checked = |domain: String| match domain.split('.').all(is_label) {
+fn check_domains(domains: Vec<String>) -> anyhow::Result<Vec<String>> {
+    let check_domain = |domain: String| match domain.split('.').all(is_label) {
         true => Ok(domain.to_ascii_lowercase()),
-        false => Err(usage!("{domain:?} is no domain: write it as s3.example.net, without a port")),
+        false => {
+            Err(usage!("{domain:?} is not a domain: write it as s3.example.net, without a port"))
+        }
     };
-    named.into_iter().map(checked).collect()
+    domains.into_iter().map(check_domain).collect()
 }

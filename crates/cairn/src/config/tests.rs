@@ -5,39 +5,38 @@ use std::{path::Path, time::Duration};
 
 const EXAMPLE: &str = include_str!("../../../../deploy/cairn.toml");
 
-fn file(text: &str) -> anyhow::Result<File> {
-    File::parse(text, Path::new("cairn.toml"))
+fn file(text: &str) -> anyhow::Result<SettingsFile> {
+    SettingsFile::parse(text, Path::new("cairn.toml"))
 }
 
-fn server(line: &str, text: &str) -> anyhow::Result<Server> {
+fn server(line: &str, text: &str) -> anyhow::Result<ServerSettings> {
     let Command::Server(args) = Cli::parse_from(line.split_whitespace()).command else { panic!() };
-    Server::new(*args, file(text)?)
+    ServerSettings::new(*args, file(text)?)
 }
 
 #[test]
-fn flags_go_over_the_file_and_the_file_over_defaults() {
+fn flags_override_the_file_and_the_file_overrides_defaults() {
     let default = server("cairn server", "").unwrap();
-    assert_eq!((default.data.to_str(), default.volumes.len()), (Some("cairn-data"), 6));
+    assert_eq!((default.data.to_str(), default.chunk.volumes.len()), (Some("cairn-data"), 6));
     assert_eq!(default.address.listen, "127.0.0.1:7800");
 
     let text = "[server]\ndata = '/srv'\nlisten = '[::1]:1'\nvolumes = ['/v1', { path = '/v2' }]\n\
                 [metadata]\npartitions = 4\ndelete_grace = '1m'\nreserve = 1024";
     let from_file = server("cairn server", text).unwrap();
-    assert_eq!((from_file.data.to_str(), from_file.volumes.len()), (Some("/srv"), 2));
+    assert_eq!((from_file.data.to_str(), from_file.chunk.volumes.len()), (Some("/srv"), 2));
     assert_eq!(from_file.address.listen, "[::1]:1");
 
     let line = "cairn server --data /flag --volume /v3 --partitions 2";
     let flags = server(line, text).unwrap();
-    assert_eq!((flags.data.to_str(), flags.volumes.len()), (Some("/flag"), 1));
-    assert_eq!(flags.address.listen, "[::1]:1", "what no flag says, the file does");
+    assert_eq!((flags.data.to_str(), flags.chunk.volumes.len()), (Some("/flag"), 1));
+    assert_eq!(flags.address.listen, "[::1]:1", "without a flag, the file applies");
     let meta = flags.metadata.config("/m".into(), "a:1".into(), vec!["a:1".into()]);
     assert_eq!((meta.partitions, meta.reserve_bytes), (2, 1024));
     assert_eq!(meta.delete_grace, Duration::from_secs(60));
     assert_eq!(meta.volume_silence, Duration::from_secs(5));
 }
 
-/// The environment is `clap`'s, between flags and what it finds nowhere; that every setting has
-/// a variable is ours.
+/// `clap` gives flags precedence over variables, so only check that the variables exist.
 #[test]
 fn every_setting_of_a_daemon_has_a_variable() {
     use clap::CommandFactory;
@@ -52,7 +51,61 @@ fn every_setting_of_a_daemon_has_a_variable() {
 }
 
 #[test]
-fn unknown_keys_are_named() {
+fn the_send_timeout_follows_an_explicit_idle_timeout() {
+    let timeouts = |flags: &str, text| {
+        let gateway = server(&format!("cairn server {flags}"), text).unwrap().gateway;
+        (gateway.idle_timeout.as_secs(), gateway.send_timeout.as_secs())
+    };
+    assert_eq!(timeouts("", ""), (60, 900));
+    assert_eq!(timeouts("--idle-timeout 5s", ""), (5, 5));
+    assert_eq!(timeouts("", "[gateway]\nidle_timeout = 7"), (7, 7));
+    assert_eq!(timeouts("--idle-timeout 5s", "[gateway]\nsend_timeout = '1h'"), (5, 3600));
+}
+
+#[test]
+fn the_limits_of_the_process_are_settings() {
+    let text = "[limits]\ntransfer_memory = '1GiB'\nshutdown_timeout = '5m'";
+    let limits = |flags: &str| {
+        let server = server(&format!("cairn server {flags}"), text).ok()?;
+        Some((server.gateway.memory.capacity() >> 20, server.shutdown_timeout.as_secs()))
+    };
+    assert_eq!(limits(""), Some((1024, 300)));
+    assert_eq!(limits("--transfer-memory 16MiB --shutdown-timeout 0"), Some((16, 0)));
+    assert_eq!(limits("--transfer-memory 512"), None);
+}
+
+#[test]
+fn the_help_shows_the_defaults_of_the_crates() {
+    let flags: Vec<_> = SettingsFile::flags().into_iter().flat_map(|(_, flags)| flags).collect();
+    for (key, default) in [
+        ("delete_grace", "15m"),
+        ("upload_limit", "2d"),
+        ("cache", "32MiB"),
+        ("repairs_at_once", "8"),
+        ("shutdown_timeout", "10s"),
+    ] {
+        let (_, flag) = flags.iter().find(|(name, _)| *name == key).unwrap();
+        let help = flag.get_help().unwrap().to_string();
+        assert!(help.ends_with(&format!(" [default: {default}]")), "{help}");
+        assert!(!help.starts_with(' '), "{key} has lost its description");
+    }
+}
+
+#[test]
+fn a_daemon_rejects_the_flags_of_other_daemons() {
+    for line in [
+        "cairn meta --transfer-memory 1GiB",
+        "cairn server --admin-listen a:1",
+        "cairn server --secret file",
+        "cairn gateway --swift-listen a:1",
+        "cairn chunk --partitions 2",
+    ] {
+        assert!(Cli::try_parse_from(line.split(' ')).is_err(), "{line}");
+    }
+}
+
+#[test]
+fn errors_name_the_unknown_key() {
     for (text, key) in [
         ("[server]\nlisten = 'a:1'\nlistne = 'b:1'", "listne"),
         ("[sever]\n", "sever"),
@@ -66,7 +119,7 @@ fn unknown_keys_are_named() {
 }
 
 #[test]
-fn the_default_policy_fits_the_volumes_unless_the_operator_says() {
+fn the_default_policy_fits_the_volumes_unless_set() {
     for (line, policy) in [
         ("cairn server", "EC42"),
         ("cairn server --volume /a", "SINGLE"),
@@ -88,8 +141,8 @@ fn the_default_policy_fits_the_volumes_unless_the_operator_says() {
 }
 
 #[test]
-fn settings_of_small_contents_are_bounded() {
-    let settled = |flags: &str, text| {
+fn settings_of_small_objects_are_bounded() {
+    let effective_values = |flags: &str, text| {
         let metadata = server(&format!("cairn server {flags}"), text).ok()?.metadata;
         let node = metadata.config("/m".into(), "a:1".into(), Vec::new());
         Some((
@@ -99,30 +152,30 @@ fn settings_of_small_contents_are_bounded() {
         ))
     };
     let text = "[metadata]\nsmall_bytes = '128KiB'\npack_after = '5m'\npack_grace = 7";
-    assert_eq!(settled("", ""), Some((16_384, 60_000, 172_800)));
-    assert_eq!(settled("", text), Some((131_072, 300_000, 7)));
+    assert_eq!(effective_values("", ""), Some((16_384, 60_000, 172_800)));
+    assert_eq!(effective_values("", text), Some((131_072, 300_000, 7)));
     assert_eq!(
-        settled("--small-bytes 0 --pack-after 100ms --pack-grace 0", text),
+        effective_values("--small-bytes 0 --pack-after 100ms --pack-grace 0", text),
         Some((0, 100, 0))
     );
     for flags in
         ["--small-bytes 131073", "--pack-after 99ms", "--pack-after 301s", "--pack-grace 49h"]
     {
-        assert_eq!(settled(flags, ""), None, "{flags}");
+        assert_eq!(effective_values(flags, ""), None, "{flags}");
     }
 }
 
 #[test]
 fn policies_of_the_file_are_checked() {
-    let own = "[[policy]]\nname = 'WIDE'\nmethod = 'ec/algo=rs_vand,k=20,m=4'\n\
+    let custom_policy = "[[policy]]\nname = 'WIDE'\nmethod = 'ec/algo=rs_vand,k=20,m=4'\n\
                small = { bytes = '128KiB', policy = 'THREECOPIES' }\n";
-    let text = format!("{own}[metadata]\ndefault_policy = 'WIDE'");
+    let text = format!("{custom_policy}[metadata]\ndefault_policy = 'WIDE'");
     assert_eq!(server("cairn server", &text).unwrap().metadata.policies.len(), 1);
     for bad in [
-        format!("{own}{own}"),
-        own.replace("THREECOPIES", "FOURCOPIES"),
-        own.replace("k=20", "k=30"),
-        own.replace("small", "chunk_blocks = 5000\nsmall"),
+        format!("{custom_policy}{custom_policy}"),
+        custom_policy.replace("THREECOPIES", "FOURCOPIES"),
+        custom_policy.replace("k=20", "k=30"),
+        custom_policy.replace("small", "chunk_blocks = 5000\nsmall"),
     ] {
         assert!(server("cairn server", &bad).is_err(), "{bad}");
     }
@@ -131,56 +184,23 @@ fn policies_of_the_file_are_checked() {
 #[test]
 fn the_documented_example_is_a_configuration() {
     file(EXAMPLE).unwrap();
-    // With every remark that is a setting switched on, it still is one.
-    let all: String = EXAMPLE
+    // The example must also parse with every commented-out setting (`#: `) enabled.
+    let uncommented: String = EXAMPLE
         .lines()
         .map(|line| format!("{}\n", line.strip_prefix("#: ").unwrap_or(line)))
         .collect();
-    let all = file(&all).unwrap();
-    assert!(all.policies().is_ok());
-    let given = [
-        all.server.data.is_some(),
-        all.server.listen.is_some(),
-        all.server.advertise.is_some(),
-        !all.server.volumes.is_empty(),
-        all.meta.data.is_some(),
-        all.meta.listen.is_some(),
-        all.meta.advertise.is_some(),
-        !all.meta.peers.is_empty(),
-        all.meta.secret.is_some(),
-        all.chunk.data.is_some(),
-        all.chunk.listen.is_some(),
-        all.chunk.advertise.is_some(),
-        !all.chunk.meta.is_empty(),
-        all.chunk.secret.is_some(),
-        !all.chunk.volumes.is_empty(),
-        all.chunk.reserve.is_some(),
-        all.metadata.partitions.is_some(),
-        all.metadata.default_policy.is_some(),
-        all.metadata.delete_grace.is_some(),
-        all.metadata.volume_silence.is_some(),
-        all.metadata.volume_grace.is_some(),
-        all.metadata.repairs_at_once.is_some(),
-        all.metadata.small_bytes.is_some(),
-        all.metadata.pack_after.is_some(),
-        all.metadata.pack_grace.is_some(),
-        all.metadata.cache.is_some(),
-        all.metadata.snapshot_log.is_some(),
-        all.metadata.reserve.is_some(),
-        all.metadata.token_lifetime.is_some(),
-        all.metadata.capability_lifetime.is_some(),
-        all.s3.listen.is_some(),
-        all.s3.website_listen.is_some(),
-        all.log.filter.is_some(),
-        all.log.format.is_some(),
-        !all.policies.is_empty(),
-    ];
-    assert!(given.iter().all(|g| *g), "the example documents every setting: {given:?}");
+    assert!(!file(&uncommented).unwrap().policies().unwrap().is_empty());
+    let sections: toml::Table = uncommented.parse().unwrap();
+    for (section, flags) in SettingsFile::flags() {
+        for (key, _) in flags {
+            assert!(sections[section].get(key).is_some(), "the example lacks {section}.{key}");
+        }
+    }
 }
 
 #[test]
-fn settings_of_a_gateway_that_serve_nobody_are_refused() {
-    let refused = [
+fn invalid_gateway_settings_are_rejected() {
+    let invalid = [
         "--idle-timeout 0s",
         "--idle-timeout 999ms",
         "--swift-token-lifetime 0s",
@@ -191,35 +211,41 @@ fn settings_of_a_gateway_that_serve_nobody_are_refused() {
         "--public-url https://objects.example.com/#a",
         "--cdn-url objects.example.com",
     ];
-    for line in refused {
+    for line in invalid {
         let error = server(&format!("cairn server {line}"), "").unwrap_err().to_string();
-        let of_lifetimes = error.contains("a second or more");
-        assert!(of_lifetimes || error.contains("write https://HOST[:PORT]"), "{line}: {error}");
+        let is_duration_error = error.contains("a second or more");
+        assert!(
+            is_duration_error || error.contains("write https://HOST[:PORT]"),
+            "{line}: {error}"
+        );
     }
-    let told = server(
+    let configured = server(
         "cairn server --public-url https://objects.example.com:8443/a/ --idle-timeout 1s",
         "",
     );
-    let gateway = told.unwrap().gateway;
+    let gateway = configured.unwrap().gateway;
     assert_eq!(gateway.public_url.as_deref(), Some("https://objects.example.com:8443/a"));
 }
 
 #[test]
-fn public_containers_are_where_the_gateway_is() {
+fn the_cdn_address_follows_the_swift_address() {
     let cdn = |line: &str| server(line, "").unwrap().listeners.cdn;
-    let told = |listen: &str, advertise: Option<String>| {
-        Some(Address { listen: listen.to_owned(), advertise })
+    let configured = |listen: &str, advertise: Option<String>| {
+        Some(ListenAddress { listen: listen.to_owned(), advertise })
     };
-    assert_eq!(cdn("cairn server --swift-listen 127.0.0.2:80"), told("127.0.0.2:81", None));
-    let everywhere = Some(format!("{}:0", volume::host_name()));
-    assert_eq!(cdn("cairn server --swift-listen 0.0.0.0:80"), told("0.0.0.0:81", everywhere));
-    assert_eq!(cdn("cairn server --swift-listen 127.0.0.2:0"), told("127.0.0.2:0", None));
+    assert_eq!(cdn("cairn server --swift-listen 127.0.0.2:80"), configured("127.0.0.2:81", None));
+    let advertised_host = Some(format!("{}:0", volume::host_name()));
+    assert_eq!(
+        cdn("cairn server --swift-listen 0.0.0.0:80"),
+        configured("0.0.0.0:81", advertised_host)
+    );
+    assert_eq!(cdn("cairn server --swift-listen 127.0.0.2:0"), configured("127.0.0.2:0", None));
     assert_eq!(cdn("cairn server --cdn-listen none"), None);
 }
 
 #[test]
-fn s3_follows_swift_unless_it_is_named() {
-    for (flags, text, listen, named) in [
+fn the_s3_address_follows_the_swift_address_unless_set() {
+    for (flags, text, listen, is_explicit) in [
         ("", "", Some("127.0.0.1:9000"), false),
         ("--swift-listen 127.0.0.2:80", "", Some("127.0.0.2:9000"), false),
         ("--swift-listen [::]:80", "", Some("[::]:9000"), false),
@@ -227,9 +253,9 @@ fn s3_follows_swift_unless_it_is_named() {
         ("--swift-listen none", "s3.listen = '127.0.0.1:9000'", Some("127.0.0.1:9000"), true),
         ("--s3-listen none", "s3.listen = '127.0.0.1:9000'", None, true),
     ] {
-        let at = server(&format!("cairn server {flags}"), text).unwrap().listeners;
-        assert_eq!(at.s3.as_ref().map(|s3| s3.listen.as_str()), listen, "{flags}");
-        assert_eq!((at.s3_named, at.website), (named, None), "{flags}");
+        let listeners = server(&format!("cairn server {flags}"), text).unwrap().listeners;
+        assert_eq!(listeners.s3.as_ref().map(|s3| s3.listen.as_str()), listen, "{flags}");
+        assert_eq!((listeners.is_s3_explicit, listeners.website), (is_explicit, None), "{flags}");
     }
 }
 
@@ -241,6 +267,8 @@ fn settings_of_s3_are_checked() {
     let s3 = server("cairn server --s3-region b", &text).unwrap().gateway.s3;
     assert_eq!((s3.region.as_str(), s3.private_buckets, s3.webhooks.len()), ("b", true, 1));
     assert_eq!(s3.domains, ["s3.test"]);
+    let s3 = server("cairn server --s3-url http://store.localhost:81", "").unwrap().gateway.s3;
+    assert_eq!((s3.domains, s3.enforces_region), (vec!["store.localhost".to_owned()], false));
     for bad in [
         "s3.region = 'a/b'",
         "s3.domains = ['s3.test:9000']",
@@ -259,4 +287,24 @@ fn settings_of_s3_are_checked() {
         let error = server("cairn server", bad).unwrap_err();
         assert!(!format!("{error:#}").contains("t0ken"), "{error:#}");
     }
+}
+
+#[test]
+fn the_settings_of_release_0_2_are_still_understood() {
+    let released = file(include_str!("../../../../tests/released/ba7f173.toml")).unwrap();
+    released.policies().unwrap();
+}
+
+#[test]
+fn a_duration_without_a_unit_gets_a_warning() {
+    let text = "s3.region = '1'\n[metadata]\npartitions = 4\ncache = 30\npack_grace = 0\n\
+                pack_after = '1m'\ndelete_grace = 30\nupload_limit = '7'";
+    let warnings = super::file::bare_duration_warnings(text);
+    assert_eq!(warnings.len(), 2, "{warnings:?}");
+    assert!(warnings[0].starts_with("delete_grace = 30 in [metadata] counts as 30 seconds"));
+}
+
+#[test]
+fn a_list_of_addresses_may_end_with_a_comma() {
+    assert_eq!(server("cairn server --join a:1,b:1,", "").unwrap().metadata.join(), ["a:1", "b:1"]);
 }

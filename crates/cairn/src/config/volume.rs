@@ -1,4 +1,4 @@
-//! Volumes as operators name them: `PATH` or `PATH=LOCATION`.
+//! Volume settings: `PATH_ESCAPES` or `PATH=LOCATION`.
 
 use crate::failure::usage;
 use model::{Class, Location};
@@ -9,40 +9,43 @@ use std::{
     str::FromStr,
 };
 
-/// A directory to keep chunks in, and where it is.
+/// A configured volume: a directory for chunks, with its failure domains.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-#[serde(try_from = "Written")]
+#[serde(try_from = "VolumeSyntax")]
 pub struct VolumeSpec {
     /// The directory.
     pub path: PathBuf,
-    /// Where it is, if the operator says.
+    /// Its failure domains, if configured.
     pub location: Option<Location>,
     /// Its class.
     pub class: Option<Class>,
 }
 
-/// The two forms in a file.
+/// The two ways to write a volume in the settings file: a string or a table.
 #[derive(Deserialize)]
 #[serde(untagged)]
-enum Written {
+enum VolumeSyntax {
     Short(String),
-    Long(Long),
+    Long(VolumeTable),
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Long {
+struct VolumeTable {
     path: PathBuf,
     location: Option<Location>,
     class: Option<Class>,
 }
 
-impl TryFrom<Written> for VolumeSpec {
+impl TryFrom<VolumeSyntax> for VolumeSpec {
     type Error = anyhow::Error;
-    fn try_from(written: Written) -> anyhow::Result<Self> {
-        match written {
-            Written::Short(text) => text.parse(),
-            Written::Long(Long { path, location, class }) => Ok(Self { path, location, class }),
+    fn try_from(syntax: VolumeSyntax) -> anyhow::Result<Self> {
+        match syntax {
+            VolumeSyntax::Short(text) => text.parse(),
+            VolumeSyntax::Long(VolumeTable { path, location, class }) => {
+                super::check_tilde(&path)?;
+                Ok(Self { path, location, class })
+            }
         }
     }
 }
@@ -50,6 +53,8 @@ impl TryFrom<Written> for VolumeSpec {
 impl FromStr for VolumeSpec {
     type Err = anyhow::Error;
     fn from_str(text: &str) -> anyhow::Result<Self> {
+        // Otherwise the second path of "a, b" would be a new directory " b".
+        let text = text.trim_start();
         let (path, location) = match text.rsplit_once('=') {
             Some((path, location)) => (path, Some(location.parse::<Location>()?)),
             None => (text, None),
@@ -57,20 +62,21 @@ impl FromStr for VolumeSpec {
         if path.is_empty() {
             return Err(usage!("a volume needs a path, as in --volume /disks/a"));
         }
+        super::check_tilde(Path::new(path))?;
         Ok(Self { path: path.into(), location, class: None })
     }
 }
 
-/// A volume with its location settled.
+/// A volume with its location resolved.
 pub use chunk::VolumeConfig as Volume;
 
-/// Settles where volumes are, and refuses a directory named twice.
-pub fn settle(specs: &[VolumeSpec], host: &str) -> anyhow::Result<Vec<Volume>> {
+/// Resolves the volumes' locations, and rejects duplicate or nested directories.
+pub fn resolve(specs: &[VolumeSpec], host: &str) -> anyhow::Result<Vec<Volume>> {
     let mut seen: BTreeSet<PathBuf> = BTreeSet::new();
-    let mut names = BTreeSet::new();
+    let mut used_names = BTreeSet::new();
     let mut volumes = Vec::new();
     for spec in specs {
-        let path = resolved(&spec.path);
+        let path = canonical_path(&spec.path);
         let nested = |other: &&PathBuf| path.starts_with(other) || other.starts_with(&path);
         match seen.iter().find(nested) {
             Some(other) if *other == path => {
@@ -78,8 +84,7 @@ pub fn settle(specs: &[VolumeSpec], host: &str) -> anyhow::Result<Vec<Volume>> {
             }
             Some(other) => {
                 return Err(usage!(
-                    "the volumes {} and {} lie one in the other; give them directories side by \
-                     side",
+                    "the volumes {} and {} are nested; give each a separate directory",
                     path.display(),
                     other.display()
                 ));
@@ -88,21 +93,21 @@ pub fn settle(specs: &[VolumeSpec], host: &str) -> anyhow::Result<Vec<Volume>> {
         };
         let location = match &spec.location {
             Some(location) => location.clone(),
-            None => default_location(&spec.path, host, &mut names)?,
+            None => default_location(&spec.path, host, &mut used_names)?,
         };
         volumes.push(Volume {
             path: spec.path.clone(),
             location,
             class: spec.class.clone(),
-            bucket: None,
+            remote: None,
         });
     }
     Ok(volumes)
 }
 
-/// A path as far as it exists, so that two names of one directory are the same; what is missing
-/// will be made of plain directories.
-fn resolved(path: &Path) -> PathBuf {
+/// Canonicalizes the part of a path that exists, so that two names of one directory compare equal. The
+/// missing part will be created as plain directories.
+fn canonical_path(path: &Path) -> PathBuf {
     let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_path_buf());
     let mut real = PathBuf::new();
     for part in absolute.components() {
@@ -112,42 +117,43 @@ fn resolved(path: &Path) -> PathBuf {
             }
             part => real.push(part),
         }
-        if let Ok(found) = real.canonicalize() {
-            real = found;
+        if let Ok(resolved) = real.canonicalize() {
+            real = resolved;
         }
     }
     real
 }
 
-/// `<host>.<directory>`; where two directories have the same name, the second takes the names
-/// above it too.
+/// `<host>.<directory>`. If two directories have the same name, the second includes its parents' names.
 fn default_location(
     path: &Path,
     host: &str,
-    names: &mut BTreeSet<String>,
+    used_names: &mut BTreeSet<String>,
 ) -> anyhow::Result<Location> {
     let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_path_buf());
     let parts: Vec<_> = absolute
         .components()
         .filter_map(|part| match part {
-            std::path::Component::Normal(name) => Some(level(&name.to_string_lossy())),
+            std::path::Component::Normal(name) => Some(location_component(&name.to_string_lossy())),
             _ => None,
         })
         .collect();
-    let candidates = (1..=parts.len()).map(|n| level(&parts[parts.len() - n..].join("-")));
-    let mut last = "disk".to_owned();
+    let candidates =
+        (1..=parts.len()).map(|n| location_component(&parts[parts.len() - n..].join("-")));
+    let mut disk_name = "disk".to_owned();
     for candidate in candidates {
-        last = candidate;
-        if !names.contains(&last) {
+        disk_name = candidate;
+        if !used_names.contains(&disk_name) {
             break;
         }
     }
-    names.insert(last.clone());
-    Ok(format!("{}.{last}", level(host)).parse()?)
+    used_names.insert(disk_name.clone());
+    Ok(format!("{}.{disk_name}", location_component(host)).parse()?)
 }
 
-/// A name as a level of a location: other characters become '-', the end is what tells apart.
-fn level(name: &str) -> String {
+/// Converts a name to one component of a location. Invalid characters become '-', and a long name keeps its end, which
+/// is the distinguishing part.
+fn location_component(name: &str) -> String {
     const MAX: usize = 64;
     let allowed = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
     let clean: String = name.chars().map(|c| if allowed(c) { c } else { '-' }).collect();
@@ -175,10 +181,10 @@ mod tests {
     #[test]
     fn a_volume_is_a_path_and_perhaps_a_location() {
         assert_eq!(spec("/disks/a").location, None);
-        let with = spec("/disks/x=y/a=paris.r1.h2.a");
-        assert_eq!(with.path, PathBuf::from("/disks/x=y/a"));
-        assert_eq!(with.location.unwrap().as_str(), "paris.r1.h2.a");
-        for bad in ["", "=a", "/disks/a=", "/disks/a=a b"] {
+        let located = spec("/disks/x=y/a=paris.r1.h2.a");
+        assert_eq!(located.path, PathBuf::from("/disks/x=y/a"));
+        assert_eq!(located.location.unwrap().as_str(), "paris.r1.h2.a");
+        for bad in ["", "=a", "/disks/a=", "/disks/a=a b", "~/a"] {
             assert!(bad.parse::<VolumeSpec>().is_err(), "{bad}");
         }
     }
@@ -186,7 +192,7 @@ mod tests {
     #[test]
     fn locations_default_to_host_and_directory_and_differ() {
         let specs = [spec("/m/a/vol"), spec("/m/b/vol"), spec("/m/c d=x.y"), spec("/m/é")];
-        let volumes = settle(&specs, "node1.example").unwrap();
+        let volumes = resolve(&specs, "node1.example").unwrap();
         let locations: Vec<_> = volumes.iter().map(|v| v.location.as_str()).collect();
         assert_eq!(
             locations,
@@ -195,16 +201,16 @@ mod tests {
     }
 
     #[test]
-    fn one_directory_by_two_names_is_refused() {
+    fn duplicate_and_nested_directories_are_rejected() {
         let dir = tempfile::tempdir().unwrap();
         std::os::unix::fs::symlink(dir.path(), dir.path().join("link")).unwrap();
         let path = |p: &str| VolumeSpec { path: dir.path().join(p), location: None, class: None };
-        let error = settle(&[path("v"), path("link/v")], "h").unwrap_err();
+        let error = resolve(&[path("v"), path("link/v")], "h").unwrap_err();
         assert!(error.to_string().contains("twice"), "{error}");
         for nested in [["v", "v/w"], ["link/v/w", "v"], ["v", "v/../v/x/y"]] {
-            let error = settle(&nested.map(path), "h").unwrap_err();
-            assert!(error.to_string().contains("one in the other"), "{error}");
+            let error = resolve(&nested.map(path), "h").unwrap_err();
+            assert!(error.to_string().contains("are nested"), "{error}");
         }
-        assert!(settle(&[path("v"), path("vw"), path("w")], "h").is_ok());
+        assert!(resolve(&[path("v"), path("vw"), path("w")], "h").is_ok());
     }
 }

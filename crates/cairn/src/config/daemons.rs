@@ -1,0 +1,330 @@
+//! The sections `[server]`, `[meta]` and `[chunk]`, and the complete settings of each daemon.
+
+use super::{
+    ByteSize, ClusterTls, ListenAddress, ListenAddresses, SettingsFile, Volume, VolumeSpec,
+    gateway::{DEFAULT_ADMIN_LISTEN, DEFAULT_SWIFT_LISTEN},
+    metadata::{DEFAULT_POLICY, MetadataSettings},
+    policy::fitting_policy,
+    remote_volume::{self, RemoteVolumeSpec},
+    section::{ArgExt, section},
+    volume,
+};
+use crate::{
+    arguments::{ChunkArgs, GatewayArgs, MetaArgs, ServerArgs},
+    failure::usage,
+};
+use std::{path::PathBuf, time::Duration};
+
+/// The default data directory of `cairn server`.
+pub const DEFAULT_DATA: &str = client::Credentials::DATA;
+
+/// The default address of `cairn server` and `cairn meta`.
+const DEFAULT_LISTEN: &str = "127.0.0.1:7800";
+
+/// The default address of a chunk server.
+const DEFAULT_CHUNK_LISTEN: &str = "127.0.0.1:7810";
+
+/// The default number of volumes of `cairn server`: enough for EC42.
+const DEFAULT_VOLUMES: usize = 6;
+
+section! {
+    /// `[server]`
+    pub struct ServerSection {
+        buckets: Vec<RemoteVolumeSpec>,
+    }
+
+    /// The flags of `[server]`.
+    pub struct ServerFlags {
+        /// Address to listen on; port 0 picks a free port
+        #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_LISTEN",
+              help_default = DEFAULT_LISTEN)]
+        listen: Option<String>,
+        /// Address at which other machines reach this process; port 0 means the listening port
+        /// [default: the --listen address]
+        #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_ADVERTISE")]
+        advertise: Option<String>,
+        /// Data directory
+        #[arg(long, value_name = "DIR", variable = "CAIRN_DATA",
+              help_default = format!("./{DEFAULT_DATA}"))]
+        data: Option<PathBuf>,
+        /// Directory for chunks, ideally on its own disk; repeat for each volume. A known volume
+        /// that is omitted is marked down
+        #[arg(long = "volume", value_name = "PATH[=LOCATION]", variable = "CAIRN_VOLUMES",
+              value_delimiter = ',', help_default = format!("DATA/volumes/1 to {DEFAULT_VOLUMES}"))]
+        volumes: Vec<VolumeSpec>,
+        /// Address of the Swift API; port 0 picks a free port, `none` disables it
+        #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_SWIFT_LISTEN",
+              help_default = DEFAULT_SWIFT_LISTEN)]
+        swift_listen: Option<String>,
+        /// Metadata nodes of an existing cluster; a new node joins that cluster instead of creating
+        /// one
+        #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_JOIN", list())]
+        join: Vec<String>,
+    }
+}
+
+/// The settings of `cairn server`.
+#[derive(Debug, Clone)]
+pub struct ServerSettings {
+    pub tls: ClusterTls,
+    pub shutdown_timeout: Duration,
+    pub data: PathBuf,
+    pub address: ListenAddress,
+    pub chunk: chunk::Config,
+    pub metadata: MetadataSettings,
+    pub listeners: ListenAddresses,
+    pub gateway: gateway::Config,
+}
+
+impl ServerSettings {
+    /// Merges flags and file, and validates the result.
+    pub fn new(mut args: ServerArgs, file: SettingsFile) -> anyhow::Result<Self> {
+        let policies = file.policies();
+        drop_empty_addresses(&mut args.server.join);
+        let mut section = args.server.over(file.server);
+        let tls = args.common.cluster.over(file.cluster).tls.unwrap_or_default();
+        let limits = args.transfer.over(args.common.limits.over(file.limits));
+        let metadata = args.metadata.over(file.metadata);
+        let (gateway, s3) = (args.http.over(file.gateway), args.s3.over(file.s3));
+
+        let data = section.data.unwrap_or_else(|| DEFAULT_DATA.into());
+        if section.volumes.is_empty() {
+            let paths = (1..=DEFAULT_VOLUMES).map(|n| data.join(format!("volumes/{n}")));
+            section.volumes.extend(paths.map(|path| VolumeSpec {
+                path,
+                location: None,
+                class: None,
+            }));
+        }
+        let mut volumes = volume::resolve(&section.volumes, &volume::host_name())?;
+        remote_volume::add(&mut volumes, section.buckets, &data)?;
+        let policy = fitting_policy(volumes.iter().filter(|volume| volume.class.is_none()).count());
+        let swift = ListenAddress::new(section.swift_listen, None, DEFAULT_SWIFT_LISTEN);
+        Ok(Self {
+            tls,
+            shutdown_timeout: limits.shutdown_timeout(),
+            data,
+            address: ListenAddress::new(section.listen, section.advertise, DEFAULT_LISTEN),
+            chunk: chunk_config(volumes, metadata.reserve),
+            metadata: MetadataSettings::new(metadata, policies?, policy, section.join, tls)?,
+            listeners: ListenAddresses::new(swift, &gateway, &s3)?.with_console(),
+            gateway: gateway.config(&s3, &limits)?,
+        })
+    }
+}
+
+/// The settings of `cairn gateway`.
+#[derive(Debug, Clone)]
+pub struct GatewaySettings {
+    pub tls: ClusterTls,
+    pub shutdown_timeout: Duration,
+    pub listeners: ListenAddresses,
+    pub admin: ListenAddress,
+    pub meta: Vec<String>,
+    pub secret: PathBuf,
+    pub gateway: gateway::Config,
+}
+
+impl GatewaySettings {
+    /// Merges flags and file, and validates the result.
+    pub fn new(mut args: GatewayArgs, file: SettingsFile) -> anyhow::Result<Self> {
+        drop_empty_addresses(&mut args.gateway.meta);
+        let section = args.gateway.over(args.http.over(file.gateway));
+        let limits = args.transfer.over(args.common.limits.over(file.limits));
+        let s3 = args.s3.over(file.s3);
+        let swift = ListenAddress::new(
+            section.listen.clone(),
+            section.advertise.clone(),
+            DEFAULT_SWIFT_LISTEN,
+        );
+        Ok(Self {
+            tls: args.common.cluster.over(file.cluster).tls.unwrap_or_default(),
+            shutdown_timeout: limits.shutdown_timeout(),
+            gateway: section.config(&s3, &limits)?,
+            listeners: ListenAddresses::new(swift, &section, &s3)?,
+            admin: ListenAddress::new(section.admin_listen, None, DEFAULT_ADMIN_LISTEN),
+            meta: require_meta("a gateway", section.meta)?,
+            secret: section.secret.ok_or_else(missing_secret_error)?,
+        })
+    }
+}
+
+section! {
+    /// `[meta]`
+    pub struct MetaSection {}
+
+    /// The flags of `[meta]`.
+    pub struct MetaFlags {
+        /// Address to listen on; port 0 picks a free port
+        #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_LISTEN",
+              help_default = DEFAULT_LISTEN)]
+        listen: Option<String>,
+        /// Address at which other machines reach this process; port 0 means the listening port
+        /// [default: the --listen address]
+        #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_ADVERTISE")]
+        advertise: Option<String>,
+        /// Directory for the Raft log, the database and snapshots
+        #[arg(long, value_name = "DIR", variable = "CAIRN_DATA")]
+        data: Option<PathBuf>,
+        /// Addresses of all metadata nodes, including this one [default: only this node]
+        #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_PEERS", list())]
+        peers: Vec<String>,
+        /// Metadata nodes of an existing cluster; a new node joins that cluster instead of creating
+        /// one
+        #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_JOIN", list())]
+        join: Vec<String>,
+        /// File with the cluster secret
+        #[arg(long, value_name = "FILE", variable = "CAIRN_SECRET_FILE")]
+        secret: Option<PathBuf>,
+    }
+}
+
+/// The settings of `cairn meta`.
+#[derive(Debug, Clone)]
+pub struct MetaSettings {
+    pub tls: ClusterTls,
+    pub shutdown_timeout: Duration,
+    pub data: PathBuf,
+    pub address: ListenAddress,
+    /// Empty for a cluster of one node.
+    pub peers: Vec<String>,
+    pub secret: PathBuf,
+    pub metadata: MetadataSettings,
+}
+
+impl MetaSettings {
+    /// Merges flags and file, and validates the result.
+    pub fn new(mut args: MetaArgs, file: SettingsFile) -> anyhow::Result<Self> {
+        let policies = file.policies();
+        drop_empty_addresses(&mut args.meta.join);
+        drop_empty_addresses(&mut args.meta.peers);
+        let section = args.meta.over(file.meta);
+        let tls = args.common.cluster.over(file.cluster).tls.unwrap_or_default();
+        let metadata = args.metadata.over(file.metadata);
+        Ok(Self {
+            tls,
+            shutdown_timeout: args.common.limits.over(file.limits).shutdown_timeout(),
+            data: section.data.ok_or_else(|| usage!("a metadata node needs --data DIR"))?,
+            address: ListenAddress::new(section.listen, section.advertise, DEFAULT_LISTEN),
+            peers: section.peers,
+            secret: section.secret.ok_or_else(missing_secret_error)?,
+            metadata: MetadataSettings::new(
+                metadata,
+                policies?,
+                DEFAULT_POLICY,
+                section.join,
+                tls,
+            )?,
+        })
+    }
+}
+
+section! {
+    /// `[chunk]`
+    pub struct ChunkSection {
+        buckets: Vec<RemoteVolumeSpec>,
+    }
+
+    /// The flags of `[chunk]`.
+    pub struct ChunkFlags {
+        /// Address to listen on; port 0 picks a free port
+        #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_LISTEN",
+              help_default = DEFAULT_CHUNK_LISTEN)]
+        listen: Option<String>,
+        /// Address at which other machines reach this process; port 0 means the listening port
+        /// [default: the --listen address]
+        #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_ADVERTISE")]
+        advertise: Option<String>,
+        /// Directory for the server's list of volumes; no chunks are stored there
+        #[arg(long, value_name = "DIR", variable = "CAIRN_DATA")]
+        data: Option<PathBuf>,
+        /// Addresses of the metadata nodes
+        #[arg(long, value_name = "HOST:PORT", variable = "CAIRN_META", list())]
+        meta: Vec<String>,
+        /// File with the cluster secret
+        #[arg(long, value_name = "FILE", variable = "CAIRN_SECRET_FILE")]
+        secret: Option<PathBuf>,
+        /// Directory for chunks, ideally on its own disk; repeat for each volume. A known volume
+        /// that is omitted is marked down
+        #[arg(long = "volume", value_name = "PATH[=LOCATION]", variable = "CAIRN_VOLUMES",
+              value_delimiter = ',')]
+        volumes: Vec<VolumeSpec>,
+        /// Minimum free space on a volume's disk, below which only deletes are accepted [default:
+        /// 1% of the disk, 64MiB to 4GiB]
+        #[arg(long, value_name = "SIZE", variable = "CAIRN_RESERVE")]
+        reserve: Option<ByteSize>,
+    }
+}
+
+/// The settings of `cairn chunk`.
+#[derive(Debug, Clone)]
+pub struct ChunkSettings {
+    pub tls: ClusterTls,
+    pub shutdown_timeout: Duration,
+    pub memory: transport::Budget,
+    pub data: PathBuf,
+    pub address: ListenAddress,
+    pub meta: Vec<String>,
+    pub secret: PathBuf,
+    pub chunk: chunk::Config,
+}
+
+impl ChunkSettings {
+    /// Merges flags and file, and validates the result.
+    pub fn new(mut args: ChunkArgs, file: SettingsFile) -> anyhow::Result<Self> {
+        drop_empty_addresses(&mut args.chunk.meta);
+        let section = args.chunk.over(file.chunk);
+        let limits = args.transfer.over(args.common.limits.over(file.limits));
+        let memory = limits.transfer_memory()?;
+        let data = section.data.ok_or_else(|| usage!("a chunk server needs --data DIR"))?;
+        if section.volumes.is_empty() && section.buckets.is_empty() {
+            return Err(usage!("a chunk server needs at least one --volume PATH"));
+        }
+        let meta = require_meta("a chunk server", section.meta)?;
+        let secret = section.secret.ok_or_else(missing_secret_error)?;
+        let mut volumes = volume::resolve(&section.volumes, &volume::host_name())?;
+        remote_volume::add(&mut volumes, section.buckets, &data)?;
+        Ok(Self {
+            tls: args.common.cluster.over(file.cluster).tls.unwrap_or_default(),
+            shutdown_timeout: limits.shutdown_timeout(),
+            memory,
+            data,
+            address: ListenAddress::new(section.listen, section.advertise, DEFAULT_CHUNK_LISTEN),
+            meta,
+            secret,
+            chunk: chunk_config(volumes, section.reserve),
+        })
+    }
+}
+
+/// The chunk server's configuration. The daemon fills in the data directory and the address.
+fn chunk_config(volumes: Vec<Volume>, reserve: Option<ByteSize>) -> chunk::Config {
+    chunk::Config {
+        data_dir: PathBuf::new(),
+        address: String::new(),
+        volumes,
+        cluster: None,
+        reserve_bytes: reserve.map(|bytes| bytes.0),
+        format: true,
+        needs_volume: true,
+    }
+}
+
+fn require_meta(daemon: &str, addresses: Vec<String>) -> anyhow::Result<Vec<String>> {
+    if addresses.is_empty() {
+        return Err(usage!("{daemon} needs the metadata nodes' addresses: --meta HOST:PORT,..."));
+    }
+    Ok(addresses)
+}
+
+fn missing_secret_error() -> anyhow::Error {
+    usage!("the cluster's secret is missing: --secret FILE (`cairn secret new FILE` creates one)")
+}
+
+/// Removes the empty address that a trailing comma leaves in a flag. A list of only empty addresses is left unchanged,
+/// because `--join "$UNSET"` must fail and not bootstrap a new cluster.
+fn drop_empty_addresses(addresses: &mut Vec<String>) {
+    if addresses.iter().any(|address| !address.is_empty()) {
+        addresses.retain(|address| !address.is_empty());
+    }
+}
