@@ -1,5 +1,4 @@
-//! Stores that are raised to the feature level of this release without an operator: those of one
-//! process, and new ones.
+//! Automatic feature level upgrades, for single servers and new clusters.
 
 use anyhow::Context;
 use client::{Client, Error, Levels};
@@ -7,48 +6,55 @@ use meta::Config;
 use std::{path::Path, time::Duration};
 use tokio::time::Instant;
 
-/// How long a start waits for all metadata nodes and leaders to answer.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// How long startup waits for all metadata nodes and leaders to respond.
+pub const UPGRADE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long between two tries.
-const PAUSE: Duration = Duration::from_millis(200);
+/// The delay between attempts.
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Raises all partitions to the highest level that every metadata node knows.
-pub async fn raise(client: &Client) -> Result<(), Error> {
-    let end = Instant::now() + PATIENCE;
+/// Upgrades all partitions to the highest feature level that every metadata node supports.
+pub async fn upgrade(client: &Client) -> Result<(), Error> {
+    let deadline = Instant::now() + UPGRADE_TIMEOUT;
     loop {
         match client.cluster().levels(&[]).await {
-            Ok(Levels { current, known }) if current >= known => return Ok(()),
-            Ok(Levels { current, known }) => {
-                client.cluster().raise(known).await?;
-                tracing::info!(from = current, to = known, "the store was raised to a new level");
+            Ok(Levels { current, known: supported }) if current >= supported => return Ok(()),
+            Ok(Levels { current, known: supported }) => {
+                client.cluster().raise(supported).await?;
+                // The tests of earlier releases wait for this exact log message.
+                tracing::info!(
+                    from = current,
+                    to = supported,
+                    "the store was raised to a new level"
+                );
                 return Ok(());
             }
-            Err(Error::Unavailable(_)) if Instant::now() < end => tokio::time::sleep(PAUSE).await,
+            Err(Error::Unavailable(_)) if Instant::now() < deadline => {
+                tokio::time::sleep(RETRY_INTERVAL).await
+            }
             Err(error) => return Err(error),
         }
     }
 }
 
-/// Keeps a copy of a single server's metadata, if this release will raise them, and says how to go
-/// back to it.
-pub async fn keep_earlier(config: &Config) -> anyhow::Result<()> {
-    let (settings, meta) = (config.clone(), quoted(&config.data_dir));
-    let kept = tokio::task::spawn_blocking(move || meta::keep_earlier(&settings)).await;
-    if let Some(copy) = kept.context("the copy of the metadata was interrupted")?? {
-        let copy = quoted(&copy);
+/// Copies a single server's metadata if this release will upgrade its feature level, and logs how to roll back.
+pub async fn copy_before_upgrade(config: &Config) -> anyhow::Result<()> {
+    let (settings, meta) = (config.clone(), shell_quote(&config.data_dir));
+    let copied = tokio::task::spawn_blocking(move || meta::copy_before_upgrade(&settings)).await;
+    if let Some(copy) = copied.context("the copy of the metadata was interrupted")?? {
+        let copy = shell_quote(&copy);
         tracing::warn!(
-            "{copy} has the metadata from before the store's raise to the level of this release. To \
-             go back to the older release, stop the server and run \
-             `mv {meta} {meta}-newer && mv {copy} {meta}`. Everything written since is lost then, \
-             and objects deleted, replaced or moved since may be damaged. Otherwise remove the copy"
+            "{copy} has the metadata from before the upgrade to this release's feature \
+             level. To roll back to the older release, stop the server and run `mv {meta} \
+             {meta}-newer && mv {copy} {meta}`. A rollback loses everything written since the \
+             upgrade, and may damage objects that were deleted, replaced or moved since. If \
+             you will not roll back, delete the copy"
         );
     }
     Ok(())
 }
 
-/// A path as one word of a shell's command.
-pub fn quoted(path: &Path) -> String {
+/// Quotes a path for a shell.
+pub fn shell_quote(path: &Path) -> String {
     let path = path.display().to_string();
     match path.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c)) {
         true => path,

@@ -1,4 +1,4 @@
-//! The daily backup of the metadata, which the directory's leader stores in the cluster itself.
+//! The daily backup of the metadata, which the leader of the cluster partition stores in the cluster itself.
 
 use crate::output::time;
 use client::{Client, ObjectEntry, Source};
@@ -9,68 +9,89 @@ use model::{
 };
 use std::time::{Duration, UNIX_EPOCH};
 use tokio::time::Instant;
-use work::{Meter, Next, Work};
+use work::{BackgroundTask, NextStep, WorkMeter};
 
-/// Backups that stay.
-const KEPT: usize = 3;
+/// The number of backups to keep.
+const BACKUPS_TO_KEEP: usize = 3;
 
-/// A process that starts has other work first.
-const AFTER_START: Duration = Duration::from_secs(10 * 60);
+/// How long a due backup waits after startup, when the process has other work. The metadata records since when the
+/// backup is due, so restarts do not prolong the delay.
+const STARTUP_DELAY: Duration = Duration::from_secs(10 * 60);
 
-/// Backups take one part in so many of the time at most.
-const SHARE: u32 = 20;
+/// Backups run for at most 1/`DUTY_CYCLE_DIVISOR` of the time.
+const DUTY_CYCLE_DIVISOR: u32 = 20;
 
-const IDLE: Next = Next::Wait(Duration::from_secs(1));
+/// How long volumes may take to register after startup. Until then a failed backup is retried silently.
+const VOLUME_REGISTRATION_TIMEOUT: Duration = Duration::from_secs(30);
+
+const IDLE: NextStep = NextStep::Wait(Duration::from_secs(1));
 
 pub async fn run(node: Node, client: Client) {
     let started = Instant::now();
-    let new = || Backups {
+    let new_worker = || BackupWorker {
         node: node.clone(),
         client: client.clone(),
         started,
         newest: None,
-        rests_until: started,
+        idle_until: started,
     };
-    node.clone().employ(Worker::Backup, || node.makes_backups(), new).await;
+    node.clone().run_worker(Worker::Backup, || node.makes_backups(), new_worker).await;
 }
 
-struct Backups {
+struct BackupWorker {
     node: Node,
     client: Client,
     started: Instant,
     /// The time of the newest backup, once it was looked up; 0 if there is none.
     newest: Option<u64>,
-    rests_until: Instant,
+    /// No scheduled backup starts before this time; see `DUTY_CYCLE_DIVISOR`.
+    idle_until: Instant,
 }
 
-impl Work for Backups {
-    async fn step(&mut self, _: &Meter) -> Result<Next, Error> {
-        let (period, began) = (self.node.period(Worker::Backup), Instant::now());
+impl BackgroundTask for BackupWorker {
+    async fn step(&mut self, _: &WorkMeter) -> Result<NextStep, Error> {
+        let (period, step_started) = (self.node.worker_period(Worker::Backup), Instant::now());
         let now =
             self.client.cluster().time(UNIX_EPOCH.elapsed().unwrap_or_default().as_micros() as u64);
-        let is_fresh = |newest: u64| Duration::from_micros(now.saturating_sub(newest)) < period;
-        if self.started.elapsed() < period.min(AFTER_START)
-            || began < self.rests_until
-            || self.newest.is_some_and(is_fresh)
-        {
+        let age = |time: u64| Duration::from_micros(now.saturating_sub(time));
+        let (due, wait) = (self.node.backup_schedule()?, period.min(STARTUP_DELAY));
+        let is_fresh =
+            due.due_since().is_none() && self.newest.is_some_and(|time| age(time) < period);
+        if !due.is_requested() && (is_fresh || step_started < self.idle_until) {
             return Ok(IDLE);
         }
-        // Health names a worker only for a defect, and it must name a backup that fails for any reason.
-        let failed =
-            |error| Error::internal(format!("no backup of the metadata was stored: {error}"));
-        if self.newest.is_some() {
-            Box::pin(self.store(now)).await.map_err(failed)?;
-            self.rests_until = began + began.elapsed() * SHARE;
+        // Health checks report only a worker's internal errors, so a failed backup becomes one, except during startup.
+        let is_starting = self.started.elapsed() < VOLUME_REGISTRATION_TIMEOUT;
+        let to_worker_error = |error| {
+            let message = format!("cannot store a backup of the metadata: {error}");
+            if is_starting { Error::unavailable(message) } else { Error::internal(message) }
+        };
+        if self.newest.is_none() {
+            self.newest = Some(self.node.last_backup()?.unwrap_or(0));
+            return Ok(NextStep::Wait(Duration::ZERO));
         }
-        self.newest = Some(self.prune().await.map_err(failed)?);
+        if !due.is_requested() && self.started.elapsed() < wait {
+            match due.due_since() {
+                None => return self.node.set_backup_due(due, true).await.map(|()| IDLE),
+                Some(since) if age(since) < wait => return Ok(IDLE),
+                Some(_) => {}
+            }
+        }
+        Box::pin(self.store(now)).await.map_err(to_worker_error)?;
+        self.idle_until = step_started + step_started.elapsed() * DUTY_CYCLE_DIVISOR;
+        self.newest = Some(self.prune().await.map_err(to_worker_error)?);
+        if due.due_since().is_some() {
+            self.node.set_backup_due(due, false).await?;
+        }
         Ok(IDLE)
     }
 }
 
-impl Backups {
+impl BackupWorker {
     async fn store(&self, now: u64) -> Result<(), client::Error> {
-        let ((account, container), name) = (place()?, time::second(now / 1_000_000).parse()?);
-        let policy = safest(&*self.client.cluster().map().await?);
+        let ((account, container), name) =
+            (location()?, time::rfc3339_from_seconds(now / 1_000_000).parse()?);
+        let policy = safest_policy(&*self.client.cluster().map().await?);
         let put = self.client.put_object(
             &account,
             &container,
@@ -78,50 +99,61 @@ impl Backups {
             Source::stream(self.node.backup()?),
         );
         let stored = put.policy(policy).as_chunks().await?;
-        tracing::info!(%name, bytes = stored.size, "a backup of the metadata is stored");
+        tracing::info!(%name, bytes = stored.size, "stored a backup of the metadata");
         Ok(())
     }
 
-    /// Deletes the old backups, and answers the time of the newest. Those from before a restore may be gone from
-    /// the disks: they count for nothing, and go once there is a later one.
+    /// Deletes old backups and returns the time of the newest. Backups from before a restore may be missing from the
+    /// disks, so they do not count, and are deleted once a later backup exists.
     async fn prune(&self) -> Result<u64, client::Error> {
-        let ((account, container), restored) = (place()?, self.node.restored()?);
-        let mut all: Vec<ObjectEntry> = match self.client.list_objects(&account, &container).await {
-            Ok(page) => page.items.into_iter().filter_map(|it| it.entry()).collect(),
-            Err(client::Error::NoSuchContainer(_) | client::Error::NoSuchAccount(_)) => Vec::new(),
-            Err(error) => return Err(error),
-        };
-        all.sort_by_key(|it| std::cmp::Reverse(it.version));
-        let kept = all.iter().take(KEPT).take_while(|it| it.version.0 >= restored).count();
-        if kept == 0 {
+        let ((account, container), restored_at) = (location()?, self.node.restored_at()?);
+        let mut backups: Vec<ObjectEntry> =
+            match self.client.list_objects(&account, &container).await {
+                Ok(page) => page.items.into_iter().filter_map(|item| item.entry()).collect(),
+                Err(client::Error::NoSuchContainer(_) | client::Error::NoSuchAccount(_)) => {
+                    Vec::new()
+                }
+                Err(error) => return Err(error),
+            };
+        backups.sort_by_key(|backup| std::cmp::Reverse(backup.version));
+        let keep_count = backups
+            .iter()
+            .take(BACKUPS_TO_KEEP)
+            .take_while(|backup| backup.version.0 >= restored_at)
+            .count();
+        if keep_count == 0 {
             return Ok(0);
         }
-        for old in &all[kept..] {
+        for old in &backups[keep_count..] {
             self.client.delete_object(&account, &container, &old.name).await?;
         }
-        Ok(all[0].version.0)
+        Ok(backups[0].version.0)
     }
 }
 
 /// The account and the container of backups.
-pub fn place() -> Result<(AccountName, ContainerName), Error> {
+pub fn location() -> Result<(AccountName, ContainerName), Error> {
     Ok((SYSTEM_ACCOUNT.parse()?, BACKUPS_CONTAINER.parse()?))
 }
 
-/// The policy that survives most losses. It is no wider than the default, or than three of more volumes: it must
-/// not stand in the way of a drain or a repair.
-fn safest(map: &ClusterMap) -> PolicyName {
+/// The policy that survives the most losses, among those narrow enough that backups never block a drain or a repair.
+/// It may be as wide as the default policy. If that is narrower than 3, it may be up to 3 wide while one volume stays
+/// spare.
+fn safest_policy(map: &ClusterMap) -> PolicyName {
     let class = map.classes.get(&map.default_policy);
-    let volumes = map.pool(class).iter().filter(|it| it.takes_chunks()).count();
-    let default = map
+    let volumes = map.pool(class).iter().filter(|volume| volume.takes_chunks()).count();
+    let default_width = map
         .policies
         .iter()
-        .find(|it| it.name == map.default_policy)
-        .map_or(1, |it| it.method.width());
-    let width = default.min(volumes).max(volumes.saturating_sub(1).min(3));
-    let fitting = map.policies.iter().filter(|it| {
-        map.classes.get(&it.name) == class && it.small.is_none() && it.method.width() <= width
+        .find(|policy| policy.name == map.default_policy)
+        .map_or(1, |policy| policy.method.width());
+    let width = default_width.min(volumes).max(volumes.saturating_sub(1).min(3));
+    let fitting = map.policies.iter().filter(|policy| {
+        map.classes.get(&policy.name) == class
+            && policy.small.is_none()
+            && policy.method.width() <= width
     });
-    let safest = fitting.max_by_key(|it| (it.method.parity(), std::cmp::Reverse(it.method.data())));
-    safest.map_or(&map.default_policy, |it| &it.name).clone()
+    let safest = fitting
+        .max_by_key(|policy| (policy.method.parity(), std::cmp::Reverse(policy.method.data())));
+    safest.map_or(&map.default_policy, |policy| &policy.name).clone()
 }

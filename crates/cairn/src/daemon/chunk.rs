@@ -3,56 +3,64 @@
 use super::{
     data_dir::DataDir,
     listen,
-    process::{self, Process},
-    reload::Reload,
-    stop::Stop,
+    process::{self, DaemonProcess},
+    reload::VolumeReloader,
+    replacement,
+    stop::StopSignal,
     volumes,
-    welcome::Ready,
+    welcome::ReadyReport,
 };
-use crate::{config::Chunk, output::Output};
+use crate::{config::ChunkSettings, output::Output};
 use anyhow::Context;
-use chunk::{ChunkServer, Directory};
+use chunk::{ChunkServer, DirectoryConnection};
 use std::sync::Arc;
 use transport::{App, Health, HttpPool, Secret, Warnings};
 
-/// Builds the server, serves it until it is told to end, and ends it in order.
-pub async fn run(config: Chunk, reload: Reload, output: Output) -> anyhow::Result<()> {
+/// Runs the chunk server until it is stopped, then shuts it down gracefully.
+pub async fn run(
+    config: ChunkSettings,
+    reload: VolumeReloader,
+    output: Output,
+) -> anyhow::Result<()> {
     let data = DataDir::open(&config.data)?;
     let keys = Secret::read(&config.secret)?.keys();
     let (listener, address) = listen::bind(&config.address, "--listen").await?;
     let metrics = process::record_metrics()?;
+    process::watch_memory(config.memory.clone());
 
-    let server = volumes::open(data.path(), &address, &config.volumes, config.reserve).await?;
+    let server = volumes::open(data.path(), &address, &config.chunk, true).await?;
     let connector = config.tls.connector(&keys.secret);
-    let directory = Directory::new(connector.clone(), keys.daemon.clone(), config.meta);
-    let directory = Arc::new(directory.serving(server.volumes().clone()));
+    let directory = DirectoryConnection::new(connector.clone(), keys.daemon.clone(), config.meta);
+    let directory = Arc::new(directory.with_volumes(server.volumes().clone()));
 
     let pool = HttpPool::new(connector, &keys.daemon);
     let routes = tonic::service::Routes::new(server.grpc_service(pool));
-    let handler = Arc::new(server.http_handler(keys.capabilities));
+    let handler = Arc::new(server.http_handler(keys.capabilities).with_memory(config.memory));
     let app = App::new(keys.daemon, routes, Some(handler), health(&server), Some(metrics))
         .with_warnings(warnings(&server));
-    let app = process::secured(app, &keys.secret, config.tls)?;
-    let stop = Stop::new();
-    let mut process = Process::start(listener, app, stop.clone())?;
-    let mut heartbeats = volumes::keep_known(&server, &directory, std::future::ready(()), &stop);
+    let app = process::with_tls(app, &keys.secret, config.tls)?;
+    let stop = StopSignal::draining(config.shutdown_timeout);
+    let mut process = DaemonProcess::start(listener, app, stop.clone())?;
+    let mut heartbeats =
+        volumes::spawn_heartbeats(&server, &directory, std::future::ready(()), &stop);
 
-    let failed = async {
+    let failure = async {
         tokio::select! {
-            error = volumes::refused(&mut heartbeats) => error,
-            never = reload.serve(&server, &directory, &config.volumes) => never,
+            error = volumes::heartbeat_failure(&mut heartbeats) => error,
+            never = reload.serve(&server, &directory) => never,
+            never = replacement::run(&server, &directory) => never,
         }
     };
     let start = async {
-        volumes::wait_until_known(&server, &directory, &address).await;
-        let mut ready = Ready::new("chunk", address.clone(), data.path().to_path_buf());
+        volumes::wait_until_registered(&server, &directory, &address).await;
+        let mut ready = ReadyReport::new("chunk", address.clone(), data.path().to_path_buf());
         ready.volumes = server.volumes().all().iter().map(|v| v.path().to_path_buf()).collect();
-        ready.say(output).context("standard output is gone")
+        ready.print(output).context("cannot write to standard output")
     };
-    let outcome = process.run(start, failed).await;
+    let outcome = process.run(start, failure).await;
     process
-        .end(async {
-            volumes::forget(heartbeats).await;
+        .shutdown(async {
+            volumes::join_heartbeats(heartbeats).await;
             server.close().await;
         })
         .await;
@@ -64,7 +72,7 @@ fn health(server: &ChunkServer) -> Health {
     Arc::new(move || server.health())
 }
 
-/// Problems of some volumes while others work.
+/// Reports problems of single volumes, which do not affect the server's readiness.
 fn warnings(server: &ChunkServer) -> Warnings {
     let server = server.clone();
     Arc::new(move || server.warnings())

@@ -1,4 +1,4 @@
-//! A daemon's data directory, which is its alone.
+//! A daemon's exclusively locked data directory.
 
 use anyhow::Context;
 use disk::{Disk, OsDisk};
@@ -16,10 +16,11 @@ pub struct DataDir {
 }
 
 impl DataDir {
-    /// Creates the directory if it is missing, closed to others, and locks it.
+    /// Creates the directory with mode 0700 if it is missing, and locks it.
     pub fn open(path: &Path) -> anyhow::Result<Self> {
-        let shown = path.display();
-        // Parents come into being as usual; the directory itself is for its owner alone.
+        crate::config::check_tilde(path)?;
+        let name = path.display();
+        // Parents get the default mode; only the directory itself is private.
         if let Some(parent) = path.parent().filter(|p| !p.as_os_str().is_empty()) {
             OsDisk
                 .create_dir_all(parent)
@@ -27,29 +28,29 @@ impl DataDir {
         }
         match std::fs::DirBuilder::new().mode(0o700).create(path) {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists && path.is_dir() => {}
-            other => other.with_context(|| format!("cannot create the data directory {shown}"))?,
+            other => other.with_context(|| format!("cannot create the data directory {name}"))?,
         }
         let lock = OsDisk.lock(&path.join("lock")).map_err(|error| match error.kind() {
             io::ErrorKind::WouldBlock => anyhow::anyhow!(
-                "the data directory {shown} is in use by another process; stop it or give \
-                 another directory with --data"
+                "the data directory {name} is in use by another process; stop that process \
+                 or choose another directory with --data"
             ),
-            _ => anyhow::Error::new(error).context(format!("cannot lock {shown}")),
+            _ => anyhow::Error::new(error).context(format!("cannot lock {name}")),
         })?;
-        // Links and relative names end here: what is told to clients holds from anywhere.
-        let path = path.canonicalize().with_context(|| format!("cannot open {shown}"))?;
+        // Resolve symlinks and relative paths, so that printed paths work from any directory.
+        let path = path.canonicalize().with_context(|| format!("cannot open {name}"))?;
         Ok(Self { path, _lock: lock })
     }
 
-    /// The directory, absolute.
+    /// The absolute path.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// The secret in it; created if it is missing.
+    /// Reads the cluster secret in the directory, or creates it if it is missing.
     pub fn secret(&self) -> anyhow::Result<Secret> {
         let path = self.path.join("secret");
-        if path.try_exists().with_context(|| format!("cannot look for {}", path.display()))? {
+        if path.try_exists().with_context(|| format!("cannot access {}", path.display()))? {
             return Ok(Secret::read(&path)?);
         }
         let secret = Secret::new(rand::random());

@@ -1,39 +1,41 @@
 //! `cairn gateway`.
 
 use super::{
-    front::Front,
+    gateway_tasks::GatewayTasks,
     listen,
-    process::{self, Process},
-    stop::Stop,
-    welcome::Ready,
+    process::{self, DaemonProcess},
+    stop::StopSignal,
+    welcome::ReadyReport,
 };
-use crate::{config::Gateway, failure::usage, output::Output};
+use crate::{config::GatewaySettings, failure::usage, output::Output};
 use anyhow::Context;
 use client::Client;
-use gateway::Seams;
+use gateway::GatewayEnv;
 use model::ClusterMap;
 use parking_lot::Mutex;
 use std::{path::PathBuf, sync::Arc, time::Duration};
 use transport::{App, Health, Secret, Warnings};
 
-/// How long a gateway that serves waits for the metadata to answer, and until it asks again.
-const ASK_EVERY: Duration = Duration::from_secs(5);
+/// The timeout and the interval of the gateway's requests for the cluster map.
+const MAP_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
-/// How often it is looked whether the cluster answers by now.
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// The retry interval while waiting for the cluster at startup.
+const STARTUP_RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The cluster's map as the metadata nodes gave it when they were last asked, if they answered.
-type Seen = Mutex<Option<Arc<ClusterMap>>>;
+/// The cluster map from the last poll; `None` if the poll failed.
+type LatestMap = Mutex<Option<Arc<ClusterMap>>>;
 
-/// Serves a gateway until it is told to end.
-pub async fn run(config: Gateway, output: Output) -> anyhow::Result<()> {
+/// Runs a gateway until it is stopped.
+pub async fn run(config: GatewaySettings, output: Output) -> anyhow::Result<()> {
     let keys = Secret::read(&config.secret)?.keys();
     let (admin, admin_address) = listen::bind(&config.admin, "--admin-listen").await?;
-    let front = Front::bind(&config.listeners, "--listen", config.gateway).await?;
-    if front.is_off() {
-        return Err(usage!("the gateway would serve nothing: name --listen or --s3-listen"));
+    let memory = config.gateway.memory.clone();
+    let listeners = GatewayTasks::bind(&config.listeners, "--listen", config.gateway).await?;
+    if listeners.is_disabled() {
+        return Err(usage!("all APIs of the gateway are disabled: set --listen or --s3-listen"));
     }
     let metrics = process::record_metrics()?;
+    process::watch_memory(memory);
     let connector = config.tls.connector(&keys.secret);
     let meta = config.meta.join(",");
     let client = Client::builder()
@@ -42,20 +44,20 @@ pub async fn run(config: Gateway, output: Output) -> anyhow::Result<()> {
         .connector(connector)
         .build()?;
 
-    let seams = Seams::of_the_cluster(&client);
-    let gateway = front.gateway(client.clone(), &keys, seams);
-    let seen = Arc::new(Seen::default());
+    let seams = GatewayEnv::with_cluster_time(&client);
+    let gateway = listeners.gateway(client.clone(), &keys, seams);
+    let latest_map = Arc::new(LatestMap::default());
     let health: Health = {
-        let (seen, gateway) = (seen.clone(), gateway.clone());
-        Arc::new(move || match &*seen.lock() {
-            Some(_) => gateway.ready().map_err(|why| why.to_string()),
-            None => Err("the metadata nodes do not answer".to_owned()),
+        let (latest_map, gateway) = (latest_map.clone(), gateway.clone());
+        Arc::new(move || match &*latest_map.lock() {
+            Some(_) => gateway.ready().map_err(|reason| reason.to_string()),
+            None => Err("the metadata nodes are not responding".to_owned()),
         })
     };
     let warnings: Warnings = {
-        let seen = seen.clone();
+        let latest_map = latest_map.clone();
         Arc::new(move || {
-            let map = seen.lock().clone();
+            let map = latest_map.lock().clone();
             let problems = map.map(|map| diagnosis::write_problems(&map)).unwrap_or_default();
             problems.into_iter().map(|problem| problem.text).collect()
         })
@@ -63,42 +65,44 @@ pub async fn run(config: Gateway, output: Output) -> anyhow::Result<()> {
     let routes = tonic::service::Routes::default();
     let app =
         App::new(keys.daemon.clone(), routes, None, health, Some(metrics)).with_warnings(warnings);
-    let app = process::secured(app, &keys.secret, config.tls)?;
-    let stop = Stop::new();
-    let mut process = Process::start(admin, app, stop.clone())?;
-    let endpoints = front.endpoints.clone();
-    let serving = front.start(&gateway, &stop);
+    let app = process::with_tls(app, &keys.secret, config.tls)?;
+    let stop = StopSignal::draining(config.shutdown_timeout);
+    let mut process = DaemonProcess::start(admin, app, stop.clone())?;
+    let endpoints = listeners.endpoints.clone();
+    process.add_listeners(listeners.start(&gateway, &stop));
     let start = async {
         let map = loop {
-            match tokio::time::timeout(ASK_EVERY, client.cluster().map()).await {
+            match tokio::time::timeout(MAP_POLL_INTERVAL, client.cluster().map()).await {
                 Ok(Ok(map)) => break map,
                 Ok(Err(error @ client::Error::Denied(_))) => {
-                    return Err(anyhow::Error::new(error).context("the cluster has another secret"));
+                    return Err(anyhow::Error::new(error)
+                        .context("the cluster rejected this gateway's secret"));
                 }
-                Ok(Err(error)) => tracing::warn!(%error, "the cluster does not answer yet"),
+                Ok(Err(error)) => tracing::warn!(%error, "waiting for the cluster to respond"),
                 Err(_) => tracing::warn!(
                     meta,
-                    "no metadata node answers yet: do they run, and are these their addresses?"
+                    "no metadata node is responding yet: check that they are running at \
+                     these addresses"
                 ),
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(STARTUP_RETRY_INTERVAL).await;
         };
-        *seen.lock() = Some(map);
+        *latest_map.lock() = Some(map);
         gateway.wait_for_level().await;
-        let mut ready = Ready::new("gateway", admin_address, PathBuf::new());
+        let mut ready = ReadyReport::new("gateway", admin_address, PathBuf::new());
         ready.endpoints = endpoints;
-        ready.say(output).context("standard output is gone")
+        ready.print(output).context("cannot write to standard output")
     };
-    let outcome = process.run(start, watch(&client, &seen)).await;
-    process.end(async { drop(serving.await) }).await;
+    let outcome = process.run(start, poll_map(&client, &latest_map)).await;
+    process.shutdown(async {}).await;
     outcome
 }
 
-/// Asks again and again whether the metadata is there.
-async fn watch(client: &Client, seen: &Seen) -> anyhow::Error {
+/// Polls the metadata nodes for the cluster map; never returns.
+async fn poll_map(client: &Client, latest_map: &LatestMap) -> anyhow::Error {
     loop {
-        let asked = tokio::time::timeout(ASK_EVERY, client.cluster().map()).await;
-        *seen.lock() = asked.ok().and_then(Result::ok);
-        tokio::time::sleep(ASK_EVERY).await;
+        let response = tokio::time::timeout(MAP_POLL_INTERVAL, client.cluster().map()).await;
+        *latest_map.lock() = response.ok().and_then(Result::ok);
+        tokio::time::sleep(MAP_POLL_INTERVAL).await;
     }
 }

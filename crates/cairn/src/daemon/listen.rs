@@ -1,19 +1,19 @@
-//! Where a daemon listens, and what it tells others of that.
+//! A daemon's listening and advertised addresses.
 
-use crate::{config::Address, failure::usage};
+use crate::{config::ListenAddress, failure::usage};
 use anyhow::Context;
 use std::{io, net::SocketAddr};
 use tokio::net::TcpListener;
 
-/// A listener, and the address others reach it at. `flag` is what says where to listen.
-pub async fn bind(address: &Address, flag: &str) -> anyhow::Result<(TcpListener, String)> {
+/// Binds a listener and returns it with its advertised address. `flag` is the flag to mention in errors.
+pub async fn bind(address: &ListenAddress, flag: &str) -> anyhow::Result<(TcpListener, String)> {
     let listen = &address.listen;
-    let (_, port) = listen.rsplit_once(':').ok_or_else(|| bad(listen))?;
-    port.parse::<u16>().map_err(|_| bad(listen))?;
+    let (_, port) = listen.rsplit_once(':').ok_or_else(|| invalid_address(listen))?;
+    port.parse::<u16>().map_err(|_| invalid_address(listen))?;
     let listener = TcpListener::bind(listen).await.map_err(|error| match error.kind() {
         io::ErrorKind::AddrInUse => anyhow::anyhow!(
-            "cannot listen on {listen}: another process listens there; stop it or choose another \
-             port with {flag} (port 0 takes any)"
+            "cannot listen on {listen}: the address is in use; stop the other process or \
+             choose another port with {flag} (port 0 picks a free port)"
         ),
         _ => anyhow::Error::new(error).context(format!("cannot listen on {listen}")),
     })?;
@@ -22,31 +22,31 @@ pub async fn bind(address: &Address, flag: &str) -> anyhow::Result<(TcpListener,
     Ok((listener, advertised))
 }
 
-/// The address others are told.
-fn advertised(address: &Address, bound: SocketAddr) -> anyhow::Result<String> {
+/// The address to advertise.
+fn advertised(address: &ListenAddress, bound: SocketAddr) -> anyhow::Result<String> {
     let Some(advertise) = &address.advertise else {
         if bound.ip().is_unspecified() {
             return Err(usage!(
-                "{} is no address that others can reach; say which one is with --advertise \
+                "other machines cannot connect to the wildcard address {}: set --advertise \
                  HOST:PORT",
                 address.listen
             ));
         }
-        // A name stays a name: its address may change.
+        // Keep a host name unresolved: its IP address may change.
         let host = address.listen.rsplit_once(':').map_or("", |(host, _)| host);
         return Ok(format!("{host}:{}", bound.port()));
     };
-    let (host, port) = advertise.rsplit_once(':').ok_or_else(|| bad(advertise))?;
+    let (host, port) = advertise.rsplit_once(':').ok_or_else(|| invalid_address(advertise))?;
     if host.is_empty() {
-        return Err(bad(advertise));
+        return Err(invalid_address(advertise));
     }
-    match port.parse::<u16>().map_err(|_| bad(advertise))? {
+    match port.parse::<u16>().map_err(|_| invalid_address(advertise))? {
         0 => Ok(format!("{host}:{}", bound.port())),
         _ => Ok(advertise.clone()),
     }
 }
 
-fn bad(address: &str) -> anyhow::Error {
+fn invalid_address(address: &str) -> anyhow::Error {
     usage!("{address:?} is not an address: write HOST:PORT, as in 127.0.0.1:7800")
 }
 
@@ -54,30 +54,30 @@ fn bad(address: &str) -> anyhow::Error {
 mod tests {
     use super::*;
 
-    fn address(listen: &str, advertise: Option<&str>) -> Address {
-        Address { listen: listen.into(), advertise: advertise.map(Into::into) }
+    fn address(listen: &str, advertise: Option<&str>) -> ListenAddress {
+        ListenAddress { listen: listen.into(), advertise: advertise.map(Into::into) }
     }
 
     #[tokio::test]
-    async fn the_real_port_is_told() {
-        let (listener, told) = bind(&address("127.0.0.1:0", None), "--listen").await.unwrap();
-        assert_eq!(told, listener.local_addr().unwrap().to_string());
-        let error = bind(&address(&told, None), "--swift-listen").await.unwrap_err();
+    async fn port_zero_is_reported_as_the_bound_port() {
+        let (listener, reported) = bind(&address("127.0.0.1:0", None), "--listen").await.unwrap();
+        assert_eq!(reported, listener.local_addr().unwrap().to_string());
+        let error = bind(&address(&reported, None), "--swift-listen").await.unwrap_err();
         assert!(error.to_string().contains("another port with --swift-listen"), "{error}");
     }
 
     #[test]
-    fn what_others_are_told_can_be_reached() {
+    fn the_advertised_address_is_reachable() {
         let bound: SocketAddr = "0.0.0.0:7801".parse().unwrap();
-        let told = |listen, advertise| advertised(&address(listen, advertise), bound).ok();
-        assert_eq!(told("0.0.0.0:0", None), None);
-        assert_eq!(told("0.0.0.0:0", Some("host:0")).as_deref(), Some("host:7801"));
-        assert_eq!(told("0.0.0.0:0", Some("host:80")).as_deref(), Some("host:80"));
+        let reported = |listen, advertise| advertised(&address(listen, advertise), bound).ok();
+        assert_eq!(reported("0.0.0.0:0", None), None);
+        assert_eq!(reported("0.0.0.0:0", Some("host:0")).as_deref(), Some("host:7801"));
+        assert_eq!(reported("0.0.0.0:0", Some("host:80")).as_deref(), Some("host:80"));
         for bad in ["host", ":80", "host:x", "host:65536"] {
-            assert_eq!(told("0.0.0.0:0", Some(bad)), None, "{bad}");
+            assert_eq!(reported("0.0.0.0:0", Some(bad)), None, "{bad}");
         }
         let bound: SocketAddr = "127.0.0.1:7801".parse().unwrap();
-        let told = advertised(&address("localhost:0", None), bound).unwrap();
-        assert_eq!(told, "localhost:7801");
+        let reported = advertised(&address("localhost:0", None), bound).unwrap();
+        assert_eq!(reported, "localhost:7801");
     }
 }

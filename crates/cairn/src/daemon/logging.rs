@@ -3,37 +3,50 @@
 mod format;
 mod lines;
 
-pub use lines::Flush;
+pub use lines::FlushGuard;
 
 use crate::{
-    arguments::{Global, LogFormat},
-    config::File,
+    arguments::GlobalArgs,
+    config::{LogFormat, SettingsFile},
     failure::usage,
 };
-use lines::Lines;
-use std::io::IsTerminal;
+use lines::LogWriter;
 use tracing_subscriber::EnvFilter;
 
-/// The target of the lines of the access log.
-const ACCESS: &str = "access";
+/// The tracing target of the access log.
+const ACCESS_TARGET: &str = "access";
 
-/// Starts logging: flags and environment over the file over `default`. `RUST_LOG` is heard
-/// where none of these says anything. A daemon holds the result until it ends.
-pub fn start(global: &Global, file: &File, default: &str) -> anyhow::Result<Flush> {
-    let filter = global.log.clone().or_else(|| file.log.filter.clone());
-    let filter = filter.or_else(|| std::env::var("RUST_LOG").ok().filter(|f| !f.is_empty()));
+/// Added to filters that do not mention the Raft library, which logs every failed message as an error. The metadata
+/// node itself logs the cause of such failures once.
+const CONSENSUS_FILTER: &str =
+    "openraft=error,openraft::core::raft_core=off,openraft::replication=off";
+
+/// Starts logging. The filter comes from flags and environment, else the settings file, else `RUST_LOG`, else
+/// `default`. A daemon must hold the returned guard until it exits.
+pub fn start(
+    global: &GlobalArgs,
+    file: &SettingsFile,
+    default: &str,
+) -> anyhow::Result<FlushGuard> {
+    let section = global.log.clone().over(file.log.clone());
+    let filter =
+        section.filter.or_else(|| std::env::var("RUST_LOG").ok().filter(|f| !f.is_empty()));
     let filter = filter.unwrap_or_else(|| default.to_owned());
-    let filter = EnvFilter::try_new(&filter)
-        .map_err(|error| usage!("{filter:?} is not a log filter ({error}); write info or debug"))?;
-    let out = Lines::new(std::io::stderr());
-    let lines = tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_writer(out.clone())
-        .with_ansi(std::io::stderr().is_terminal());
-    let started = match global.log_format.or(file.log.format).unwrap_or(LogFormat::Text) {
-        LogFormat::Text => lines.event_format(format::Text::default()).try_init(),
-        LogFormat::Json => lines.json().try_init(),
+    let directives = match filter == "off" || filter.contains("openraft") {
+        true => filter.clone(),
+        false => format!("{CONSENSUS_FILTER},{filter}"),
     };
-    started.map_err(|error| anyhow::anyhow!("logging does not start: {error}"))?;
-    Ok(Flush(out))
+    let filter = EnvFilter::try_new(directives)
+        .map_err(|error| usage!("{filter:?} is not a log filter ({error}); write info or debug"))?;
+    let format = section.format.unwrap_or(LogFormat::Text);
+    let out = LogWriter::new(std::io::stderr(), format);
+    // Colour codes would be indistinguishable from escape sequences in logged object names.
+    let builder =
+        tracing_subscriber::fmt().with_env_filter(filter).with_writer(out.clone()).with_ansi(false);
+    let started = match format {
+        LogFormat::Text => builder.event_format(format::TextFormat::default()).try_init(),
+        LogFormat::Json => builder.json().try_init(),
+    };
+    started.map_err(|error| anyhow::anyhow!("cannot start logging: {error}"))?;
+    Ok(FlushGuard(out))
 }

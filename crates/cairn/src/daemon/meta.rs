@@ -1,16 +1,15 @@
 //! `cairn meta`: a metadata node.
 
 use super::{
-    backups,
+    auto_upgrade, backups,
     data_dir::DataDir,
     listen,
-    packing::Packing,
-    process::{self, Process},
-    raise,
-    stop::Stop,
-    welcome::Ready,
+    packing::PackerTask,
+    process::{self, DaemonProcess},
+    stop::StopSignal,
+    welcome::ReadyReport,
 };
-use crate::{config::Meta, failure::usage, output::Output};
+use crate::{config::MetaSettings, failure::usage, output::Output};
 use anyhow::Context;
 use client::Client;
 use disk::OsDisk;
@@ -22,15 +21,19 @@ use std::{
 use tokio::{sync::mpsc::UnboundedReceiver, task::JoinHandle};
 use transport::{App, Connect, Health, Secret, Warnings};
 
-/// How often it is looked whether a daemon can serve by now.
-pub const LOOK_EVERY: Duration = Duration::from_millis(20);
+/// The interval of readiness checks at startup.
+pub const READY_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Builds the node, serves it until it is told to end, and ends it in order.
-pub async fn run(config: Meta, output: Output) -> anyhow::Result<()> {
+/// How long uploads to a new cluster wait for volumes to register. A command's default timeout is longer, so the user
+/// still gets the error that a policy needs more volumes.
+const FIRST_VOLUMES_TIMEOUT: Duration = Duration::from_secs(7);
+
+/// Runs the node until it is stopped, then shuts it down gracefully.
+pub async fn run(config: MetaSettings, output: Output) -> anyhow::Result<()> {
     let data = DataDir::open(&config.data)?;
     let keys = Secret::read(&config.secret)?.keys();
     let (listener, address) = listen::bind(&config.address, "--listen").await?;
-    let peers = peers(config.peers, &address)?;
+    let peers = validate_peers(config.peers, &address)?;
     let connector = config.tls.connector(&keys.secret);
     let client = Client::builder()
         .seeds(peers.clone())
@@ -42,42 +45,55 @@ pub async fn run(config: Meta, output: Output) -> anyhow::Result<()> {
     let settings = config.metadata.config(data.path().to_path_buf(), address.clone(), peers);
     let seams = seams(connector, settings.cache_bytes);
     let (node, failures) = Node::open(settings, seams, keys.clone()).await?;
-    let packing = Packing::start(&node, client.clone(), config.metadata.packer());
+    node.set_awaits_upgrade(node.is_bootstrapping());
+    node.set_awaits_volumes(node.is_bootstrapping());
+    let packing = PackerTask::start(&node, client.clone(), config.metadata.packer());
 
     let routes = Services::routes(node.clone());
     let app = App::new(node.gate(), routes, None, health(&node), Some(metrics))
         .with_warnings(warnings(&node));
-    let app = process::secured(app, &keys.secret, config.tls)?;
-    let stop = Stop::new();
-    let mut process = Process::start(listener, app, stop.clone())?;
-    let work = work(&node, client.clone(), &stop);
+    let app = process::with_tls(app, &keys.secret, config.tls)?;
+    let stop = StopSignal::draining(config.shutdown_timeout);
+    let mut process = DaemonProcess::start(listener, app, stop.clone())?;
+    let workers = spawn_workers(&node, client.clone(), &stop);
 
     let start = async {
-        let created = node.found().await?;
+        let created = node.bootstrap().await?;
         wait_until_ready(node.clone()).await;
-        if created && let Err(error) = raise::raise(&client).await {
+        if created && let Err(error) = auto_upgrade::upgrade(&client).await {
             let error = format!("{error:#}");
-            tracing::warn!(error, "the new cluster is at a low level: run `cairn cluster upgrade`");
+            tracing::warn!(
+                error,
+                "cannot upgrade the new cluster's feature level: run `cairn cluster upgrade`"
+            );
         }
-        let ready = Ready::new("meta", address, data.path().to_path_buf());
-        ready.say(output).context("standard output is gone")
+        let ready = ReadyReport::new("meta", address, data.path().to_path_buf());
+        ready.print(output).context("cannot write to standard output")?;
+        tokio::time::sleep(FIRST_VOLUMES_TIMEOUT).await;
+        node.set_awaits_volumes(false);
+        if !created {
+            // The node that bootstrapped the cluster upgrades its feature level; give that node time.
+            tokio::time::sleep(auto_upgrade::UPGRADE_TIMEOUT).await;
+        }
+        node.set_awaits_upgrade(false);
+        Ok(())
     };
     let outcome = tokio::select! {
         outcome = process.run(start, std::future::pending()) => outcome,
-        error = fatal(failures) => return Err(error),
+        error = wait_for_fatal_error(failures) => return Err(error),
     };
     process
-        .end(async {
-            packing.end().await;
-            let _ = work.await;
+        .shutdown(async {
+            packing.shutdown().await;
+            let _ = workers.await;
             node.close().await;
         })
         .await;
     outcome
 }
 
-/// Runs the node's workers and the backups until told to stop.
-pub fn work(node: &Node, client: Client, stop: &Stop) -> JoinHandle<()> {
+/// Runs the node's workers and the backups until stopped.
+pub fn spawn_workers(node: &Node, client: Client, stop: &StopSignal) -> JoinHandle<()> {
     let (node, stopped) = (node.clone(), stop.wait());
     tokio::spawn(async move {
         tokio::select! {
@@ -87,25 +103,25 @@ pub fn work(node: &Node, client: Client, stop: &Stop) -> JoinHandle<()> {
     })
 }
 
-/// The peers, this node among them.
-fn peers(peers: Vec<String>, address: &str) -> anyhow::Result<Vec<String>> {
+/// Validates the peers, which must include this node.
+fn validate_peers(peers: Vec<String>, address: &str) -> anyhow::Result<Vec<String>> {
     if peers.is_empty() {
         return Ok(vec![address.to_owned()]);
     }
-    if let Some(twice) = (1..peers.len()).find(|n| peers[..*n].contains(&peers[*n])) {
-        return Err(usage!("the peer {} is given twice", peers[twice]));
+    if let Some(duplicate) = (1..peers.len()).find(|n| peers[..*n].contains(&peers[*n])) {
+        return Err(usage!("the peer {} is given twice", peers[duplicate]));
     }
     if !peers.iter().any(|peer| peer == address) {
         return Err(usage!(
-            "this node is reached at {address}, which is not among its peers {}; say its address \
-             as the peers know it with --advertise",
+            "this node's address {address} is not among its peers {}; set --advertise to the \
+             address that the peers use for it",
             peers.join(",")
         ));
     }
     Ok(peers)
 }
 
-/// The world as a metadata node of this machine sees it.
+/// A metadata node's real dependencies: disk, network, clock, randomness and key-value stores.
 pub fn seams(connector: Arc<dyn Connect>, cache_bytes: u64) -> Seams {
     let micros =
         || SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |d| d.as_micros() as u64);
@@ -118,28 +134,28 @@ pub fn seams(connector: Arc<dyn Connect>, cache_bytes: u64) -> Seams {
     }
 }
 
-/// Whether the node can do its work.
+/// The node's readiness check.
 pub fn health(node: &Node) -> Health {
     let node = node.clone();
     Arc::new(move || node.ready())
 }
 
-/// The problems of the cluster, which are no reason to send nothing to this node.
+/// Cluster-wide problems, which do not affect this node's readiness.
 pub fn warnings(node: &Node) -> Warnings {
     let node = node.clone();
     Arc::new(move || node.problems())
 }
 
-/// Returns once the node can do its work.
+/// Waits until the node is ready.
 pub async fn wait_until_ready(node: Node) {
     while node.ready().is_err() {
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(READY_POLL_INTERVAL).await;
     }
 }
 
-/// The error that ended the node; waits until there is one. Then the process must end at once and
-/// not in order, because nothing that it still says or writes can be trusted.
-pub async fn fatal(mut failures: UnboundedReceiver<meta::Error>) -> anyhow::Error {
+/// Waits for a fatal error of the node. The process must then exit immediately, without a graceful shutdown,
+/// because its responses and writes can no longer be trusted.
+pub async fn wait_for_fatal_error(mut failures: UnboundedReceiver<meta::Error>) -> anyhow::Error {
     let Some(error) = failures.recv().await else { return std::future::pending().await };
     let error = anyhow::Error::new(error);
     tracing::error!(error = format!("{error:#}"), "the metadata node has failed");
@@ -153,10 +169,12 @@ mod tests {
     #[test]
     fn a_node_is_one_of_its_peers() {
         let given = vec!["a:1".to_owned(), "b:1".to_owned()];
-        assert_eq!(peers(given.clone(), "b:1").unwrap(), given);
-        assert_eq!(peers(Vec::new(), "b:1").unwrap(), ["b:1"]);
-        let twice = vec!["a:1".to_owned(), "a:1".to_owned()];
-        assert!(peers(twice, "a:1").unwrap_err().to_string().contains("twice"));
-        assert!(peers(given, "127.0.0.1:1").unwrap_err().to_string().contains("--advertise"));
+        assert_eq!(validate_peers(given.clone(), "b:1").unwrap(), given);
+        assert_eq!(validate_peers(Vec::new(), "b:1").unwrap(), ["b:1"]);
+        let duplicate = vec!["a:1".to_owned(), "a:1".to_owned()];
+        assert!(validate_peers(duplicate, "a:1").unwrap_err().to_string().contains("twice"));
+        assert!(
+            validate_peers(given, "127.0.0.1:1").unwrap_err().to_string().contains("--advertise")
+        );
     }
 }

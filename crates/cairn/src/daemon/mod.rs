@@ -1,81 +1,105 @@
-//! Daemons: each file builds one role out of the other crates, serves it, and ends it in order.
+//! The daemons: each role is assembled from the other crates, served, and shut down gracefully.
 
+mod auto_upgrade;
 mod backups;
+mod certificate;
 mod chunk;
 mod data_dir;
-mod front;
 mod gateway;
+mod gateway_tasks;
 mod listen;
 mod logging;
+mod lost_metadata;
 mod meta;
 mod operator;
 mod packing;
 mod process;
-mod raise;
 mod reload;
+mod replacement;
 mod server;
 mod stop;
 mod volumes;
 mod welcome;
 
-pub use backups::place as backups_place;
+pub use auto_upgrade::shell_quote;
+pub use backups::location as backups_place;
 pub use data_dir::DataDir;
 pub use logging::start as start_logging;
 pub use meta::seams;
 pub use process::SECRET_GAUGE;
-pub use raise::quoted;
 pub use stop::unless_interrupted;
 
 use crate::{
-    arguments::{ChunkArgs, Common, GatewayArgs, Global, MetaArgs, ServerArgs},
-    config::{self, File},
+    arguments::{ChunkArgs, CommonArgs, GatewayArgs, GlobalArgs, MetaArgs, ServerArgs},
+    config::{self, SettingsFile},
     output::Output,
 };
-use reload::Reload;
+use anyhow::Context;
+use reload::VolumeReloader;
+use tokio::signal::unix::{SignalKind, signal};
 
-/// The log filter of daemons unless they are told another. Without it libraries log too much: an
-/// index that is rebuilt reports every step.
-const LOG: &str = "info,openraft=error,openraft::core::raft_core=off,fjall=warn,lsm_tree=warn,sled=warn,chunk::files::inventory=warn";
+/// The daemons' default log filter. Without it libraries log too much: an index rebuild reports every step.
+const DEFAULT_LOG_FILTER: &str =
+    "info,fjall=warn,lsm_tree=warn,sled=warn,chunk::engine::files::inventory=warn";
 
-/// The log filter of a server that somebody tries in a terminal. The welcome tells the rest.
-const QUIET_LOG: &str =
-    "warn,openraft=error,openraft::core::raft_core=off,chunk::files::inventory=error";
+/// The default log filter of `cairn server` in a terminal, where the startup banner replaces the info messages.
+const QUIET_LOG_FILTER: &str = "warn,chunk::engine::files::inventory=error";
 
-fn settings(global: &Global, common: &Common, log: &str) -> anyhow::Result<(File, logging::Flush)> {
-    let file = File::load(common)?;
+fn load_settings(
+    global: &GlobalArgs,
+    common: &CommonArgs,
+    log: &str,
+) -> anyhow::Result<(SettingsFile, logging::FlushGuard)> {
+    // Install a handler in every daemon, so that SIGUSR1 (reload) does not kill one that has nothing to reload.
+    drop(signal(SignalKind::user_defined1()).context("cannot install a signal handler")?);
+    let file = SettingsFile::load(common.config.as_deref())?;
     let log = logging::start(global, &file, log)?;
+    for warning in &file.warnings {
+        tracing::warn!("{warning}");
+    }
     Ok((file, log))
 }
 
 /// `cairn server`.
-pub async fn server(global: &Global, args: ServerArgs, output: Output) -> anyhow::Result<()> {
-    let log = if crate::output::stderr_is_terminal() { QUIET_LOG } else { LOG };
-    let (file, _log) = settings(global, &args.common, log)?;
-    let config = config::Server::new(args.clone(), file)?;
-    let reload = Reload::new(move || {
-        Ok(config::Server::new(args.clone(), File::load(&args.common)?)?.volumes)
+pub async fn server(global: &GlobalArgs, args: ServerArgs, output: Output) -> anyhow::Result<()> {
+    let log =
+        if crate::output::stderr_is_terminal() { QUIET_LOG_FILTER } else { DEFAULT_LOG_FILTER };
+    let (file, _log) = load_settings(global, &args.common, log)?;
+    let config = config::ServerSettings::new(args.clone(), file)?;
+    let reload = VolumeReloader::new(move || {
+        Ok(config::ServerSettings::new(
+            args.clone(),
+            SettingsFile::load(args.common.config.as_deref())?,
+        )?
+        .chunk
+        .volumes)
     })?;
     Box::pin(server::run(config, reload, output)).await
 }
 
 /// `cairn meta`.
-pub async fn meta(global: &Global, args: MetaArgs, output: Output) -> anyhow::Result<()> {
-    let (file, _log) = settings(global, &args.common, LOG)?;
-    meta::run(config::Meta::new(args, file)?, output).await
+pub async fn meta(global: &GlobalArgs, args: MetaArgs, output: Output) -> anyhow::Result<()> {
+    let (file, _log) = load_settings(global, &args.common, DEFAULT_LOG_FILTER)?;
+    meta::run(config::MetaSettings::new(args, file)?, output).await
 }
 
 /// `cairn chunk`.
-pub async fn chunk(global: &Global, args: ChunkArgs, output: Output) -> anyhow::Result<()> {
-    let (file, _log) = settings(global, &args.common, LOG)?;
-    let config = config::Chunk::new(args.clone(), file)?;
-    let reload = Reload::new(move || {
-        Ok(config::Chunk::new(args.clone(), File::load(&args.common)?)?.volumes)
+pub async fn chunk(global: &GlobalArgs, args: ChunkArgs, output: Output) -> anyhow::Result<()> {
+    let (file, _log) = load_settings(global, &args.common, DEFAULT_LOG_FILTER)?;
+    let config = config::ChunkSettings::new(args.clone(), file)?;
+    let reload = VolumeReloader::new(move || {
+        Ok(config::ChunkSettings::new(
+            args.clone(),
+            SettingsFile::load(args.common.config.as_deref())?,
+        )?
+        .chunk
+        .volumes)
     })?;
     Box::pin(chunk::run(config, reload, output)).await
 }
 
 /// `cairn gateway`.
-pub async fn gateway(global: &Global, args: GatewayArgs, output: Output) -> anyhow::Result<()> {
-    let (file, _log) = settings(global, &args.common, LOG)?;
-    Box::pin(gateway::run(config::Gateway::new(args, file)?, output)).await
+pub async fn gateway(global: &GlobalArgs, args: GatewayArgs, output: Output) -> anyhow::Result<()> {
+    let (file, _log) = load_settings(global, &args.common, DEFAULT_LOG_FILTER)?;
+    Box::pin(gateway::run(config::GatewaySettings::new(args, file)?, output)).await
 }

@@ -1,19 +1,24 @@
-//! The first operator of a store in one process, and the file with its credentials.
+//! The initial operator of `cairn server`, and its credentials file.
 
 use crate::{credentials, failure::chain};
+use anyhow::Context;
 use client::{Client, Credentials, Error, PublicKey, Role, UserKey, UserName};
-use std::path::Path;
+use meta::Node;
+use std::{collections::BTreeSet, path::Path, time::Duration};
 
 /// The name of the first operator.
 const NAME: &str = "operator";
 
-/// Sees to it that there is an operator, and that the file tells where the store is now. Whether
-/// the file is there.
+/// How often the addresses in the credentials file are compared with those of the metadata nodes.
+const MEMBER_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Ensures that an operator exists and that the credentials file has the current addresses. Returns whether the file
+/// exists.
 ///
-/// The file is written before the user is: after a crash in between, the next start makes the
-/// user with the key in the file. A file that was moved away is not made again while there is an
-/// operator, because its key would have to change.
-pub async fn settle(
+/// The key is written before the user is created, so that a crash in between loses nothing. The file gets its final
+/// name only afterwards, because scripts wait for it and log in immediately. A file that was moved away is not
+/// recreated while an operator exists, because the key would have to change.
+pub async fn ensure_exists(
     client: &Client,
     address: &str,
     public_key: Option<PublicKey>,
@@ -24,54 +29,89 @@ pub async fn settle(
         map.nodes.iter().map(|node| node.address.as_str()).filter(|other| *other != address);
     let addresses: &Vec<_> = &[address].into_iter().chain(others).map(str::to_owned).collect();
     if !file.try_exists()? {
-        if has_operator(client).await? {
+        let pending = file.with_extension("toml.pending");
+        if !has_operator(client).await? {
+            let (name, key): (UserName, _) = (NAME.parse()?, UserKey::generate(rand::random()));
+            if !pending.try_exists()? {
+                let new_credentials =
+                    Credentials::new(addresses, &name, &key).with_public_key(public_key);
+                credentials::write(&new_credentials, &pending)?;
+            }
+            let written = Credentials::read(&pending)?;
+            client.users().create(written.user(), Role::Operator, written.key()).await?;
+        } else if !pending.try_exists()? {
             return Ok(false);
         }
-        let (name, key): (UserName, _) = (NAME.parse()?, UserKey::generate(rand::random()));
-        credentials::write(
-            &Credentials::new(addresses, &name, &key).with_public_key(public_key),
-            file,
-        )?;
-        client.users().create(&name, Role::Operator, &key).await?;
-        return Ok(true);
+        std::fs::rename(&pending, file)
+            .with_context(|| format!("cannot write {}", file.display()))?;
     }
-    let there = match Credentials::read(file) {
-        Ok(there) => there,
+    let existing = match Credentials::read(file) {
+        Ok(existing) => existing,
         Err(error) => {
-            // The store does not need it.
-            tracing::warn!(error = chain(&error.into()), "the credentials are left as they are");
+            // The server can run without the file.
+            tracing::warn!(
+                error = chain(&error.into()),
+                "cannot read the credentials file, so it is not updated"
+            );
             return Ok(true);
         }
     };
     credentials::update(
-        &there.at(addresses).with_public_key(public_key.or(there.public_key())),
+        &existing.at(addresses).with_public_key(public_key.or(existing.public_key())),
         file,
     )?;
-    let missing = matches!(client.users().show(there.user()).await, Err(Error::NotFound(_)));
-    if missing && !has_operator(client).await? {
-        client.users().create(there.user(), Role::Operator, there.key()).await?;
+    let is_user_missing =
+        matches!(client.users().show(existing.user()).await, Err(Error::NotFound(_)));
+    if is_user_missing && !has_operator(client).await? {
+        client.users().create(existing.user(), Role::Operator, existing.key()).await?;
     }
     Ok(true)
 }
 
-/// Gives the file an access key for S3 if it has none. Whether its key works.
+/// Writes the metadata nodes' addresses into the credentials file whenever they change, so that commands work while
+/// this server is down. Never returns.
+pub async fn track_members<T>(node: &Node, address: &str, file: &Path) -> T {
+    let mut written = BTreeSet::new();
+    loop {
+        tokio::time::sleep(MEMBER_POLL_INTERVAL).await;
+        let members = node.member_addresses();
+        if members == written {
+            continue;
+        }
+        // Do not recreate a file that was moved away.
+        if let Ok(existing) = Credentials::read(file) {
+            let others = members.iter().filter(|other| *other != address).cloned();
+            let addresses: Vec<_> = [address.to_owned()].into_iter().chain(others).collect();
+            if let Err(error) = credentials::update(&existing.at(&addresses), file) {
+                tracing::warn!(
+                    error = chain(&error),
+                    "cannot add the new members to the credentials file"
+                );
+            }
+        }
+        written = members;
+    }
+}
+
+/// Adds an S3 access key to the credentials file if it has none. Returns whether the file's access key is usable.
 ///
-/// A key that was deleted or disabled stays so. The store serves without one.
-pub async fn settle_s3_key(client: &Client, file: &Path) -> bool {
-    let Ok(there) = Credentials::read(file) else { return false };
-    if let Some((id, _)) = there.s3_key() {
-        let keys = client.access_keys().list(Some(there.user())).await;
+/// A deleted or disabled access key is not replaced; the server runs without one.
+pub async fn ensure_s3_key(client: &Client, file: &Path) -> bool {
+    let Ok(existing) = Credentials::read(file) else { return false };
+    if let Some((id, _)) = existing.s3_key() {
+        let keys = client.access_keys().list(Some(existing.user())).await;
         return keys.is_ok_and(|keys| keys.iter().any(|key| key.id == *id && key.enabled));
     }
-    let added = credentials::add_s3_key(client, there.user(), file).await;
+    let added = credentials::add_s3_key(client, existing.user(), file).await;
     added.inspect_err(|error| tracing::warn!("{}", chain(error))).is_ok()
 }
 
-/// A link into the console for the user of the file. The store serves without one.
-pub async fn link(client: &Client, url: &str, file: &Path) -> Option<String> {
+/// Creates a console login URL for the file's user. A failure is only logged.
+pub async fn login_url(client: &Client, url: &str, file: &Path) -> Option<String> {
     let user = Credentials::read(file).ok()?.user().clone();
-    let link = credentials::console_link(client, url, &user, credentials::LINK_LIFE).await;
-    link.inspect_err(|error| tracing::warn!(%error, "no link into the console was made")).ok()
+    let link =
+        credentials::console_login_url(client, url, &user, credentials::LOGIN_URL_LIFETIME).await;
+    link.inspect_err(|error| tracing::warn!(%error, "cannot create a console login URL")).ok()
 }
 
 async fn has_operator(client: &Client) -> Result<bool, Error> {

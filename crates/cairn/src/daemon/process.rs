@@ -1,87 +1,110 @@
-//! What every daemon's process has: metrics, a listener that is served, and an orderly end.
+//! What all daemons share: metrics, listeners and graceful shutdown.
 
-use super::stop::{CLOSE, DRAIN, Signals, Stop};
+use super::stop::{CLOSE_TIMEOUT, ShutdownSignals, StopSignal};
 use crate::config::ClusterTls;
 use anyhow::Context;
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::{future::Future, time::Duration};
 use tokio::{net::TcpListener, task::JoinHandle};
-use transport::{App, Secret};
+use transport::{App, BUFFERS, Budget, Secret};
 
-/// How often the recorder sorts samples into its histograms; unsorted ones take memory.
-const UPKEEP: Duration = Duration::from_secs(5);
+/// How often the recorder moves samples into its histograms; pending samples use memory.
+const METRICS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The most listeners of a daemon: for daemons, for Swift, and for public containers.
-const LISTENERS: u64 = 3;
+/// The maximum number of listeners of a daemon: cluster traffic, S3, Swift, public containers and the console.
+const MAX_LISTENERS: u64 = 5;
 
-/// Descriptors that a daemon asks for: those of its connections, and of its files.
-const DESCRIPTORS: u64 = LISTENERS * transport::MAX_CONNECTIONS as u64 + 8192;
+/// The file descriptors that a daemon needs for its connections and its files.
+const NEEDED_DESCRIPTORS: u64 = MAX_LISTENERS * transport::MAX_CONNECTIONS as u64 + 16_384;
 
-/// Has this process get the descriptors it may need. Shells give few, and a log that cannot open
-/// its next file for the connections there are ends the process.
-fn ask_for_descriptors() {
+/// Raises the limit of open files. Shells set a low limit, and the process exits if its connections leave no descriptor
+/// for the next file of the Raft log.
+fn raise_descriptor_limit() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    if current.is_none_or(|current| current >= DESCRIPTORS) {
+    if current.is_none_or(|current| current >= NEEDED_DESCRIPTORS) {
         return;
     }
-    let most = maximum.map_or(DESCRIPTORS, |maximum| maximum.min(DESCRIPTORS));
-    let asked = setrlimit(Resource::Nofile, Rlimit { current: Some(most), maximum });
-    if most < DESCRIPTORS || asked.is_err() {
+    let limit = maximum.map_or(NEEDED_DESCRIPTORS, |maximum| maximum.min(NEEDED_DESCRIPTORS));
+    let raised = setrlimit(Resource::Nofile, Rlimit { current: Some(limit), maximum });
+    if limit < NEEDED_DESCRIPTORS || raised.is_err() {
         tracing::warn!(
-            most,
-            wanted = DESCRIPTORS,
-            "this process may open few files: raise the hard limit (ulimit -Hn, LimitNOFILE)"
+            limit,
+            needed = NEEDED_DESCRIPTORS,
+            "the limit of open files is low: raise the hard limit (ulimit -Hn, LimitNOFILE)"
         );
     }
 }
 
 /// Starts to record metrics; the handle renders them.
 pub fn record_metrics() -> anyhow::Result<PrometheusHandle> {
-    let handle =
-        PrometheusBuilder::new().install_recorder().context("metrics cannot be recorded")?;
-    let upkeep = handle.clone();
+    let handle = PrometheusBuilder::new()
+        .install_recorder()
+        .context("cannot install the metrics recorder")?;
+    let recorder = handle.clone();
     tokio::spawn(async move {
         loop {
-            tokio::time::sleep(UPKEEP).await;
-            upkeep.run_upkeep();
+            tokio::time::sleep(METRICS_INTERVAL).await;
+            recorder.run_upkeep();
         }
     });
     Ok(handle)
 }
 
+/// Exports the use of the memory for transfers, and returns idle buffers to the system.
+pub fn watch_memory(memory: Budget) {
+    BUFFERS.set_limit(usize::try_from(memory.capacity() / 8).unwrap_or(usize::MAX));
+    tokio::spawn(async move {
+        loop {
+            metrics::gauge!("cairn_transfer_memory_limit_bytes").set(memory.capacity() as f64);
+            metrics::gauge!("cairn_transfer_memory_bytes").set(memory.used() as f64);
+            tokio::time::sleep(METRICS_INTERVAL).await;
+            let _ = tokio::task::spawn_blocking(|| BUFFERS.release_idle()).await;
+        }
+    });
+}
+
 /// The gauge whose label has the fingerprints of the secrets that a daemon runs with.
 pub const SECRET_GAUGE: &str = "cairn_secret_info";
 
-/// Has an app take TLS, and its metrics show the daemon's secrets.
-pub fn secured(app: App, secret: &Secret, tls: ClusterTls) -> anyhow::Result<App> {
+/// Enables TLS for an app, and exports the fingerprints of the daemon's secrets as a metric.
+pub fn with_tls(app: App, secret: &Secret, tls: ClusterTls) -> anyhow::Result<App> {
     metrics::gauge!(SECRET_GAUGE, "fingerprints" => secret.fingerprints().join(" ")).set(1.0);
     Ok(app.with_tls(secret, tls == ClusterTls::Required)?)
 }
 
-/// A daemon at work.
-pub struct Process {
-    signals: Signals,
-    stop: Stop,
-    serving: JoinHandle<()>,
+/// A running daemon.
+pub struct DaemonProcess {
+    signals: ShutdownSignals,
+    stop: StopSignal,
+    serving: Vec<JoinHandle<()>>,
 }
 
-impl Process {
-    /// Serves `app` from now on.
-    pub fn start(listener: TcpListener, app: App, stop: Stop) -> anyhow::Result<Self> {
-        ask_for_descriptors();
-        let signals = Signals::new()?;
+impl DaemonProcess {
+    /// Starts serving `app`.
+    pub fn start(listener: TcpListener, app: App, stop: StopSignal) -> anyhow::Result<Self> {
+        raise_descriptor_limit();
+        // Connections may use three quarters of the descriptors. The rest is for files, and for connections to other
+        // daemons.
+        let descriptors = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+        transport::limit_connections(descriptors / 4 * 3);
+        let signals = ShutdownSignals::new()?;
         let stopped = Box::pin(stop.wait());
-        let serving = tokio::spawn(transport::serve_tcp(listener, app, stopped, DRAIN));
-        Ok(Self { signals, stop, serving })
+        let serving = tokio::spawn(transport::serve_tcp(listener, app, stopped, stop.drain));
+        Ok(Self { signals, stop, serving: vec![serving] })
     }
 
-    /// Runs `start` and then for good, until a signal comes, or until `start` or `failed` yield
-    /// why the daemon cannot go on. Either way it is to be ended in order.
+    /// Adds listeners to wait for during shutdown.
+    pub fn add_listeners(&mut self, serving: JoinHandle<()>) {
+        self.serving.push(serving);
+    }
+
+    /// Runs `start`, then waits until a signal arrives or until `start` or `failure` yields an error. In either case
+    /// the caller must then shut down gracefully.
     pub async fn run(
         &mut self,
         start: impl Future<Output = anyhow::Result<()>>,
-        failed: impl Future<Output = anyhow::Error>,
+        failure: impl Future<Output = anyhow::Error>,
     ) -> anyhow::Result<()> {
         let work = async {
             match start.await {
@@ -91,31 +114,32 @@ impl Process {
         };
         let error = tokio::select! {
             signal = self.signals.next() => {
-                tracing::info!(signal, "ending: requests under way may finish");
+                tracing::info!(signal, "shutting down: waiting for in-flight requests");
                 return Ok(());
             }
             error = work => error,
-            error = failed => error,
+            error = failure => error,
         };
-        tracing::error!(error = format!("{error:#}"), "ending");
+        tracing::error!(error = format!("{error:#}"), "shutting down after an error");
         Err(error)
     }
 
-    /// Drains the listener, then has `close` end the rest, all in bounded time. A second signal
-    /// ends it at once.
-    pub async fn end(mut self, close: impl Future<Output = ()>) {
-        self.stop.now();
-        let orderly = async {
-            if let Err(error) = self.serving.await {
-                tracing::error!(%error, "the listener did not end well");
+    /// Drains the listeners, then runs `close`, each with a timeout. A second signal aborts the shutdown.
+    pub async fn shutdown(mut self, close: impl Future<Output = ()>) {
+        self.stop.trigger();
+        let graceful_shutdown = async {
+            for serving in self.serving {
+                if let Err(error) = serving.await {
+                    tracing::error!(%error, "a listener task failed");
+                }
             }
-            if tokio::time::timeout(CLOSE, close).await.is_err() {
-                tracing::warn!("not all was closed in time: the next start recovers it");
+            if tokio::time::timeout(CLOSE_TIMEOUT, close).await.is_err() {
+                tracing::warn!("shutdown timed out: the next start will run crash recovery");
             }
         };
         tokio::select! {
-            () = orderly => tracing::info!("ended"),
-            signal = self.signals.next() => tracing::warn!(signal, "ending at once"),
+            () = graceful_shutdown => tracing::info!("shutdown complete"),
+            signal = self.signals.next() => tracing::warn!(signal, "second signal: exiting immediately"),
         }
     }
 }

@@ -1,6 +1,6 @@
-//! When a process ends.
+//! Signals and shutdown.
 
-use crate::failure::{Exit, Interrupted};
+use crate::failure::{Exit, InterruptedError};
 use anyhow::Context;
 use std::{future::Future, time::Duration};
 use tokio::{
@@ -8,80 +8,85 @@ use tokio::{
     sync::watch,
 };
 
-/// How long requests under way may go on once the process is told to end.
-pub const DRAIN: Duration = Duration::from_secs(10);
+/// The timeout for shutdown after the listeners have drained. The process then exits, and the next start
+/// recovers as after a crash.
+pub const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long the rest of the ending may take: then the process goes, and the next start
-/// recovers, as after a crash.
-pub const CLOSE: Duration = Duration::from_secs(10);
-
-/// Tells every part of the process to end. Cheap to clone.
+/// A shutdown signal for every part of the process. Cheap to clone.
 #[derive(Clone)]
-pub struct Stop(watch::Sender<bool>);
+pub struct StopSignal {
+    triggered: watch::Sender<bool>,
+    /// How long requests in flight may continue after the signal.
+    pub drain: Duration,
+}
 
-impl Stop {
-    /// Nobody has said so yet.
+impl StopSignal {
+    /// A signal without a drain period.
     pub fn new() -> Self {
-        Self(watch::Sender::new(false))
+        Self::draining(Duration::ZERO)
     }
 
-    /// Says so.
-    pub fn now(&self) {
-        self.0.send_replace(true);
+    /// A signal for listeners, whose requests may continue for `drain`.
+    pub fn draining(drain: Duration) -> Self {
+        Self { triggered: watch::Sender::new(false), drain }
     }
 
-    /// Ready once somebody has said so.
+    /// Triggers the shutdown.
+    pub fn trigger(&self) {
+        self.triggered.send_replace(true);
+    }
+
+    /// Resolves once the shutdown is triggered.
     pub fn wait(&self) -> impl Future<Output = ()> + Send + 'static {
-        let mut receiver = self.0.subscribe();
+        let mut receiver = self.triggered.subscribe();
         async move {
-            // The sender lives as long as a part that waits; if it went, that is the end too.
+            // A dropped sender also means shutdown.
             let _ = receiver.wait_for(|stop| *stop).await;
         }
     }
 }
 
-/// How long uploads that were given up have to delete their chunks. What they do not get to is
-/// garbage, which the cluster finds.
-const GIVE_UP: Duration = Duration::from_millis(300);
+/// How long cancelled uploads have to delete their chunks. Garbage collection finds the rest.
+const CLEANUP_DELAY: Duration = Duration::from_millis(300);
 
-/// Runs a command until it is done or a signal comes; then it is dropped, which removes what it
-/// left half done.
+/// Runs a command until it finishes or a signal arrives. A signal drops the command, which cleans up its
+/// unfinished work.
 pub async fn unless_interrupted(
     command: impl Future<Output = anyhow::Result<Exit>>,
 ) -> anyhow::Result<Exit> {
-    let mut signals = Signals::new()?;
+    let mut signals = ShutdownSignals::new()?;
     let signal = tokio::select! {
-        done = command => return done,
+        result = command => return result,
         signal = signals.next() => signal,
     };
-    tokio::time::sleep(GIVE_UP).await;
-    Err(anyhow::Error::new(Interrupted(signal)))
+    tokio::time::sleep(CLEANUP_DELAY).await;
+    Err(anyhow::Error::new(InterruptedError(signal)))
 }
 
-/// The signals that end a process.
-pub struct Signals {
+/// The signals that shut a process down.
+pub struct ShutdownSignals {
     terminate: tokio::signal::unix::Signal,
     interrupt: tokio::signal::unix::Signal,
-    /// Comes when the terminal closes. `None` where whoever started the process had it ignored, as
-    /// `nohup` does: to listen for it would undo that.
+    /// SIGHUP, which is sent when the terminal closes. `None` if the parent process set it to be ignored, as `nohup`
+    /// does: a handler would undo that.
     hang_up: Option<tokio::signal::unix::Signal>,
 }
 
-impl Signals {
-    /// Listens for them from now on.
+impl ShutdownSignals {
+    /// Installs the signal handlers.
     pub fn new() -> anyhow::Result<Self> {
-        let on = |kind| signal(kind).context("signals cannot be heard");
+        let install = |kind| signal(kind).context("cannot install a signal handler");
         let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
         let hang_up = SignalKind::hangup();
-        let hang_up = (!is_ignored(&status, hang_up)).then(|| on(hang_up)).transpose()?;
+        let hang_up = (!is_ignored(&status, hang_up)).then(|| install(hang_up)).transpose()?;
         Ok(Self {
-            terminate: on(SignalKind::terminate())?,
-            interrupt: on(SignalKind::interrupt())?,
+            terminate: install(SignalKind::terminate())?,
+            interrupt: install(SignalKind::interrupt())?,
             hang_up,
         })
     }
 
-    /// The name of the next one.
+    /// Waits for the next signal and returns its name.
     pub async fn next(&mut self) -> &'static str {
         let hung_up = async {
             match &mut self.hang_up {
@@ -99,7 +104,7 @@ impl Signals {
     }
 }
 
-/// Whether a process ignores a signal, by its `/proc/PID/status`; also if that does not say.
+/// Whether a process ignores a signal according to its `/proc/PID/status`. True if the mask is missing.
 fn is_ignored(status: &str, signal: SignalKind) -> bool {
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
@@ -111,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_hang_up_that_is_ignored_stays_so() {
+    fn an_ignored_sighup_stays_ignored() {
         let hang_up = |status| is_ignored(status, SignalKind::hangup());
         assert!(hang_up("SigBlk:\t0000000000000000\nSigIgn:\t0000000000001001\n"));
         assert!(!hang_up("SigBlk:\t0000000000000001\nSigIgn:\t0000000000001000\n"));

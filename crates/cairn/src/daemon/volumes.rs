@@ -1,9 +1,9 @@
-//! A chunk server of this machine, and its place in the directory.
+//! Opens this machine's chunk server, and keeps its volumes registered with the cluster.
 
-use super::{meta::LOOK_EVERY, stop::Stop};
+use super::{meta::READY_POLL_INTERVAL, stop::StopSignal};
 use crate::config::Volume;
 use anyhow::Context;
-use chunk::{ChunkServer, Config, Directory, VolumeConfig};
+use chunk::{ChunkServer, Config, DirectoryConnection, VolumeConfig};
 use disk::OsDisk;
 use std::{collections::BTreeSet, path::Path, sync::Arc};
 use tokio::task::JoinHandle;
@@ -12,36 +12,35 @@ use tokio::task::JoinHandle;
 pub async fn open(
     data_dir: &Path,
     address: &str,
-    volumes: &[Volume],
-    reserve_bytes: Option<u64>,
+    settings: &Config,
+    needs_volume: bool,
 ) -> anyhow::Result<ChunkServer> {
     let config = Config {
         data_dir: data_dir.to_path_buf(),
-        volumes: configs(volumes)?,
+        volumes: configs(&settings.volumes)?,
         address: address.to_owned(),
-        cluster: None,
-        reserve_bytes,
-        format: true,
+        needs_volume,
+        ..settings.clone()
     };
     Ok(ChunkServer::open(config, Arc::new(OsDisk)).await?)
 }
 
-/// The settings of volumes as the server takes them.
+/// The volume settings with absolute paths.
 pub fn configs(volumes: &[Volume]) -> anyhow::Result<Vec<VolumeConfig>> {
     let config = |volume: &Volume| {
         let path = std::path::absolute(&volume.path)
-            .with_context(|| format!("{} is not a path", volume.path.display()))?;
+            .with_context(|| format!("cannot resolve the path {}", volume.path.display()))?;
         Ok(VolumeConfig { path, ..volume.clone() })
     };
     volumes.iter().map(config).collect()
 }
 
-/// Keeps the volumes known to the directory, from when `ready` is until told to stop.
-pub fn keep_known(
+/// Registers the volumes and sends heartbeats, from when `ready` resolves until stopped.
+pub fn spawn_heartbeats(
     server: &ChunkServer,
-    directory: &Arc<Directory>,
+    directory: &Arc<DirectoryConnection>,
     ready: impl Future<Output = ()> + Send + 'static,
-    stop: &Stop,
+    stop: &StopSignal,
 ) -> JoinHandle<Result<(), model::Error>> {
     let heartbeats = server.run_heartbeats(directory.clone(), stop.wait());
     let stopped = stop.wait();
@@ -53,41 +52,55 @@ pub fn keep_known(
     })
 }
 
-/// What ended the heartbeats, if the directory refuses every volume.
-pub async fn refused(heartbeats: &mut JoinHandle<Result<(), model::Error>>) -> anyhow::Error {
+/// Resolves with an error if the heartbeats fail, as when the cluster rejects every volume.
+pub async fn heartbeat_failure(
+    heartbeats: &mut JoinHandle<Result<(), model::Error>>,
+) -> anyhow::Error {
     match heartbeats.await {
+        Ok(Err(error)) if error.kind == model::ErrorKind::Conflict => anyhow::Error::new(error)
+            .context(
+                "the cluster rejected all of these volumes (if it was bootstrapped in place of \
+             lost metadata, stop it, and run `cairn restore` or `cairn rescue` into an empty \
+             directory)",
+            ),
         Ok(Err(error)) => {
-            anyhow::Error::new(error).context("the cluster takes none of these volumes")
+            anyhow::Error::new(error).context("the cluster rejected all of these volumes")
         }
         Ok(Ok(())) => std::future::pending().await,
-        Err(error) => anyhow::Error::new(error).context("the heartbeats ended"),
+        Err(error) => anyhow::Error::new(error).context("the heartbeat task failed"),
     }
 }
 
-/// Returns once the heartbeats have ended.
-pub async fn forget(heartbeats: JoinHandle<Result<(), model::Error>>) {
-    // One that ended before is not to be asked again.
+/// Waits for the heartbeat task to finish.
+pub async fn join_heartbeats(heartbeats: JoinHandle<Result<(), model::Error>>) {
+    // A task whose result was already taken must not be polled again.
     if !heartbeats.is_finished() {
         let _ = heartbeats.await;
     }
 }
 
-/// Returns once the directory knows every volume at this address.
-pub async fn wait_until_known(server: &ChunkServer, directory: &Directory, address: &str) {
+/// Waits until the cluster map shows every working volume as up at this address.
+pub async fn wait_until_registered(
+    server: &ChunkServer,
+    directory: &DirectoryConnection,
+    address: &str,
+) {
     loop {
         if let Ok(map) = directory.map().await {
-            // A volume that the cluster has removed is closed meanwhile.
-            let ours: BTreeSet<String> =
-                server.volumes().all().iter().map(|v| v.identity().identity).collect();
-            let here = |v: &&model::Volume| {
+            // List the volumes on every attempt: the server closes a volume that the cluster has removed.
+            let served = server.volumes().all();
+            let working = served.iter().filter(|v| v.health().problem().is_none());
+            let local_identities: BTreeSet<String> =
+                working.map(|v| v.identity().identity).collect();
+            let is_up_here = |v: &&model::Volume| {
                 v.address == address
                     && v.liveness == model::Liveness::Up
-                    && ours.contains(&v.identity)
+                    && local_identities.contains(&v.identity)
             };
-            if map.volumes.iter().filter(here).count() == ours.len() {
+            if map.volumes.iter().filter(is_up_here).count() == local_identities.len() {
                 return;
             }
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(READY_POLL_INTERVAL).await;
     }
 }

@@ -1,6 +1,6 @@
-//! What a daemon says once it serves.
+//! The banner that a daemon prints once it is ready.
 
-use super::raise::quoted;
+use super::auto_upgrade::shell_quote;
 use crate::{config::DEFAULT_CONSOLE, output::Output};
 use serde::Serialize;
 use std::{
@@ -8,48 +8,48 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// A daemon that serves, as scripts are told in one line.
+/// The startup report of a daemon. With `--json` it is one line.
 #[derive(Serialize)]
-pub struct Ready {
-    /// Always true: the line says that requests are answered now.
+pub struct ReadyReport {
+    /// Always true: the daemon now serves requests.
     pub ready: bool,
     /// `server`, `meta`, `chunk` or `gateway`.
     pub role: &'static str,
-    /// Where it is reached, `host:port`.
+    /// The advertised address, `host:port`.
     pub address: String,
-    /// Prometheus metrics.
+    /// The URL of the Prometheus metrics.
     pub metrics: String,
-    /// Whether it can do its work.
+    /// The URL of the readiness check.
     pub health: String,
-    /// Where its gateway serves clients.
+    /// The URLs of the daemon's gateway.
     #[serde(flatten)]
-    pub endpoints: Endpoints,
+    pub endpoints: GatewayUrls,
     /// Whether the credentials have an access key that works.
     #[serde(skip)]
     pub has_s3_key: bool,
-    /// A link into the console that is good once. It is made only for a terminal.
+    /// A single-use console login URL. It is created only for a terminal.
     #[serde(skip)]
     pub link: Option<String>,
-    /// Its data directory, if it keeps anything.
+    /// The data directory; empty for a gateway.
     #[serde(skip_serializing_if = "is_none")]
     pub data: PathBuf,
     /// The file with the clients' credentials.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub credentials: Option<PathBuf>,
-    /// Its volumes' directories.
+    /// The directories of the volumes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub volumes: Vec<PathBuf>,
-    /// The policy of containers that name none.
+    /// The policy of containers that specify none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub default_policy: Option<String>,
-    /// Whether this start made the store.
+    /// Whether this start bootstrapped the cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub created: Option<bool>,
 }
 
 /// The URLs of a gateway.
 #[derive(Debug, Clone, Default, Serialize)]
-pub struct Endpoints {
+pub struct GatewayUrls {
     /// Where Swift is served.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub swift: Option<String>,
@@ -74,8 +74,8 @@ fn is_none(path: &Path) -> bool {
     path.as_os_str().is_empty()
 }
 
-impl Ready {
-    /// Of a daemon at this address.
+impl ReadyReport {
+    /// The report of a daemon at this address.
     pub fn new(role: &'static str, address: String, data: PathBuf) -> Self {
         Self {
             ready: true,
@@ -83,7 +83,7 @@ impl Ready {
             metrics: format!("http://{address}/metrics"),
             health: format!("http://{address}/health/ready"),
             address,
-            endpoints: Endpoints::default(),
+            endpoints: GatewayUrls::default(),
             has_s3_key: false,
             link: None,
             data,
@@ -94,19 +94,19 @@ impl Ready {
         }
     }
 
-    /// Says it.
-    pub fn say(&self, output: Output) -> io::Result<()> {
+    /// Prints the report.
+    pub fn print(&self, output: Output) -> io::Result<()> {
         output.show(self, |ready| ready.text() + &ready.s3_examples())
     }
 
     fn text(&self) -> String {
-        let Endpoints { swift, cdn, s3, website, .. } = &self.endpoints;
-        // A gateway's own address is for operators.
+        let GatewayUrls { swift, cdn, s3, website, .. } = &self.endpoints;
+        // A gateway's own address serves only metrics and health checks, so show an API's URL.
         let address = match (swift.as_ref().or(s3.as_ref()), self.role) {
             (Some(url), "gateway") => url,
             _ => &self.address,
         };
-        let mut text = format!("cairn {} serves on {address}\n", self.role);
+        let mut text = format!("cairn {} is ready at {address}\n", self.role);
         text.extend(self.console());
         let login = swift.as_ref().map(|swift| format!("{swift}/auth/v1.0"));
         for (name, url) in [("s3", s3), ("websites", website), ("swift", &login), ("public", cdn)] {
@@ -126,12 +126,12 @@ impl Ready {
         text.push_str(&format!("  credentials  {}\n", credentials.display()));
         text.push_str(&format!("  metrics      {}\n", self.metrics));
         if self.created == Some(true) {
-            // Clients look for the default directory by themselves.
-            let elsewhere = std::env::current_dir()
+            // Commands find the credentials in the default data directory without `CAIRN_CREDENTIALS`.
+            let is_custom_data_dir = std::env::current_dir()
                 .map(|dir| dir.join(crate::config::DEFAULT_DATA) != self.data)
                 .unwrap_or(true);
             text.push_str("\nTo try it, in another terminal:\n");
-            if elsewhere {
+            if is_custom_data_dir {
                 let credentials = credentials.display();
                 text.push_str(&format!("  export CAIRN_CREDENTIALS={credentials}\n"));
             }
@@ -153,16 +153,18 @@ impl Ready {
         };
         Some(match &self.link {
             Some(link) => format!(
-                "  console      {link}\n               (good once, for an hour; another: {command})\n"
+                "  console      {link}\n               (valid for one login within an hour; for a new URL: {command})\n"
             ),
-            None => format!("  console      {url}  (a link that logs in: {command})\n"),
+            None => format!("  console      {url}  (for a login URL: {command})\n"),
         })
     }
 
-    /// Commands for clients of S3. They read the secret from the file, since this text gets logged.
+    /// Example commands for S3 clients. They read the secret key from the file, because this text gets logged.
     fn s3_examples(&self) -> String {
-        let Endpoints { s3: Some(url), region, .. } = &self.endpoints else { return String::new() };
-        let (source, [id, secret]) = match self.credentials.as_deref().map(quoted) {
+        let GatewayUrls { s3: Some(url), region, .. } = &self.endpoints else {
+            return String::new();
+        };
+        let (source, [id, secret]) = match self.credentials.as_deref().map(shell_quote) {
             Some(file) if self.has_s3_key => (
                 "the operator's access key and secret in credentials.toml",
                 ["access_key", "secret_key"]

@@ -1,7 +1,7 @@
-//! Lines of text. The general formatter styles every field even without colours, which doubles the
-//! cost of a line of the access log.
+//! The text format of log lines. The default formatter styles every field even without colours, which doubles the cost
+//! of a line of the access log.
 
-use super::ACCESS;
+use super::ACCESS_TARGET;
 use std::fmt;
 use tracing::{Event, Subscriber, field::Field};
 use tracing_subscriber::{
@@ -13,11 +13,11 @@ use tracing_subscriber::{
     registry::LookupSpan,
 };
 
-/// Writes the same lines as the general formatter.
+/// Writes the same lines as the default formatter.
 #[derive(Default)]
-pub struct Text(Format);
+pub struct TextFormat(Format);
 
-impl<S, N> FormatEvent<S, N> for Text
+impl<S, N> FormatEvent<S, N> for TextFormat
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
     N: for<'a> FormatFields<'a> + 'static,
@@ -28,11 +28,11 @@ where
         mut line: Writer<'_>,
         event: &Event<'_>,
     ) -> fmt::Result {
-        if event.metadata().target() != ACCESS || line.has_ansi_escapes() {
+        if event.metadata().target() != ACCESS_TARGET {
             return self.0.format_event(context, line, event);
         }
         SystemTime.format_time(&mut line)?;
-        let mut written = write!(line, " {:>5} {ACCESS}:", event.metadata().level());
+        let mut written = write!(line, " {:>5} {ACCESS_TARGET}:", event.metadata().level());
         event.record(&mut |field: &Field, value: &dyn fmt::Debug| {
             written = written.and_then(|()| write!(line, " {}={value:?}", field.name()));
         });

@@ -1,7 +1,11 @@
-//! Writes the access log of a busy gateway in batches. Every other line is written at once, behind
-//! the lines that wait.
+//! Writes a busy gateway's access log in batches. Every other line is written immediately, after the
+//! buffered lines.
 
-use super::ACCESS;
+use super::ACCESS_TARGET;
+use crate::{
+    config::LogFormat,
+    output::{printable, printable_json},
+};
 use parking_lot::Mutex;
 use std::{
     io::{self, Write},
@@ -12,49 +16,67 @@ use tokio::{runtime::Handle, time::Instant};
 use tracing::Metadata;
 use tracing_subscriber::fmt::MakeWriter;
 
-/// The longest time that a line waits. A process that is killed loses the lines that wait.
-const WAIT: Duration = Duration::from_millis(10);
+/// The longest time that a line is buffered. A process that is killed loses the buffered lines.
+const MAX_DELAY: Duration = Duration::from_millis(10);
 
 /// A pipe does not mix writes of up to this size with those of other processes (`PIPE_BUF`).
 const BATCH_BYTES: usize = 4096;
 
 /// The output of the log. Cheap to clone.
 #[derive(Clone)]
-pub struct Lines(Arc<Mutex<State>>);
+pub struct LogWriter(Arc<Mutex<LogBuffer>>, LogFormat);
 
-struct State {
+struct LogBuffer {
     out: Box<dyn Write + Send>,
-    waiting: Vec<u8>,
-    /// When the last line of the access log came.
-    latest: Option<Instant>,
-    /// Whether a task will write the lines that wait.
+    buffered: Vec<u8>,
+    /// When the last line of the access log was added.
+    last_access_line: Option<Instant>,
+    /// Whether a task is scheduled to flush the buffer.
     has_timer: bool,
 }
 
-impl State {
+impl LogBuffer {
     fn flush(&mut self) {
-        // A log that cannot be written cannot tell of it either.
-        let _ = self.out.write_all(&self.waiting);
-        self.waiting.clear();
+        // There is nowhere to report a failure to write the log.
+        let _ = self.out.write_all(&self.buffered);
+        self.buffered.clear();
     }
 }
 
-impl Lines {
-    /// Lines that go to `out`.
-    pub fn new(out: impl Write + Send + 'static) -> Self {
-        let state =
-            State { out: Box::new(out), waiting: Vec::new(), latest: None, has_timer: false };
-        Self(Arc::new(Mutex::new(state)))
+impl LogWriter {
+    /// Creates a log that writes to `out`.
+    pub fn new(out: impl Write + Send + 'static, format: LogFormat) -> Self {
+        let state = LogBuffer {
+            out: Box::new(out),
+            buffered: Vec::new(),
+            last_access_line: None,
+            has_timer: false,
+        };
+        Self(Arc::new(Mutex::new(state)), format)
+    }
+
+    /// Escapes control characters, because fields hold names chosen by clients. Returns `None` for plain ASCII.
+    fn escape(&self, line: &[u8]) -> Option<String> {
+        let line = line.strip_suffix(b"\n").unwrap_or(line);
+        if line.iter().all(|byte| matches!(byte, b' '..=b'~')) {
+            return None;
+        }
+        let line = String::from_utf8_lossy(line);
+        Some(match self.1 {
+            LogFormat::Text => printable(&line) + "\n",
+            LogFormat::Json => printable_json(&line).into_owned() + "\n",
+        })
     }
 
     fn add(&self, line: &[u8], is_access: bool) {
         let mut state = self.0.lock();
-        if state.waiting.len() + line.len() > BATCH_BYTES {
+        if state.buffered.len() + line.len() > BATCH_BYTES {
             state.flush();
         }
-        state.waiting.extend_from_slice(line);
+        state.buffered.extend_from_slice(line);
         let now = Instant::now();
-        let is_busy = is_access && state.latest.replace(now).is_some_and(|at| now - at < WAIT);
+        let is_busy =
+            is_access && state.last_access_line.replace(now).is_some_and(|at| now - at < MAX_DELAY);
         if is_busy && state.has_timer {
             return;
         }
@@ -62,20 +84,21 @@ impl Lines {
             return state.flush();
         };
         state.has_timer = true;
-        // A runtime that has ended drops the timer at once, which takes the lock.
+        // Unlock first: a runtime that has shut down drops the new task immediately, and its `FlushGuard` then takes
+        // the lock.
         drop(state);
-        let timer = Flush(self.clone());
+        let timer = FlushGuard(self.clone());
         runtime.spawn(async move {
-            tokio::time::sleep_until(now + WAIT).await;
+            tokio::time::sleep_until(now + MAX_DELAY).await;
             drop(timer);
         });
     }
 }
 
-/// Writes the lines that wait when it is dropped.
-pub struct Flush(pub Lines);
+/// Flushes the buffered lines when dropped.
+pub struct FlushGuard(pub LogWriter);
 
-impl Drop for Flush {
+impl Drop for FlushGuard {
     fn drop(&mut self) {
         let mut state = self.0.0.lock();
         state.has_timer = false;
@@ -83,15 +106,16 @@ impl Drop for Flush {
     }
 }
 
-/// Takes one whole line in each write.
-pub struct Line<'a> {
-    lines: &'a Lines,
+/// A writer that expects one whole line per write.
+pub struct EventWriter<'a> {
+    lines: &'a LogWriter,
     is_access: bool,
 }
 
-impl Write for Line<'_> {
+impl Write for EventWriter<'_> {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        self.lines.add(line, self.is_access);
+        let escaped = self.lines.escape(line);
+        self.lines.add(escaped.as_ref().map_or(line, String::as_bytes), self.is_access);
         Ok(line.len())
     }
 
@@ -101,14 +125,32 @@ impl Write for Line<'_> {
     }
 }
 
-impl<'a> MakeWriter<'a> for Lines {
-    type Writer = Line<'a>;
+impl<'a> MakeWriter<'a> for LogWriter {
+    type Writer = EventWriter<'a>;
 
-    fn make_writer(&'a self) -> Line<'a> {
-        Line { lines: self, is_access: false }
+    fn make_writer(&'a self) -> EventWriter<'a> {
+        EventWriter { lines: self, is_access: false }
     }
 
-    fn make_writer_for(&'a self, event: &Metadata<'_>) -> Line<'a> {
-        Line { lines: self, is_access: event.target() == ACCESS }
+    fn make_writer_for(&'a self, event: &Metadata<'_>) -> EventWriter<'a> {
+        EventWriter { lines: self, is_access: event.target() == ACCESS_TARGET }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn control_characters_in_fields_are_escaped() {
+        for (format, expected) in [
+            (LogFormat::Text, "a\\n\\u{1b}\\u{202e}\n"),
+            (LogFormat::Json, "a\\u000a\\u001b\\u202e\n"),
+        ] {
+            let file = tempfile::NamedTempFile::new().unwrap();
+            let lines = LogWriter::new(file.reopen().unwrap(), format);
+            lines.make_writer().write_all("a\n\u{1b}\u{202e}\n".as_bytes()).unwrap();
+            assert_eq!(std::fs::read_to_string(file.path()).unwrap(), expected);
+        }
     }
 }

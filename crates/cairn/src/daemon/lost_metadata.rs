@@ -1,0 +1,85 @@
+//! Keeps a server that has lost its metadata from bootstrapping a new cluster beside its old volumes.
+
+use super::auto_upgrade::shell_quote;
+use crate::config::ServerSettings;
+use chunk::identity::{KnownVolumes, VolumeIdentity};
+use client::{Client, Credentials};
+use disk::{Disk, OsDisk};
+use model::{ClusterId, ClusterMap};
+use std::{io::ErrorKind::WouldBlock, path::Path, sync::Arc, time::Duration};
+use tokio::{task::spawn_blocking, time::timeout};
+use transport::Secret;
+
+/// The timeout for reading the volumes' identities, and for the other members' response.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// If the metadata is missing but the volumes belong to a cluster, makes the server rejoin that cluster; fails if no
+/// other member responds. Writes nothing, so the directory stays empty for a restore.
+pub async fn rejoin_if_lost(config: &mut ServerSettings, data: &Path) -> anyhow::Result<()> {
+    let meta = data.join("meta");
+    if !config.metadata.join().is_empty() || meta.read_dir().is_ok_and(has_files) {
+        return Ok(());
+    }
+    let Some(cluster) = cluster_of_volumes(config, data).await else { return Ok(()) };
+    let address = config.address.advertise.as_ref().unwrap_or(&config.address.listen).clone();
+    if let Some(map) =
+        map_from_members(config, data, &address).await.filter(|map| map.cluster == cluster)
+    {
+        tracing::warn!(
+            "this server's metadata is missing, so it joins its cluster as a new node: run \
+             `cairn member replace {address}`"
+        );
+        let others =
+            map.nodes.iter().map(|node| node.address.clone()).filter(|other| *other != address);
+        config.metadata.rejoin(others.collect(), map.partitions.len() as u32);
+        return Ok(());
+    }
+    let meta = shell_quote(&meta);
+    anyhow::bail!(
+        "the metadata in {meta} is missing, but the volumes belong to cluster {cluster}. If \
+         other metadata nodes are running, add --join HOST:PORT. Otherwise run `cairn restore \
+         FILE --data {meta} --address {address}`, or without a backup file `cairn rescue \
+         VOLUME... --data {meta} --address {address}`. A new store needs an empty data \
+         directory and empty volumes"
+    )
+}
+
+/// Whether a directory has entries other than the lock file that a failed restore leaves, and a mount point's
+/// `lost+found`.
+fn has_files(entries: std::fs::ReadDir) -> bool {
+    entries.flatten().any(|entry| entry.file_name() != "lock" && entry.file_name() != "lost+found")
+}
+
+/// The cluster that the configured volumes belong to. Ignores errors, which the chunk server reports when it opens the
+/// volumes.
+async fn cluster_of_volumes(config: &ServerSettings, data: &Path) -> Option<ClusterId> {
+    let paths: Vec<_> = config.chunk.volumes.iter().map(|volume| volume.path.clone()).collect();
+    let recorded_cluster =
+        KnownVolumes::read(&OsDisk, data).ok().and_then(|known_volumes| known_volumes.cluster);
+    let read =
+        move || recorded_cluster.or_else(|| paths.iter().find_map(|path| cluster_of_volume(path)));
+    timeout(TIMEOUT, spawn_blocking(read)).await.ok()?.ok()?
+}
+
+/// The cluster that a volume belongs to. Ignores a volume that another process serves: it was configured by mistake,
+/// and its metadata is not lost.
+fn cluster_of_volume(path: &Path) -> Option<ClusterId> {
+    let cluster = VolumeIdentity::read(&OsDisk, &path.join("volume.json")).ok()??.cluster?;
+    let is_served = OsDisk.lock(&path.join("lock")).is_err_and(|error| error.kind() == WouldBlock);
+    (!is_served).then_some(cluster)
+}
+
+/// Fetches the cluster map from the other members, whose addresses are in the operator's credentials.
+async fn map_from_members(
+    config: &ServerSettings,
+    data: &Path,
+    own_address: &str,
+) -> Option<Arc<ClusterMap>> {
+    let credentials = Credentials::read(data.join(Credentials::FILE)).ok()?;
+    let others: Vec<_> =
+        credentials.addresses().iter().filter(|other| *other != own_address).cloned().collect();
+    let secret = Secret::read(&data.join("secret")).ok().filter(|_| !others.is_empty())?;
+    let client = Client::builder().seeds(others).access_key(secret.access_key());
+    let client = client.connector(config.tls.connector(&secret)).deadline(TIMEOUT).build().ok()?;
+    client.cluster().map().await.ok()
+}
