@@ -1,8 +1,8 @@
-//! Accounts and containers. Names are taken as the shell gives them and checked by the
-//! command, which can say what is wrong with one without showing two kilobytes of it.
+//! Accounts and containers. Names are parsed as raw bytes and validated by the command,
+//! which can report an invalid name without echoing two kilobytes of it.
 
-use super::{Access, lock::ContainerLockArgs};
-use crate::config::{Bytes, Span};
+use super::{ConnectionArgs, lock::ContainerLockArgs};
+use crate::config::{ByteSize, TimeSpan};
 use clap::{Args, Subcommand};
 use std::ffi::OsString;
 
@@ -10,28 +10,33 @@ use std::ffi::OsString;
 #[derive(Debug, Args)]
 pub struct AccountCommand {
     #[command(flatten)]
-    pub access: Access,
+    pub access: ConnectionArgs,
     #[command(subcommand)]
     pub action: AccountAction,
 }
 
-/// What can be done with accounts.
+/// The commands for accounts.
 #[derive(Debug, Subcommand)]
 pub enum AccountAction {
-    /// Create accounts; it is no error if they exist
-    #[command(after_help = "Example: cairn account create work --property owner=ada")]
+    /// Create accounts; existing accounts are not an error
+    #[command(
+        after_help = "Example: cairn account create work --quota 1.5TiB --property owner=ada"
+    )]
     Create {
-        /// The accounts
+        /// Account names
         #[arg(value_name = "ACCOUNT", required = true)]
         accounts: Vec<OsString>,
-        /// A property, KEY=VALUE; may be repeated
+        /// Property (custom metadata) to set; may be repeated
         #[arg(long = "property", short = 'p', value_name = "KEY=VALUE")]
         properties: Vec<OsString>,
+        /// Storage quota, such as 500GiB (the property quota-bytes); requires the reseller role
+        #[arg(long, value_name = "SIZE")]
+        quota: Option<ByteSize>,
     },
-    /// Show what an account holds, and its properties
+    /// Show an account's usage and properties
     #[command(after_help = "Example: cairn account show work --json")]
     Show {
-        /// The account
+        /// Account name
         account: OsString,
     },
     /// List all accounts
@@ -40,86 +45,94 @@ pub enum AccountAction {
     /// Delete accounts, which must be empty
     #[command(after_help = "Example: cairn account delete work play")]
     Delete {
-        /// The accounts
+        /// Account names
         #[arg(value_name = "ACCOUNT", required = true)]
         accounts: Vec<OsString>,
     },
-    /// Set properties of an account
-    #[command(after_help = "Example: cairn account set work --property owner=ada")]
+    /// Set the quota or properties of an account
+    #[command(after_help = "Example: cairn account set work --quota 1.5TiB --property owner=ada")]
     Set {
-        /// The account
+        /// Account name
         account: OsString,
         #[command(flatten)]
-        change: Change,
+        change: SetPropertiesArgs,
+        /// Storage quota, such as 500GiB (the property quota-bytes); requires the reseller role
+        #[arg(long, value_name = "SIZE")]
+        quota: Option<ByteSize>,
     },
-    /// Bring the counters of accounts up to date
+    /// Recalculate the usage counters of accounts
     #[command(after_help = "\
-Lists the containers that an account has, refreshes each, and sums them up anew.
+Finds the account's buckets, refreshes each one, and recalculates the totals.
 
 Examples:
   cairn account refresh work
   cairn account refresh --all")]
     Refresh {
-        /// The accounts
+        /// Account names
         #[arg(value_name = "ACCOUNT", required_unless_present = "all")]
         accounts: Vec<OsString>,
-        /// Every account
+        /// Refresh all accounts
         #[arg(long, conflicts_with = "accounts")]
         all: bool,
     },
-    /// Empty the list of an account's containers and its counters; the containers stay
+    /// Reset an account's bucket list and usage counters, without deleting any bucket
     #[command(after_help = "\
-The containers and what is in them stay as they are. `cairn account refresh` lists them again, and
-so does the next change of each.
+Buckets and their objects are not affected. A bucket is listed again after its next change, or
+after `cairn account refresh`. Deleting a flushed account deletes no buckets, and `cairn account
+refresh --all` restores the account.
 
 Example: cairn account flush work")]
     Flush {
-        /// The account
+        /// Account name
         account: OsString,
     },
-    /// Remove properties of an account
-    #[command(after_help = "Example: cairn account unset work --property owner")]
+    /// Remove the quota or properties of an account
+    #[command(after_help = "Example: cairn account unset work --quota --property owner")]
     Unset {
-        /// The account
+        /// Account name
         account: OsString,
         #[command(flatten)]
-        unset: Removal,
+        unset: UnsetPropertiesArgs,
+        /// Remove the storage quota; requires the reseller role
+        #[arg(long)]
+        quota: bool,
     },
 }
 
 /// Properties to set.
 #[derive(Debug, Args)]
-pub struct Change {
-    /// A property, KEY=VALUE; may be repeated
+pub struct SetPropertiesArgs {
+    /// Property (custom metadata) to set; may be repeated
     #[arg(long = "property", short = 'p', value_name = "KEY=VALUE")]
     pub properties: Vec<OsString>,
-    /// Remove all other properties, but for those of gateways (swift:...)
+    /// Remove all other properties, except those that gateways manage (swift:...)
     #[arg(long)]
     pub replace: bool,
 }
 
 /// Properties to remove.
 #[derive(Debug, Args)]
-pub struct Removal {
-    /// The key of a property; may be repeated
+pub struct UnsetPropertiesArgs {
+    /// Key of a property to remove; may be repeated
     #[arg(long = "property", short = 'p', value_name = "KEY")]
     pub properties: Vec<OsString>,
-    /// Remove all properties, but for those of gateways (swift:...)
+    /// Remove all properties, except those that gateways manage (swift:...)
     #[arg(long)]
     pub all_properties: bool,
 }
 
-/// Which account a command works in.
+/// The account that a command works in.
 #[derive(Debug, Clone, Args)]
-pub struct InAccount {
+pub struct AccountArgs {
     #[command(flatten)]
-    pub access: Access,
-    /// The account to work in [default: what the credentials say, else "default"]
-    #[arg(long, short = 'a', global = true, help_heading = super::STORE, value_name = "ACCOUNT",
+    pub access: ConnectionArgs,
+    /// Account to use [default: the account in the credentials, otherwise "default"]
+    #[arg(long, short = 'a', global = true, help_heading = super::CONNECTION_HEADING, value_name = "ACCOUNT",
           env = "CAIRN_ACCOUNT", hide_env_values = true)]
     pub account: Option<OsString>,
-    /// CONTAINER is the id of a container, as `cairn container show` prints it; new ones have names
-    #[arg(long, global = true, help_heading = super::STORE)]
+    /// Treat BUCKET as a bucket ID, as printed by `cairn bucket show`; new buckets still need a
+    /// name
+    #[arg(long, global = true, help_heading = super::CONNECTION_HEADING)]
     pub cid: bool,
 }
 
@@ -127,104 +140,115 @@ pub struct InAccount {
 #[derive(Debug, Args)]
 pub struct ContainerCommand {
     #[command(flatten)]
-    pub place: InAccount,
+    pub scope: AccountArgs,
     #[command(subcommand)]
     pub action: ContainerAction,
 }
 
-/// What can be done with containers.
+/// The commands for containers.
 #[derive(Debug, Subcommand)]
 pub enum ContainerAction {
-    /// Create containers; it is no error if they exist
+    /// Create buckets; existing buckets are not an error
     #[command(after_help = "\
 Examples:
-  cairn container create photos
-  cairn container create archive --policy THREECOPIES --versioning unlimited --quota 2TiB
-  cairn container create books --lock --retention-mode compliance --retention-years 10")]
+  cairn bucket create photos
+  cairn bucket create archive --policy THREECOPIES --versioning unlimited --quota 2TiB
+  cairn bucket create books --lock --retention-mode compliance --retention-years 10")]
     Create {
-        /// The containers
-        #[arg(value_name = "CONTAINER", required = true)]
+        /// Bucket names
+        #[arg(value_name = "BUCKET", required = true)]
         containers: Vec<OsString>,
         #[command(flatten)]
         settings: ContainerSettings,
-        /// A property, KEY=VALUE; may be repeated
+        /// Property (custom metadata) to set; may be repeated
         #[arg(long = "property", short = 'p', value_name = "KEY=VALUE")]
         properties: Vec<OsString>,
     },
-    /// Show a container's settings, what it holds, and its properties
-    #[command(after_help = "Example: cairn container show photos")]
+    /// Show a bucket's settings, usage and properties
+    #[command(after_help = "Example: cairn bucket show photos")]
     Show {
-        /// The container
+        /// Bucket name
+        #[arg(value_name = "BUCKET")]
         container: OsString,
     },
-    /// List the containers of the account
-    #[command(after_help = "Example: cairn container list --account work --prefix 2026-")]
+    /// List the buckets of an account
+    #[command(after_help = "Example: cairn bucket list --account work --prefix 2026-")]
     List(ListArgs),
-    /// Delete containers, which must be empty
-    #[command(after_help = "Example: cairn container delete photos films")]
+    /// Delete buckets, which must be empty
+    #[command(after_help = "Example: cairn bucket delete photos films")]
     Delete {
-        /// The containers
-        #[arg(value_name = "CONTAINER", required = true)]
+        /// Bucket names
+        #[arg(value_name = "BUCKET", required = true)]
         containers: Vec<OsString>,
     },
-    /// Delete everything in a container, and keep the container
+    /// Delete all objects in a bucket, but keep the bucket
+    #[command(visible_alias = "empty")]
     #[command(after_help = "\
-Without --fast each object is deleted by itself, which leaves delete markers where versions are
-kept; with it every version and every marker goes for good. Locked versions stay. Open multipart
-uploads that hold bytes are aborted.
+In a versioned bucket, each object only gets a delete marker, and no space is freed. With
+--all-versions, all versions and delete markers are deleted permanently. Locked versions are kept.
+Incomplete multipart uploads that contain data are aborted.
 
-Example: cairn container flush photos --fast")]
+On a terminal, the command asks for confirmation unless --yes or --json is given.
+
+Example: cairn bucket empty photos --all-versions")]
     Flush {
-        /// The container
+        /// Bucket name
+        #[arg(value_name = "BUCKET")]
         container: OsString,
-        /// Remove every version for good
+        /// Permanently delete all versions and delete markers
+        #[arg(long)]
+        all_versions: bool,
+        /// Same as --all-versions
         #[arg(long)]
         fast: bool,
+        /// Do not ask for confirmation
+        #[arg(long, short)]
+        yes: bool,
     },
-    /// Remove the versions of objects beyond those that are kept
-    #[command(after_help = "Example: cairn container purge photos --keep 3")]
+    /// Permanently delete old versions beyond the number to keep
+    #[command(after_help = "Example: cairn bucket purge photos --keep 3")]
     Purge {
-        /// The container
+        /// Bucket name
+        #[arg(value_name = "BUCKET")]
         container: OsString,
-        /// Versions of each object that stay, the newest [default: what the container's versioning
-        /// says]
+        /// Number of newest versions to keep per object [default: the bucket's versioning setting]
         #[arg(long, value_name = "NUMBER")]
         keep: Option<u32>,
-        /// Also remove objects that were deleted so long ago, with all their versions
+        /// Also remove objects deleted at least this long ago, with all their versions
         #[arg(long, value_name = "TIME")]
-        markers_older_than: Option<Span>,
+        markers_older_than: Option<TimeSpan>,
     },
-    /// Count what containers hold, and tell their account: also of those that are gone
-    #[command(after_help = "Example: cairn container refresh photos films")]
+    /// Recalculate the usage of buckets and update their account, also for deleted buckets
+    #[command(after_help = "Example: cairn bucket refresh photos films")]
     Refresh {
-        /// The containers
-        #[arg(value_name = "CONTAINER", required = true)]
+        /// Bucket names
+        #[arg(value_name = "BUCKET", required = true)]
         containers: Vec<OsString>,
     },
-    /// Note containers as just changed
-    #[command(after_help = "Example: cairn container touch photos")]
+    /// Mark buckets as modified and notify their webhooks
+    #[command(after_help = "Example: cairn bucket touch photos")]
     Touch {
-        /// The containers
-        #[arg(value_name = "CONTAINER", required = true)]
+        /// Bucket names
+        #[arg(value_name = "BUCKET", required = true)]
         containers: Vec<OsString>,
     },
-    /// Make a container that holds what another holds now, frozen until it is thawed
+    /// Create a point-in-time copy of a bucket, read-only until `cairn bucket set --thaw`
     Snapshot(SnapshotArgs),
-    /// Change settings and properties of a container
+    /// Change the settings and properties of a bucket
     #[command(after_help = "\
 Examples:
-  cairn container set photos --keep-newest 3 --quota 10GiB
-  cairn container set photos --versioning paused
-  cairn container set books --versioning unlimited --lock
-  cairn container set books --lock --retention-mode governance --retention-days 30")]
+  cairn bucket set photos --keep-newest 3 --quota 10GiB
+  cairn bucket set photos --versioning paused
+  cairn bucket set books --versioning unlimited --lock
+  cairn bucket set books --lock --retention-mode governance --retention-days 30")]
     Set(ContainerChange),
-    /// Remove properties and settings of a container
-    #[command(after_help = "Example: cairn container unset photos --quota --property owner")]
+    /// Remove properties of a bucket, or reset its settings
+    #[command(after_help = "Example: cairn bucket unset photos --quota --property owner")]
     Unset(ContainerRemoval),
 }
 
 impl ContainerAction {
-    /// The containers it is about.
+    /// The container arguments of the action.
     pub fn containers_mut(&mut self) -> &mut [OsString] {
         match self {
             Self::Create { containers, .. }
@@ -242,24 +266,25 @@ impl ContainerAction {
     }
 }
 
-/// What a container is created with or changed to.
+/// The settings of a new or changed container.
 #[derive(Debug, Args)]
 pub struct ContainerSettings {
-    /// How its objects are kept
+    /// Storage policy for new objects
     #[arg(long, value_name = "POLICY")]
     pub policy: Option<String>,
-    /// Versions kept of each object: disabled (an object cannot be overwritten), suspended
-    /// (one), unlimited, a number (all, until a purge leaves so many), or paused (kept versions
-    /// stay, and no more are added)
+    /// Versioning mode: off (a write replaces the object; alias suspended, as in JSON),
+    /// disabled (objects cannot be overwritten), unlimited, a number (keep all versions until a
+    /// purge trims them to that number), or paused (keep existing versions but add none, like
+    /// Suspended in S3)
     #[arg(long, value_name = "VERSIONS")]
     pub versioning: Option<String>,
-    /// Keep so many versions of each object, 1 to 100: each write removes the older ones
+    /// Keep this many versions per object, 1 to 100; each write deletes older versions
     #[arg(long, value_name = "NUMBER", conflicts_with = "versioning",
           value_parser = clap::value_parser!(u32).range(1..=100))]
     pub keep_newest: Option<u32>,
-    /// Most bytes it may hold
+    /// Storage quota, such as 10GiB; changing a bucket's quota requires the admin role
     #[arg(long, value_name = "SIZE")]
-    pub quota: Option<Bytes>,
+    pub quota: Option<ByteSize>,
     #[command(flatten)]
     pub lock: ContainerLockArgs,
 }
@@ -267,16 +292,17 @@ pub struct ContainerSettings {
 /// `cairn container set`.
 #[derive(Debug, Args)]
 pub struct ContainerChange {
-    /// The container
+    /// Bucket name
+    #[arg(value_name = "BUCKET")]
     pub container: OsString,
     #[command(flatten)]
     pub settings: ContainerSettings,
     #[command(flatten)]
-    pub change: Change,
-    /// Take no writes any more
+    pub change: SetPropertiesArgs,
+    /// Make the bucket read-only
     #[arg(long, conflicts_with = "thaw")]
     pub frozen: bool,
-    /// Take writes again
+    /// Make the bucket writable again
     #[arg(long)]
     pub thaw: bool,
 }
@@ -284,20 +310,21 @@ pub struct ContainerChange {
 /// `cairn container unset`.
 #[derive(Debug, Args)]
 pub struct ContainerRemoval {
-    /// The container
+    /// Bucket name
+    #[arg(value_name = "BUCKET")]
     pub container: OsString,
     #[command(flatten)]
-    pub unset: Removal,
-    /// Go back to the cluster's default policy
+    pub unset: UnsetPropertiesArgs,
+    /// Use the cluster's default storage policy again
     #[arg(long)]
     pub policy: bool,
     /// Remove the quota
     #[arg(long)]
     pub quota: bool,
-    /// Go back to one version of each object
+    /// Turn versioning off: keep one version per object
     #[arg(long)]
     pub versioning: bool,
-    /// Remove the default retention; object lock stays on, and versions keep their locks
+    /// Remove the default retention; object lock stays enabled, and existing versions stay locked
     #[arg(long)]
     pub retention: bool,
 }
@@ -305,54 +332,56 @@ pub struct ContainerRemoval {
 /// `cairn container snapshot`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The container takes no writes meanwhile. Its snapshot takes no space of its own, and is seen once
-it is whole. One that was broken off goes on when the command is repeated.
+The source bucket is read-only while the snapshot is taken. The snapshot shares the source's data,
+and becomes visible when it is complete.
 
-Of large objects and symbolic links of Swift's clients, which have their content in other objects, it
-holds the manifest and the link: they are told, and read only as long as those other objects stay. A
-container that has any is not copied into another account, where they would lead nowhere.
+For Swift large objects and symlinks, the snapshot contains only the manifest or link. The command
+reports them, and they stay readable only while the objects that they reference exist. A bucket
+that contains any cannot be copied to another account, where the references would break.
 
 Examples:
-  cairn container snapshot photos photos-2026-01
-  cairn container snapshot photos photos-2026-01 --to-account archive
+  cairn bucket snapshot photos photos-2026-01
+  cairn bucket snapshot photos photos-2026-01 --to-account archive
 
-One that was broken off is finished by the same command, or removed with --discard. Until its
-lease has ended the container stays frozen, and another snapshot of it waits.")]
+To resume an interrupted snapshot, repeat the command; to delete it, add --discard. Until its
+lease expires, the source bucket stays read-only and other snapshots of that bucket wait.")]
 pub struct SnapshotArgs {
-    /// The container
+    /// Bucket name
+    #[arg(value_name = "BUCKET")]
     pub container: OsString,
-    /// The new one, which must not exist
+    /// Name of the snapshot bucket, which must not exist
+    #[arg(value_name = "TO_BUCKET")]
     pub to_container: OsString,
-    /// The account of the new one [default: the same]
+    /// Destination account [default: the source account]
     #[arg(long, value_name = "ACCOUNT")]
     pub to_account: Option<OsString>,
-    /// How long the container stays frozen if this command dies; at most an hour [default: 1m]
+    /// How long the source bucket stays read-only if this command dies, at most 1h [default: 1m]
     #[arg(long, value_name = "TIME")]
-    pub lease: Option<Span>,
-    /// Remove what one that was broken off has left, instead of going on with it
+    pub lease: Option<TimeSpan>,
+    /// Delete an interrupted snapshot instead of resuming it
     #[arg(long)]
     pub discard: bool,
 }
 
-/// Which part of a listing is wanted.
+/// The range and order of a listing.
 #[derive(Debug, Args)]
 pub struct ListArgs {
-    /// Only names that start with this
+    /// List only names that start with this prefix
     #[arg(long, value_name = "TEXT")]
     pub prefix: Option<OsString>,
-    /// Fold names that have this behind the prefix into one entry
+    /// Group names that contain this delimiter after the prefix into one entry, like a directory
     #[arg(long, value_name = "TEXT")]
     pub delimiter: Option<OsString>,
-    /// Only names after this one (before it with --reverse)
+    /// List only names after this one (before it with --reverse)
     #[arg(long, value_name = "NAME")]
     pub marker: Option<OsString>,
-    /// Only names before this one (after it with --reverse)
+    /// List only names before this one (after it with --reverse)
     #[arg(long, value_name = "NAME")]
     pub end_marker: Option<OsString>,
-    /// From the last name to the first; of each name the oldest version first
+    /// List in reverse order, with the oldest version of each name first
     #[arg(long)]
     pub reverse: bool,
-    /// Most entries to list [default: all]
+    /// Maximum number of entries to list [default: all]
     #[arg(long, value_name = "NUMBER")]
     pub limit: Option<u64>,
 }

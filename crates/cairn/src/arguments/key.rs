@@ -1,6 +1,6 @@
 //! Access keys for S3.
 
-use super::{UserAccess, Who};
+use super::{UserAccess, UserSelector};
 use clap::{ArgGroup, Args, Subcommand};
 use client::{AccessKeyId, UserName};
 use std::{ffi::OsString, path::PathBuf};
@@ -9,7 +9,7 @@ use std::{ffi::OsString, path::PathBuf};
 #[derive(Debug, Args)]
 pub struct KeyCommand {
     #[command(flatten)]
-    pub store: UserAccess,
+    pub connection: UserAccess,
     #[command(subcommand)]
     pub action: KeyAction,
 }
@@ -17,7 +17,7 @@ pub struct KeyCommand {
 /// The commands for access keys.
 #[derive(Debug, Subcommand)]
 pub enum KeyAction {
-    /// Create an access key with the rights of a user; its secret is shown once
+    /// Create an access key with a user's permissions; the secret key is shown only once
     #[command(after_help = "\
 Examples:
   cairn key create acme:alice
@@ -25,15 +25,16 @@ Examples:
   cairn key create acme:alice --access-key OLDSTOREKEY --secret-key-file old.secret
   cairn key create root --save ~/.config/cairn/credentials.toml")]
     Create(NewKey),
-    /// List the access keys, or those of one user
+    /// List all access keys, or those of one user
     #[command(after_help = "Example: cairn key list acme:alice")]
     List {
-        /// account:user, or user where it belongs to no account
+        /// User name: account:user, or just user for a user without an account
         user: Option<UserName>,
     },
     /// Disable or enable an access key, or change its policy
     #[command(after_help = "\
-Gateways obey within five seconds.
+Gateways apply the change within five seconds. Only an operator can lift a restriction that an
+operator has set.
 
 Examples:
   cairn key set CKQ4ZJ7M2XW5RT3B6NYA --disable
@@ -41,11 +42,11 @@ Examples:
     Set(KeyChange),
     /// Delete an access key
     #[command(after_help = "\
-Gateways refuse it, and the links that it signed, within five seconds.
+Within five seconds, gateways reject the key and all presigned URLs created with it.
 
 Example: cairn key delete CKQ4ZJ7M2XW5RT3B6NYA")]
     Delete {
-        /// The public half of the key
+        /// Access key ID
         access_key: AccessKeyId,
     },
 }
@@ -55,20 +56,20 @@ Example: cairn key delete CKQ4ZJ7M2XW5RT3B6NYA")]
 #[command(group(ArgGroup::new("secret").requires("access_key")))]
 pub struct NewKey {
     #[command(flatten)]
-    pub who: Who,
-    /// The public half of a pair from another store
+    pub selector: UserSelector,
+    /// Access key ID to import from another object store
     #[arg(long, value_name = "ID", requires = "secret")]
     pub access_key: Option<AccessKeyId>,
-    /// Its secret half; everybody on this machine can see it while the command runs
+    /// Secret key to import; visible to other users of this machine while the command runs
     #[arg(long, value_name = "SECRET", group = "secret", allow_hyphen_values = true)]
     pub secret_key: Option<OsString>,
-    /// Read the secret half from the first line of a file; `-` is standard input
+    /// Read the secret key from the first line of a file; `-` is standard input
     #[arg(long, value_name = "FILE", group = "secret")]
     pub secret_key_file: Option<PathBuf>,
-    /// A policy in IAM's JSON that narrows the user's rights for this key; `-` is standard input
+    /// IAM policy (JSON) that restricts the user's permissions for this key; `-` is standard input
     #[arg(long, value_name = "FILE")]
     pub policy: Option<PathBuf>,
-    /// Write the pair into the user's file of credentials, and do not show the secret
+    /// Save the key pair in the user's credentials file instead of printing the secret key
     #[arg(long, value_name = "FILE")]
     pub save: Option<PathBuf>,
 }
@@ -77,18 +78,18 @@ pub struct NewKey {
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("change").required(true).multiple(true)))]
 pub struct KeyChange {
-    /// The public half of the key
+    /// Access key ID
     pub access_key: AccessKeyId,
-    /// Refuse its requests, and keep the key
+    /// Reject requests signed with this key, without deleting the key
     #[arg(long, group = "change", conflicts_with = "enable")]
     pub disable: bool,
-    /// Accept its requests again
+    /// Accept requests signed with this key again
     #[arg(long, group = "change")]
     pub enable: bool,
-    /// A policy in IAM's JSON that narrows the user's rights for this key; `-` is standard input
+    /// IAM policy (JSON) that restricts the user's permissions for this key; `-` is standard input
     #[arg(long, value_name = "FILE", group = "change", conflicts_with = "no_policy")]
     pub policy: Option<PathBuf>,
-    /// Remove its policy: it has all rights of its user then
+    /// Remove the key's policy, which gives the key all permissions of its user
     #[arg(long, group = "change")]
     pub no_policy: bool,
 }

@@ -9,7 +9,7 @@ const LOCK: &str = "Object lock";
 /// How strict a retention is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum RetentionMode {
-    // As for the formats of logs: remarks would stretch the help.
+    // Doc comments here would switch the commands to clap's long help layout.
     Governance,
     Compliance,
 }
@@ -18,18 +18,18 @@ pub enum RetentionMode {
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("period").requires("retention_mode"))]
 pub struct ContainerLockArgs {
-    /// Turn object lock on, for good: versions can be locked, and the container always keeps
-    /// versions. A single metadata node whose clock is set ahead ends retentions early
+    /// Enable object lock permanently: versions can be locked, and versioning stays on. With a
+    /// single metadata node, setting its clock ahead makes retention periods expire early
     #[arg(long, help_heading = LOCK)]
     pub lock: bool,
-    /// With --lock: retain new versions by default. An admin can bypass governance, nobody
-    /// compliance
+    /// With --lock: default retention mode for new versions. Admins can bypass governance mode;
+    /// nobody can bypass compliance mode
     #[arg(long, value_name = "MODE", help_heading = LOCK, requires_all = ["lock", "period"])]
     pub retention_mode: Option<RetentionMode>,
-    /// The default retention lasts so many days
+    /// Default retention period, in days
     #[arg(long, value_name = "NUMBER", help_heading = LOCK, group = "period")]
     pub retention_days: Option<u32>,
-    /// The default retention lasts so many years, at most 100
+    /// Default retention period, in years (at most 100)
     #[arg(long, value_name = "NUMBER", help_heading = LOCK, group = "period")]
     pub retention_years: Option<u32>,
 }
@@ -38,13 +38,14 @@ pub struct ContainerLockArgs {
 #[derive(Debug, Args)]
 #[group(id = "version_lock")]
 pub struct VersionLockArgs {
-    /// Retain the version. An admin can bypass governance, nobody compliance
+    /// Retention mode of the version. Admins can bypass governance mode; nobody can bypass
+    /// compliance mode
     #[arg(long, value_name = "MODE", help_heading = LOCK, requires = "retain_until")]
     pub retention_mode: Option<RetentionMode>,
-    /// The end of the retention: 2027-01-31T12:00:00Z, +30d, or seconds since 1970
+    /// Retain-until date: 2027-01-31, 2027-01-31T12:00:00Z, +30d, or Unix time in seconds
     #[arg(long, value_name = "TIME", help_heading = LOCK, requires = "retention_mode")]
     pub retain_until: Option<String>,
-    /// Keep the version until an admin releases the hold
+    /// Place a legal hold, which protects the version until an admin releases it
     #[arg(long, help_heading = LOCK)]
     pub legal_hold: bool,
 }
@@ -52,7 +53,8 @@ pub struct VersionLockArgs {
 /// `cairn object lock`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The container needs object lock (`cairn container set --lock`). A retention can always be prolonged.
+The bucket must have object lock enabled (`cairn bucket set --lock`). A retention period can
+always be extended.
 
 Examples:
   cairn object lock books 2026.pdf --retention-mode compliance --retain-until 2037-01-01T00:00:00Z
@@ -62,7 +64,7 @@ pub struct LockArgs {
     pub object: ObjectArgs,
     #[command(flatten)]
     pub lock: VersionLockArgs,
-    /// Shorten a retention in governance mode, or change its mode; for admins
+    /// Allow shortening a governance-mode retention or changing its mode (admins only)
     #[arg(long, help_heading = LOCK, requires = "retention_mode")]
     pub bypass_governance: bool,
 }
@@ -70,7 +72,7 @@ pub struct LockArgs {
 /// `cairn object unlock`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-A retention in compliance mode cannot be removed before its end.
+A compliance-mode retention cannot be removed before it expires.
 
 Examples:
   cairn object unlock books 2026.pdf --legal-hold
@@ -78,13 +80,13 @@ Examples:
 pub struct UnlockArgs {
     #[command(flatten)]
     pub object: ObjectArgs,
-    /// Remove the retention
+    /// Remove the retention period
     #[arg(long, help_heading = LOCK, required_unless_present = "legal_hold")]
     pub retention: bool,
-    /// Release the legal hold; for admins
+    /// Release the legal hold (admins only)
     #[arg(long, help_heading = LOCK)]
     pub legal_hold: bool,
-    /// Remove a retention in governance mode before its end; for admins
+    /// Allow removing a governance-mode retention before it expires (admins only)
     #[arg(long, help_heading = LOCK, requires = "retention")]
     pub bypass_governance: bool,
 }

@@ -1,7 +1,7 @@
-//! The health of the data, and the background work that keeps it.
+//! The health of the data, and the background work that maintains it.
 
-use super::Access;
-use crate::config::{Bytes, Span};
+use super::ConnectionArgs;
+use crate::config::{RateSetting, TimeSpan};
 use clap::{Args, Subcommand};
 use model::Worker;
 use std::str::FromStr;
@@ -9,28 +9,30 @@ use std::str::FromStr;
 /// `cairn cluster health`.
 #[derive(Debug, Args)]
 pub struct HealthArgs {
-    /// Fail unless every object survives so many more lost volumes, or as many as its policy ever does
+    /// Fail unless every object tolerates this many more volume failures, or the maximum that its
+    /// policy allows
     #[arg(long, value_name = "NUMBER")]
     pub require_tolerance: Option<u32>,
-    /// Answer for the cluster without this host, rack or site
+    /// Report the health as if this host, rack or site were down
     #[arg(long, value_name = "NAME")]
     pub without: Option<String>,
-    /// Fail unless metadata, reads and writes go on without this host, named by location or address
+    /// Fail unless metadata, reads and writes stay available without this host (a location or an
+    /// address)
     #[arg(long, value_name = "HOST", conflicts_with_all = ["require_tolerance", "without"])]
     pub may_stop: Option<String>,
-    /// List the objects that cannot be read now
+    /// List the objects that are currently unreadable
     #[arg(long, conflicts_with_all = ["require_tolerance", "without", "may_stop"])]
     pub lost: bool,
-    /// Wait so long for an exact count and a good answer
+    /// Wait up to this long for an exact scan result that passes the checks
     #[arg(long, value_name = "TIME")]
-    pub wait: Option<Span>,
+    pub wait: Option<TimeSpan>,
 }
 
 /// `cairn worker`.
 #[derive(Debug, Args)]
 pub struct WorkerCommand {
     #[command(flatten)]
-    pub access: Access,
+    pub access: ConnectionArgs,
     #[command(subcommand)]
     pub action: WorkerAction,
 }
@@ -38,48 +40,48 @@ pub struct WorkerCommand {
 /// The commands for workers.
 #[derive(Debug, Subcommand)]
 pub enum WorkerAction {
-    /// List the workers, with their progress and their last passes
+    /// List the background workers with their progress and last passes
     #[command(after_help = "Example: cairn worker list")]
     List,
-    /// Pause a worker, or change its rate or period
+    /// Pause or resume a worker, or change its rate limit or period
     #[command(after_help = "\
-Rates count bytes a second on each volume for repair, moves and scrub, and chunks a second on each
-metadata node for census and comparison. The period of removal is the time for which a volume must
-have been down.
+For repair, moves and scrub, the rate is in bytes per second per volume. For census (the
+redundancy scan) and comparison (garbage collection), it is in chunks per second per metadata
+node. For removal, the period is how long a volume must have been down.
 
 Examples:
   cairn worker set scrub --period 60d
   cairn worker set moves --rate 200MB
   cairn worker set comparison --pause 6h")]
     Set(WorkerSettings),
-    /// Have a worker make a pass now; comparison and scrub make it without their limits
+    /// Start a pass now; comparison and scrub run it without rate limits
     #[command(after_help = "Example: cairn worker run comparison --wait 1h")]
     Run {
-        /// census, comparison or scrub
+        /// Worker: backup, census (redundancy scan), comparison (garbage collection) or scrub
         worker: Worker,
-        /// Wait so long for the end of the pass, then fail
+        /// Wait up to this long for the pass to finish; fail on timeout
         #[arg(long, value_name = "TIME")]
-        wait: Option<Span>,
+        wait: Option<TimeSpan>,
     },
 }
 
 /// `cairn worker set`.
 #[derive(Debug, Args)]
 pub struct WorkerSettings {
-    /// Its name
+    /// Worker name, as shown by `cairn worker list`
     pub worker: Worker,
-    /// Pause it for so long, 7d at most
+    /// Pause the worker for this long, at most 7d
     #[arg(long, value_name = "TIME", required_unless_present_any = ["resume", "rate", "period"])]
-    pub pause: Option<Span>,
-    /// End its pause
+    pub pause: Option<TimeSpan>,
+    /// Resume a paused worker
     #[arg(long, conflicts_with = "pause")]
     pub resume: bool,
-    /// Its limit in a second: 0 for none, or `default`
+    /// Rate limit per second; 0 for unlimited, or `default`
     #[arg(long, value_name = "RATE")]
-    pub rate: Option<OrDefault<Bytes>>,
-    /// The time between its passes, or `default`
+    pub rate: Option<OrDefault<RateSetting>>,
+    /// Interval between passes, or `default`
     #[arg(long, value_name = "TIME")]
-    pub period: Option<OrDefault<Span>>,
+    pub period: Option<OrDefault<TimeSpan>>,
 }
 
 /// A value, or none for the word `default`.
@@ -98,29 +100,29 @@ impl<T: FromStr> FromStr for OrDefault<T> {
 #[derive(Debug, Args)]
 pub struct GarbageCommand {
     #[command(flatten)]
-    pub access: Access,
+    pub access: ConnectionArgs,
     #[command(subcommand)]
     pub action: GarbageAction,
 }
 
-/// The commands for chunks without an owner.
+/// The commands for orphan chunks.
 #[derive(Debug, Subcommand)]
 pub enum GarbageAction {
-    /// List a volume's chunks without an owner, and its trash
+    /// List a volume's orphan chunks, which no object references, and its trash
     #[command(after_help = "Example: cairn garbage list 7")]
     List {
-        /// The volume's number
+        /// Volume ID
         volume: u32,
     },
-    /// Let a volume's chunks without an owner go, however many they are
+    /// Allow deleting a volume's orphan chunks even above the safety limit
     #[command(after_help = "\
-The comparison stops collecting on a volume where more than 1,000 and more than 1 % of a partition's
-chunks have no owner: the metadata may have lost objects. This command releases that brake for one
-pass, and begins the pass.
+Garbage collection (the comparison worker) stops on a volume if more than 1,000 chunks, and more
+than 1% of a partition's chunks, are orphans, because the metadata may have lost objects. This
+command lifts that safety limit for one pass, and starts the pass.
 
 Example: cairn garbage allow 7")]
     Allow {
-        /// The volume's number
+        /// Volume ID
         volume: u32,
     },
 }
@@ -129,7 +131,7 @@ Example: cairn garbage allow 7")]
 #[derive(Debug, Args)]
 pub struct HostCommand {
     #[command(flatten)]
-    pub access: Access,
+    pub access: ConnectionArgs,
     #[command(subcommand)]
     pub action: HostAction,
 }
@@ -140,23 +142,37 @@ pub enum HostAction {
     /// Move all chunks off a host
     #[command(after_help = "Example: cairn host drain chunk4 --plan")]
     Drain {
-        /// A host, rack or site, as in the volumes' locations
+        /// Host, rack or site, as written in volume locations
         host: String,
         #[command(flatten)]
-        moving: Moving,
+        options: MoveArgs,
     },
-    /// Let a host be off for a while without repair
+    /// Mark all volumes of a lost host out and rebuild their chunks on other hosts
+    #[command(after_help = "Example: cairn host rebuild chunk4")]
+    Rebuild {
+        /// Host, rack or site, as written in volume locations
+        host: String,
+        #[command(flatten)]
+        options: RebuildArgs,
+    },
+    /// Remove all volumes of an empty host from the cluster
+    #[command(after_help = "Example: cairn host remove chunk4")]
+    Remove {
+        /// Host, rack or site, as written in volume locations
+        host: String,
+    },
+    /// Suspend rebuilds for a host during planned downtime
     #[command(after_help = "Example: cairn host pause chunk4 2h")]
     Pause {
-        /// A host, rack or site, as in the volumes' locations
+        /// Host, rack or site, as written in volume locations
         host: String,
-        /// For how long, 1d at most
-        time: Span,
+        /// Duration of the pause, at most 1d
+        time: TimeSpan,
     },
-    /// End the pause of a host
+    /// End a host's pause early
     #[command(after_help = "Example: cairn host resume chunk4")]
     Resume {
-        /// A host, rack or site, as in the volumes' locations
+        /// Host, rack or site, as written in volume locations
         host: String,
     },
 }
@@ -164,26 +180,38 @@ pub enum HostAction {
 /// `cairn rebalance`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-First, metachunks are spread that the loss of one host or rack would break. Then volumes that have
-over 5 % more than their share by capacity give chunks away. `cairn worker list` shows the progress,
-and `cairn worker set moves` paces or pauses it. With --wait, the command fails if a chunk could not
-be moved or a metachunk is still not spread.
+Rebalancing first spreads out metachunks that would not survive the loss of one host or rack. It
+then moves chunks off volumes that hold over 5% more than their share by capacity. `cairn worker
+list` shows the progress, and `cairn worker set moves` throttles or pauses it. With --wait, the
+command fails if a chunk could not be moved or a metachunk is still not spread out.
 
 Example: cairn rebalance --plan")]
 pub struct RebalanceCommand {
     #[command(flatten)]
-    pub access: Access,
+    pub access: ConnectionArgs,
     #[command(flatten)]
-    pub moving: Moving,
+    pub options: MoveArgs,
 }
 
 /// The options of commands that move chunks.
 #[derive(Debug, Args)]
-pub struct Moving {
-    /// Tell the effect, and change nothing
+pub struct MoveArgs {
+    /// Dry run: show the planned moves and change nothing
     #[arg(long)]
     pub plan: bool,
-    /// Wait so long for the end of the moves, then fail; they go on either way
+    /// Wait up to this long for the moves to finish; on timeout the command fails and the moves
+    /// continue
     #[arg(long, value_name = "TIME", conflicts_with = "plan")]
-    pub wait: Option<Span>,
+    pub wait: Option<TimeSpan>,
+}
+
+/// The options of commands that rebuild volumes.
+#[derive(Debug, Args)]
+pub struct RebuildArgs {
+    /// Proceed even if a volume is up
+    #[arg(long)]
+    pub force: bool,
+    /// Return without waiting for the rebuild to finish
+    #[arg(long)]
+    pub no_wait: bool,
 }

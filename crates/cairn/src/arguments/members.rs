@@ -1,7 +1,7 @@
 //! The commands that change a cluster's machines.
 
-use super::Access;
-use crate::config::{Span, VolumeSpec};
+use super::ConnectionArgs;
+use crate::config::{TimeSpan, VolumeSpec};
 use clap::{Args, Subcommand, ValueEnum};
 use serde::Serialize;
 use std::path::PathBuf;
@@ -10,7 +10,7 @@ use std::path::PathBuf;
 #[derive(Debug, Args)]
 pub struct MemberCommand {
     #[command(flatten)]
-    pub access: Access,
+    pub access: ConnectionArgs,
     #[command(subcommand)]
     pub action: MemberAction,
 }
@@ -18,41 +18,42 @@ pub struct MemberCommand {
 /// The actions on metadata nodes.
 #[derive(Debug, Subcommand)]
 pub enum MemberAction {
-    /// List the metadata nodes, and how far each has caught up
+    /// List the metadata nodes and their replication progress
     #[command(
         after_help = "Examples:\n  cairn member list\n  cairn member list --voters 3 --wait 10m"
     )]
     List {
-        /// Fail unless there are so many voters, all well, and no change is under way
+        /// Fail unless there are this many voters, all are healthy, and no membership change is
+        /// running
         #[arg(long, value_name = "NUMBER")]
         voters: Option<usize>,
-        /// Wait so long for that
+        /// Wait up to this long for the condition of --voters
         #[arg(long, value_name = "TIME", requires = "voters")]
-        wait: Option<Span>,
+        wait: Option<TimeSpan>,
     },
-    /// Have a node that has joined take the place of a member, dead or alive
+    /// Replace a member, dead or alive, with a node that has joined
     #[command(after_help = "Example: cairn member replace meta3:7800")]
     Replace {
-        /// The member's address or id
+        /// Address or ID of the member to replace
         node: String,
         #[command(flatten)]
-        patience: Patience,
+        wait_args: WaitArgs,
     },
-    /// Remove two members, or nodes that have joined and have no vote
+    /// Remove two voting members, or nodes that have joined but do not vote
     #[command(after_help = "Example: cairn member remove meta4:7800 meta5:7800")]
     Remove {
-        /// Their addresses or ids
+        /// Addresses or IDs of the nodes
         #[arg(required = true)]
         nodes: Vec<String>,
         #[command(flatten)]
-        patience: Patience,
+        wait_args: WaitArgs,
     },
 }
 
-/// Whether a change is waited for.
+/// Whether to wait for a membership change.
 #[derive(Debug, Clone, Copy, Args)]
-pub struct Patience {
-    /// Return at once; `cairn member list` tells when the nodes are gone
+pub struct WaitArgs {
+    /// Return immediately; `cairn member list` shows when the nodes have been removed
     #[arg(long)]
     pub no_wait: bool,
 }
@@ -82,40 +83,41 @@ impl MachineRole {
 /// `cairn token`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Whoever shows the token first gets the cluster's secret, whatever the role: pass it on as a password.
+The first machine to present the token receives the cluster secret, whatever the role. Treat the
+token like a password.
 
 Example: cairn token --role server")]
 pub struct TokenCommand {
-    /// The daemon that the machine shall run
+    /// Daemon that the new machine will run
     #[arg(long)]
     pub role: MachineRole,
-    /// How long the token is good, at most 1d
+    /// Lifetime of the token, at most 1d
     #[arg(long, value_name = "TIME", default_value = "1h")]
-    pub lifetime: Span,
+    pub lifetime: TimeSpan,
     #[command(flatten)]
-    pub access: Access,
+    pub access: ConnectionArgs,
 }
 
 /// `cairn join`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-It writes DIR/secret and DIR/cairn.toml, and prints the command that starts the daemon.
+Writes DIR/secret and DIR/cairn.toml, and prints the command that starts the daemon.
 
 Example: cairn join TOKEN --data /var/lib/cairn --listen node2:7800 --volume /disks/a --volume /disks/b")]
 pub struct JoinCommand {
-    /// The line that `cairn token` printed
+    /// Join token, as printed by `cairn token`
     #[arg(env = "CAIRN_TOKEN", hide_env_values = true)]
     pub token: String,
-    /// Where the daemon keeps its data
+    /// Data directory of the daemon
     #[arg(long, value_name = "DIR", default_value = crate::config::DEFAULT_DATA)]
     pub data: PathBuf,
-    /// Where the daemon listens
+    /// Address that the daemon listens on
     #[arg(long, value_name = "HOST:PORT")]
     pub listen: String,
-    /// The address others reach it at, if it is another
+    /// Address at which other machines reach the daemon [default: the --listen address]
     #[arg(long, value_name = "HOST:PORT")]
     pub advertise: Option<String>,
-    /// A directory, best a disk of its own, to keep chunks in; repeated for each
+    /// Directory for chunks, ideally on its own disk; repeat for each volume
     #[arg(long = "volume", value_name = "PATH[=LOCATION]", value_delimiter = ',')]
     pub volumes: Vec<VolumeSpec>,
 }

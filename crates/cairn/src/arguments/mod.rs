@@ -1,48 +1,51 @@
-//! The grammar of the command line. What a command does is in `command` and `daemon`.
+//! The grammar of the command line. `command` and `daemon` implement the commands.
 
 mod admin;
+mod bare_numbers;
 mod daemon;
 mod data;
+mod help;
 mod key;
 mod lock;
+mod maintenance;
 mod members;
 mod object;
 mod recovery;
-mod s3;
 mod transfer;
-mod upkeep;
 mod user;
 
 pub use admin::{
     ClusterAction, ClusterCommand, PolicyAction, PolicyCommand, SecretAction, SecretCommand,
     SecretFile, VolumeAction, VolumeCommand,
 };
-pub use daemon::{ChunkArgs, Common, Founding, GatewayArgs, GatewaySettings, MetaArgs, ServerArgs};
+pub use bare_numbers::notes as bare_number_notes;
+pub use daemon::{ChunkArgs, CommonArgs, GatewayArgs, MetaArgs, ServerArgs};
 pub use data::{
-    AccountAction, AccountCommand, Change, ContainerAction, ContainerChange, ContainerCommand,
-    ContainerRemoval, ContainerSettings, InAccount, ListArgs, Removal, SnapshotArgs,
+    AccountAction, AccountArgs, AccountCommand, ContainerAction, ContainerChange, ContainerCommand,
+    ContainerRemoval, ContainerSettings, ListArgs, SetPropertiesArgs, SnapshotArgs,
+    UnsetPropertiesArgs,
 };
+pub use help::with_help_layout;
 pub use key::{KeyAction, KeyChange, KeyCommand, NewKey};
 pub use lock::{ContainerLockArgs, LockArgs, RetentionMode, UnlockArgs, VersionLockArgs};
+pub use maintenance::{
+    GarbageAction, GarbageCommand, HealthArgs, HostAction, HostCommand, MoveArgs, RebalanceCommand,
+    RebuildArgs, WorkerAction, WorkerCommand, WorkerSettings,
+};
 pub use members::{JoinCommand, MachineRole, MemberAction, MemberCommand, TokenCommand};
 pub use object::{
-    DeleteArgs, LinkArgs, LocateArgs, ObjectAction, ObjectArgs, ObjectCommand, ObjectListArgs,
-    SeveralArgs, TrustLevel,
+    DeleteArgs, LinkArgs, LocateArgs, ObjectAction, ObjectArgs, ObjectBatchArgs, ObjectCommand,
+    ObjectListArgs, TrustLevel,
 };
 pub use recovery::{
     BackupAction, BackupCommand, NewNode, RecoveryAction, RecoveryCommand, RescueCommand,
     RestoreCommand,
 };
-pub use s3::S3Settings;
-pub use transfer::{GetArgs, PutArgs, Range};
-pub use upkeep::{
-    GarbageAction, GarbageCommand, HealthArgs, HostAction, HostCommand, Moving, RebalanceCommand,
-    WorkerAction, WorkerCommand, WorkerSettings,
-};
-pub use user::{ConsoleCommand, GivenKey, UserAccess, UserAction, UserCommand, Who};
+pub use transfer::{GetArgs, PutArgs, RangeArg};
+pub use user::{ConsoleCommand, UserAccess, UserAction, UserCommand, UserKeyArgs, UserSelector};
 
-use crate::config::Span;
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use crate::config::{LogFlags, TimeSpan};
+use clap::{Args, Parser, Subcommand};
 use client::{Client, TraceId};
 use std::{path::PathBuf, time::Duration};
 
@@ -51,157 +54,144 @@ use std::{path::PathBuf, time::Duration};
 #[command(name = "cairn", version, max_term_width = 100, after_help = AFTER_HELP)]
 pub struct Cli {
     #[command(flatten)]
-    pub global: Global,
-    // It stands here so that every command takes it. `clap` hands its value on to `Access`.
+    pub global: GlobalArgs,
+    // Declared here so that every command accepts it. `clap` propagates its value to `ConnectionArgs`.
     #[command(flatten)]
-    trace: Trace,
+    trace: TraceArgs,
     #[command(subcommand)]
     pub command: Command,
 }
 
 const AFTER_HELP: &str = "\
-Try it on this machine:
-  cairn server                                    in one terminal; then in another
-  cairn container create photos
+Quick start:
+  cairn server                 (run the rest in another terminal)
+  cairn bucket create photos
   cairn object put photos cat.jpg ./cat.jpg
   cairn object get photos cat.jpg ./copy.jpg
 
-With --json whatever a command tells is JSON: one document on one line, or for a listing one document
-per entry and line; errors go to standard error as {\"error\":{\"kind\":..,\"message\":..}}.
-Exit codes: 0 done, 1 failed, 2 wrong request, 3 unreachable, 4 denied, 5 not found, 6 conflict.";
+With --json, a command prints one JSON object on one line, and a listing prints one object per entry
+and line. Errors go to standard error as {\"error\":{\"kind\":..,\"message\":..}}.
 
-/// The heading of what every command understands.
-const EVERYWHERE: &str = "Every command";
+Exit codes: 0 success, 1 failure, 2 bad request, 3 unreachable, 4 denied, 5 not found, 6 conflict.";
 
-/// The heading of how the store is reached.
-const STORE: &str = "The store";
+/// The help heading of the global options.
+pub const GLOBAL_HEADING: &str = "Global options";
 
-/// What every command understands.
+/// The help heading of the connection options.
+const CONNECTION_HEADING: &str = "Connection";
+
+/// The options of every command.
 #[derive(Debug, Clone, Args)]
-pub struct Global {
+pub struct GlobalArgs {
     /// Print JSON instead of text
-    #[arg(long, global = true, help_heading = EVERYWHERE)]
+    #[arg(long, global = true, help_heading = GLOBAL_HEADING)]
     pub json: bool,
-    /// What to log to standard error, such as `info` or `warn,meta=debug`
-    #[arg(long, global = true, help_heading = EVERYWHERE, value_name = "FILTER",
-          env = "CAIRN_LOG", hide_env_values = true)]
-    pub log: Option<String>,
-    /// How log lines look
-    #[arg(long, global = true, help_heading = EVERYWHERE, value_name = "FORMAT",
-          env = "CAIRN_LOG_FORMAT", hide_env_values = true)]
-    pub log_format: Option<LogFormat>,
+    #[command(flatten)]
+    pub log: LogFlags,
 }
 
-/// The request that a command is, or belongs to.
+/// The trace ID of a command.
 #[derive(Debug, Clone, Args)]
-pub struct Trace {
-    /// An id by which this command is found in the servers' logs, and which ends its errors
-    #[arg(long, global = true, help_heading = EVERYWHERE, value_name = "ID", env = "CAIRN_TRACE_ID",
+pub struct TraceArgs {
+    /// Trace ID that marks this command in the server logs and in its error messages
+    #[arg(long, global = true, help_heading = GLOBAL_HEADING, value_name = "ID", env = "CAIRN_TRACE_ID",
           hide_env_values = true)]
     pub trace_id: Option<TraceId>,
-}
-
-/// How log lines look.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, serde::Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum LogFormat {
-    // No remarks on these: they would stretch every help over three screens.
-    Text,
-    Json,
 }
 
 /// Commands.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Run a whole store in one process, over one data directory
+    /// Run metadata, storage and gateway in one process
     Server(Box<ServerArgs>),
-    /// Run a metadata node of a cluster
+    /// Run a metadata node
     Meta(MetaArgs),
-    /// Run a chunk server of a cluster
+    /// Run a chunk server, which stores data on its volumes
     Chunk(ChunkArgs),
-    /// Run a gateway of a cluster: the APIs of S3 and OpenStack Swift
+    /// Run a gateway for the S3 and OpenStack Swift APIs
     Gateway(Box<GatewayArgs>),
-    /// Print a link that logs in to the console in a browser
+    /// Print a one-time login URL for the web console
     Console(ConsoleCommand),
-    /// Create, show, change and delete accounts
+    /// Manage accounts, which own buckets and users
     Account(AccountCommand),
-    /// Create, show, change and delete containers
+    /// Manage buckets, which Swift calls containers
+    #[command(visible_alias = "bucket")]
     Container(ContainerCommand),
-    /// Store, fetch, list and delete objects
+    /// Upload, download, list and delete objects
     Object(ObjectCommand),
-    /// Look at the cluster as a whole
+    /// Show cluster status and data health; finish an upgrade
     Cluster(ClusterCommand),
-    /// Look at volumes, take them out of use and back
+    /// List, drain, rebuild and remove volumes (disks)
     Volume(VolumeCommand),
-    /// Drain or pause all volumes of a host
+    /// Drain, pause, rebuild or remove all volumes of a host
     Host(HostCommand),
-    /// Spread chunks over hosts, racks and new disks
+    /// Rebalance data across hosts, racks and new disks
     Rebalance(RebalanceCommand),
-    /// List, pause and pace the background work
+    /// List, pause and throttle background workers
     Worker(WorkerCommand),
-    /// Look at chunks without an owner
+    /// List orphan chunks and allow their deletion
     Garbage(GarbageCommand),
     /// List, replace and remove metadata nodes
     Member(MemberCommand),
-    /// Make a token by which a machine joins the cluster
+    /// Create a token that lets a machine join the cluster
     Token(TokenCommand),
-    /// Prepare this machine to be part of a cluster
+    /// Configure this machine to join a cluster
     Join(JoinCommand),
-    /// Write a backup of the metadata, or check one
+    /// Back up the metadata, or verify a backup
     Backup(BackupCommand),
-    /// Make a new metadata node out of a backup
+    /// Create a metadata node from a backup file
     Restore(RestoreCommand),
-    /// Make a new metadata node out of the volumes alone
+    /// Create a metadata node from the volumes alone
     Rescue(RescueCommand),
-    /// Follow and end the search for chunks after a restore
+    /// Monitor and finish the recovery that follows a restore
     Recovery(RecoveryCommand),
-    /// Look at storage policies and define them
+    /// List and define storage policies
     Policy(PolicyCommand),
-    /// Create, show, change and delete users
+    /// Manage users and their roles
     User(UserCommand),
-    /// Create, list, change and delete access keys for S3
+    /// Manage S3 access keys
     Key(KeyCommand),
-    /// Create or change the secret of a cluster
+    /// Create or rotate the cluster secret
     Secret(SecretCommand),
-    /// Print completions for a shell
+    /// Print a shell completion script
     #[command(after_help = "Example: cairn completions bash > ~/.local/share/bash-completion/\
                             completions/cairn")]
     Completions {
-        /// The shell
+        /// Shell to generate the script for
         shell: clap_complete::Shell,
     },
-    /// Write manual pages, one for each command
+    /// Write a man page for each command
     #[command(after_help = "Example: cairn manual ~/.local/share/man/man1")]
     Manual {
-        /// The directory to write them to; created if it is missing
+        /// Output directory; created if missing
         directory: PathBuf,
     },
 }
 
-/// How clients reach the store.
+/// The options for connecting to the store.
 #[derive(Debug, Clone, Args)]
-pub struct Access {
-    /// The file with the store's addresses, a user and its key [default: ./cairn-data/credentials.toml,
-    /// then ~/.config/cairn/credentials.toml]
-    #[arg(long, global = true, help_heading = STORE, value_name = "FILE",
+pub struct ConnectionArgs {
+    /// Credentials file with the cluster's addresses, a user and a key [default:
+    /// ./cairn-data/credentials.toml, then ~/.config/cairn/credentials.toml]
+    #[arg(long, global = true, help_heading = CONNECTION_HEADING, value_name = "FILE",
           env = "CAIRN_CREDENTIALS", hide_env_values = true)]
     pub credentials: Option<PathBuf>,
-    /// How long to try to get an answer from the metadata nodes [default: 10s, or 2s if nothing
-    /// listens at their addresses]
-    #[arg(long, global = true, help_heading = STORE, value_name = "TIME", env = "CAIRN_TIMEOUT",
+    /// Timeout for requests to the metadata nodes, including retries [default: 10s, or 2s if
+    /// nothing listens at their addresses]
+    #[arg(long, global = true, help_heading = CONNECTION_HEADING, value_name = "TIME", env = "CAIRN_TIMEOUT",
           hide_env_values = true)]
-    pub timeout: Option<Span>,
+    pub timeout: Option<TimeSpan>,
     #[command(flatten)]
-    pub trace: Trace,
+    pub trace: TraceArgs,
 }
 
-impl Access {
-    /// How long to try to get an answer.
-    pub fn patience(&self) -> Duration {
+impl ConnectionArgs {
+    /// The timeout for a request, including retries.
+    pub fn request_timeout(&self) -> Duration {
         self.timeout.map_or(Duration::from_secs(10), |timeout| timeout.0)
     }
 
-    /// The client, with the id that the user gave to the command.
+    /// Attaches the command's trace ID to a client, if one is set.
     pub fn traced(&self, client: Client) -> Client {
         match &self.trace.trace_id {
             Some(trace) => client.traced(trace.clone()),

@@ -1,9 +1,9 @@
-//! Objects. As in `data`, names are taken as the shell gives them.
+//! Objects. As in `data`, names are parsed as raw bytes.
 
-use super::data::{Change, InAccount, ListArgs, Removal};
+use super::data::{AccountArgs, ListArgs, SetPropertiesArgs, UnsetPropertiesArgs};
 use super::lock::{LockArgs, UnlockArgs, VersionLockArgs};
 use super::transfer::{GetArgs, PutArgs};
-use crate::config::{Bytes, Span};
+use crate::config::{ByteSize, TimeSpan};
 use clap::{Args, Subcommand, ValueEnum};
 use std::ffi::OsString;
 
@@ -11,133 +11,147 @@ use std::ffi::OsString;
 #[derive(Debug, Args)]
 pub struct ObjectCommand {
     #[command(flatten)]
-    pub place: InAccount,
-    /// OBJECT is the id of a content, as `cairn object show` prints it: that version is meant
-    #[arg(long, global = true, help_heading = super::STORE)]
+    pub scope: AccountArgs,
+    /// Treat OBJECT as a content ID, as printed by `cairn object show`, which selects one version
+    #[arg(long, global = true, help_heading = super::CONNECTION_HEADING)]
     pub content: bool,
     #[command(subcommand)]
     pub action: ObjectAction,
 }
 
-/// What can be done with objects.
+/// The commands for objects.
 #[derive(Debug, Subcommand)]
 pub enum ObjectAction {
-    /// Store a file, or standard input, as an object; with -r the files of a directory
+    /// Upload a file or standard input; with -r, a directory tree
     Put(PutArgs),
-    /// Fetch an object into a file or to standard output; with -r objects into a directory
+    /// Download an object to a file or standard output; with -r, objects to a directory
     #[command(visible_alias = "save")]
     Get(GetArgs),
-    /// Show what is known of an object, and its properties
+    /// Show an object's metadata and properties
     #[command(after_help = "Example: cairn object show photos 2026/cat.jpg --json")]
     Show(ObjectArgs),
-    /// Say whether an object is there; with exit code 5 if it is not
+    /// Check whether an object exists; exit with code 5 if not
     #[command(after_help = "\
 Examples:
   cairn object head photos 2026/cat.jpg
   cairn object head photos 2026/cat.jpg --trust-level complete && echo no chunk is missing
 
-Of a large object of Swift's clients, levels 1 and 2 are about its manifest; of each segment a byte is
-read.")]
+For a Swift large object, levels 1 and 2 check the manifest and read one byte of each segment.")]
     Head {
         #[command(flatten)]
         object: ObjectArgs,
-        /// What must be there: its metadata (0), of each metachunk as many chunks as a read needs
-        /// (1), or every chunk (2)
+        /// What must exist: the metadata (0), enough chunks to read the object (1), or all chunks
+        /// (2)
         #[arg(long, value_name = "LEVEL", default_value = "metadata")]
         trust_level: TrustLevel,
     },
-    /// List the objects of a container
+    /// List the objects in a bucket
     #[command(after_help = "\
 Examples:
   cairn object list photos --prefix 2026/ --delimiter /
   cairn object list photos --versions --json
   cairn object list photos --versions --limit 100 --marker cat.jpg --version-marker 1767225600000000
 
-The last goes on where a page ended: behind that version of that name, its older ones first.")]
+The last example continues a paged listing after the given version, starting with the older
+versions of that name.")]
     List(ObjectListArgs),
-    /// Show where the chunks of an object are
+    /// Show where an object's chunks are stored
     #[command(after_help = "\
-A small content has no chunks while it waits in the metadata. Afterwards it shares those of a pack.
+A small object has no chunks while it is stored inline in the metadata. Once packed, it shares the
+chunks of its pack.
 
 Example: cairn object locate photos 2026/cat.jpg --check")]
     Locate(LocateArgs),
-    /// Show the state of each chunk of an object, and the losses that it survives
+    /// Show the state of each chunk of an object, and how many failures the object tolerates
     #[command(after_help = "Example: cairn object explain photos 2026/cat.jpg")]
     Explain(ObjectArgs),
-    /// Verify every chunk of an object, and make those anew that are missing or damaged
+    /// Verify all chunks of an object, and rebuild missing or corrupt ones
     #[command(after_help = "\
-Of a large object of Swift's clients it is the manifest that is repaired; of each segment a byte is read.
+For a Swift large object, the command repairs the manifest and reads one byte of each segment.
 
 Example: cairn object repair photos 2026/cat.jpg")]
     Repair {
         #[command(flatten)]
         object: ObjectArgs,
-        /// How long to wait until it is whole
+        /// Maximum time to wait for the repair to finish
         #[arg(long, value_name = "TIME", default_value = "10m")]
-        wait: Span,
-        /// Do not wait
+        wait: TimeSpan,
+        /// Return without waiting for the repair
         #[arg(long, conflicts_with = "wait")]
         no_wait: bool,
     },
     /// Delete objects
     #[command(after_help = "\
-Where versions are kept a delete marker takes the object's place: --versions lists what it hides.
-With --version, or by the id of its content, a version is gone for good, unless it is locked.
+In a versioned bucket, this adds a delete marker; `cairn object list --versions` shows the hidden
+versions. With --version or --content, the version is deleted permanently, unless it is locked.
 
 Examples:
   cairn object delete photos 2026/cat.jpg 2026/dog.jpg
   cairn object delete photos 2026/cat.jpg --version 1767225600000000")]
     Delete(DeleteArgs),
-    /// Make a kept version the current one, also of an object that was deleted
+    /// Make an older version current, even if the object was deleted
     #[command(after_help = "\
-No version is added or changed. The version is current until the object is written or deleted.
+No version is added or changed. The version stays current until the object is overwritten or
+deleted.
 
 Example: cairn object make-current photos 2026/cat.jpg --version 1767225600000000")]
     MakeCurrent {
         #[command(flatten)]
         object: ObjectArgs,
-        /// From then on no version is current: 2027-01-31T12:00:00Z, +30d, or seconds since 1970
+        /// Time after which the object has no current version: 2027-01-31, 2027-01-31T12:00:00Z,
+        /// +30d, or Unix time in seconds
         #[arg(long, value_name = "TIME")]
         until: Option<String>,
     },
-    /// Keep a version from being removed or changed, by a retention or a legal hold
+    /// Protect a version from deletion and change, with a retention period or a legal hold
     Lock(LockArgs),
-    /// Remove the retention or the legal hold of a version
+    /// Remove the retention period or the legal hold of a version
     Unlock(UnlockArgs),
-    /// Cut an object to its first bytes
+    /// Truncate an object to a given size
     #[command(after_help = "Example: cairn object truncate logs today 10MiB")]
     Truncate {
         #[command(flatten)]
         object: ObjectArgs,
-        /// Bytes that stay; at most as many as there are
-        size: Bytes,
+        /// New size, in bytes or with a unit; at most the current size
+        size: ByteSize,
     },
-    /// Make an object with the content of another, which takes no space of its own
+    /// Copy an object as a hard link, which shares the data and uses no extra space
     Link(LinkArgs),
-    /// Drop the contents of objects, and keep what is known of them
+    /// Permanently delete the data of objects, but keep their metadata
+    #[command(visible_alias = "discard-data")]
     #[command(after_help = "\
-A drained object is still listed and shown, with its size and properties; its bytes are gone.
+The object is still listed, with its size and properties, but can no longer be downloaded.
 
-Example: cairn object drain archive 2019.tar 2020.tar")]
-    Drain(SeveralArgs),
-    /// Note objects as just changed
+On a terminal, the command asks for confirmation unless --yes or --json is given.
+
+Example: cairn object discard-data archive 2019.tar 2020.tar")]
+    Drain {
+        #[command(flatten)]
+        args: ObjectBatchArgs,
+        /// Do not ask for confirmation
+        #[arg(long, short)]
+        yes: bool,
+    },
+    /// Mark objects as modified and resend their notifications
     #[command(after_help = "Example: cairn object touch photos 2026/cat.jpg")]
-    Touch(SeveralArgs),
-    /// Remove the older versions of an object
+    Touch(ObjectBatchArgs),
+    /// Permanently delete the older versions of an object
     #[command(after_help = "Example: cairn object purge photos 2026/cat.jpg --keep 3")]
     Purge {
-        /// The container
+        /// Bucket name
+        #[arg(value_name = "BUCKET")]
         container: OsString,
-        /// The object
+        /// Object name
         object: OsString,
-        /// Versions that stay, the newest [default: what the container's versioning says]
+        /// Number of newest versions to keep [default: the bucket's versioning setting]
         #[arg(long, value_name = "NUMBER")]
         keep: Option<u32>,
     },
-    /// Set properties of an object, its media type, and when it is deleted
+    /// Set an object's properties, content type or expiry time
     #[command(after_help = "\
-Of an object whose version was made current, or is current until a time, --delete-at sets that time:
-the version stays. With --version it is always about the version itself.
+If a version was made current with make-current, or is current only until a set time, --delete-at
+sets when it stops being current, and the version is kept. With --version, --delete-at always
+applies to the version itself.
 
 Examples:
   cairn object set photos 2026/cat.jpg --property place=Paris
@@ -145,47 +159,48 @@ Examples:
     Set {
         #[command(flatten)]
         object: ObjectArgs,
-        /// The media type
+        /// Content type, such as image/jpeg
         #[arg(long, value_name = "TYPE")]
         mime_type: Option<String>,
-        /// When it is deleted by itself: 2027-01-31T12:00:00Z, +30d, or seconds since 1970
+        /// Time at which the object expires: 2027-01-31, 2027-01-31T12:00:00Z, +30d, or Unix time
+        /// in seconds
         #[arg(long, value_name = "TIME")]
         delete_at: Option<String>,
         #[command(flatten)]
-        change: Change,
+        change: SetPropertiesArgs,
     },
-    /// Remove properties of an object
+    /// Remove an object's properties or expiry time
     #[command(after_help = "Example: cairn object unset photos 2026/cat.jpg --property place")]
     Unset {
         #[command(flatten)]
         object: ObjectArgs,
-        /// Keep it until somebody deletes it
+        /// Remove the expiry time
         #[arg(long)]
         delete_at: bool,
         #[command(flatten)]
-        unset: Removal,
+        unset: UnsetPropertiesArgs,
     },
 }
 
 impl ObjectAction {
-    /// An option of it that is for whole trees, without `-r`.
-    pub fn misplaced(&self) -> Option<&'static str> {
+    /// Returns the name of an option that requires `-r` but was passed without `-r`.
+    pub fn option_requiring_recursive(&self) -> Option<&'static str> {
         match self {
             Self::Put(args) if args.follow_links && !args.tree.recursive => Some("--follow-links"),
-            Self::Put(args) => args.tree.misplaced(),
-            Self::Get(args) => args.tree.misplaced(),
+            Self::Put(args) => args.tree.option_requiring_recursive(),
+            Self::Get(args) => args.tree.option_requiring_recursive(),
             _ => None,
         }
     }
 
-    /// The object it is about and the version of it, if it is about one that exists.
+    /// The object and version arguments, if the action applies to exactly one existing object.
     pub fn object_mut(&mut self) -> Option<(&mut OsString, &mut Option<u64>)> {
         match self {
             Self::Get(args) if !args.tree.recursive => Some((&mut args.object, &mut args.version)),
             Self::Link(args) => Some((&mut args.object, &mut args.version)),
             Self::Delete(DeleteArgs { objects, version, .. })
-            | Self::Drain(SeveralArgs { objects, version, .. })
-            | Self::Touch(SeveralArgs { objects, version, .. }) => match &mut objects[..] {
+            | Self::Drain { args: ObjectBatchArgs { objects, version, .. }, .. }
+            | Self::Touch(ObjectBatchArgs { objects, version, .. }) => match &mut objects[..] {
                 [object] => Some((object, version)),
                 _ => None,
             },
@@ -204,7 +219,7 @@ impl ObjectAction {
         }
     }
 
-    /// The container it is about.
+    /// The container argument of the action.
     pub fn container_mut(&mut self) -> &mut OsString {
         match self {
             Self::Put(args) => &mut args.container,
@@ -213,7 +228,7 @@ impl ObjectAction {
             | Self::Delete(DeleteArgs { container, .. })
             | Self::Purge { container, .. } => container,
             Self::Link(args) => &mut args.container,
-            Self::Drain(args) | Self::Touch(args) => &mut args.container,
+            Self::Drain { args, .. } | Self::Touch(args) => &mut args.container,
             Self::Show(object)
             | Self::Truncate { object, .. }
             | Self::Head { object, .. }
@@ -234,21 +249,21 @@ impl ObjectAction {
 pub struct LocateArgs {
     #[command(flatten)]
     pub object: ObjectArgs,
-    /// Ask every chunk server whether the chunk is there
+    /// Check with the chunk servers that each chunk exists
     #[arg(long)]
     pub check: bool,
-    /// The same, and show the footer of each chunk that is the object's own
+    /// Like --check, and also show the footer of each chunk that is not part of a pack
     #[arg(long)]
     pub chunk_info: bool,
-    /// First give a small content chunks of its own, which it keeps
+    /// First move an inline or packed object into chunks of its own, permanently
     #[arg(long)]
     pub unpack: bool,
 }
 
-/// How sure it must be that an object is there.
+/// How thoroughly an object's presence is checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum TrustLevel {
-    // As for the formats of logs: remarks would stretch the help.
+    // Doc comments here would switch the command to clap's long help layout.
     #[value(alias = "0")]
     Metadata,
     #[value(alias = "1")]
@@ -260,26 +275,27 @@ pub enum TrustLevel {
 /// `cairn object list`.
 #[derive(Debug, Args)]
 pub struct ObjectListArgs {
-    /// The container
+    /// Bucket name
+    #[arg(value_name = "BUCKET")]
     pub container: OsString,
     #[command(flatten)]
     pub list: ListArgs,
-    /// Every version and delete marker, newest first
+    /// List all versions and delete markers, newest first
     #[arg(long)]
     pub versions: bool,
-    /// With --versions and --marker: also the versions of that name that are older than this
+    /// With --versions and --marker: start with the marker's versions that are older than this one
     #[arg(long, value_name = "VERSION", requires_all = ["versions", "marker"])]
     pub version_marker: Option<u64>,
-    /// Only the delete markers of objects that are deleted, but whose versions are kept
+    /// List only the delete markers of deleted objects that still have versions
     #[arg(long)]
     pub deleted: bool,
-    /// Those delete markers too, beside the objects that are there
+    /// List those delete markers as well as existing objects
     #[arg(long, conflicts_with_all = ["deleted", "versions"])]
     pub with_deleted: bool,
-    /// With the properties of each
+    /// Include each object's properties
     #[arg(long)]
     pub properties: bool,
-    /// With the tags of each
+    /// Include each object's tags
     #[arg(long)]
     pub tags: bool,
 }
@@ -287,28 +303,30 @@ pub struct ObjectListArgs {
 /// `cairn object delete`.
 #[derive(Debug, Args)]
 pub struct DeleteArgs {
-    /// The container
+    /// Bucket name
+    #[arg(value_name = "BUCKET")]
     pub container: OsString,
-    /// The objects
+    /// Object names
     #[arg(value_name = "OBJECT", required = true)]
     pub objects: Vec<OsString>,
-    /// Delete this version for good
+    /// Permanently delete this version
     #[arg(long = "version", id = "object_version", value_name = "VERSION")]
     pub version: Option<u64>,
-    /// Delete the version although it is retained in governance mode; for admins
+    /// Delete the version despite a governance-mode retention (admins only)
     #[arg(long)]
     pub bypass_governance: bool,
 }
 
 /// Several objects of a container.
 #[derive(Debug, Args)]
-pub struct SeveralArgs {
-    /// The container
+pub struct ObjectBatchArgs {
+    /// Bucket name
+    #[arg(value_name = "BUCKET")]
     pub container: OsString,
-    /// The objects
+    /// Object names
     #[arg(value_name = "OBJECT", required = true)]
     pub objects: Vec<OsString>,
-    /// This version instead of the current one, of one object
+    /// Version to use, for a single object [default: the current version]
     #[arg(long = "version", id = "object_version", value_name = "VERSION")]
     pub version: Option<u64>,
 }
@@ -316,45 +334,47 @@ pub struct SeveralArgs {
 /// `cairn object link`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The link is an object like any other: it stays when the other is deleted or changed. With --cid both
-containers are ids.
+The link is an independent object: deleting or changing the source does not affect it. With --cid,
+both buckets are given as IDs.
 
 Examples:
   cairn object link photos 2026/cat.jpg best cat.jpg
   cairn object link photos cat.jpg photos cat.jpg --to-account friends --replace -p from=ada")]
 pub struct LinkArgs {
-    /// The container of the object that is there
+    /// Source bucket
+    #[arg(value_name = "BUCKET")]
     pub container: OsString,
-    /// The object that is there
+    /// Source object
     pub object: OsString,
-    /// The container of the new one
+    /// Destination bucket
+    #[arg(value_name = "TO_BUCKET")]
     pub to_container: OsString,
-    /// The new one
+    /// Destination object
     pub to_object: OsString,
-    /// The account of the new one [default: the same]
+    /// Destination account [default: the source account]
     #[arg(long, value_name = "ACCOUNT")]
     pub to_account: Option<OsString>,
-    /// This version instead of the current one
+    /// Version to use [default: the current version]
     #[arg(long = "version", id = "object_version", value_name = "VERSION")]
     pub version: Option<u64>,
-    /// Give it the properties named here instead of the other's
+    /// Use the properties given with --property instead of the source's
     #[arg(long)]
     pub replace: bool,
-    /// With --replace: a property, KEY=VALUE; may be repeated
+    /// With --replace: property to set; may be repeated
     #[arg(long = "property", short = 'p', value_name = "KEY=VALUE", requires = "replace")]
     pub properties: Vec<OsString>,
-    /// The id of the new content, 32 hexadecimal digits; it must be new in its container
+    /// Content ID of the new object: 32 hexadecimal digits, unique in the destination bucket
     #[arg(long, value_name = "ID")]
     pub content_id: Option<String>,
-    /// Only if no object has the name
+    /// Fail if an object with this name already exists
     #[arg(long)]
     pub if_absent: bool,
-    /// Fail if the container of the new one does not exist, instead of creating it
+    /// Fail if the destination bucket does not exist, instead of creating it
     #[arg(long)]
     pub no_autocreate: bool,
-    /// Give up, and leave no object, if it is not done within this time
+    /// Abort without creating the object if the operation takes longer than this
     #[arg(long, value_name = "TIME")]
-    pub deadline: Option<Span>,
+    pub deadline: Option<TimeSpan>,
     #[command(flatten)]
     pub lock: VersionLockArgs,
 }
@@ -362,11 +382,12 @@ pub struct LinkArgs {
 /// One object, or a version of it.
 #[derive(Debug, Args)]
 pub struct ObjectArgs {
-    /// The container
+    /// Bucket name
+    #[arg(value_name = "BUCKET")]
     pub container: OsString,
-    /// The object
+    /// Object name
     pub object: OsString,
-    /// This version instead of the current one
+    /// Version to use [default: the current version]
     #[arg(long = "version", id = "object_version", value_name = "VERSION")]
     pub version: Option<u64>,
 }

@@ -1,7 +1,7 @@
-//! The commands that save the metadata and bring them back.
+//! The commands that back up and restore the metadata.
 
-use super::{Access, UserAccess};
-use crate::config::{ClusterTls, Span};
+use super::{ConnectionArgs, UserAccess};
+use crate::config::{ClusterTls, TimeSpan};
 use clap::{Args, Subcommand};
 use std::{ffi::OsString, path::PathBuf};
 
@@ -11,7 +11,8 @@ use std::{ffi::OsString, path::PathBuf};
     args_conflicts_with_subcommands = true,
     subcommand_negates_reqs = true,
     after_help = "\
-The file has no contents of objects, and does not have the cluster's secret: keep a copy of that too.
+A backup contains the metadata, not the chunks on the volumes. It does not contain the cluster
+secret either: back that up separately.
 
 Examples:
   cairn backup /backups/cairn.backup
@@ -20,37 +21,38 @@ Examples:
 pub struct BackupCommand {
     #[command(subcommand)]
     pub action: Option<BackupAction>,
-    /// The file to write; an earlier backup there is replaced once the new one is checked
+    /// Backup file to write; an existing backup is replaced only after the new one is verified
     #[arg(required_unless_present = "out", conflicts_with = "out")]
     pub file: Option<PathBuf>,
-    /// Read the data directories of stopped metadata nodes, in place of asking the cluster
+    /// Read the data directories of stopped metadata nodes instead of contacting the cluster
     #[arg(long, value_name = "DIR", num_args = 1.., requires = "out")]
     pub offline: Vec<PathBuf>,
-    /// The file to write
+    /// Backup file to write, for use with --offline
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
     #[command(flatten)]
-    pub access: Access,
+    pub access: ConnectionArgs,
 }
 
 /// The actions on backups that exist.
 #[derive(Debug, Subcommand)]
 pub enum BackupAction {
-    /// Read a backup to its end, and count its contents; talks to nobody
+    /// Verify a backup file and count its records, without contacting the cluster
     #[command(after_help = "Example: cairn backup check /backups/cairn.backup")]
     Check {
-        /// The file
+        /// Backup file
         file: PathBuf,
     },
 }
 
-/// The node that a restore makes.
+/// The node that a restore creates.
 #[derive(Debug, Args)]
 pub struct NewNode {
-    /// Its data directory, which must be empty; for `cairn server` that is `meta` in its directory
+    /// Data directory of the new node, which must be empty; for `cairn server`, use the `meta`
+    /// subdirectory of its data directory
     #[arg(long, value_name = "DIR")]
     pub data: PathBuf,
-    /// Its address; best that of a lost node, so that gateways and clients find it
+    /// Address of the new node; reuse that of a lost node so that gateways and clients find it
     #[arg(long, value_name = "HOST:PORT")]
     pub address: String,
 }
@@ -58,11 +60,12 @@ pub struct NewNode {
 /// `cairn restore`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Volumes follow the new node only when the old ones are silent, so a trial harms no living cluster.
+Volumes switch to the new node only when the old metadata nodes are unreachable, so a test restore
+does not harm a running cluster.
 
 Example: cairn restore /backups/cairn.backup --data /var/lib/cairn/meta --address meta1:7800")]
 pub struct RestoreCommand {
-    /// The backup
+    /// Backup file
     pub file: PathBuf,
     #[command(flatten)]
     pub node: NewNode,
@@ -71,22 +74,23 @@ pub struct RestoreCommand {
 /// `cairn rescue`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-A cluster stores a backup on its own volumes every day. This finds the newest one, and restores it.
+A cluster stores a metadata backup on its own volumes every day. This command finds the newest one
+and restores it.
 
 Examples:
   cairn rescue /disks/a /disks/b /disks/c --data /var/lib/cairn/meta --address meta1:7800
   cairn rescue chunk1:7810 chunk2:7810 --secret /etc/cairn/secret --data /var/lib/cairn/meta \\
       --address meta1:7800")]
 pub struct RescueCommand {
-    /// Directories of volumes that no server uses, and addresses of chunk servers
+    /// Directories of volumes that no running server uses, or addresses of chunk servers
     #[arg(required = true, value_name = "SOURCE")]
     pub sources: Vec<PathBuf>,
     #[command(flatten)]
     pub node: NewNode,
-    /// The file with the cluster's secret, for chunk servers
+    /// File with the cluster secret; needed to contact chunk servers
     #[arg(long, value_name = "FILE", env = "CAIRN_SECRET_FILE", hide_env_values = true)]
     pub secret: Option<PathBuf>,
-    /// `used` or `required` speaks TLS with them [default: offered]
+    /// TLS mode; `used` and `required` connect to chunk servers with TLS [default: offered]
     #[arg(
         long,
         value_name = "MODE",
@@ -95,10 +99,11 @@ pub struct RescueCommand {
         hide_possible_values = true
     )]
     pub cluster_tls: Option<ClusterTls>,
-    /// Begin with empty metadata; `cairn recovery claim` then finds the contents by their footers
+    /// Start with empty metadata; `cairn recovery claim` then recovers objects from chunk footers
     #[arg(long)]
     pub without_backup: bool,
-    /// Slices of those empty metadata, if the settings name a number [default: 16]
+    /// Number of partitions of the empty metadata; set this if the configuration specifies one
+    /// [default: 16]
     #[arg(long, value_name = "NUMBER", requires = "without_backup", value_parser = clap::value_parser!(u32).range(1..=4096))]
     pub partitions: Option<u32>,
 }
@@ -107,38 +112,41 @@ pub struct RescueCommand {
 #[derive(Debug, Args)]
 pub struct RecoveryCommand {
     #[command(flatten)]
-    pub store: UserAccess,
+    pub connection: UserAccess,
     #[command(subcommand)]
     pub action: RecoveryAction,
 }
 
-/// The actions between a restore and its end.
+/// The commands for the recovery that follows a restore.
 #[derive(Debug, Subcommand)]
 pub enum RecoveryAction {
-    /// Show which volumes were searched, the chunks that were found, and the next step
+    /// Show which volumes have been scanned, the chunks found, and the next step
     #[command(after_help = "Example: cairn recovery show --wait 1h")]
     Show {
-        /// Wait so long until every volume that is not out was searched, and fail otherwise
+        /// Wait up to this long until all volumes not marked out are scanned; fail on timeout
         #[arg(long, value_name = "TIME")]
-        wait: Option<Span>,
+        wait: Option<TimeSpan>,
     },
-    /// Copy the contents that the backup does not know into a new container
+    /// Copy objects that are on the volumes but not in the backup into a new bucket
     #[command(after_help = "\
-Each is named ACCOUNT/CONTAINER/OBJECT by its chunks, and several of one name become versions. So does each
-appended piece. Some may have been deleted or unfinished. The copies need room.
+Each object is named ACCOUNT/BUCKET/OBJECT, as recorded in its chunks. Objects with the same name
+become versions, as does each appended piece. The result may include deleted objects and
+incomplete uploads, and the copies need free space. Encrypted objects cannot be recovered: they
+are listed, and the exit code is 1.
 
 Example: cairn recovery claim found --secret-file /etc/cairn/secret")]
     Claim {
-        /// The container
+        /// Bucket for the recovered objects
+        #[arg(value_name = "BUCKET")]
         container: OsString,
-        /// Its account
+        /// Account of that bucket
         #[arg(long, short, default_value = "default")]
         account: OsString,
     },
-    /// End the recovery: unclaimed chunks become garbage, and deletions and expiry go on
+    /// Finish the recovery: unclaimed chunks become garbage, and deletion and expiry resume
     #[command(after_help = "Example: cairn recovery finish")]
     Finish {
-        /// Also give up packs that cannot be read, and chunks of containers with object lock
+        /// Also discard unreadable packs, and chunks of buckets with object lock
         #[arg(long)]
         force: bool,
     },

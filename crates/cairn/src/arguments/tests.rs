@@ -7,12 +7,16 @@ fn parse(line: &str) -> Result<Cli, clap::Error> {
 }
 
 #[test]
-fn the_grammar_is_sound() {
+fn the_grammar_is_valid() {
     Cli::command().debug_assert();
 }
 
-/// Does something to every command that has none below it, with its names from `cairn` on.
-fn for_all(command: &clap::Command, path: &str, check: &mut dyn FnMut(&clap::Command, &str)) {
+/// Calls `check` for every leaf command, with its full name.
+fn for_each_leaf_command(
+    command: &clap::Command,
+    path: &str,
+    check: &mut dyn FnMut(&clap::Command, &str),
+) {
     let path = format!("{path} {}", command.get_name()).trim_start().to_owned();
     let subcommands: Vec<_> =
         command.get_subcommands().filter(|sub| sub.get_name() != "help").collect();
@@ -20,91 +24,93 @@ fn for_all(command: &clap::Command, path: &str, check: &mut dyn FnMut(&clap::Com
         check(command, &path);
     }
     for sub in subcommands {
-        for_all(sub, &path, check);
+        for_each_leaf_command(sub, &path, check);
     }
 }
 
-/// Lines of a help that are commands, as the shell would split them.
+/// The example commands in a command's help, without pipes and redirections.
 fn examples(command: &clap::Command) -> Vec<String> {
     let help = command.get_after_help().map(ToString::to_string).unwrap_or_default();
     let help = help.replace("\\\n", " ");
     let line = |line: &str| {
-        // What the shell does with the output is no part of the command.
+        // Pipes, redirections and `&&` are not part of the command.
         let command = &line[line.find("cairn ")?..];
         let end = command.find(['|', '>', '&']).unwrap_or(command.len());
-        let from_input = line.contains("| cairn") || line.trim_start().starts_with("cairn");
-        (from_input || line.contains("Example: cairn")).then(|| command[..end].trim().to_owned())
+        let is_command_line = line.contains("| cairn") || line.trim_start().starts_with("cairn");
+        (is_command_line || line.contains("Example: cairn"))
+            .then(|| command[..end].trim().to_owned())
     };
     let examples = help.find("Example").map(|at| &help[at..]).unwrap_or_default();
     examples.lines().filter_map(line).collect()
 }
 
 #[test]
-fn every_command_says_what_it_does_and_shows_an_example_that_works() {
-    for_all(&Cli::command(), "", &mut |command, path| {
+fn every_command_has_a_description_and_a_valid_example() {
+    for_each_leaf_command(&Cli::command(), "", &mut |command, path| {
         assert!(command.get_about().is_some(), "{path} has no description");
         let examples = examples(command);
         assert!(!examples.is_empty(), "{path} --help shows no example");
-        let names = |name: &str| {
-            let all = [command.get_name()].into_iter().chain(command.get_all_aliases());
-            all.into_iter().any(|n| n == name)
+        let is_command_name = |name: &str| {
+            let known_names = [command.get_name()].into_iter().chain(command.get_all_aliases());
+            known_names.into_iter().any(|n| n == name)
         };
         for example in examples {
             let parsed = Cli::try_parse_from(example.split_whitespace());
             assert!(parsed.is_ok(), "{example}: {}", parsed.unwrap_err());
             let depth = path.split(' ').count();
-            let of_it = example.split_whitespace().nth(depth - 1).is_some_and(names);
-            assert!(of_it, "{path} shows {example}");
+            let is_own_example =
+                example.split_whitespace().nth(depth - 1).is_some_and(is_command_name);
+            assert!(is_own_example, "{path} shows {example}");
         }
     });
 }
 
 #[test]
-fn flags_of_all_commands_may_stand_anywhere() {
+fn global_flags_are_accepted_anywhere() {
     let cli = parse("cairn object put c o - --json -a work --credentials f").unwrap();
     assert!(cli.global.json);
     let Command::Object(object) = cli.command else { panic!() };
-    assert_eq!(object.place.account, Some("work".into()));
-    assert_eq!(object.place.access.credentials, Some("f".into()));
+    assert_eq!(object.scope.account, Some("work".into()));
+    assert_eq!(object.scope.access.credentials, Some("f".into()));
     let ObjectAction::Put(put) = object.action else { panic!() };
     assert_eq!(put.file, Some(PathBuf::from("-")));
 }
 
 #[test]
-fn every_command_takes_a_trace_id_before_its_name_and_behind_it() {
+fn every_command_accepts_a_trace_id_before_or_after_its_name() {
     let trace = |line: &str| {
         let Command::Object(object) = parse(line).unwrap().command else { panic!() };
-        object.place.access.trace.trace_id.map(|trace| trace.to_string())
+        object.scope.access.trace.trace_id.map(|trace| trace.to_string())
     };
     for line in ["cairn --trace-id a object list c", "cairn object list c --trace-id a"] {
         assert_eq!(trace(line).as_deref(), Some("a"), "{line}");
     }
     let mut commands = 0;
-    for_all(&built(), "", &mut |command, path| {
-        let takes = command.get_arguments().filter(|a| a.get_long() == Some("trace-id")).count();
-        assert_eq!(takes, 1, "{path}");
+    for_each_leaf_command(&built_command(), "", &mut |command, path| {
+        let count = command.get_arguments().filter(|a| a.get_long() == Some("trace-id")).count();
+        assert_eq!(count, 1, "{path}");
         commands += 1;
     });
     assert!(commands > 50, "{commands}");
 }
 
 #[test]
-fn get_and_save_are_one_and_ranges_may_begin_with_a_dash() {
+fn save_is_an_alias_of_get_and_ranges_may_begin_with_a_dash() {
     for name in ["get", "save"] {
         let cli = parse(&format!("cairn object {name} c o - --range 0-9 --range -5")).unwrap();
         let Command::Object(ObjectCommand { action: ObjectAction::Get(get), .. }) = cli.command
         else {
             panic!()
         };
-        assert_eq!(get.ranges, [Range::From(0, Some(9)), Range::Last(5)]);
+        assert_eq!(get.ranges, [RangeArg::From(0, Some(9)), RangeArg::Last(5)]);
     }
 }
 
 #[test]
-fn ranges_read_as_http_writes_them() {
-    let range = |text: &str| text.parse::<Range>().ok();
-    assert_eq!(range("5-"), Some(Range::From(5, None)));
-    assert_eq!(range("5-5"), Some(Range::From(5, Some(5))));
+fn ranges_use_http_syntax() {
+    let range = |text: &str| text.parse::<RangeArg>().ok();
+    assert_eq!(range("5-"), Some(RangeArg::From(5, None)));
+    assert_eq!(range("5-5"), Some(RangeArg::From(5, Some(5))));
     for bad in ["", "-", "5", "5-4", "a-b", "--5", "+1-2", "1-99999999999999999999"] {
         assert_eq!(range(bad), None, "{bad}");
     }
@@ -114,19 +120,77 @@ fn ranges_read_as_http_writes_them() {
 fn volumes_come_one_by_one_or_as_a_list() {
     let cli = parse("cairn server --volume /a --volume /b=r.h.b,/c").unwrap();
     let Command::Server(server) = cli.command else { panic!() };
-    let paths: Vec<_> = server.volumes.iter().map(|v| v.path.to_str().unwrap()).collect();
+    let paths: Vec<_> = server.server.volumes.iter().map(|v| v.path.to_str().unwrap()).collect();
     assert_eq!(paths, ["/a", "/b", "/c"]);
+
+    let spaced = ["cairn", "server", "--volume", "/a, /b", "--join", "a:1, b:1"];
+    let Command::Server(server) = Cli::try_parse_from(spaced).unwrap().command else { panic!() };
+    assert_eq!(server.server.volumes[1].path, PathBuf::from("/b"));
+    assert_eq!(server.server.join, ["a:1", "b:1"]);
 }
 
 #[test]
-fn a_name_that_is_not_utf_8_gets_as_far_as_the_command() {
+fn non_utf_8_names_pass_the_parser() {
     let name = OsString::from_vec(vec![b'a', 0xff]);
     let line = ["cairn", "container", "show"].map(OsString::from);
     assert!(Cli::try_parse_from(line.into_iter().chain([name])).is_ok());
 }
 
 #[test]
-fn wrong_lines_are_usage_errors() {
+fn a_duration_without_a_unit_gets_a_note() {
+    let notes = |line: &str| bare_number_notes(&Cli::command().get_matches_from(line.split(' ')));
+    let purge_notes = notes("cairn container purge c --keep 5 --markers-older-than 30 --timeout 5");
+    assert!(
+        matches!(&purge_notes[..], [note] if note.contains("--markers-older-than 30 counts as 30 seconds"))
+    );
+    assert!(notes("cairn host pause h 30")[0].starts_with("note: time 30 counts"));
+    assert_eq!(notes("cairn worker set scrub --period 30").len(), 1);
+    assert!(notes("cairn server --delete-grace 30s --pack-grace 0 --cache 30").is_empty());
+}
+
+#[test]
+fn the_help_has_no_broken_lines_at_any_width() {
+    for width in [80, 100] {
+        let help = with_help_layout(Cli::command()).term_width(width).render_help().to_string();
+        let paragraph = help.split("\n\n").find(|text| text.starts_with("With --json")).unwrap();
+        assert!(paragraph.lines().rev().skip(1).all(|line| line.len() > 50), "{paragraph}");
+        assert!(help.contains("\n  cairn bucket create photos\n"), "{help}");
+    }
+}
+
+#[test]
+fn every_command_is_in_exactly_one_group() {
+    let command = built_command();
+    let mut names: Vec<_> = command.get_subcommands().map(clap::Command::get_name).collect();
+    let mut grouped: Vec<_> = help::GROUPS.iter().flat_map(|group| group.1).copied().collect();
+    names.sort_unstable();
+    grouped.sort_unstable();
+    assert_eq!(grouped, names);
+
+    let text = with_help_layout(Cli::command()).term_width(80).render_help().to_string();
+    for name in names {
+        let start = format!("  {name}  ");
+        let line = text.lines().find(|line| line.starts_with(&start)).unwrap();
+        assert!(line.len() <= 80, "{line}");
+    }
+    assert!(text.contains("\nData:\n  container    Manage buckets"), "{text}");
+    assert!(text.contains("[alias: bucket]\n"), "{text}");
+}
+
+#[test]
+fn aliases_parse_like_the_original_names() {
+    let parsed = |line: &str| format!("{:?}", parse(line).unwrap());
+    for (alias, original) in [
+        ("cairn bucket list", "cairn container list"),
+        ("cairn bucket empty b --yes", "cairn container flush b -y"),
+        ("cairn object discard-data b o --yes", "cairn object drain b o -y"),
+    ] {
+        assert_eq!(parsed(alias), parsed(original));
+    }
+}
+
+#[test]
+fn invalid_command_lines_are_usage_errors() {
     for line in [
         "cairn",
         "cairn nonsense",
@@ -160,42 +224,42 @@ fn wrong_lines_are_usage_errors() {
     }
 }
 
-/// The grammar with the options that every command has.
-fn built() -> clap::Command {
+/// The built command, in which global options are propagated to every subcommand.
+fn built_command() -> clap::Command {
     let mut command = Cli::command();
     command.build();
     command
 }
 
-/// The parts of the command line that programs rely on: commands with their other names, options
-/// with their letters, values and environment variables, and the places of arguments.
+/// The parts of the command line that scripts rely on: commands and their aliases; options with their short forms,
+/// values and environment variables; and the positions of arguments.
 fn grammar() -> BTreeSet<String> {
     let mut lines = BTreeSet::new();
-    for_all(&built(), "", &mut |command, path| {
+    for_each_leaf_command(&built_command(), "", &mut |command, path| {
         lines.extend(command.get_all_aliases().map(|alias| format!("{path} = {alias}")));
         for argument in command.get_arguments() {
             let long = argument.get_long().map(|long| format!("--{long}"));
             let name = match (long, argument.get_index()) {
                 (Some(long), _) => long,
-                (None, Some(place)) => format!("argument {place}"),
+                (None, Some(position)) => format!("argument {position}"),
                 (None, None) => argument.get_id().to_string(),
             };
-            let valued = argument.get_action().takes_values();
-            lines.insert(format!("{path} {name}{}", if valued { " VALUE" } else { "" }));
+            let takes_value = argument.get_action().takes_values();
+            lines.insert(format!("{path} {name}{}", if takes_value { " VALUE" } else { "" }));
             lines.extend(argument.get_short().map(|short| format!("{path} {name} = -{short}")));
             let variable = argument.get_env().map(|name| name.to_string_lossy().into_owned());
             lines.extend(variable.map(|variable| format!("{path} {name} = {variable}")));
-            let values = argument.get_possible_values().into_iter().filter(|_| valued);
+            let values = argument.get_possible_values().into_iter().filter(|_| takes_value);
             lines.extend(values.map(|value| format!("{path} {name} {}", value.get_name())));
         }
     });
     lines
 }
 
-/// Arguments that a command cannot do without.
-fn required() -> BTreeSet<String> {
+/// The required arguments of all commands.
+fn required_arguments() -> BTreeSet<String> {
     let mut lines = BTreeSet::new();
-    for_all(&built(), "", &mut |command, path| {
+    for_each_leaf_command(&built_command(), "", &mut |command, path| {
         let needed = command.get_arguments().filter(|argument| argument.is_required_set());
         lines.extend(needed.map(|argument| format!("{path} needs {}", argument.get_id())));
     });
@@ -203,19 +267,20 @@ fn required() -> BTreeSet<String> {
 }
 
 #[test]
-fn command_lines_of_the_first_release_are_still_understood() {
+fn command_lines_of_the_earlier_releases_are_still_understood() {
     let released = include_str!("../../../../tests/released/commands.txt");
-    let (needs, offers): (BTreeSet<_>, BTreeSet<_>) =
+    let (released_required, released_accepted): (BTreeSet<_>, BTreeSet<_>) =
         released.lines().map(str::to_owned).partition(|line| line.contains(" needs "));
-    assert!(offers.len() > 500, "{}", offers.len());
-    let gone: Vec<_> = offers.difference(&grammar()).cloned().collect();
-    assert!(gone.is_empty(), "no longer understood: {gone:#?}");
-    // Every command has --json.
+    assert!(released_accepted.len() > 500, "{}", released_accepted.len());
+    let removed: Vec<_> = released_accepted.difference(&grammar()).cloned().collect();
+    assert!(removed.is_empty(), "no longer understood: {removed:#?}");
+    // Every command has --json, so that option shows whether a command existed in an earlier release.
     let released = |line: &&String| {
         line.split_once(" needs ")
-            .is_some_and(|(path, _)| offers.contains(&format!("{path} --json")))
+            .is_some_and(|(path, _)| released_accepted.contains(&format!("{path} --json")))
     };
-    let now = required();
-    let new: Vec<_> = now.difference(&needs).filter(released).collect();
-    assert!(new.is_empty(), "the first release did without: {new:#?}");
+    let required_now = required_arguments();
+    let newly_required: Vec<_> =
+        required_now.difference(&released_required).filter(released).collect();
+    assert!(newly_required.is_empty(), "not required by an earlier release: {newly_required:#?}");
 }

@@ -1,15 +1,15 @@
-//! What goes into the store and comes out of it: `cairn object put` and `cairn object get`.
+//! Uploads and downloads: `cairn object put` and `cairn object get`.
 
 use super::lock::VersionLockArgs;
-use crate::config::Span;
+use crate::config::TimeSpan;
 use clap::Args;
 use std::{ffi::OsString, path::PathBuf};
 
 /// `cairn object put`.
 #[derive(Debug, Args)]
 #[command(
-    override_usage = "cairn object put [OPTIONS] <CONTAINER> <OBJECT> <FILE>\n       \
-                      cairn object put -r [OPTIONS] <CONTAINER> <DIR>",
+    override_usage = "cairn object put [OPTIONS] <BUCKET> <OBJECT> <FILE>\n       \
+                      cairn object put -r [OPTIONS] <BUCKET> <DIR>",
     after_help = "\
 Examples:
   cairn object put photos 2026/cat.jpg ./cat.jpg --mime-type image/jpeg --property place=Paris
@@ -18,68 +18,69 @@ Examples:
   cairn object put -r photos ./pictures
   cairn object put -r backups /etc --prefix host1/etc --jobs 16
 
-With -r every file below the directory becomes an object named after its path from there, with
-'/' between the names. What is in the container already is not sent again: a file whose size and
-time (kept as the property mtime) are the object's, or else whose size and BLAKE3 are. So a run
-that was interrupted goes on when it is repeated. An empty directory becomes an empty object whose
-name ends with '/' and whose media type is application/directory. Symbolic links and what is no file
-are skipped and told. Objects without a file stay.
+With -r, each file below the directory becomes an object named after its relative path. A file is
+skipped if the object has the same size and either the same modification time (the property mtime)
+or the same BLAKE3 checksum, so repeating an interrupted upload resumes it. An empty directory
+becomes an empty object with a trailing '/' and the content type application/directory. Symbolic
+links and special files are skipped and reported. Objects without a matching file are not deleted.
 
-Of a file that grows meanwhile, as a log does, the bytes are stored that it had at the beginning. One
-that is written to in other places, or cut, is not stored."
+If a file grows during the upload, as a log does, only its initial length is stored. A file that
+is otherwise modified or truncated during the upload is not stored."
 )]
 pub struct PutArgs {
-    /// The container
+    /// Bucket name
+    #[arg(value_name = "BUCKET")]
     pub container: OsString,
-    /// The object; with -r the directory
+    /// Object name; with -r, the local directory
     #[arg(value_name = "OBJECT|DIR")]
     pub object: OsString,
-    /// The file; - is standard input
+    /// File to upload; - is standard input
     #[arg(required_unless_present = "recursive", conflicts_with = "recursive")]
     pub file: Option<PathBuf>,
     #[command(flatten)]
     pub tree: TreeArgs,
-    /// Add to the end of the object, if there is one; its version and properties stay
+    /// Append to the object if it exists, keeping its version and properties
     #[arg(long, conflicts_with_all = ["recursive", "if_absent", "etag", "version_lock"])]
     pub append: bool,
-    /// The id of the content, 32 hexadecimal digits; it must be new in the container
+    /// Content ID: 32 hexadecimal digits, unique in the bucket
     #[arg(long, value_name = "ID", conflicts_with = "recursive")]
     pub content_id: Option<String>,
-    /// With -r: store what symbolic links lead to
-    #[arg(long, help_heading = TREES)]
+    /// With -r: follow symbolic links
+    #[arg(long, help_heading = TREE_HEADING)]
     pub follow_links: bool,
-    /// How to keep it, instead of the container's policy
+    /// Storage policy [default: the bucket's policy]
     #[arg(long, value_name = "POLICY")]
     pub policy: Option<String>,
-    /// Store it only if its content has this hash (BLAKE3 or MD5), in hexadecimal
+    /// Fail unless the data has this checksum (BLAKE3 or MD5, in hexadecimal)
     #[arg(long, value_name = "HASH", conflicts_with = "recursive")]
     pub etag: Option<String>,
-    /// The media type [default: what the ending of the name tells]
+    /// Content type [default: guessed from the name's extension]
     #[arg(long, value_name = "TYPE")]
     pub mime_type: Option<String>,
-    /// When it is deleted by itself: 2027-01-31T12:00:00Z, +30d, or seconds since 1970
+    /// Time at which the object expires: 2027-01-31, 2027-01-31T12:00:00Z, +30d, or Unix time in
+    /// seconds
     #[arg(long, value_name = "TIME", conflicts_with = "recursive")]
     pub delete_at: Option<String>,
-    /// A property, KEY=VALUE; may be repeated
+    /// Property (custom metadata) to set; may be repeated
     #[arg(long = "property", short = 'p', value_name = "KEY=VALUE")]
     pub properties: Vec<OsString>,
-    /// Only if no object has the name
+    /// Fail if an object with this name already exists
     #[arg(long, conflicts_with = "recursive")]
     pub if_absent: bool,
-    /// Compute an MD5 of the content too, and make it the entity tag: the default
+    /// Compute the MD5 of the data and use it as the ETag (the default)
     #[arg(long, conflicts_with = "no_md5")]
     pub md5: bool,
-    /// Compute no MD5, which bounds a single upload to 0.6 to 0.8 GB/s. Some clients of gateways
-    /// (rclone) need it to verify what they read
+    /// Skip the MD5, which limits a single upload to between 0.6 and 0.8 GB/s. Some S3 and Swift
+    /// clients, such as rclone, need the MD5 to verify downloads
     #[arg(long)]
     pub no_md5: bool,
-    /// Fail if the container does not exist, instead of creating it
+    /// Fail if the bucket does not exist, instead of creating it
     #[arg(long)]
     pub no_autocreate: bool,
-    /// Give up, and leave no object, if it is not stored within this time
+    /// Abort without creating the object if the upload takes longer than this
     #[arg(long, value_name = "TIME", conflicts_with = "recursive")]
-    pub deadline: Option<Span>,
-    /// Say how long each stage took
+    pub deadline: Option<TimeSpan>,
+    /// Print the duration of each stage
     #[arg(long, conflicts_with = "recursive")]
     pub perfdata: bool,
     #[command(flatten)]
@@ -89,38 +90,39 @@ pub struct PutArgs {
 /// `cairn object get`.
 #[derive(Debug, Args)]
 #[command(
-    override_usage = "cairn object get [OPTIONS] <CONTAINER> <OBJECT> [FILE]\n       \
-                      cairn object get -r [OPTIONS] <CONTAINER> <DIR>",
+    override_usage = "cairn object get [OPTIONS] <BUCKET> <OBJECT> [FILE]\n       \
+                      cairn object get -r [OPTIONS] <BUCKET> <DIR>",
     after_help = "\
-A file appears under its name, in place of a file or symbolic link there, once all of it has arrived
-and has been verified. Long runs of zeros become holes, which take no room.
+The file appears only after the download is complete and verified, and replaces any file or
+symbolic link of that name. Long runs of zeros are written as holes (a sparse file).
 
 Examples:
   cairn object get photos 2026/cat.jpg ./cat.jpg
   cairn object get backups today.tar - | tar x
   cairn object get photos 2026/cat.jpg - --range 0-1023
-  cairn object save -r photos ./pictures
-  cairn object save -r backups ./etc --prefix host1/etc
+  cairn object get -r photos ./pictures
+  cairn object get -r backups ./etc --prefix host1/etc
 
-With -r every object becomes a file below the directory, which is created; empty ones that mark
-directories (application/directory, or a name that ends with '/') become directories. Files that are there
-with the object's size and time, or else with its size and BLAKE3, are not fetched again. Names
-that lead out of the directory, or that would be a file and a directory, are refused and told.
-Unfinished files are in DIR/.cairn-partial, which the next run clears. Files without an object
-stay."
+With -r, each object becomes a file below the directory, which is created if missing. Empty
+objects that mark directories (application/directory, or a trailing '/') become directories. A
+file is skipped if it has the object's size and either its modification time or its BLAKE3
+checksum. Names that would escape the directory, or be both a file and a directory, are rejected
+and reported. Partial downloads are kept in DIR/.cairn-partial, which the next run clears. Files
+without a matching object are not deleted."
 )]
 pub struct GetArgs {
-    /// The container
+    /// Bucket name
+    #[arg(value_name = "BUCKET")]
     pub container: OsString,
-    /// The object; with -r the directory
+    /// Object name; with -r, the local directory
     #[arg(value_name = "OBJECT|DIR")]
     pub object: OsString,
-    /// The file; - is standard output, which is also the default unless that is a terminal
+    /// File to write; - is standard output [default: standard output, unless it is a terminal]
     #[arg(conflicts_with = "recursive")]
     pub file: Option<PathBuf>,
     #[command(flatten)]
     pub tree: TreeArgs,
-    /// This version instead of the current one
+    /// Version to use [default: the current version]
     #[arg(
         long = "version",
         id = "object_version",
@@ -128,49 +130,49 @@ pub struct GetArgs {
         conflicts_with = "recursive"
     )]
     pub version: Option<u64>,
-    /// Only these bytes: FIRST-LAST, FIRST- or -COUNT (the last so many); several are put one
-    /// behind the other
+    /// Download only this byte range: FIRST-LAST, FIRST- or -COUNT (the last COUNT bytes); several
+    /// ranges are concatenated
     #[arg(
         long = "range",
         value_name = "FIRST-LAST",
         allow_hyphen_values = true,
         conflicts_with = "recursive"
     )]
-    pub ranges: Vec<Range>,
-    /// Of a large object or a symbolic link of Swift's clients, what is stored under its name, and
-    /// not the content that it stands for
+    pub ranges: Vec<RangeArg>,
+    /// For a Swift large object or symlink, download the manifest or link itself instead of the
+    /// data that it references
     #[arg(long, conflicts_with = "recursive")]
     pub manifest: bool,
-    /// Say how long each stage took
+    /// Print the duration of each stage
     #[arg(long, conflicts_with = "recursive")]
     pub perfdata: bool,
 }
 
-/// The heading of what whole trees take.
-const TREES: &str = "Whole trees";
+/// The help heading of the options for recursive transfers.
+const TREE_HEADING: &str = "Directory trees";
 
-/// What `put -r` and `get -r` share. That the others go with `-r` alone is checked later: the
-/// grammar would take the conflict of `-r` with a file for an excuse.
+/// The options of `put -r` and `get -r`. `option_requiring_recursive` checks that the others come with `-r`, because
+/// clap waives `requires` when `-r` conflicts with a file argument.
 #[derive(Debug, Args)]
 pub struct TreeArgs {
-    /// All files below a directory
-    #[arg(long, short, help_heading = TREES)]
+    /// Transfer a directory tree
+    #[arg(long, short, help_heading = TREE_HEADING)]
     pub recursive: bool,
-    /// With -r: the objects of this directory of names, which the paths go below
-    #[arg(long, value_name = "NAME", help_heading = TREES)]
+    /// With -r: object name prefix that corresponds to the local directory
+    #[arg(long, value_name = "NAME", help_heading = TREE_HEADING)]
     pub prefix: Option<OsString>,
-    /// With -r: how many files are transferred at the same time [default: 8]
-    #[arg(long, value_name = "NUMBER", help_heading = TREES,
+    /// With -r: number of concurrent transfers, 1 to 256 [default: 8]
+    #[arg(long, value_name = "NUMBER", help_heading = TREE_HEADING,
           value_parser = clap::value_parser!(u16).range(1..=256))]
     pub jobs: Option<u16>,
-    /// With -r: compare contents by their hash whatever the times say
-    #[arg(long, help_heading = TREES)]
+    /// With -r: always compare checksums, ignoring modification times
+    #[arg(long, help_heading = TREE_HEADING)]
     pub checksum: bool,
 }
 
 impl TreeArgs {
-    /// An option that is for whole trees, without `-r`.
-    pub fn misplaced(&self) -> Option<&'static str> {
+    /// Returns the name of an option that requires `-r` but was passed without `-r`.
+    pub fn option_requiring_recursive(&self) -> Option<&'static str> {
         let given = [
             (self.prefix.is_some(), "--prefix"),
             (self.jobs.is_some(), "--jobs"),
@@ -183,27 +185,27 @@ impl TreeArgs {
 
 /// A range of bytes as HTTP writes it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Range {
+pub enum RangeArg {
     /// From a first byte to a last one, or to the end.
     From(u64, Option<u64>),
-    /// The last so many bytes.
+    /// This number of bytes at the end of the object.
     Last(u64),
 }
 
-impl std::str::FromStr for Range {
+impl std::str::FromStr for RangeArg {
     type Err = String;
     fn from_str(text: &str) -> Result<Self, String> {
-        let fail = || format!("{text:?} is not a range: write 0-99, 100- or -50");
+        let invalid_range = || format!("{text:?} is not a range: write 0-99, 100- or -50");
         let number = |text: &str| match text.bytes().all(|b| b.is_ascii_digit()) {
-            true => text.parse::<u64>().map_err(|_| fail()),
-            false => Err(fail()),
+            true => text.parse::<u64>().map_err(|_| invalid_range()),
+            false => Err(invalid_range()),
         };
-        match text.split_once('-').ok_or_else(fail)? {
+        match text.split_once('-').ok_or_else(invalid_range)? {
             ("", count) => Ok(Self::Last(number(count)?)),
             (first, "") => Ok(Self::From(number(first)?, None)),
             (first, last) => {
                 let (first, last) = (number(first)?, number(last)?);
-                if first > last { Err(fail()) } else { Ok(Self::From(first, Some(last))) }
+                if first > last { Err(invalid_range()) } else { Ok(Self::From(first, Some(last))) }
             }
         }
     }
