@@ -1,16 +1,16 @@
 //! `cairn backup` and `cairn restore`.
 
-use super::session;
 use crate::{
     arguments::{BackupAction, BackupCommand, NewNode, RestoreCommand},
-    daemon::{self, DataDir, quoted},
+    command::common::session,
+    daemon::{self, DataDir, shell_quote},
     failure::usage,
-    output::{Output, Progress, size, time},
+    output::{Output, TransferProgress, time, words},
 };
 use anyhow::Context;
 use disk::OsDisk;
 use futures::TryStreamExt;
-use meta::backup::{self, Checked, Origin};
+use meta::backup::{self, RestoreSource, VerifiedBackup};
 use std::{
     fs::File,
     io::{Read, Write},
@@ -21,86 +21,89 @@ use tempfile::NamedTempFile;
 
 pub async fn backup(command: BackupCommand, output: Output) -> anyhow::Result<()> {
     if let Some(BackupAction::Check { file }) = &command.action {
-        let checked = check(file).await?;
-        return Ok(
-            output.show(&checked, |it| format!("{} is whole: {}", file.display(), words(it)))?
-        );
+        let verified = check(file).await?;
+        return Ok(output.show(&verified, |verified| {
+            format!("{} is valid: {}", file.display(), summary(verified))
+        })?);
     }
-    let path = command.file.or(command.out).ok_or_else(|| usage!("name the file to write"))?;
-    let unwritten = || format!("cannot write {}", path.display());
-    let (mut file, dir) = beside(&path)?;
+    let path = command.file.or(command.out).ok_or_else(|| usage!("no output file given"))?;
+    let context = || format!("cannot write {}", path.display());
+    let (mut file, dir) = temporary_file(&path)?;
     if command.offline.is_empty() {
         let cluster = session::open(&command.access, output).await?.cluster();
         let (mut parts, mut progress) =
-            (Box::pin(cluster.backup().await?), Progress::new(output, "backup", None));
+            (Box::pin(cluster.backup().await?), TransferProgress::new(output, "backup", None));
         while let Some(part) = parts.try_next().await? {
-            file.write_all(&part).with_context(unwritten)?;
+            file.write_all(&part).with_context(context)?;
             progress.advance(part.len() as u64);
         }
         progress.finish();
     } else {
-        offline(&command.offline, file.as_file_mut()).await?;
-        output.note("changes that only the other metadata nodes had are missing in this backup");
+        back_up_offline(&command.offline, file.as_file_mut()).await?;
+        output.note("this backup lacks any changes that only the other metadata nodes had");
     }
-    file.as_file().sync_all().with_context(unwritten)?;
-    let checked = check(file.path()).await?;
+    file.as_file().sync_all().with_context(context)?;
+    let verified = check(file.path()).await?;
     file.persist(&path)
         .map_err(Into::into)
         .and_then(|_| File::open(dir)?.sync_all())
-        .with_context(unwritten)?;
-    Ok(output.show(&checked, |it| format!("wrote {}: {}", path.display(), words(it)))?)
+        .with_context(context)?;
+    Ok(output
+        .show(&verified, |verified| format!("wrote {}: {}", path.display(), summary(verified)))?)
 }
 
-/// A private file that can take the place of `path`, and their directory.
-fn beside(path: &Path) -> anyhow::Result<(NamedTempFile, PathBuf)> {
-    let mut start = Vec::new();
-    if File::open(path).is_ok_and(|there| {
-        there.take(7).read_to_end(&mut start).is_err() || !b"CAIRNBK".starts_with(&start)
+/// Creates a private temporary file that can replace `path`. Returns it with its directory.
+fn temporary_file(path: &Path) -> anyhow::Result<(NamedTempFile, PathBuf)> {
+    let mut magic = Vec::new();
+    if File::open(path).is_ok_and(|existing| {
+        existing.take(7).read_to_end(&mut magic).is_err() || !b"CAIRNBK".starts_with(&magic)
     }) {
-        return Err(usage!("{} exists and is no backup: name another file", path.display()));
+        return Err(usage!("{} exists and is not a backup: choose another file", path.display()));
     }
     let dir = std::path::absolute(path)?.parent().unwrap_or(Path::new("/")).to_owned();
     let file = tempfile::Builder::new().prefix(".cairn-backup-").tempfile_in(&dir);
     Ok((file.with_context(|| format!("cannot write into {}", dir.display()))?, dir))
 }
 
-async fn offline(dirs: &[PathBuf], out: &mut File) -> anyhow::Result<()> {
-    // The directory of `cairn server` has the node's in it.
-    let inner = |dir: &PathBuf| {
-        Some(dir.join("meta")).filter(|it| it.join("node.json").exists()).unwrap_or(dir.clone())
+async fn back_up_offline(dirs: &[PathBuf], out: &mut File) -> anyhow::Result<()> {
+    // `cairn server` keeps its metadata node's directory in the subdirectory `meta`.
+    let meta_dir = |dir: &PathBuf| {
+        Some(dir.join("meta")).filter(|meta| meta.join("node.json").exists()).unwrap_or(dir.clone())
     };
     let configs = dirs
         .iter()
-        .map(|dir| config(inner(dir), "", "EC42"))
+        .map(|dir| config(meta_dir(dir), "", "EC42"))
         .collect::<anyhow::Result<Vec<_>>>()?;
-    let made = Box::pin(backup::offline(&configs, &seams(), out)).await;
-    made.context("no backup was made; the nodes must be stopped, and a damaged directory left out")
+    let result = Box::pin(backup::offline(&configs, &node_environment(), out)).await;
+    result.context(
+        "cannot create the backup; stop the nodes first, and leave out any damaged directory",
+    )
 }
 
-pub async fn check(path: &Path) -> anyhow::Result<Checked> {
+pub async fn check(path: &Path) -> anyhow::Result<VerifiedBackup> {
     let path = path.to_owned();
     Ok(tokio::task::spawn_blocking(move || backup::check(&OsDisk, &path)).await??)
 }
 
-fn words(backup: &Checked) -> String {
+fn summary(backup: &VerifiedBackup) -> String {
     format!(
         "{} and {} of cluster {} at {}, {}",
-        size::count(backup.containers, "container"),
-        size::count(backup.versions, "version"),
+        words::format_count(backup.containers, "bucket"),
+        words::format_count(backup.versions, "version"),
         backup.header.cluster,
-        time::second(backup.header.time / 1_000_000),
-        size::human(backup.bytes)
+        time::rfc3339_from_seconds(backup.header.time / 1_000_000),
+        words::format_bytes(backup.bytes)
     )
 }
 
 pub async fn restore(command: RestoreCommand, output: Output) -> anyhow::Result<()> {
-    make_node(Origin::Backup(&command.file), &command.node, ("EC42", None), output).await
+    restore_node(RestoreSource::Backup(&command.file), &command.node, ("EC42", None), output).await
 }
 
-/// Writes the node, and tells the next steps. The default policy and the partitions are those of metadata
-/// without a backup.
-pub async fn make_node(
-    origin: Origin<'_>,
+/// Writes the restored node and prints the next steps. The default policy and the partition count apply only
+/// if there is no backup.
+pub async fn restore_node(
+    origin: RestoreSource<'_>,
     node: &NewNode,
     (policy, partitions): (&str, Option<u32>),
     output: Output,
@@ -116,13 +119,12 @@ pub async fn make_node(
     output.note(&format!("restoring into {} ...", data.path().display()));
     let mut config = config(data.path().to_owned(), address, policy)?;
     config.partitions = partitions.unwrap_or(config.partitions);
-    let restored = Box::pin(backup::restore(origin, &config, &seams())).await?;
+    let restored = Box::pin(backup::restore(origin, &config, &node_environment())).await?;
     Ok(output.show(&restored, |restored| {
         format!(
-            "restored {}\nStart the node with the old cluster's secret, or `cairn server` if this is its `meta`:\n  \
-             cairn meta --data {} --listen {address} --secret FILE\nThen `cairn recovery show` tells the next step.",
-            restored.backup.as_ref().map_or(format!("cluster {} without metadata", restored.cluster), words),
-            quoted(data.path())
+            "restored {}\nStart the node with the old cluster's secret (or start `cairn server`, if this is its `meta` directory):\n  cairn meta --data {} --listen {address} --secret FILE\nThen `cairn recovery show` prints the next step.",
+            restored.backup.as_ref().map_or(format!("cluster {} without metadata", restored.cluster), summary),
+            shell_quote(data.path())
         )
     })?)
 }
@@ -131,6 +133,6 @@ fn config(dir: PathBuf, address: &str, policy: &str) -> anyhow::Result<meta::Con
     Ok(meta::Config::new(dir, address.to_owned(), policy.parse()?))
 }
 
-fn seams() -> meta::Seams {
+fn node_environment() -> meta::Seams {
     daemon::seams(Arc::new(transport::TcpConnector), 32 << 20)
 }

@@ -1,69 +1,83 @@
-//! `cairn recovery`.
+//! Disaster recovery. This file is `cairn recovery`; `backup` and `rescue` hold the commands that save and
+//! restore the metadata.
 
-mod claim;
+pub mod backup;
+mod ciphertext;
+mod orphan_blob;
+pub mod rescue;
+mod salvage;
 
-use super::{given, session, waiting};
+use super::common::{input, session, waiting};
 use crate::{
     arguments::{RecoveryAction, RecoveryCommand},
     failure::usage,
-    output::{Output, printable, size::count, time},
+    output::{Output, printable, time, words::format_count},
 };
 use client::{RecoveryReport, VolumeId};
 use model::{ErrorKind, Subject};
 
 pub async fn run(command: RecoveryCommand, output: Output) -> anyhow::Result<()> {
-    let client = session::open_for_users(&command.store)?.client;
+    let client = session::open_for_users(&command.connection)?.client;
     let (cluster, mut wait) = (client.cluster(), None);
     match command.action {
-        RecoveryAction::Show { wait: given } => wait = given.map(|it| it.0),
+        RecoveryAction::Show { wait: timeout } => wait = timeout.map(|span| span.0),
         RecoveryAction::Finish { force } => cluster.finish_recovery(force).await?,
-        RecoveryAction::Claim { .. } if command.store.secret_file.is_none() => {
+        RecoveryAction::Claim { .. } if command.connection.secret_file.is_none() => {
             return Err(usage!(
-                "chunks without an owner are read with the cluster's secret: add --secret-file FILE"
+                "reading orphan chunks requires the cluster's secret: add --secret-file \
+                 FILE"
             ));
         }
         RecoveryAction::Claim { container, account } => {
-            let container = given::text(&container, "the name of a container")?.parse()?;
-            return Box::pin(claim::run(&client, &given::account(&account)?, &container, output))
+            let container = input::text(&container, "the bucket name")?.parse()?;
+            return Box::pin(salvage::run(&client, &input::account(&account)?, &container, output))
                 .await;
         }
     }
-    let missing = |report: &Option<RecoveryReport>| open_volumes(report.as_ref()?);
-    let report =
-        waiting::poll(wait.unwrap_or_default(), output, async || cluster.recovery().await, missing)
-            .await?;
-    let never = || {
+    let pending_reason = |report: &Option<RecoveryReport>| pending_step(report.as_ref()?);
+    let report = waiting::poll(
+        wait.unwrap_or_default(),
+        output,
+        async || cluster.recovery().await,
+        pending_reason,
+    )
+    .await?;
+    let never_restored = || {
         model::Error::new(ErrorKind::Conflict, Subject::Request, "the cluster was never restored")
     };
-    let report = report.ok_or_else(never)?;
+    let report = report.ok_or_else(never_restored)?;
     output.show(&report, text)?;
-    match open_volumes(&report).filter(|_| wait.is_some()) {
-        Some(words) => anyhow::bail!("the wait is over: {words}"),
+    match pending_step(&report).filter(|_| wait.is_some()) {
+        Some(step) => anyhow::bail!("timed out waiting: {step}"),
         None => Ok(()),
     }
 }
 
-/// The next step while not all volumes are searched.
-fn open_volumes(report: &RecoveryReport) -> Option<String> {
-    let numbers =
-        |ids: &[VolumeId]| ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+/// Describes the next step of the recovery. Returns `None` once all volumes have been searched.
+fn pending_step(report: &RecoveryReport) -> Option<String> {
+    let volumes = |ids: &[VolumeId]| {
+        let numbers: Vec<_> = ids.iter().map(ToString::to_string).collect();
+        format!("{} {}", if ids.len() == 1 { "volume" } else { "volumes" }, numbers.join(", "))
+    };
     let RecoveryReport { disobeying, obeyed, searching, silent, .. } = report;
     if !disobeying.is_empty() {
         return Some(format!(
-            "{} still obey the cluster at {}. They follow this one once no majority of that has answered for the \
-             time of --takeover-after (10m): stop those nodes if they are to be replaced",
-            count(disobeying.len() as u64, "volume"),
-            printable(&obeyed.join(", "))
+            "the cluster at {} still controls {}. Volumes switch to this cluster once a \
+             majority of those nodes has been unreachable for --takeover-after (10m): stop \
+             those nodes if you are replacing them",
+            printable(&obeyed.join(", ")),
+            format_count(disobeying.len() as u64, "volume")
         ));
     }
     match (&searching[..], &silent[..]) {
-        ([_, ..], _) => Some(format!("volumes {} are being searched", numbers(searching))),
+        ([_, ..], _) => Some(format!("searching {}", volumes(searching))),
         (_, [_, ..]) => Some(format!(
-            "volumes {} are silent: start their servers, or set those that are gone out with `cairn volume rebuild`",
-            numbers(silent)
+            "no response from {}: start the chunk servers, or mark lost volumes out with \
+             `cairn volume rebuild`",
+            volumes(silent)
         )),
         _ if report.searched.is_empty() => Some(
-            "no volume has answered yet: start the chunk servers with this node's address"
+            "no volume has responded yet: start the chunk servers with this node's address"
                 .to_owned(),
         ),
         _ => None,
@@ -71,32 +85,34 @@ fn open_volumes(report: &RecoveryReport) -> Option<String> {
 }
 
 fn text(report: &RecoveryReport) -> String {
-    let at = |micros: u64| time::second(micros / 1_000_000);
-    let backup = report
-        .backup
-        .map_or("without a backup".to_owned(), |it| format!("from the backup of {}", at(it)));
+    let format_time = |micros: u64| time::rfc3339_from_seconds(micros / 1_000_000);
+    let backup = report.backup.map_or("without a backup".to_owned(), |micros| {
+        format!("from the backup of {}", format_time(micros))
+    });
     let mut lines = vec![
-        format!("restored    {}, {backup}", at(report.restored)),
-        format!("searched    {}", count(report.searched.len() as u64, "volume")),
-        format!("adopted     {} that moved since", count(report.adopted, "chunk")),
+        format!("restored    {}, {backup}", format_time(report.restored)),
+        format!("searched    {}", format_count(report.searched.len() as u64, "volume")),
         format!(
-            "missing     {}; `cairn cluster health --lost` lists objects that lack too many",
-            count(report.missing, "chunk")
+            "adopted     {} that moved after the backup",
+            format_count(report.adopted, "chunk")
         ),
         format!(
-            "unclaimed   {} written since, {} of them under object lock",
-            count(report.unclaimed, "chunk"),
+            "missing     {}; `cairn cluster health --lost` lists the unreadable objects",
+            format_count(report.missing, "chunk")
+        ),
+        format!(
+            "unclaimed   {} written after the backup, {} of them under object lock",
+            format_count(report.unclaimed, "chunk"),
             report.locked
         ),
     ];
     lines.extend((report.unread_packs > 0).then(|| {
-        format!("unread      {}: the node's log says why", count(report.unread_packs, "pack"))
+        format!("unread      {}: see the node's log", format_count(report.unread_packs, "pack"))
     }));
-    lines.push(match (report.finished, open_volumes(report)) {
-        (Some(finished), _) => format!("finished    {}", at(finished)),
+    lines.push(match (report.finished, pending_step(report)) {
+        (Some(finished), _) => format!("finished    {}", format_time(finished)),
         (None, Some(step)) => format!("next        {step}"),
-        (None, None) => "next        See that every disk is in `cairn volume list`: the backup does not know later ones.\n            \
-                         `cairn recovery claim` keeps unclaimed contents; `cairn recovery finish` lets the rest go."
+        (None, None) => "next        Check that `cairn volume list` has every disk: the backup lacks those added later.\n            `cairn recovery claim` salvages unclaimed data; `cairn recovery finish` lets the rest be deleted."
             .to_owned(),
     });
     lines.join("\n")

@@ -1,4 +1,4 @@
-//! Reading a blob that no metadata name.
+//! Reads a blob that no metadata references.
 
 use bytes::Bytes;
 use client::{Client, pack::BlobReader};
@@ -9,13 +9,13 @@ use std::collections::BTreeMap;
 
 const PIECE_BYTES: u64 = 1 << 20;
 
-/// The bytes of a blob, verified and decoded as those of any object. The client must be a daemon's.
+/// Reads a blob, verified and decoded like any object. The client must have a daemon's rights.
 pub fn read(
     client: &Client,
     extent: &Extent,
     addresses: &BTreeMap<VolumeId, String>,
 ) -> impl Stream<Item = Result<Bytes, Error>> + Send + use<> {
-    // Any of them may be a bucket, and gets the patience of one.
+    // Any volume may be remote, so mark all as remote to get the longer timeout.
     let volume = |(id, address): (&VolumeId, &String)| VolumeRef {
         id: id.0,
         address: address.clone(),

@@ -1,21 +1,22 @@
 //! `cairn rescue`: finds the newest stored backup on volumes, without any metadata.
 //!
-//! The container of backups has a fixed name, so the first two bytes of its chunks' names are known. Directories
-//! are served by a chunk server in this process, so both kinds of sources are asked alike.
+//! The container of backups has a fixed name, so the first two bytes of its chunks' names are known. A source is a
+//! directory or a chunk server's address. A chunk server in this process serves the directories, so both kinds of
+//! sources use the same RPCs.
 
-use super::{backup, remains};
+use super::{backup, orphan_blob};
 use crate::{
     arguments::RescueCommand,
     config::fitting_policy,
     daemon::backups_place,
     failure::{chain, usage},
-    output::{Output, size},
+    output::{Output, words},
 };
 use anyhow::Context;
 use chunk::{ChunkServer, VolumeConfig};
 use client::Client;
 use futures::TryStreamExt;
-use meta::backup::Origin;
+use meta::backup::RestoreSource;
 use model::{
     BlobId, ChunkName, ClusterId, ContainerId, Error, ErrorKind, Label, Remains, Slot, VolumeId,
 };
@@ -29,33 +30,36 @@ use std::{
 };
 use tempfile::NamedTempFile;
 use tonic::service::interceptor::InterceptedService;
-use transport::{App, Authenticated, Channel, HttpPool, LocalConnector, Secret};
+use transport::{App, AuthInterceptor, Channel, HttpPool, LocalConnector, Secret};
 
 /// The address of the server in this process. No socket is behind it.
-const LOCAL: &str = "rescue.invalid:1";
+const LOCAL_ADDRESS: &str = "rescue.invalid:1";
 
-const DEADLINE: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A volume that was not closed in good order reads its directories before it lists. So many seconds it may take.
-const INDEX_SECONDS: u32 = 3600;
+/// The timeout, in seconds, for a volume to rebuild its index after an unclean shutdown.
+const INDEX_TIMEOUT_SECONDS: u32 = 3600;
 
 pub async fn run(command: RescueCommand, output: Output) -> anyhow::Result<()> {
     let (dirs, servers): (Vec<_>, Vec<_>) =
-        command.sources.iter().cloned().partition(|it| it.is_dir());
+        command.sources.iter().cloned().partition(|source| source.is_dir());
     let secret = match (&command.secret, servers.first()) {
-        (_, Some(odd)) if !odd.to_string_lossy().contains(':') => {
+        (_, Some(source)) if !source.to_string_lossy().contains(':') => {
             return Err(usage!(
                 "{} is neither a directory nor an address (HOST:PORT)",
-                odd.display()
+                source.display()
             ));
         }
         (Some(file), _) => Secret::read(file)?,
         (None, None) => Secret::new(rand::random()),
         (None, Some(_)) => {
-            return Err(usage!("chunk servers are asked with the cluster's secret: --secret FILE"));
+            return Err(usage!(
+                "contacting chunk servers requires the cluster's secret: add --secret FILE"
+            ));
         }
     };
-    // The backup may be large, and the node's disk has room for several.
+    // The backup may be large, so download it to the disk of the new node, which needs space for several backups
+    // anyway.
     let parent =
         std::path::absolute(&command.node.data)?.parent().unwrap_or(Path::new("/")).to_owned();
     let scratch = std::fs::create_dir_all(&parent)
@@ -64,27 +68,29 @@ pub async fn run(command: RescueCommand, output: Output) -> anyhow::Result<()> {
     let connector =
         Arc::new(LocalConnector::new(command.cluster_tls.unwrap_or_default().connector(&secret)));
     let mut addresses: Vec<_> =
-        servers.iter().map(|it| it.to_string_lossy().into_owned()).collect();
+        servers.iter().map(|address| address.to_string_lossy().into_owned()).collect();
     let local = match dirs.is_empty() {
         true => None,
         false => Some(serve(&dirs, scratch.path(), &connector, &secret).await?),
     };
-    addresses.extend(local.iter().map(|_| LOCAL.to_owned()));
-    let mut disks = Disks { connector, secret, volumes: BTreeMap::new(), output };
-    let cluster = disks.discover(&addresses).await?;
+    addresses.extend(local.iter().map(|_| LOCAL_ADDRESS.to_owned()));
+    let mut scanner = VolumeScanner { connector, secret, volumes: BTreeMap::new(), output };
+    let cluster = scanner.discover(&addresses).await?;
     let file = match command.without_backup {
         true => Ok(None),
-        false => Box::pin(disks.newest_backup(scratch.path())).await.map(Some),
+        false => Box::pin(scanner.newest_backup(scratch.path())).await.map(Some),
     };
     if let Some(server) = local {
         server.close().await;
     }
     let file = file?;
-    let origin = file.as_ref().map_or(Origin::Nothing(cluster), |it| Origin::Backup(it.path()));
-    backup::make_node(
+    let origin = file
+        .as_ref()
+        .map_or(RestoreSource::Nothing(cluster), |file| RestoreSource::Backup(file.path()));
+    backup::restore_node(
         origin,
         &command.node,
-        (fitting_policy(disks.volumes.len()), command.partitions),
+        (fitting_policy(scanner.volumes.len()), command.partitions),
         output,
     )
     .await
@@ -102,25 +108,29 @@ async fn serve(
     let config = chunk::Config {
         data_dir: scratch.to_owned(),
         volumes: dirs.iter().enumerate().map(volume).collect::<Result<_, _>>()?,
-        address: LOCAL.to_owned(),
+        address: LOCAL_ADDRESS.to_owned(),
         cluster: None,
         reserve_bytes: None,
         format: false,
+        needs_volume: true,
     };
     let opened = ChunkServer::open(config, Arc::new(disk::OsDisk)).await;
     let server = opened.context(
-        "name directories of volumes that are not in use, or the address of their server",
+        "pass directories of volumes that are not in use, or the address of their server",
     )?;
     let keys = secret.keys();
     let routes = tonic::service::Routes::new(
         server.grpc_service(HttpPool::new(connector.clone(), &keys.daemon)),
     );
     let handler = Arc::new(server.http_handler(keys.capabilities));
-    connector.add(LOCAL, App::new(keys.daemon, routes, Some(handler), Arc::new(|| Ok(())), None));
+    connector.add(
+        LOCAL_ADDRESS,
+        App::new(keys.daemon, routes, Some(handler), Arc::new(|| Ok(())), None),
+    );
     Ok(server)
 }
 
-struct Disks {
+struct VolumeScanner {
     connector: Arc<LocalConnector>,
     secret: Secret,
     /// The address of each volume.
@@ -128,55 +138,60 @@ struct Disks {
     output: Output,
 }
 
-impl Disks {
-    fn server(
+impl VolumeScanner {
+    fn chunk_server(
         &self,
         address: &str,
-    ) -> Result<VolumesClient<InterceptedService<Channel, Authenticated>>, Error> {
+    ) -> Result<VolumesClient<InterceptedService<Channel, AuthInterceptor>>, Error> {
         Ok(VolumesClient::new(transport::channel(
             self.connector.clone(),
             address,
             &self.secret.access_key(),
-            DEADLINE,
+            REQUEST_TIMEOUT,
         )?))
     }
 
-    /// Finds the volumes, and answers their cluster.
+    /// Discovers the volumes and returns their cluster's id.
     async fn discover(&mut self, addresses: &[String]) -> anyhow::Result<ClusterId> {
         let mut cluster = None;
         for address in addresses {
-            let listed = self.server(address)?.list_volumes(v1::ListVolumesRequest {}).await;
+            let listed = self.chunk_server(address)?.list_volumes(v1::ListVolumesRequest {}).await;
             let listed = listed.map_err(|status| proto::from_status(&status));
             for volume in listed
-                .with_context(|| format!("{address} lists no volumes: start it, or leave it out"))?
+                .with_context(|| {
+                    format!(
+                        "cannot list the volumes of {address}: start that server, or leave it out"
+                    )
+                })?
                 .into_inner()
                 .volumes
             {
-                let theirs = ClusterId::try_from(&volume.cluster[..])
+                let volume_cluster = ClusterId::try_from(&volume.cluster[..])
                     .ok()
                     .filter(|_| volume.failed.is_empty());
-                let Some(theirs) = theirs else {
+                let Some(volume_cluster) = volume_cluster else {
                     self.output.note(&format!(
-                        "{} is left out: {}",
+                        "skipping {}: {}",
                         volume.path,
                         if volume.failed.is_empty() {
-                            "it is of no cluster"
+                            "it belongs to no cluster"
                         } else {
                             &volume.failed
                         }
                     ));
                     continue;
                 };
-                if *cluster.get_or_insert(theirs) != theirs {
+                if *cluster.get_or_insert(volume_cluster) != volume_cluster {
                     return Err(usage!(
-                        "{} is of another cluster than the volumes before it: leave it out",
+                        "{} belongs to another cluster than the volumes before it: leave it \
+                         out",
                         volume.path
                     ));
                 }
                 self.volumes.insert(VolumeId(volume.id), address.clone());
             }
         }
-        cluster.ok_or_else(|| usage!("no source has a volume of a cluster"))
+        cluster.ok_or_else(|| usage!("none of the sources has a volume that belongs to a cluster"))
     }
 
     async fn newest_backup(&self, scratch: &Path) -> anyhow::Result<NamedTempFile> {
@@ -189,37 +204,36 @@ impl Disks {
         }
         chunks.sort();
         for blob in chunks.chunk_by(|a, b| a.0.blob == b.0.blob) {
-            let found = Remains::gather(blob, |chunk, volume| self.label(chunk, volume)).await?;
-            backups.extend(
-                found.filter(|it| {
-                    (&it.label.account, &it.label.container) == (&account, &container)
-                }),
-            );
+            let remains =
+                Remains::gather(blob, |chunk, volume| self.read_footer(chunk, volume)).await?;
+            backups.extend(remains.filter(|blob| {
+                (&blob.label.account, &blob.label.container) == (&account, &container)
+            }));
         }
-        // They are named by their times.
+        // Backups are named by their times, so this puts the newest first.
         backups.sort_by(|a, b| b.label.object.cmp(&a.label.object));
         for backup in &backups {
             match self.fetch(backup, scratch).await {
                 Ok(file) => return Ok(file),
                 Err(error) => self.output.note(&format!(
-                    "the backup of {} is passed over: {}",
+                    "skipping the backup of {}: {}",
                     backup.label.object,
                     chain(&error)
                 )),
             }
         }
-        let why = format!(
-            "no whole backup is on {}: name all volumes. If there is none, --without-backup goes on by the \
-             footers of the chunks",
-            size::count(self.volumes.len() as u64, "volume")
+        let message = format!(
+            "no complete backup found on {}: pass all volumes. If there is no backup, \
+             --without-backup recovers from the footers of the chunks",
+            words::format_count(self.volumes.len() as u64, "volume")
         );
-        Err(Error::not_found(model::Subject::Object, why).into())
+        Err(Error::not_found(model::Subject::Object, message).into())
     }
 
-    /// The chunks of a slot on a volume.
+    /// Lists a volume's chunks whose names begin with `slot`, the two bytes that are derived from their container.
     async fn list(&self, volume: VolumeId, slot: Slot) -> Result<Vec<ChunkName>, Error> {
-        let (mut server, mut chunks, mut waited) =
-            (self.server(&self.volumes[&volume])?, Vec::<ChunkName>::new(), 0);
+        let (mut server, mut chunks, mut waited_seconds) =
+            (self.chunk_server(&self.volumes[&volume])?, Vec::<ChunkName>::new(), 0);
         loop {
             let marker =
                 chunks.last().map_or(BlobId::new(slot, [0; 14]).to_string(), ToString::to_string);
@@ -227,11 +241,14 @@ impl Disks {
                 .list_chunks(v1::ListChunksRequest { volume: volume.0, marker, limit: 1000 })
                 .await;
             let page = match page.map_err(|status| proto::from_status(&status)) {
-                Err(error) if error.kind == ErrorKind::Unavailable && waited < INDEX_SECONDS => {
-                    if waited % 30 == 1 {
+                Err(error)
+                    if error.kind == ErrorKind::Unavailable
+                        && waited_seconds < INDEX_TIMEOUT_SECONDS =>
+                {
+                    if waited_seconds % 30 == 1 {
                         self.output.note(&format!("waiting for volume {volume}: {error}"));
                     }
-                    waited += 1;
+                    waited_seconds += 1;
                     tokio::time::sleep(Duration::from_secs(1)).await;
                     continue;
                 }
@@ -249,20 +266,27 @@ impl Disks {
         }
     }
 
-    /// A chunk that cannot be read is one loss among those that its code bears.
-    async fn label(&self, chunk: ChunkName, volume: VolumeId) -> Result<Option<Label>, Error> {
+    /// Reads a chunk's footer. Returns `None` for an unreadable chunk, which then counts as a loss that the erasure
+    /// code tolerates.
+    async fn read_footer(
+        &self,
+        chunk: ChunkName,
+        volume: VolumeId,
+    ) -> Result<Option<Label>, Error> {
         let request = v1::VerifyChunkRequest { volume: volume.0, chunk: chunk.to_string() };
-        let answer = self.server(&self.volumes[&volume])?.describe_chunk(request).await;
-        Ok(answer.ok().and_then(|it| it.into_inner().label?.try_into().ok()))
+        let footer_response =
+            self.chunk_server(&self.volumes[&volume])?.describe_chunk(request).await;
+        Ok(footer_response.ok().and_then(|response| response.into_inner().label?.try_into().ok()))
     }
 
     async fn fetch(&self, backup: &Remains, scratch: &Path) -> anyhow::Result<NamedTempFile> {
         anyhow::ensure!(backup.written().is_some(), "too few of its chunks are on these volumes");
         let client = Client::builder()
-            .seed(LOCAL)
+            .seed(LOCAL_ADDRESS)
             .access_key(self.secret.access_key())
             .connector(self.connector.clone());
-        let mut bytes = Box::pin(remains::read(&client.build()?, &backup.extent, &self.volumes));
+        let mut bytes =
+            Box::pin(orphan_blob::read(&client.build()?, &backup.extent, &self.volumes));
         let mut file = NamedTempFile::new_in(scratch)?;
         while let Some(piece) = bytes.try_next().await? {
             file.write_all(&piece)?;

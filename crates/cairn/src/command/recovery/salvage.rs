@@ -1,37 +1,56 @@
-//! Copies the contents that a backup does not know into a container, by the names in their chunks.
+//! Salvages objects that are missing from the backup: copies them into a container, under the names in their
+//! chunks' footers.
 
-use crate::{
-    command::remains,
-    output::{Output, printable, size},
-};
+use super::{ciphertext::looks_random, orphan_blob};
+use crate::output::{Output, printable, words};
 use client::{Client, Error, Remains, Source};
 use futures::{StreamExt, TryStreamExt, stream};
 use model::{
-    AccountName, BlobId, ClusterMap, ContainerName, Extent, Label, MAX_PARTS, ObjectName,
-    Versioning,
+    AccountName, BlobId, ClusterMap, ContainerName, DocumentKind, EncryptionMark, Extent, Label,
+    MAX_PARTS, ObjectName, Properties, Versioning,
 };
 use serde::Serialize;
 use std::collections::BTreeMap;
 
-/// Most bytes of an object's name.
-const NAME_BYTES: usize = 1024;
+/// Maximum length of an object's name, in bytes.
+const MAX_NAME_BYTES: usize = 1024;
+
+/// The property of copies that may be ciphertext.
+const MAYBE_ENCRYPTED_PROPERTY: (&str, &str) = ("recovery", "may-be-encrypted");
+
+/// The name suffix of a copy that is almost certainly ciphertext.
+const ENCRYPTED_SUFFIX: &str = ".encrypted";
 
 #[derive(Default, Serialize)]
-struct Claimed {
+struct SalvageSummary {
+    /// Copies that are known to be plaintext.
     objects: u64,
     bytes: u64,
-    /// Contents of which too few chunks are left, such as uploads that were broken off.
+    /// Objects of which too few chunks remain, such as aborted uploads.
     incomplete: u64,
-    /// Contents that could not be copied.
+    /// Objects that could not be copied.
     failed: u64,
+    /// The names of encrypted objects. Their keys were in the lost metadata.
+    encrypted: Vec<ObjectName>,
+    /// The names of copies that may be encrypted.
+    unverified: Vec<ObjectName>,
 }
 
-struct Claim<'a> {
+/// An object that is missing from the backup.
+struct OrphanObject<'a> {
+    account: &'a AccountName,
+    container: &'a ContainerName,
+    object: &'a ObjectName,
+    mark: EncryptionMark,
+    media_type: Option<&'a str>,
+}
+
+struct SalvageTask<'a> {
     client: &'a Client,
     account: &'a AccountName,
     container: &'a ContainerName,
     output: Output,
-    claimed: Claimed,
+    summary: SalvageSummary,
 }
 
 pub async fn run(
@@ -41,103 +60,143 @@ pub async fn run(
     output: Output,
 ) -> anyhow::Result<()> {
     let (cluster, map) = (client.cluster(), client.cluster().map().await?);
-    let mut found = Vec::new();
+    let mut orphan_blobs = Vec::new();
     for partition in &map.partitions {
         let mut from = Some(BlobId::NONE);
         while let Some(blob) = from {
             let (page, next) = cluster.unclaimed(partition.id, blob).await?;
-            found.extend(page);
+            orphan_blobs.extend(page);
             from = next;
         }
     }
     if !client.create_container(account, container).versioning(Versioning::Unlimited).await? {
-        let why = format!("container {} exists: name a new one", printable(container.as_str()));
+        let message =
+            format!("bucket {} already exists: choose a new name", printable(container.as_str()));
         return Err(model::Error::new(
             model::ErrorKind::AlreadyExists,
             model::Subject::Container,
-            why,
+            message,
         )
         .into());
     }
-    let mut claim = Claim { client, account, container, output, claimed: Claimed::default() };
-    let contents = contents(found);
-    for (done, pieces) in contents.iter().enumerate() {
-        if done % 1000 == 999 {
-            output.note(&format!("{done} of {} contents are copied", contents.len()));
+    let mut task =
+        SalvageTask { client, account, container, output, summary: SalvageSummary::default() };
+    let objects = group_by_object(orphan_blobs);
+    for (index, blobs) in objects.iter().enumerate() {
+        if index % 1000 == 999 {
+            output.note(&format!("copied {index} of {} objects", objects.len()));
         }
-        if let Err(error) = Box::pin(claim.content(&map, pieces)).await {
-            claim.claimed.failed += 1;
-            output.note(&format!("{}: {error}", printable(pieces[0].label.object.as_str())));
+        if let Err(error) = Box::pin(task.salvage_object(&map, blobs)).await {
+            task.summary.failed += 1;
+            output.note(&format!("{}: {error}", printable(blobs[0].label.object.as_str())));
         }
     }
-    output.show(&claim.claimed, |Claimed { objects, bytes, incomplete, .. }| {
-        format!(
-            "claimed {}, {}; {incomplete} were incomplete",
-            size::count(*objects, "object"),
-            size::human(*bytes)
-        )
-    })?;
-    let failed = claim.claimed.failed;
+    output.show(&task.summary, SalvageSummary::text)?;
+    let SalvageSummary { failed, encrypted, .. } = task.summary;
     anyhow::ensure!(
         failed == 0,
-        "{failed} contents were not copied: mend the cause, and claim into another container"
+        "{} could not be copied: fix the cause, and claim into another bucket",
+        words::format_count(failed, "object")
+    );
+    anyhow::ensure!(
+        encrypted.is_empty(),
+        "{} cannot be recovered, because the keys were in the lost metadata: restore a newer backup, \
+         or have the owners upload the objects again",
+        words::format_count(encrypted.len() as u64, "encrypted object")
     );
     Ok(())
 }
 
-/// The number of a part. Its footers have the first 12 bytes of its upload, and then that.
-fn part(label: &Label) -> Option<u32> {
+impl SalvageSummary {
+    fn text(&self) -> String {
+        let Self { objects, bytes, incomplete, encrypted, unverified, .. } = self;
+        let mut text = format!(
+            "claimed {}, {}; {incomplete} incomplete\n",
+            words::format_count(*objects, "object"),
+            words::format_bytes(*bytes)
+        );
+        let lists = [
+            (encrypted, "encrypted, and lost without their keys"),
+            (
+                unverified,
+                "copied, but possibly encrypted: an older release did not record encryption",
+            ),
+        ];
+        for (names, heading) in lists.into_iter().filter(|(names, _)| !names.is_empty()) {
+            text += &format!("{} {heading}:\n", names.len());
+            text.extend(names.iter().map(|name| format!("  {}\n", printable(name.as_str()))));
+        }
+        text
+    }
+}
+
+/// The part number, if the blob is a part of a multipart upload. The content ID in a part's footers is the first 12
+/// bytes of the upload ID, followed by the part number.
+fn part_number(label: &Label) -> Option<u32> {
     Some(u32::from_be_bytes(*label.content.0.last_chunk()?))
         .filter(|number| (1..=MAX_PARTS).contains(number))
 }
 
-/// The blobs of each content in their order, the oldest content first. Parts go by number, and the last upload
-/// of one counts. The footers of an appended piece do not name the content, so it stands alone. Links have the same origin, and count once.
-fn contents(mut found: Vec<Remains>) -> Vec<Vec<Remains>> {
-    found.sort_by_key(|it| (it.label.origin, it.written().is_none(), it.written()));
-    found.dedup_by_key(|it| it.label.origin);
-    found.sort_by_key(Remains::written);
-    let mut contents = BTreeMap::<_, BTreeMap<_, Remains>>::new();
-    for blob in found {
+/// Groups blobs by object, the oldest object first. Parts are ordered by number, and the last upload of a part wins.
+/// Appended data forms a group of its own, because its footers do not identify the data that it extends. Linked copies
+/// have the same original chunk, and count once.
+fn group_by_object(mut orphan_blobs: Vec<Remains>) -> Vec<Vec<Remains>> {
+    orphan_blobs.sort_by_key(|blob| (blob.label.origin, blob.written().is_none(), blob.written()));
+    orphan_blobs.dedup_by_key(|blob| blob.label.origin);
+    orphan_blobs.sort_by_key(Remains::written);
+    let mut objects = BTreeMap::<_, BTreeMap<_, Remains>>::new();
+    for blob in orphan_blobs {
         let Label { account, container, object, content, .. } = blob.label.clone();
-        let (id, place) = match part(&blob.label) {
-            Some(number) => (content.0[..12].to_vec(), number),
+        let (id, position) = match part_number(&blob.label) {
+            // Skip the first two bytes: they hold the encryption mark, which parts from older gateways lack.
+            Some(number) => (content.0[2..12].to_vec(), number),
             None => (blob.extent.blob.0.to_vec(), 0),
         };
-        contents.entry((account, container, object, id)).or_default().insert(place, blob);
+        objects.entry((account, container, object, id)).or_default().insert(position, blob);
     }
-    let mut contents: Vec<Vec<_>> =
-        contents.into_values().map(|pieces| pieces.into_values().collect()).collect();
-    contents.sort_by_key(|pieces| pieces[0].written());
-    contents
+    let mut objects: Vec<Vec<_>> =
+        objects.into_values().map(|blobs| blobs.into_values().collect()).collect();
+    objects.sort_by_key(|blobs| blobs[0].written());
+    objects
 }
 
-impl Claim<'_> {
-    async fn content(&mut self, map: &ClusterMap, pieces: &[Remains]) -> Result<(), Error> {
-        if pieces.iter().any(|it| it.written().is_none()) {
-            self.claimed.incomplete += 1;
+impl SalvageTask<'_> {
+    async fn salvage_object(&mut self, map: &ClusterMap, blobs: &[Remains]) -> Result<(), Error> {
+        if blobs.iter().any(|blob| blob.written().is_none()) {
+            self.summary.incomplete += 1;
             return Ok(());
         }
         let client = self.client.clone();
-        let addresses = map.volumes.iter().map(|it| (it.id, it.address.clone())).collect();
-        let extents: Vec<Extent> = pieces.iter().map(|it| it.extent.clone()).collect();
+        let addresses =
+            map.volumes.iter().map(|volume| (volume.id, volume.address.clone())).collect();
+        let Remains { label, extent } = &blobs[0];
+        let mut marks = blobs.iter().map(|blob| blob.label.encryption());
+        let mut mark =
+            marks.find(|mark| *mark != EncryptionMark::Unknown).unwrap_or(EncryptionMark::Unknown);
+        if extent.blob.is_pack() {
+            let pack =
+                orphan_blob::read(&client, extent, &addresses).try_collect::<Vec<_>>().await?;
+            return self.salvage_pack(pack.concat().into(), mark).await;
+        }
+        if mark == EncryptionMark::Unknown {
+            let start = Box::pin(orphan_blob::read(&client, extent, &addresses)).try_next().await?;
+            mark = guess_mark(&start.unwrap_or_default());
+        }
+        let extents: Vec<Extent> = blobs.iter().map(|blob| blob.extent.clone()).collect();
         let length = extents.iter().map(Extent::length).sum();
         let bytes = stream::iter(extents)
-            .flat_map(move |extent| remains::read(&client, &extent, &addresses));
-        let Remains { label, extent } = &pieces[0];
-        if extent.blob.is_pack() {
-            return self.pack(bytes.try_collect::<Vec<_>>().await?.concat().into()).await;
-        }
-        self.store(
-            name(&label.account, &label.container, &label.object)?,
-            Source::stream(bytes).sized(length),
-            None,
-        )
-        .await
+            .flat_map(move |extent| orphan_blob::read(&client, &extent, &addresses));
+        let Label { account, container, object, .. } = label;
+        let orphan = OrphanObject { account, container, object, mark, media_type: None };
+        self.store(orphan, Source::stream(bytes).sized(length)).await
     }
 
-    /// A pack may also hold contents that the backup knows.
-    async fn pack(&mut self, pack: bytes::Bytes) -> Result<(), Error> {
+    /// Salvages the objects of a pack, except those that the backup already has.
+    async fn salvage_pack(
+        &mut self,
+        pack: bytes::Bytes,
+        pack_mark: EncryptionMark,
+    ) -> Result<(), Error> {
         for entry in packer::format::directory(&pack)? {
             let (account, container, object) = (&entry.account, &entry.container, &entry.object);
             match self.client.show_object(account, container, object).version(entry.version).await {
@@ -147,36 +206,75 @@ impl Claim<'_> {
             }
             let bytes = pack.slice(entry.offset as usize..(entry.offset + entry.size) as usize);
             if blake3::hash(&bytes) != entry.hash.0 {
-                self.claimed.failed += 1;
+                self.summary.failed += 1;
                 self.output.note(&format!("{} is damaged", printable(object.as_str())));
                 continue;
             }
-            self.store(name(account, container, object)?, bytes.into(), Some(entry.media_type))
+            let mark = match pack_mark {
+                EncryptionMark::Unknown => guess_mark(&bytes),
+                _ => EncryptionMark::new(entry.media_type == packer::format::ENCRYPTED),
+            };
+            let media_type = Some(entry.media_type.as_str());
+            self.store(OrphanObject { account, container, object, mark, media_type }, bytes.into())
                 .await?;
         }
         Ok(())
     }
 
-    async fn store(
-        &mut self,
-        name: ObjectName,
-        source: Source,
-        media_type: Option<String>,
-    ) -> Result<(), Error> {
-        let put = self.client.put_object(self.account, self.container, &name, source);
-        self.claimed.bytes +=
-            media_type.into_iter().fold(put, |put, it| put.mime_type(it)).await?.size;
-        self.claimed.objects += 1;
+    /// Copies an object unless it is marked as encrypted. An unmarked object is always copied, because its chunks may
+    /// hold the only plaintext copy.
+    async fn store(&mut self, orphan: OrphanObject<'_>, source: Source) -> Result<(), Error> {
+        let is_unknown = orphan.mark == EncryptionMark::Unknown;
+        let is_encrypted = orphan.mark == EncryptionMark::Encrypted
+            || is_unknown && self.encrypts_by_default(&orphan).await?;
+        let name = orphan.name("")?;
+        if is_encrypted {
+            self.summary.encrypted.push(name.clone());
+            if !is_unknown {
+                return Ok(());
+            }
+        }
+        let target = orphan.name(if is_encrypted { ENCRYPTED_SUFFIX } else { "" })?;
+        let mut put = self.client.put_object(self.account, self.container, &target, source);
+        if let Some(media_type) = orphan.media_type {
+            put = put.mime_type(media_type);
+        }
+        if is_unknown {
+            put = put.properties(Properties::from([(
+                MAYBE_ENCRYPTED_PROPERTY.0.into(),
+                MAYBE_ENCRYPTED_PROPERTY.1.into(),
+            )]));
+        }
+        let size = put.await?.size;
+        if !is_unknown {
+            self.summary.objects += 1;
+            self.summary.bytes += size;
+        } else if !is_encrypted {
+            self.summary.unverified.push(name);
+        }
         Ok(())
+    }
+
+    /// Whether the object's container had default encryption at the time of the backup.
+    async fn encrypts_by_default(&self, orphan: &OrphanObject<'_>) -> Result<bool, Error> {
+        match self.client.show_container(orphan.account, orphan.container).await {
+            Ok(container) => Ok(container.documents.contains_key(&DocumentKind::Encryption)),
+            Err(error) if error.kind() == model::ErrorKind::NotFound => Ok(false),
+            Err(error) => Err(error),
+        }
     }
 }
 
-/// A name that is too long loses its end.
-fn name(
-    account: &AccountName,
-    container: &ContainerName,
-    object: &ObjectName,
-) -> Result<ObjectName, model::Error> {
-    let name = format!("{account}/{container}/{object}");
-    name[..name.floor_char_boundary(NAME_BYTES)].parse()
+/// Guesses the encryption mark of unmarked data from its first bytes.
+fn guess_mark(start: &[u8]) -> EncryptionMark {
+    if looks_random(start) { EncryptionMark::Unknown } else { EncryptionMark::Plain }
+}
+
+impl OrphanObject<'_> {
+    /// The name of the copy. A name that is too long loses its end, but not the suffix.
+    fn name(&self, suffix: &str) -> Result<ObjectName, model::Error> {
+        let name = format!("{}/{}/{}", self.account, self.container, self.object);
+        format!("{}{suffix}", &name[..name.floor_char_boundary(MAX_NAME_BYTES - suffix.len())])
+            .parse()
+    }
 }
