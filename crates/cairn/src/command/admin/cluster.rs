@@ -1,71 +1,72 @@
 //! `cairn cluster`.
 
-use super::{health, jobs::Jobs, session};
+use super::health;
 use crate::{
     arguments::{ClusterAction, ClusterCommand},
+    command::common::{jobs::JobTotals, session},
     failure::Exit,
-    output::{Output, Table, size, time},
+    output::{Output, Table, time, words},
 };
-use client::{Client, Cluster, Levels, LostObject, NodeId, NodeReport, ReplicaStatus};
+use client::{Client, Cluster, Levels, NodeId, NodeReport, ReplicaStatus};
 use diagnosis::{Kind, Leaders, WaitingStatus, leaders};
 use model::{Administrative, ClusterMap, ErrorKind, Liveness, PartitionId, Subject};
 use serde::Serialize;
 use std::time::{Duration, Instant};
 
-/// How often a cluster that is waited for is asked.
-const ASK_EVERY: Duration = Duration::from_millis(250);
+/// The polling interval while waiting for a cluster.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// How long the status waits for the jobs: it matters most when the cluster is in trouble.
-const JOBS_PATIENCE: Duration = Duration::from_secs(3);
+/// The timeout for fetching the jobs: the status matters most when the cluster is unhealthy.
+const JOBS_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A cluster as a whole.
+/// The output of `cairn cluster status`.
 #[derive(Debug, Serialize)]
-struct Status {
+struct StatusOutput {
     cluster: String,
     /// Whether there are no problems.
     healthy: bool,
     /// The problems, a sentence each, for people.
     problems: Vec<String>,
-    /// The kind of each problem, for machines.
+    /// The kind of each problem, for programs.
     problem_kinds: Vec<Kind>,
     epoch: u64,
-    /// The feature levels; null while a metadata node is silent or older than the others.
+    /// The feature levels; null while a metadata node does not respond or is older than the others.
     levels: Option<Levels>,
     default_policy: String,
     nodes: Vec<NodeView>,
     partitions: Vec<PartitionView>,
-    volumes: Volumes,
-    /// Bytes of all volumes that are not out.
+    volumes: VolumeCounts,
+    /// The total size in bytes of all volumes that are not out.
     capacity: u64,
     free: u64,
     deletions_queued: u64,
     repairs_queued: u64,
-    repairs: Repairs,
-    /// The small contents that wait for a pack, in partitions that have a leader.
+    repairs: RepairTotals,
+    /// The small objects that are not packed yet, in partitions that have a leader.
     waiting: WaitingStatus,
-    /// Null while the directory's leader does not tell them.
-    jobs: Option<Jobs>,
+    /// Lifecycle and notification totals; null if the leader of the cluster partition does not report them.
+    jobs: Option<JobTotals>,
 }
 
-/// The levels before and after an upgrade.
+/// The feature levels before and after an upgrade.
 #[derive(Debug, Serialize)]
-struct Upgraded {
+struct UpgradeResult {
     from: u32,
     to: u32,
 }
 
-/// Repairs by the partitions' leaders since they lead.
+/// Repair statistics of the partitions' leaders since their election.
 #[derive(Debug, Default, Serialize)]
-struct Repairs {
+struct RepairTotals {
     repaired: u64,
     failed: u64,
     bytes: u64,
     bytes_per_second: u64,
-    /// Metachunks at work.
+    /// Metachunks under repair.
     active: u64,
-    /// Metachunks that wait for another try, or for a volume.
+    /// Metachunks that wait for a retry or for a volume.
     postponed: u64,
-    /// Metachunks that wait for another volume: those there are have a chunk of theirs.
+    /// Metachunks without a target: every available volume already holds one of their chunks.
     without_target: u64,
     /// Metachunks of which too few chunks are left.
     unreadable: u64,
@@ -75,19 +76,19 @@ struct Repairs {
 
 #[derive(Debug, Serialize)]
 struct NodeView {
-    /// As text: it may be more than what JSON's readers take for a number.
+    /// A string, because the id may exceed the integer range of JSON parsers.
     id: String,
     address: String,
-    /// Null if it does not answer.
+    /// Null if the node does not respond.
     version: Option<String>,
-    /// Partitions it leads.
+    /// The number of partitions that the node leads.
     leads: usize,
     error: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
 struct PartitionView {
-    /// 0 is the directory.
+    /// 0 is the cluster partition.
     id: PartitionId,
     leader: Option<String>,
     replicas: usize,
@@ -96,7 +97,7 @@ struct PartitionView {
 }
 
 #[derive(Debug, Default, Serialize)]
-struct Volumes {
+struct VolumeCounts {
     up: usize,
     down: usize,
     locked: usize,
@@ -110,85 +111,101 @@ pub async fn run(command: ClusterCommand, output: Output) -> anyhow::Result<Exit
         ClusterAction::Health(args) => return health::run(&command.access, &args, output).await,
         ClusterAction::Lost => {
             let client = session::open(&command.access, output).await?;
-            output.list(&client.cluster().lost_objects().await?, lost)?;
+            health::lost(&client.cluster(), output).await?;
             return Ok(Exit::Ok);
         }
-        ClusterAction::Upgrade { without } => {
+        ClusterAction::Upgrade { without: skipped_nodes } => {
             let client = session::open(&command.access, output).await?;
-            let without: Vec<_> = without.into_iter().map(NodeId).collect();
-            upgrade(&client.cluster(), &without, output).await?;
+            let skipped_nodes: Vec<_> = skipped_nodes.into_iter().map(NodeId).collect();
+            upgrade(&client.cluster(), &skipped_nodes, output).await?;
             return Ok(Exit::Ok);
         }
     };
     let client = match wait {
-        Some(_) => session::open_unreached(&command.access)?,
+        Some(_) => {
+            session::wait_for_credentials(&command.access).await;
+            session::open_without_waiting(&command.access)?
+        }
         None => session::open(&command.access, output).await?,
     };
-    let patience = wait.map(|w| w.0).unwrap_or_default();
-    let started = Instant::now();
+    let timeout = wait.map(|w| w.0).unwrap_or_default();
+    let (started, must_be_healthy) = (Instant::now(), check || wait.is_some());
+    // Computing the health verdict probes the volumes, which may mark some down. If the status is fetched only once,
+    // compute the verdict first, so that verdict and status show the same volumes as down.
+    let mut verdict = None;
+    if !output.json && !must_be_healthy {
+        verdict = Some(health::quick_verdict(&client).await);
+    }
     let mut status = loop {
-        let status = ask(&client).await;
+        let mut status = fetch_status(&client).await;
+        // A machine that has just crashed is still marked up, so probe the volumes before trusting a healthy status.
+        if must_be_healthy && status.as_ref().is_ok_and(|s| s.healthy) {
+            status = async {
+                client.cluster().probe_volumes().await?;
+                fetch_status(&client).await
+            }
+            .await;
+        }
         let healthy = status.as_ref().is_ok_and(|s| s.healthy);
-        let denied = status.as_ref().is_err_and(|e| !matches!(e, client::Error::Unavailable(_)));
-        if healthy || denied || started.elapsed() >= patience {
+        let is_permanent_error =
+            status.as_ref().is_err_and(|e| !matches!(e, client::Error::Unavailable(_)));
+        if healthy || is_permanent_error || started.elapsed() >= timeout {
             break status?;
         }
-        tokio::time::sleep(ASK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     };
     if status.partitions.first().is_some_and(|directory| directory.leader.is_some()) {
-        status.jobs = Jobs::of_cluster(&client.until(Instant::now() + JOBS_PATIENCE)).await.ok();
+        status.jobs =
+            JobTotals::fetch_for_cluster(&client.until(Instant::now() + JOBS_TIMEOUT)).await.ok();
     }
-    output.show(&status, Status::text)?;
-    let must_be_healthy = check || wait.is_some();
+    if !output.json && verdict.is_none() {
+        verdict = Some(health::quick_verdict(&client).await);
+    }
+    output
+        .show(&status, |status| format!("{}\n\n{}", verdict.unwrap_or_default(), status.text()))?;
     Ok(if must_be_healthy && !status.healthy { Exit::Failure } else { Exit::Ok })
 }
 
-async fn upgrade(cluster: &Cluster, without: &[NodeId], output: Output) -> anyhow::Result<()> {
-    let Levels { current, known } = cluster.levels(without).await?;
-    // The first release tells no level.
-    if known == 0 {
-        let why =
+async fn upgrade(
+    cluster: &Cluster,
+    skipped_nodes: &[NodeId],
+    output: Output,
+) -> anyhow::Result<()> {
+    let Levels { current, known: supported } = cluster.levels(skipped_nodes).await?;
+    // Release 0.1 reports no feature level.
+    if supported == 0 {
+        let reason =
             "all metadata nodes run an older release: install this one there and restart them";
-        return Err(model::Error::new(ErrorKind::Conflict, Subject::Node, why).into());
+        return Err(model::Error::new(ErrorKind::Conflict, Subject::Node, reason).into());
     }
-    if current < known {
+    if current < supported {
         output.note(&format!(
-            "raising the cluster from level {current} to {known}: metadata nodes of older releases \
-             cannot serve it any more"
+            "upgrading the cluster from level {current} to {supported}: metadata nodes of older releases \
+             can no longer serve it"
         ));
-        cluster.raise(known).await?;
+        cluster.raise(supported).await?;
     }
-    output.show(
-        &Upgraded { from: current, to: known.max(current) },
-        |upgraded| match upgraded {
-            Upgraded { from, to } if from == to => {
+    output.show(&UpgradeResult { from: current, to: supported.max(current) }, |upgraded| {
+        match upgraded {
+            UpgradeResult { from, to } if from == to => {
                 format!("the cluster is at level {to} already\n")
             }
-            Upgraded { to, .. } => format!("the cluster is at level {to}\n"),
-        },
-    )?;
+            UpgradeResult { to, .. } => format!("the cluster is at level {to}\n"),
+        }
+    })?;
     Ok(())
 }
 
-pub fn lost(objects: &[LostObject]) -> String {
-    let mut table = Table::new(&["ACCOUNT", "CONTAINER", "OBJECT", "VERSION"]);
-    for LostObject { account, container, object, version } in objects {
-        let names = [account.to_string(), container.to_string(), object.to_string()];
-        table.row(names.into_iter().chain([version.to_string()]));
-    }
-    table.render()
-}
-
-async fn ask(client: &Client) -> Result<Status, client::Error> {
+async fn fetch_status(client: &Client) -> Result<StatusOutput, client::Error> {
     let map = client.cluster().map().await?;
-    Ok(Status::new(&map, &client.cluster().status().await?))
+    Ok(StatusOutput::new(&map, &client.cluster().status().await?))
 }
 
-impl Status {
+impl StatusOutput {
     fn new(map: &ClusterMap, reports: &[NodeReport]) -> Self {
-        let found = client::problems(map, reports);
+        let problems = client::problems(map, reports);
         let leaders = leaders(reports.iter().filter_map(|r| r.status.as_ref().ok()));
-        let mut volumes = Volumes::default();
+        let mut volumes = VolumeCounts::default();
         let (mut capacity, mut free) = (0u64, 0u64);
         for volume in map.volumes.iter().filter(|volume| volume.exists()) {
             match volume.administrative {
@@ -211,55 +228,55 @@ impl Status {
             |count: fn(&ReplicaStatus) -> u64| leaders.values().map(|(_, r)| count(r)).sum();
         Self {
             cluster: map.cluster.to_string(),
-            healthy: found.is_empty(),
-            problem_kinds: found.iter().map(|problem| problem.kind).collect(),
-            problems: found.into_iter().map(|problem| problem.text).collect(),
+            healthy: problems.is_empty(),
+            problem_kinds: problems.iter().map(|problem| problem.kind).collect(),
+            problems: problems.into_iter().map(|problem| problem.text).collect(),
             epoch: map.epoch,
             levels: Levels::of(reports, &[]).ok(),
             default_policy: map.default_policy.to_string(),
-            nodes: reports.iter().map(|report| node(report, &leaders)).collect(),
+            nodes: reports.iter().map(|report| node_view(report, &leaders)).collect(),
             volumes,
             capacity,
             free,
             deletions_queued: queued(|r| r.deletions_queued),
             repairs_queued: queued(|r| r.repairs_queued),
-            repairs: Repairs::of(&leaders),
+            repairs: RepairTotals::of(&leaders),
             waiting: WaitingStatus::sum(leaders.values().map(|(_, replica)| *replica)),
             jobs: None,
-            partitions: partitions(map, &leaders),
+            partitions: partition_views(map, &leaders),
         }
     }
 
     fn text(&self) -> String {
-        let Volumes { up, down, locked, draining, out } = self.volumes;
+        let VolumeCounts { up, down, locked, draining, out } = self.volumes;
         let mut text = format!(
-            "cluster     {}\nhealth      {}\npolicy      {}\nvolumes     {up} up, {down} down\
-             {}{}{}\nspace       {} free of {} ({})\nqueues      {} deletions, {} repairs\nrepaired    {}\n",
+            "cluster     {}\nservices    {}\npolicy      {} (the default)\nvolumes     {up} up, {down} down\
+             {}{}{}\nspace       {} free of {} ({})\nqueues      {}, {}\nrepaired    {}\n",
             self.cluster,
-            if self.healthy { "healthy" } else { "DEGRADED" },
+            if self.healthy { "healthy" } else { "DEGRADED: see the problems below" },
             self.default_policy,
-            also(locked, "locked"),
-            also(draining, "draining"),
-            also(out, "out"),
-            size::human(self.free),
-            size::human(self.capacity),
-            size::percent(self.free, self.capacity),
-            self.deletions_queued,
-            self.repairs_queued,
+            optional_count(locked, "locked"),
+            optional_count(draining, "draining"),
+            optional_count(out, "out"),
+            words::format_bytes(self.free),
+            words::format_bytes(self.capacity),
+            words::format_percent(self.free, self.capacity),
+            words::format_count(self.deletions_queued, "deletion"),
+            words::format_count(self.repairs_queued, "repair"),
             self.repairs.text(),
         );
-        text.push_str(&format!("packing     {}\n", packing(&self.waiting)));
+        text.push_str(&format!("packing     {}\n", packing_text(&self.waiting)));
         let with_leader = self.partitions.iter().filter(|p| p.leader.is_some()).count();
         text.push_str(&format!(
             "partitions  {with_leader} of {} have a leader\n",
             self.partitions.len()
         ));
-        text.extend(self.jobs.as_ref().map(Jobs::text));
-        if let Some(Levels { current, known }) = self.levels
-            && current < known
+        text.extend(self.jobs.as_ref().map(JobTotals::text));
+        if let Some(Levels { current, known: supported }) = self.levels
+            && current < supported
         {
             text.push_str(&format!(
-                "upgrade     all metadata nodes know level {known}, and the cluster is at \
+                "upgrade     all metadata nodes support level {supported}, and the cluster is at \
                  {current}: run `cairn cluster upgrade`\n"
             ));
         }
@@ -267,9 +284,9 @@ impl Status {
             text.push_str(&format!("problem     {problem}\n"));
         }
         text.push('\n');
-        let mut table = Table::new(&["NODE", "ADDRESS", "VERSION", ">LEADS"]);
+        let mut table = Table::new(&["METADATA NODE", "ADDRESS", "VERSION", ">PARTITIONS LED"]);
         for node in &self.nodes {
-            let version = node.version.clone().unwrap_or_else(|| "no answer".to_owned());
+            let version = node.version.clone().unwrap_or_else(|| "no response".to_owned());
             let leads = node.leads.to_string();
             table.row([node.id.clone(), node.address.clone(), version, leads]);
         }
@@ -278,60 +295,60 @@ impl Status {
     }
 }
 
-impl Repairs {
+impl RepairTotals {
     fn of(leaders: &Leaders<'_>) -> Self {
-        let mut all = Self::default();
+        let mut totals = Self::default();
         for (_, replica) in leaders.values() {
             let searching = replica.searches.iter().any(|search| !search.done);
-            all.searching += usize::from(searching);
+            totals.searching += usize::from(searching);
             let Some(repairs) = &replica.repairs else { continue };
-            all.repaired += repairs.repaired;
-            all.failed += repairs.failed;
-            all.bytes += repairs.bytes;
-            all.bytes_per_second += repairs.bytes_per_second;
-            all.active += repairs.active;
-            all.postponed += repairs.postponed;
-            all.without_target += repairs.without_target;
-            all.unreadable += repairs.unreadable;
+            totals.repaired += repairs.repaired;
+            totals.failed += repairs.failed;
+            totals.bytes += repairs.bytes;
+            totals.bytes_per_second += repairs.bytes_per_second;
+            totals.active += repairs.active;
+            totals.postponed += repairs.postponed;
+            totals.without_target += repairs.without_target;
+            totals.unreadable += repairs.unreadable;
         }
-        all
+        totals
     }
 
     fn text(&self) -> String {
         format!(
-            "{} chunks ({}, {}/s), {} failures; {} at work, {} postponed",
-            self.repaired,
-            size::human(self.bytes),
-            size::human(self.bytes_per_second),
-            self.failed,
+            "{} ({}, {}/s), {}; {} running, {} postponed",
+            words::format_count(self.repaired, "chunk"),
+            words::format_bytes(self.bytes),
+            words::format_bytes(self.bytes_per_second),
+            words::format_count(self.failed, "failed attempt"),
             self.active,
             self.postponed,
         )
     }
 }
 
-fn packing(waiting: &WaitingStatus) -> String {
+fn packing_text(waiting: &WaitingStatus) -> String {
     if waiting.contents == 0 {
-        return "no small content waits".to_owned();
+        return "no small objects are waiting".to_owned();
     }
-    let trouble = waiting.trouble.as_ref().map(|why| format!("; the last pack failed: {why}"));
+    let error = waiting.trouble.as_ref().map(|reason| format!("; the last pack failed: {reason}"));
     format!(
         "{} waiting ({}), the oldest for {}{}",
-        size::count(waiting.contents, "small content"),
-        size::human(waiting.bytes),
-        time::span(waiting.oldest_seconds),
-        trouble.unwrap_or_default(),
+        words::format_count(waiting.contents, "small object"),
+        words::format_bytes(waiting.bytes),
+        time::format_duration(waiting.oldest_seconds),
+        error.unwrap_or_default(),
     )
 }
 
-fn also(count: usize, what: &str) -> String {
-    if count == 0 { String::new() } else { format!(", {count} {what}") }
+fn optional_count(count: usize, state: &str) -> String {
+    if count == 0 { String::new() } else { format!(", {count} {state}") }
 }
 
-/// Every partition and who leads it.
-fn partitions(map: &ClusterMap, leaders: &Leaders<'_>) -> Vec<PartitionView> {
+/// Every partition with its leader.
+fn partition_views(map: &ClusterMap, leaders: &Leaders<'_>) -> Vec<PartitionView> {
     let directory = (PartitionId::DIRECTORY, map.nodes.len());
-    let all = map.partitions.iter().map(|p| (p.id, p.members.len()));
+    let data_partitions = map.partitions.iter().map(|p| (p.id, p.members.len()));
     let view = |(id, replicas)| {
         let leader = leaders.get(&id);
         PartitionView {
@@ -342,10 +359,10 @@ fn partitions(map: &ClusterMap, leaders: &Leaders<'_>) -> Vec<PartitionView> {
             applied: leader.map_or(0, |(_, replica)| replica.applied),
         }
     };
-    [directory].into_iter().chain(all).map(view).collect()
+    [directory].into_iter().chain(data_partitions).map(view).collect()
 }
 
-fn node(report: &NodeReport, leaders: &Leaders<'_>) -> NodeView {
+fn node_view(report: &NodeReport, leaders: &Leaders<'_>) -> NodeView {
     NodeView {
         id: report.node.id.to_string(),
         address: report.node.address.clone(),

@@ -1,52 +1,90 @@
-//! `cairn cluster health`.
+//! `cairn cluster health` and `cairn cluster lost`, and the verdict that `cairn cluster status` begins with.
 
-use super::{cluster::lost, session, waiting};
 use crate::{
-    arguments::{Access, HealthArgs},
+    arguments::{ConnectionArgs, HealthArgs},
+    command::common::{session, waiting},
     failure::Exit,
     output::{Advised, Output, Table},
 };
-use client::{Cluster, Health, Survey, Topic, advice};
-use diagnosis::{PolicyHealth, domain};
-use model::Margin;
+use client::{Client, Cluster, Error, Health, LostObject, Survey, Topic, Verdict, Warning};
+use diagnosis::{PolicyRow, SafetyReport, domain};
+use serde::Serialize;
+use std::{
+    collections::BTreeSet,
+    time::{Duration, Instant},
+};
 
-pub async fn run(access: &Access, args: &HealthArgs, output: Output) -> anyhow::Result<Exit> {
-    let cluster = match args.wait {
-        Some(_) => session::open_unreached(access)?.cluster(),
-        None => session::open(access, output).await?.cluster(),
-    };
-    let is_good = match &args.may_stop {
-        Some(host) => may_stop(&cluster, host, args, output).await?,
-        None => tolerates(&cluster, args, output).await?,
-    };
-    Ok(if is_good { Exit::Ok } else { Exit::Failure })
+/// The timeout of each query for the verdict of `cairn cluster status`, which must work in an unhealthy cluster.
+const VERDICT_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// How long `cairn cluster status` waits for a new census before it uses the last one.
+const VERDICT_CENSUS_WAIT: Duration = Duration::from_secs(2);
+
+/// Follows a verdict that was computed without a new census.
+const FROM_LAST_CENSUS: &str = "Objects written since the last redundancy scan are not included; `cairn cluster health` starts a new scan.";
+
+/// The JSON output of `cairn cluster health`. [`Advised`] adds the advice to it.
+#[derive(Serialize)]
+struct HealthOutput<'a> {
+    #[serde(flatten)]
+    health: &'a Health,
+    warnings: &'a [Warning],
 }
 
-async fn tolerates(cluster: &Cluster, args: &HealthArgs, output: Output) -> anyhow::Result<bool> {
+pub async fn run(
+    access: &ConnectionArgs,
+    args: &HealthArgs,
+    output: Output,
+) -> anyhow::Result<Exit> {
+    let cluster = match args.wait {
+        Some(_) => {
+            session::wait_for_credentials(access).await;
+            session::open_without_waiting(access)?.cluster()
+        }
+        None => session::open(access, output).await?.cluster(),
+    };
+    let passed = match &args.may_stop {
+        Some(host) => may_stop(&cluster, host, args, output).await?,
+        None => check_tolerance(&cluster, args, output).await?,
+    };
+    Ok(if passed { Exit::Ok } else { Exit::Failure })
+}
+
+async fn check_tolerance(
+    cluster: &Cluster,
+    args: &HealthArgs,
+    output: Output,
+) -> anyhow::Result<bool> {
     let without = match &args.without {
         Some(name) => Some(domain(&*cluster.map().await?, name)?),
         None => None,
     };
     let losses = args.require_tolerance.unwrap_or(0);
-    let is_good = |health: &Health| match &without {
+    let passes = |health: &Health| match &without {
         Some(domain) => health.tolerates_without(domain, losses),
         None if args.require_tolerance.is_some() => health.tolerates(losses),
         None => health.is_readable(),
     };
-    let missing = |survey: &Survey| {
+    let pending_reason = |survey: &Survey| {
         let health = survey.health();
-        let is_done = health.exact && (args.lost || is_good(&health));
-        (!is_done).then(|| advice(Topic::Health(&health)).verdict)
+        let is_done = health.exact && (args.lost || passes(&health));
+        (!is_done).then(|| verdict(survey))
     };
-    let health = waiting::until(cluster, args.wait, output, missing).await?.health();
+    let survey = waiting::poll_survey(cluster, args.wait, output, pending_reason).await?;
+    let report = SafetyReport::new(&survey);
+    let value = HealthOutput { health: &report.health, warnings: &report.warnings };
     match &without {
-        _ if args.lost => output.list(&cluster.unreadable_objects().await?, lost)?,
-        Some(domain) => {
-            output.show(&Advised::new(&health, Topic::Without(&health, domain)), Advised::text)?
+        _ if args.lost => print_lost(cluster, &report.advice.verdict, true, output).await?,
+        Some(domain) => output
+            .show(&Advised::new(value, Topic::Without(&report.health, domain)), Advised::text)?,
+        None => {
+            let advised = Advised { advice: report.advice.clone(), value };
+            output.show(&advised, |advised| {
+                format!("{}\n\n{}{}", report.advice.verdict, table(&report.rows()), advised.notes())
+            })?
         }
-        None => output.show(&Advised::new(&health, Topic::Health(&health)), text)?,
     }
-    Ok(is_good(&health))
+    Ok(passes(&report.health))
 }
 
 async fn may_stop(
@@ -56,36 +94,95 @@ async fn may_stop(
     output: Output,
 ) -> anyhow::Result<bool> {
     let verdict = |survey: &Survey| survey.host_named(host).map(|host| survey.may_stop(&host));
-    let missing = |survey: &Survey| {
-        let notes = advice(Topic::Stop(&verdict(survey).ok()?)).notes;
+    let pending_reason = |survey: &Survey| {
+        let notes = survey.stop_advice(&verdict(survey).ok()?).notes;
         notes.into_iter().next().map(|note| note.text)
     };
-    let verdict = verdict(&waiting::until(cluster, args.wait, output, missing).await?)?;
-    output.show(&Advised::new(&verdict, Topic::Stop(&verdict)), Advised::text)?;
+    let survey = waiting::poll_survey(cluster, args.wait, output, pending_reason).await?;
+    let verdict = verdict(&survey)?;
+    output
+        .show(&Advised { value: &verdict, advice: survey.stop_advice(&verdict) }, Advised::text)?;
     Ok(verdict.objections.is_empty())
 }
 
-fn text(shown: &Advised<&Health>) -> String {
+/// `cairn cluster lost`: the output of `cairn cluster health --lost`, with an exit code that ignores the verdict.
+pub async fn lost(cluster: &Cluster, output: Output) -> anyhow::Result<()> {
+    // A cluster of release 0.1 has no census, but still lists the objects that its repairs found unreadable.
+    let survey = waiting::poll_survey(cluster, None, output, |_| None).await;
+    // The list of an outdated census can contain objects whose volumes have returned.
+    let with_census =
+        survey.as_ref().is_ok_and(|survey| matches!(survey.health().verdict, Verdict::Lost { .. }));
+    print_lost(cluster, &verdict_or_error(survey), with_census, output).await
+}
+
+/// Lists the objects that the census or a repair found unreadable. The census finds them as soon as volumes are down;
+/// a repair also finds chunks whose loss the metadata does not record.
+async fn print_lost(
+    cluster: &Cluster,
+    verdict: &str,
+    with_census: bool,
+    output: Output,
+) -> anyhow::Result<()> {
+    let mut objects = BTreeSet::from_iter(cluster.lost_objects().await?);
+    if with_census {
+        objects.extend(cluster.unreadable_objects().await?);
+    }
+    let text = |objects: &[LostObject]| {
+        if objects.is_empty() {
+            return format!("{verdict}\n\nNo object is known to be unreadable.\n");
+        }
+        let mut table = Table::new(&["ACCOUNT", "BUCKET", "OBJECT", "VERSION"]);
+        for LostObject { account, container, object, version } in objects {
+            let names = [account.to_string(), container.to_string(), object.to_string()];
+            table.row(names.into_iter().chain([version.to_string()]));
+        }
+        format!("{verdict}\n\n{}", table.render())
+    };
+    Ok(output.list(&Vec::from_iter(objects), text)?)
+}
+
+/// The verdict for `cairn cluster status`. It starts a new census only in a small cluster, where that is cheap.
+pub async fn quick_verdict(client: &Client) -> String {
+    let cluster = || client.until(Instant::now() + VERDICT_TIMEOUT).cluster();
+    let survey = match cluster().survey().await {
+        Ok(survey) if survey.is_cheap() => cluster().count(VERDICT_CENSUS_WAIT).await,
+        Ok(survey) => return format!("{} {FROM_LAST_CENSUS}", verdict(&survey)),
+        failed => failed,
+    };
+    match survey {
+        Ok(survey) if !survey.health().counted => {
+            format!("{} {FROM_LAST_CENSUS}", verdict(&survey))
+        }
+        survey => verdict_or_error(survey),
+    }
+}
+
+fn verdict(survey: &Survey) -> String {
+    SafetyReport::new(survey).advice.verdict
+}
+
+fn verdict_or_error(survey: Result<Survey, Error>) -> String {
+    match survey {
+        Ok(survey) => verdict(&survey),
+        Err(error) => format!("It is not known whether all objects are readable: {error}"),
+    }
+}
+
+/// The table of policies, followed by a blank line; empty if there are no rows.
+fn table(rows: &[PolicyRow]) -> String {
+    if rows.is_empty() {
+        return String::new();
+    }
     let mut table =
-        Table::new(&["POLICY", ">METACHUNKS", ">SURVIVES", "NOW", "WITHOUT ANY ONE HOST"]);
-    for PolicyHealth { policy, metachunks, at_best, now, without_host, .. } in &shown.value.policies
-    {
-        let margin = |Margin { losses, metachunks: weakest }: &Margin| {
-            let losses = if *losses < 0 { "lost".to_owned() } else { losses.to_string() };
-            if weakest < metachunks && shown.value.exact {
-                format!("{losses} ({weakest} of them)")
-            } else {
-                losses
-            }
-        };
+        Table::new(&["POLICY", "ENCODING", "REDUNDANCY", "VOLUME FAILURES", "HOST FAILURES"]);
+    for row in rows.iter().cloned() {
         table.row([
-            policy.to_string(),
-            metachunks.to_string(),
-            at_best.to_string(),
-            margin(now),
-            margin(without_host),
+            row.policy,
+            row.encoding,
+            row.redundancy,
+            row.volume_failures,
+            row.host_failures,
         ]);
     }
-    let table = if shown.value.policies.is_empty() { String::new() } else { table.render() + "\n" };
-    format!("{}\n\n{table}{}", shown.advice.verdict, shown.notes())
+    table.render() + "\n"
 }

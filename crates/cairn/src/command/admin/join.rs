@@ -1,10 +1,10 @@
 //! `cairn token` and `cairn join`.
 
-use super::session;
 use crate::{
     arguments::{JoinCommand, MachineRole, TokenCommand},
+    command::common::session,
     config::VolumeSpec,
-    daemon::{DataDir, quoted},
+    daemon::{DataDir, shell_quote},
     failure::usage,
     output::Output,
 };
@@ -21,26 +21,26 @@ use toml::{Table, Value};
 
 const PREFIX: &str = "cairn1-";
 
-/// How long the cluster may take to answer a token.
-const PATIENCE: Duration = Duration::from_secs(15);
+/// The timeout for redeeming a token.
+const REDEEM_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// The content of a token's line: public key, secret, then role and addresses as text with blanks between.
-struct Invitation {
+/// A decoded join token: public key, secret, then role and addresses as space-separated text.
+struct JoinToken {
     token: OneTimeToken,
     role: MachineRole,
     addresses: Vec<String>,
 }
 
-impl Invitation {
-    fn reveal(&self) -> String {
+impl JoinToken {
+    fn encode(&self) -> String {
         let text = format!("{} {}", self.role.name(), self.addresses.join(" "));
         let bytes = [&self.token.public_key.0[..], &self.token.secret, text.as_bytes()].concat();
         format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(bytes))
     }
 
-    /// Mail and terminals break long lines.
+    /// Ignores whitespace, because mail and terminals break long lines.
     fn parse(line: &str) -> Option<Self> {
-        let line: String = line.split_whitespace().collect();
+        let line: String = line.trim_start_matches('\u{feff}').split_whitespace().collect();
         let bytes = URL_SAFE_NO_PAD.decode(line.strip_prefix(PREFIX)?).ok()?;
         let (key, rest) = bytes.split_first_chunk()?;
         let (secret, text) = rest.split_first_chunk()?;
@@ -55,7 +55,7 @@ impl Invitation {
 
 pub async fn token(command: TokenCommand, output: Output) -> anyhow::Result<()> {
     #[derive(Serialize)]
-    struct Made {
+    struct JoinTokenView {
         token: String,
         role: MachineRole,
         seconds: u64,
@@ -64,58 +64,70 @@ pub async fn token(command: TokenCommand, output: Output) -> anyhow::Result<()> 
     let cluster = session::open(&access, output).await?.cluster();
     let token = cluster.create_token(TokenKind::Machine, lifetime.0).await?;
     let mut addresses: Vec<_> =
-        cluster.map().await?.nodes.iter().map(|it| it.address.clone()).collect();
+        cluster.map().await?.nodes.iter().map(|node| node.address.clone()).collect();
     addresses.sort();
     addresses.dedup();
-    if addresses.iter().any(|it| it.starts_with("127.") || it.starts_with("localhost:")) {
-        output.note("no other machine reaches this cluster: restart it with another --listen, then make a new token");
+    if addresses
+        .iter()
+        .any(|address| address.starts_with("127.") || address.starts_with("localhost:"))
+    {
+        output.note(
+            "other machines cannot reach this cluster on a loopback address: restart it with \
+         another --listen, then create a new token",
+        );
     }
-    let made = Made {
-        token: Invitation { token, role, addresses }.reveal(),
+    let view = JoinTokenView {
+        token: JoinToken { token, role, addresses }.encode(),
         role,
         seconds: lifetime.0.as_secs(),
     };
-    Ok(output.show(&made, |made| made.token.clone())?)
+    Ok(output.show(&view, |view| view.token.clone())?)
 }
 
 pub async fn join(command: JoinCommand, output: Output) -> anyhow::Result<()> {
     #[derive(Serialize)]
-    struct Joined {
+    struct JoinView {
         role: MachineRole,
         config: PathBuf,
         secret: PathBuf,
     }
-    let unreadable = || usage!("that is no token: copy the whole line that `cairn token` printed");
-    let invitation = Invitation::parse(&command.token).ok_or_else(unreadable)?;
-    // The token is good once, so everything that can be wrong here is found first.
+    let invalid_token =
+        || usage!("invalid join token: copy the whole line that `cairn token` printed");
+    let join_token = JoinToken::parse(&command.token).ok_or_else(invalid_token)?;
+    // The token is single-use, so run all local checks first.
     let data = DataDir::open(&command.data)?;
     let (role, config, secret) =
-        (invitation.role, data.path().join("cairn.toml"), data.path().join("secret"));
-    if let Some(there) =
-        [&config, &secret, &data.path().join("meta")].into_iter().find(|it| it.exists())
+        (join_token.role, data.path().join("cairn.toml"), data.path().join("secret"));
+    if let Some(existing) =
+        [&config, &secret, &data.path().join("meta")].into_iter().find(|path| path.exists())
     {
         return Err(usage!(
-            "{} exists: name a new directory with --data. The token is still good",
-            there.display()
+            "{} already exists: choose a new directory with --data. The token is still \
+             valid",
+            existing.display()
         ));
     }
-    let section = section(&command, &invitation, data.path())?;
-    let own = toml::to_string(&Table::from_iter([(role.name().to_owned(), section.into())]))?;
-    let welcome = invitation.token.redeem(&invitation.addresses, PATIENCE).await?;
-    let written = welcome
-        .secret
-        .write(&secret)
-        .and_then(|()| transport::write_private(&config, &format!("{own}\n{}", welcome.settings)));
-    written.context("the token is used up: empty the directory, and make a new one")?;
-    Ok(output.show(&Joined { role, config, secret }, |joined| {
-        format!("This machine has the cluster's secret and settings. Start it with:\n  cairn {} --config {}", role.name(), quoted(&joined.config))
+    let section = role_section(&command, &join_token, data.path())?;
+    let role_settings =
+        toml::to_string(&Table::from_iter([(role.name().to_owned(), section.into())]))?;
+    let welcome = join_token.token.redeem(&join_token.addresses, REDEEM_TIMEOUT).await?;
+    let write_result = welcome.secret.write(&secret).and_then(|()| {
+        transport::write_private(&config, &format!("{role_settings}\n{}", welcome.settings))
+    });
+    write_result.context("the token has been used: empty the directory, and create a new token")?;
+    Ok(output.show(&JoinView { role, config, secret }, |joined| {
+        format!("This machine has the cluster's secret and settings. Start it with:\n  cairn {} --config {}", role.name(), shell_quote(&joined.config))
     })?)
 }
 
-/// The daemon's own section of the settings.
-fn section(command: &JoinCommand, invitation: &Invitation, dir: &Path) -> anyhow::Result<Table> {
+/// Builds the section of `cairn.toml` for the joining daemon's role, such as `[chunk]`.
+fn role_section(
+    command: &JoinCommand,
+    join_token: &JoinToken,
+    dir: &Path,
+) -> anyhow::Result<Table> {
     let (role, path) =
-        (invitation.role, |name: &str| Value::from(dir.join(name).to_string_lossy().as_ref()));
+        (join_token.role, |name: &str| Value::from(dir.join(name).to_string_lossy().as_ref()));
     let has_volumes = matches!(role, MachineRole::Server | MachineRole::Chunk);
     match (role, command.volumes.is_empty()) {
         (MachineRole::Chunk, true) => {
@@ -126,18 +138,24 @@ fn section(command: &JoinCommand, invitation: &Invitation, dir: &Path) -> anyhow
         }
         _ => {}
     }
-    let is_everywhere = ["0.0.0.0:", "[::]:"].iter().any(|it| command.listen.starts_with(it));
-    if is_everywhere && command.advertise.is_none() && role != MachineRole::Gateway {
-        return Err(usage!("say with --advertise HOST:PORT where others reach {}", command.listen));
+    let is_wildcard_address =
+        ["0.0.0.0:", "[::]:"].iter().any(|prefix| command.listen.starts_with(prefix));
+    if is_wildcard_address && command.advertise.is_none() && role != MachineRole::Gateway {
+        return Err(usage!(
+            "other machines cannot connect to the wildcard address {}: set --advertise \
+         HOST:PORT",
+            command.listen
+        ));
     }
     let volume = |VolumeSpec { path, location, .. }: &VolumeSpec| {
         let path =
             ("path".to_owned(), std::path::absolute(path)?.to_string_lossy().as_ref().into());
-        let location = location.as_ref().map(|it| ("location".to_owned(), it.to_string().into()));
+        let location =
+            location.as_ref().map(|location| ("location".to_owned(), location.to_string().into()));
         anyhow::Ok(Value::Table([path].into_iter().chain(location).collect()))
     };
     let volumes = command.volumes.iter().map(volume).collect::<Result<Vec<_>, _>>()?;
-    let nodes = Value::from(invitation.addresses.clone());
+    let nodes = Value::from(join_token.addresses.clone());
     let mut settings = match role {
         MachineRole::Server => {
             vec![("data", dir.to_string_lossy().as_ref().into()), ("join", nodes)]
@@ -151,7 +169,7 @@ fn section(command: &JoinCommand, invitation: &Invitation, dir: &Path) -> anyhow
         MachineRole::Gateway => vec![("meta", nodes), ("secret", path("secret"))],
     };
     settings.push(("listen", command.listen.as_str().into()));
-    settings.extend(command.advertise.as_deref().map(|it| ("advertise", it.into())));
+    settings.extend(command.advertise.as_deref().map(|address| ("advertise", address.into())));
     settings.extend((!volumes.is_empty()).then(|| ("volumes", volumes.into())));
     Ok(settings.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
 }

@@ -1,88 +1,132 @@
 //! `cairn member`.
 
-use super::{session, waiting};
+use super::volume::latest_census;
 use crate::{
     arguments::{MemberAction, MemberCommand},
-    output::{Output, Table, printable},
+    command::common::{session, waiting},
+    output::{Output, Table, printable, words},
 };
 use client::{Cluster, Error, MemberReport, MembersReport, NodeId};
+use model::{Administrative, Liveness, Volume, VolumeId};
 use serde::Serialize;
 use std::time::Duration;
 
-const NO_MAJORITY: &str = "most metadata nodes must answer. If they are lost for good, stop the rest, and run `cairn \
-                           backup --offline` and `cairn restore`";
+const NO_MAJORITY: &str = "a majority of the metadata nodes must be reachable. If they are permanently lost, stop the \
+ rest, and run `cairn backup --offline` and `cairn restore`";
 
-/// A node as machines see it. Its id is text: it does not fit the numbers of many parsers.
+/// A node, for `--json`. Its id is a string, because it exceeds the integer range of many parsers.
 #[derive(Serialize)]
-struct View<'a> {
+struct MemberView<'a> {
     id: String,
     address: &'a str,
     state: &'static str,
+    /// Whether the node is a voter.
     votes: bool,
+    /// The number of Raft groups whose state the node has copied, out of `groups`.
     copied: u32,
     groups: u32,
+    /// The number of Raft groups that the node leads.
     leads: u32,
+    /// The node's current error, if any.
     trouble: Option<&'a str>,
 }
 
 #[derive(Serialize)]
-struct Left {
+struct RemovalView {
     addresses: Vec<String>,
-    /// Whether they may be switched off.
+    /// Whether the removal is complete, so that the nodes may be shut down.
     gone: bool,
 }
 
 pub async fn run(command: MemberCommand, output: Output) -> anyhow::Result<()> {
-    let cluster = session::open(&command.access, output).await?.cluster();
-    let before = cluster.members().await.map_err(explained)?;
-    let (leaving, patience) = match command.action {
-        MemberAction::List { voters: None, .. } => return list(&before, output),
+    let client = session::open(&command.access, output).await?;
+    let cluster = client.cluster();
+    let initial_report = cluster.members().await.map_err(with_majority_hint)?;
+    let (leaving, wait_args) = match command.action {
+        MemberAction::List { voters: None, .. } => return list(&initial_report, output),
         MemberAction::List { voters: Some(voters), wait } => {
-            let wait = wait.map(|it| it.0).unwrap_or_default();
+            let wait = wait.map(|span| span.0).unwrap_or_default();
             let report = waiting::poll(
                 wait,
                 output,
                 async || cluster.members().await,
-                |it| lacking(it, voters),
+                |report| unmet_requirement(report, voters),
             )
             .await?;
             list(&report, output)?;
-            return lacking(&report, voters).map_or(Ok(()), |words| Err(anyhow::anyhow!(words)));
+            return unmet_requirement(&report, voters)
+                .map_or(Ok(()), |message| Err(anyhow::anyhow!(message)));
         }
-        MemberAction::Replace { node, patience } => (cluster.replace_member(&node).await, patience),
-        MemberAction::Remove { nodes, patience } => {
-            (cluster.remove_members(&nodes).await, patience)
+        MemberAction::Replace { node, wait_args } => {
+            (cluster.replace_member(&node).await, wait_args)
+        }
+        MemberAction::Remove { nodes, wait_args } => {
+            (cluster.remove_members(&nodes).await, wait_args)
         }
     };
-    let leaving = leaving.map_err(explained)?;
-    if !patience.no_wait {
-        wait_until_gone(&cluster, &leaving, output).await?;
+    let leaving = leaving.map_err(with_majority_hint)?;
+    if !wait_args.no_wait {
+        wait_until_removed(&cluster, &leaving, output).await?;
     }
-    let nodes = before.nodes.iter().filter(|it| leaving.contains(&it.member.id));
-    let left = Left {
-        addresses: nodes.map(|it| it.member.address.clone()).collect(),
-        gone: !patience.no_wait,
+    let nodes = initial_report.nodes.iter().filter(|node| leaving.contains(&node.member.id));
+    let removal = RemovalView {
+        addresses: nodes.map(|node| node.member.address.clone()).collect(),
+        gone: !wait_args.no_wait,
     };
-    let map = cluster.cached_map().await?;
-    let line = |address: &String| match (
-        left.gone,
-        map.volumes.iter().any(|it| it.exists() && it.address == *address),
-    ) {
-        (false, _) => {
-            format!("{address} leaves. Keep it running as long as `cairn member list` shows it.\n")
+    let map = cluster.map().await?;
+    let has_volumes = map.volumes.iter().any(|volume| removal.addresses.contains(&volume.address));
+    let survey = if removal.gone && has_volumes { latest_census(&client).await } else { None };
+    let is_empty = |id| survey.as_ref().is_some_and(|survey| survey.load(id).chunks == 0);
+    let line = |address: &String| {
+        if !removal.gone {
+            return format!(
+                "{address} is leaving. Keep it running as long as `cairn member list` shows \
+                 it.\n"
+            );
         }
-        (true, false) => format!(
-            "The old node at {address} is no member any more. It may be switched off. Do not use its data again.\n"
-        ),
-        (true, true) => format!(
-            "The old node at {address} is no member any more. Volumes at that address stay in use: drain them, or \
-             serve them with `cairn chunk`, before it is switched off.\n"
-        ),
+        // If a new member has taken over the address, the volumes that are up there belong to the new machine.
+        let is_address_reused = map.nodes.iter().any(|node| node.address == *address);
+        let is_on_old_machine = |volume: &&Volume| {
+            volume.address == *address && !(is_address_reused && volume.liveness == Liveness::Up)
+        };
+        let volumes: Vec<_> = map.volumes.iter().filter(is_on_old_machine).collect();
+        let advice = removal_advice(&volumes, is_empty);
+        format!("The old node at {address} is no longer a member. {advice}\n")
     };
-    Ok(output.show(&left, |left| left.addresses.iter().map(line).collect())?)
+    Ok(output.show(&removal, |removal| removal.addresses.iter().map(line).collect())?)
 }
 
-fn explained(error: Error) -> anyhow::Error {
+/// The next steps for a former member that has these volumes.
+fn removal_advice(volumes: &[&Volume], is_empty: impl Fn(VolumeId) -> bool) -> String {
+    let (mut in_use, mut drained, mut dead) = (Vec::new(), Vec::new(), Vec::new());
+    for volume in volumes {
+        let list = match (volume.administrative, volume.liveness) {
+            (Administrative::Out, _) => continue,
+            (Administrative::Draining, _) if is_empty(volume.id) => &mut drained,
+            (_, Liveness::Down) => &mut dead,
+            (_, Liveness::Up) => &mut in_use,
+        };
+        list.push(volume.id.to_string());
+    }
+    let mut advice = match in_use.join(" ").as_str() {
+        "" => "You can shut it down. Do not use its data again.".to_owned(),
+        ids => format!(
+            "Volumes at that address are still in use: before you shut it down, drain them \
+             (`cairn volume drain {ids}`), or serve them with `cairn chunk`."
+        ),
+    };
+    if !drained.is_empty() {
+        let ids = drained.join(" ");
+        advice += &format!(" Remove its empty volumes with `cairn volume remove {ids}`.");
+    }
+    if !dead.is_empty() {
+        let ids = dead.join(" ");
+        advice += &format!(" If its down volumes are lost, run `cairn volume rebuild {ids}`.");
+    }
+    advice
+}
+
+fn with_majority_hint(error: Error) -> anyhow::Error {
     match error {
         Error::Unavailable(_) if !error.to_string().contains(proto::NEEDS_LEVEL) => {
             anyhow::Error::new(error).context(NO_MAJORITY)
@@ -91,53 +135,67 @@ fn explained(error: Error) -> anyhow::Error {
     }
 }
 
-async fn wait_until_gone(
+async fn wait_until_removed(
     cluster: &Cluster,
     leaving: &[NodeId],
     output: Output,
 ) -> Result<(), Error> {
-    let missing = |report: &MembersReport| {
-        report.nodes.iter().any(|it| leaving.contains(&it.member.id)).then(|| progress(report))
+    let pending_reason = |report: &MembersReport| {
+        report.nodes.iter().any(|node| leaving.contains(&node.member.id)).then(|| progress(report))
     };
-    waiting::poll(Duration::MAX, output, async || cluster.members().await, missing).await.map(drop)
+    waiting::poll(Duration::MAX, output, async || cluster.members().await, pending_reason)
+        .await
+        .map(drop)
 }
 
-/// Words for a cluster that does not have so many sound voters at rest.
-fn lacking(report: &MembersReport, voters: usize) -> Option<String> {
-    let (ready, all) = (report.ready(), report.nodes.iter().filter(|it| it.votes));
-    let sound = all.clone().filter(|it| ready.contains(&it.member.id)).count();
-    let is_at_rest =
-        report.changed == report.groups && report.nodes.iter().all(|it| !it.member.leaving);
-    (!is_at_rest || sound != voters || all.count() != voters)
-        .then(|| format!("{sound} voters are well, of {voters} wanted; {}", progress(report)))
+/// Returns `None` if the membership is stable and has exactly `voters` voters, all healthy. Otherwise describes the
+/// current state.
+fn unmet_requirement(report: &MembersReport, voters: usize) -> Option<String> {
+    let (ready, voting_nodes) = (report.ready(), report.nodes.iter().filter(|node| node.votes));
+    let healthy = voting_nodes.clone().filter(|node| ready.contains(&node.member.id)).count();
+    let is_stable =
+        report.changed == report.groups && report.nodes.iter().all(|node| !node.member.leaving);
+    (!is_stable || healthy != voters || voting_nodes.count() != voters).then(|| {
+        let goal = words::format_count(voters as u64, "voting node");
+        format!("the goal is {goal}, with {healthy} ready so far; {}", progress(report))
+    })
 }
 
 fn progress(report: &MembersReport) -> String {
     let MembersReport { nodes, groups, changed } = report;
-    let behind = nodes
+    let lagging_nodes = nodes
         .iter()
-        .filter(|it| !it.member.leaving && (it.copied < *groups || it.trouble.is_some()));
-    let behind = behind.map(|it| match &it.trouble {
-        Some(why) => format!("{}: {}; ", it.member.address, printable(why)),
-        None => format!("{} has copied {} of {groups} groups; ", it.member.address, it.copied),
+        .filter(|node| !node.member.leaving && (node.copied < *groups || node.trouble.is_some()));
+    let lagging_nodes = lagging_nodes.map(|node| match &node.trouble {
+        Some(error) => format!("{}: {}; ", node.member.address, printable(error)),
+        None => format!("{} has copied {} of {groups} groups; ", node.member.address, node.copied),
     });
-    format!("{}{changed} of {groups} groups have the wanted voters", behind.collect::<String>())
+    let step = if changed < groups {
+        format!("the voters are up to date in {changed} of {groups} Raft groups")
+    } else if nodes.iter().any(|node| node.member.leaving) {
+        "the voters are up to date, but a node that is leaving is still on the member list"
+            .to_owned()
+    } else {
+        "no change of voters is in progress".to_owned()
+    };
+    format!("{}{step}", lagging_nodes.collect::<String>())
 }
 
 fn list(report: &MembersReport, output: Output) -> anyhow::Result<()> {
-    let views: Vec<_> = report.nodes.iter().map(|it| view(it, report.groups)).collect();
+    let views: Vec<_> = report.nodes.iter().map(|node| view(node, report.groups)).collect();
     Ok(output.list(&views, |views| {
-        let mut table = Table::new(&["ADDRESS", "STATE", ">COPIED", ">LEADS", "ID", "TROUBLE"]);
-        for View { id, address, state, copied, groups, leads, trouble, .. } in views {
+        let mut table = Table::new(&["ADDRESS", "STATE", ">COPIED", ">LEADS", "ID", "ERROR"]);
+        for MemberView { id, address, state, copied, groups, leads, trouble, .. } in views {
             let (copied, trouble) = (format!("{copied}/{groups}"), printable(trouble.unwrap_or_default()));
             table.row([printable(address), (*state).to_owned(), copied, leads.to_string(), id.clone(), trouble]);
         }
-        let waits = "\nA node that waits gets a vote together with a second one, or by `cairn member replace`.\n";
-        table.render() + if views.iter().any(|it| it.state == "waiting") { waits } else { "" }
+        let hint = "\nA waiting node becomes a voter when a second node joins, or with `cairn member \
+         replace`.\n";
+        table.render() + if views.iter().any(|view| view.state == "waiting") { hint } else { "" }
     })?)
 }
 
-fn view(node: &MemberReport, groups: u32) -> View<'_> {
+fn view(node: &MemberReport, groups: u32) -> MemberView<'_> {
     let MemberReport { member, votes, copied, leads, trouble } = node;
     let state = match (member.leaving, votes) {
         (true, _) => "leaving",
@@ -146,5 +204,46 @@ fn view(node: &MemberReport, groups: u32) -> View<'_> {
         (false, false) => "waiting",
     };
     let (id, address, trouble) = (member.id.to_string(), &member.address, trouble.as_deref());
-    View { id, address, state, votes: *votes, copied: *copied, groups, leads: *leads, trouble }
+    MemberView {
+        id,
+        address,
+        state,
+        votes: *votes,
+        copied: *copied,
+        groups,
+        leads: *leads,
+        trouble,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_advice_drains_only_working_volumes_with_chunks() {
+        let volume = |id, administrative, liveness| Volume {
+            id: VolumeId(id),
+            identity: String::new(),
+            address: String::new(),
+            location: "h.d".parse().unwrap(),
+            capacity: 1,
+            free: 1,
+            score: 1,
+            liveness,
+            administrative,
+            trouble: None,
+            standing: Default::default(),
+            vitals: Default::default(),
+        };
+        let out = volume(1, Administrative::Out, Liveness::Up);
+        let drained = volume(2, Administrative::Draining, Liveness::Up);
+        let dead = volume(3, Administrative::In, Liveness::Down);
+        let in_use = volume(4, Administrative::In, Liveness::Up);
+        let advice = |volumes: &[&Volume]| removal_advice(volumes, |id| id == drained.id);
+        let text = advice(&[&out, &drained, &dead]);
+        assert!(!text.contains("drain") && text.contains("shut it down"), "{text}");
+        assert!(text.contains("remove 2`") && text.contains("rebuild 3`"), "{text}");
+        assert!(advice(&[&out, &drained, &dead, &in_use]).contains("drain 4`"));
+    }
 }

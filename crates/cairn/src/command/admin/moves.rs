@@ -1,10 +1,12 @@
-//! Drains and rebalances: the plan first, then the moves.
+//! `cairn volume drain`, `cairn host drain` and `cairn rebalance`. Each prints its plan before it waits for the chunks
+//! to move.
 
-use super::{session, waiting, worker};
+use super::worker;
 use crate::{
-    arguments::{Moving, RebalanceCommand},
+    arguments::{MoveArgs, RebalanceCommand},
+    command::common::{session, waiting},
     failure::Exit,
-    output::{Advised, Output, size},
+    output::{Advised, Output, words},
 };
 use client::{Cluster, Survey, Topic, VolumeId, Worker};
 use model::Administrative;
@@ -12,52 +14,53 @@ use model::Administrative;
 pub async fn drain(
     cluster: &Cluster,
     volumes: &[VolumeId],
-    moving: &Moving,
+    options: &MoveArgs,
     output: Output,
 ) -> anyhow::Result<Exit> {
-    let plan = match moving.plan {
+    let plan = match options.plan {
         true => cluster.plan_drain(volumes).await?,
         false => cluster.drain_volumes(volumes).await?,
     };
     output.show(&Advised::new(&plan, Topic::Drain(&plan)), Advised::text)?;
-    let Some(wait) = moving.wait else {
+    let Some(wait) = options.wait else {
         return Ok(if plan.obstacle.is_some() { Exit::Conflict } else { Exit::Ok });
     };
-    let is_given_up = |survey: &Survey| {
-        let is_back = |id: &VolumeId| {
-            survey.map.volume(*id).is_some_and(|it| it.administrative == Administrative::In)
+    let is_cancelled = |survey: &Survey| {
+        let is_in_service_again = |id: &VolumeId| {
+            survey.map.volume(*id).is_some_and(|volume| volume.administrative == Administrative::In)
         };
-        volumes.iter().any(is_back)
+        volumes.iter().any(is_in_service_again)
     };
-    let missing = |survey: &Survey| {
-        let left: u64 = volumes.iter().map(|id| survey.load(*id).chunks).sum();
-        let is_over = (left == 0 && survey.is_exact()) || is_given_up(survey);
-        (!is_over).then(|| format!("{} left", size::count(left, "chunk")))
+    let pending_reason = |survey: &Survey| {
+        let chunks_left: u64 = volumes.iter().map(|id| survey.load(*id).chunks).sum();
+        let is_finished = (chunks_left == 0 && survey.is_exact()) || is_cancelled(survey);
+        (!is_finished).then(|| format!("{} left", words::format_count(chunks_left, "chunk")))
     };
-    let survey = waiting::until_done(cluster, wait, output, missing).await?;
-    anyhow::ensure!(!is_given_up(&survey), "the drain was ended by `cairn volume unlock`");
+    let survey = waiting::until_done(cluster, wait, output, pending_reason).await?;
+    anyhow::ensure!(!is_cancelled(&survey), "the drain was cancelled by `cairn volume unlock`");
     for id in volumes {
-        output.note(&format!("volume {id} is empty: `cairn volume remove {id}` takes it out"));
+        output.note(&format!("volume {id} is empty: remove it with `cairn volume remove {id}`"));
     }
     Ok(Exit::Ok)
 }
 
 pub async fn rebalance(command: RebalanceCommand, output: Output) -> anyhow::Result<Exit> {
-    let RebalanceCommand { access, moving } = command;
+    let RebalanceCommand { access, options } = command;
     let cluster = session::open(&access, output).await?.cluster();
-    let survey = cluster.count(waiting::COUNT_PATIENCE).await?;
+    let survey = cluster.count(waiting::CENSUS_TIMEOUT).await?;
     if survey.uncounted() > 0 {
-        let why = "the chunks are not counted yet: try again, or see `cairn cluster health`";
-        return Err(model::Error::unavailable(why).into());
+        let message =
+            "the redundancy scan has not finished yet: try again, or see `cairn cluster health`";
+        return Err(model::Error::unavailable(message).into());
     }
     let plan = survey.rebalance_plan();
     output.show(&Advised::new(plan, Topic::Rebalance(&plan)), Advised::text)?;
-    if moving.plan {
+    if options.plan {
         return Ok(Exit::Ok);
     }
-    let survey = worker::pass(&cluster, Worker::Moves, moving.wait, output).await?;
-    let Some(counts) = survey.worker(Worker::Moves).last.filter(|_| moving.wait.is_some()) else {
-        output.note("the rebalance has begun: `cairn worker list` shows its progress");
+    let survey = worker::request_pass(&cluster, Worker::Moves, options.wait, output).await?;
+    let Some(counts) = survey.worker(Worker::Moves).last.filter(|_| options.wait.is_some()) else {
+        output.note("started the rebalance: `cairn worker list` shows its progress");
         return Ok(Exit::Ok);
     };
     let summary = diagnosis::pass_counts(Worker::Moves, counts);
@@ -70,7 +73,7 @@ pub async fn rebalance(command: RebalanceCommand, output: Output) -> anyhow::Res
         crowded == 0,
         "the rebalance is incomplete{summary}; {} would still not survive the loss of a host or rack: \
          see `cairn cluster health`, then run it again",
-        size::count(crowded, "metachunk")
+        words::format_count(crowded, "metachunk")
     );
     output.note(&format!("the rebalance is done{summary}"));
     Ok(Exit::Ok)

@@ -1,16 +1,17 @@
 //! `cairn policy`.
 
-use super::session;
 use crate::{
     arguments::{PolicyAction, PolicyCommand},
-    output::{Output, Table, size},
+    command::common::session,
+    failure::usage,
+    output::{Output, Table, words},
 };
 use model::{ClusterMap, Policy, SmallObjects};
 use serde::Serialize;
 
-/// A policy as machines see it.
+/// A policy, for `--json`.
 #[derive(Serialize)]
-struct View<'a> {
+struct PolicyView<'a> {
     #[serde(flatten)]
     policy: &'a Policy,
     default: bool,
@@ -26,7 +27,11 @@ pub async fn run(command: PolicyCommand, output: Output) -> anyhow::Result<()> {
             let views: Vec<_> = map
                 .policies
                 .iter()
-                .map(|p| View { policy: p, default: default(p), class: map.classes.get(&p.name) })
+                .map(|p| PolicyView {
+                    policy: p,
+                    default: default(p),
+                    class: map.classes.get(&p.name),
+                })
                 .collect();
             output.list(&views, |views| table(views, &map))?;
         }
@@ -45,10 +50,19 @@ pub async fn run(command: PolicyCommand, output: Output) -> anyhow::Result<()> {
                 }
                 _ => None,
             };
-            let (name, method) = (policy.parse()?, method.parse()?);
-            let policy = Policy { name, method, chunk_blocks, small }.checked()?;
-            let cluster = client.cluster();
-            match class.map(|it| (it != "none").then(|| it.parse()).transpose()).transpose()? {
+            let (name, cluster) = (policy.parse()?, client.cluster());
+            let base = match method {
+                Some(method) => Policy { name, method: method.parse()?, chunk_blocks: Policy::DEFAULT_CHUNK_BLOCKS, small: None },
+                None => cluster.map().await?.policy(&name).cloned().map_err(|_| {
+                    usage!("there is no policy {name}: a new one needs a method, such as ec/algo=rs_vand,k=4,m=2")
+                })?,
+            };
+            let chunk_blocks = chunk_blocks.unwrap_or(base.chunk_blocks);
+            let policy = Policy { chunk_blocks, small: small.or(base.small), ..base }.checked()?;
+            match class
+                .map(|class| (class != "none").then(|| class.parse()).transpose())
+                .transpose()?
+            {
                 Some(class) => {
                     cluster.set_policy_class(policy.clone(), class.as_ref(), default).await?
                 }
@@ -57,37 +71,37 @@ pub async fn run(command: PolicyCommand, output: Output) -> anyhow::Result<()> {
             let map = cluster.map().await?;
             let (default, class) =
                 (map.default_policy == policy.name, map.classes.get(&policy.name));
-            output.show(&View { policy: &policy, default, class }, |_| {
-                let which = if default { "the default policy" } else { "policy" };
-                let on =
+            output.show(&PolicyView { policy: &policy, default, class }, |_| {
+                let policy_label = if default { "the default policy" } else { "policy" };
+                let class_suffix =
                     class.map(|class| format!(" on volumes of class {class}")).unwrap_or_default();
-                format!("{which} {} is {}{on} from now on", policy.name, policy.method)
+                format!("{policy_label} {} is now {}{class_suffix}", policy.name, policy.method)
             })?;
         }
     }
     Ok(())
 }
 
-fn table(views: &[View<'_>], map: &ClusterMap) -> String {
+fn table(views: &[PolicyView<'_>], map: &ClusterMap) -> String {
     let mut table = Table::new(&["POLICY", "METHOD", ">CHUNK", "SMALL OBJECTS", "NOTE"]);
-    for View { policy, default, class } in views {
-        let exist = map.pool(*class).iter().filter(|v| v.exists()).count();
+    for PolicyView { policy, default, class } in views {
+        let volume_count = map.pool(*class).iter().filter(|v| v.exists()).count();
         let chunk = u64::from(policy.chunk_blocks) * model::BLOCK_BYTES;
         let small = policy.small.as_ref();
-        let small = small.map(|s| format!("up to {}: {}", size::human(s.bytes), s.policy));
+        let small = small.map(|s| format!("up to {}: {}", words::format_bytes(s.bytes), s.policy));
         let mut notes = Vec::new();
         if *default {
             notes.push("default".to_owned());
         }
         notes.extend(class.map(|class| format!("class {class}")));
         let width = policy.method.width();
-        if width > exist {
-            notes.push(format!("needs {width} volumes, {exist} exist"));
+        if width > volume_count {
+            notes.push(format!("needs {width} volumes, has {volume_count}"));
         }
         table.row([
             policy.name.to_string(),
             policy.method.to_string(),
-            size::human(chunk),
+            words::format_bytes(chunk),
             small.unwrap_or_default(),
             notes.join("; "),
         ]);

@@ -1,108 +1,134 @@
-//! `cairn volume rebuild`.
+//! `cairn volume rebuild` and `cairn host rebuild`.
 
 use crate::{
+    arguments::RebuildArgs,
     failure::Exit,
-    output::{Output, size},
+    output::{
+        Output,
+        words::{self, format_count},
+    },
 };
 use client::{Client, RepairStatus, ReplicaStatus, SearchStatus};
-use model::{Administrative, VolumeId};
+use model::{Administrative, Liveness, VolumeId};
 use serde::Serialize;
 use std::time::{Duration, Instant};
 
-/// How often the cluster is asked.
-const ASK_EVERY: Duration = Duration::from_millis(500);
+/// The polling interval.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// How often a line says how far it is.
-const LINE_EVERY: Duration = Duration::from_secs(5);
+/// The interval between progress lines.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// How long a rebuild may stand still, nothing at work, before the command gives up.
-const STANDSTILL: Duration = Duration::from_secs(60);
+/// How long a rebuild may stall, with no repair running, before the command gives up.
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// An estimate needs this much of a past.
+/// The minimum elapsed time for an estimate.
 const ESTIMATE_AFTER: Duration = Duration::from_secs(10);
 
-/// How far it is.
+/// The progress of a rebuild.
 #[derive(Debug, Clone, Serialize)]
-struct View {
+struct RebuildView {
     volume: VolumeId,
-    /// Whether every chunk that was found on the volume, and everything else that waited for
-    /// repair, is made anew.
+    /// Whether all chunks found on the volume, and all other queued repairs, are rebuilt.
     done: bool,
-    /// Thousandths of the metadata that were searched.
+    /// Thousandths of the metadata that have been searched for the volume's chunks.
     searched: u32,
-    /// Chunks found on the volume.
+    /// Chunks that the search has found to be on the volume.
     found: u64,
-    /// Metachunks that wait for repair.
+    /// Metachunks that are queued for repair.
     waiting: u64,
     active: u64,
     repaired: u64,
     repaired_bytes: u64,
     bytes_per_second: u64,
     failed: u64,
-    /// Metachunks that wait for another volume: those there are have a chunk of theirs.
+    /// Metachunks without a target: every available volume already holds one of their chunks.
     without_target: u64,
     /// Metachunks of which too few chunks are left.
     unreadable: u64,
+    /// Why repairs are paused, if they are.
     paused: Option<String>,
+    /// The last error of a repair.
     trouble: Option<String>,
-    /// Seconds it will take at the pace so far; nothing while that cannot be known.
+    /// The remaining seconds at the rate so far; null while unknown.
     estimate: Option<u64>,
 }
 
+/// Marks all volumes out, then waits for the rebuild of each.
 pub async fn run(
     client: &Client,
+    volumes: &[VolumeId],
+    options: &RebuildArgs,
+    output: Output,
+) -> anyhow::Result<Exit> {
+    let map = client.cluster().map().await?;
+    let known_volumes = volumes.iter().filter_map(|id| map.volume(*id));
+    let mut pending: Vec<_> =
+        known_volumes.filter(|volume| volume.administrative != Administrative::Out).collect();
+    // Only a volume that is up can be rejected. Mark those out first, so that a rejection changes nothing.
+    pending.sort_by_key(|volume| volume.liveness != Liveness::Up);
+    for volume in pending {
+        client.cluster().rebuild_volume(volume.id, options.force).await?;
+    }
+    let mut exit = Exit::Ok;
+    for &volume in volumes {
+        if wait_for_rebuild(client, volume, options.no_wait, output).await? != Exit::Ok {
+            exit = Exit::Failure;
+        }
+    }
+    Ok(exit)
+}
+
+async fn wait_for_rebuild(
+    client: &Client,
     volume: VolumeId,
-    out: bool,
-    force: bool,
     no_wait: bool,
     output: Output,
 ) -> anyhow::Result<Exit> {
-    if !out {
-        client.cluster().rebuild_volume(volume, force).await?;
-    }
     let started = Instant::now();
-    let (mut first, mut last_line, mut moved) = (None, None::<Instant>, Instant::now());
-    let mut before = (0, 0);
+    let (mut initial_repaired, mut last_printed_at, mut last_progress_at) =
+        (None, None::<Instant>, Instant::now());
+    let mut previous_progress = (0, 0);
     loop {
-        // A leader that just changed, or a node that is down, answers again later.
-        let mut view = match look(client, volume).await {
+        // Errors from a leader change or a node that is down are transient.
+        let mut view = match fetch_progress(client, volume).await {
             Ok(view) => view,
-            Err(error) if started.elapsed() < STANDSTILL || !no_wait => {
-                output.note(&format!("the cluster does not answer now: {error}"));
-                View::new(volume)
+            Err(error) if started.elapsed() < STALL_TIMEOUT || !no_wait => {
+                output.note(&format!("the cluster is not responding: {error}"));
+                RebuildView::new(volume)
             }
             Err(error) => return Err(error.into()),
         };
-        let first = *first.get_or_insert(view.repaired);
-        view.estimate = estimate(&view, first, started.elapsed());
+        let initial_repaired = *initial_repaired.get_or_insert(view.repaired);
+        view.estimate = estimate(&view, initial_repaired, started.elapsed());
         if no_wait || view.done {
             output.show(&view, text)?;
             return Ok(Exit::Ok);
         }
-        let now = (u64::from(view.searched), view.repaired);
-        if now != before || view.active > 0 {
-            (before, moved) = (now, Instant::now());
+        let progress = (u64::from(view.searched), view.repaired);
+        if progress != previous_progress || view.active > 0 {
+            (previous_progress, last_progress_at) = (progress, Instant::now());
         }
-        if view.is_stuck() || moved.elapsed() > STANDSTILL {
+        if view.is_stuck() || last_progress_at.elapsed() > STALL_TIMEOUT {
             output.show(&view, text)?;
             return Ok(Exit::Failure);
         }
-        if last_line.is_none_or(|at| at.elapsed() >= LINE_EVERY) {
-            last_line = Some(Instant::now());
-            output.note(&line(&view));
+        if last_printed_at.is_none_or(|at| at.elapsed() >= PROGRESS_INTERVAL) {
+            last_printed_at = Some(Instant::now());
+            output.note(&progress_line(&view));
         }
-        tokio::time::sleep(ASK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-impl View {
-    /// Whether nothing that is left can be done.
+impl RebuildView {
+    /// Whether none of the remaining repairs can proceed.
     fn is_stuck(&self) -> bool {
         let stuck = self.without_target + self.unreadable;
         self.searched == 1000 && self.active == 0 && self.waiting > 0 && stuck >= self.waiting
     }
 
-    /// Of a rebuild of which nothing is known.
+    /// The view of a rebuild with unknown progress.
     fn new(volume: VolumeId) -> Self {
         Self {
             volume,
@@ -124,24 +150,24 @@ impl View {
     }
 }
 
-async fn look(client: &Client, volume: VolumeId) -> Result<View, client::Error> {
+async fn fetch_progress(client: &Client, volume: VolumeId) -> Result<RebuildView, client::Error> {
     let map = client.cluster().map().await?;
     let reports = client.cluster().status().await?;
     let replicas = reports.iter().filter_map(|r| r.status.as_ref().ok()).flat_map(|s| &s.replicas);
-    let leads = |r: &&ReplicaStatus| r.state == "leader";
-    let leaders: Vec<_> = replicas.filter(leads).collect();
-    let mut view = View::new(volume);
+    let is_leader = |r: &&ReplicaStatus| r.state == "leader";
+    let leaders: Vec<_> = replicas.filter(is_leader).collect();
+    let mut view = RebuildView::new(volume);
     let (mut searched, mut done) = (0, true);
     for partition in &map.partitions {
-        let of = leaders.iter().filter(|r| r.partition == partition.id);
-        let Some(replica) = of.max_by_key(|r| r.term) else {
+        let partition_leaders = leaders.iter().filter(|r| r.partition == partition.id);
+        let Some(replica) = partition_leaders.max_by_key(|r| r.term) else {
             done = false;
             continue;
         };
         let search = replica.searches.iter().find(|s| s.volume == volume);
         match search {
-            Some(SearchStatus { done: found, permille, chunks, .. }) => {
-                done &= found;
+            Some(SearchStatus { done: is_searched, permille, chunks, .. }) => {
+                done &= is_searched;
                 searched += permille;
                 view.found += chunks;
             }
@@ -166,63 +192,70 @@ async fn look(client: &Client, volume: VolumeId) -> Result<View, client::Error> 
     Ok(view)
 }
 
-/// What is left, at the pace so far. Before all is found, or before anything was done for a
-/// while, there is none that would be honest.
-fn estimate(view: &View, first: u64, elapsed: Duration) -> Option<u64> {
-    let repaired = view.repaired.checked_sub(first).filter(|n| *n > 0)?;
+/// The remaining seconds at the rate so far. There is no reliable estimate until the search is complete and repairs
+/// have run for a while.
+fn estimate(view: &RebuildView, initial_repaired: u64, elapsed: Duration) -> Option<u64> {
+    let repaired = view.repaired.checked_sub(initial_repaired).filter(|n| *n > 0)?;
     if view.searched < 1000 || elapsed < ESTIMATE_AFTER || view.paused.is_some() {
         return None;
     }
-    let can = view.waiting.checked_sub(view.without_target + view.unreadable)?;
-    let seconds = elapsed.as_secs_f64() * can as f64 / repaired as f64;
+    let repairable = view.waiting.checked_sub(view.without_target + view.unreadable)?;
+    let seconds = elapsed.as_secs_f64() * repairable as f64 / repaired as f64;
     Some(seconds.ceil() as u64)
 }
 
-fn line(view: &View) -> String {
+fn progress_line(view: &RebuildView) -> String {
     if let Some(paused) = &view.paused {
         return paused.clone();
     }
     let mut line = match view.searched {
-        1000 => format!("{} chunks found", view.found),
-        permille => format!("searching, {} % done: {} chunks found", permille / 10, view.found),
+        1000 => format!("{} found", format_count(view.found, "chunk")),
+        permille => {
+            format!(
+                "searching, {} % done: {} found",
+                permille / 10,
+                format_count(view.found, "chunk")
+            )
+        }
     };
     line.push_str(&format!(
-        "; {} made anew ({}, {}/s), {} metachunks wait",
+        "; {} rebuilt ({}, {}/s), {} queued",
         view.repaired,
-        size::human(view.repaired_bytes),
-        size::human(view.bytes_per_second),
-        view.waiting
+        words::format_bytes(view.repaired_bytes),
+        words::format_bytes(view.bytes_per_second),
+        format_count(view.waiting, "metachunk")
     ));
     if let Some(seconds) = view.estimate {
-        line.push_str(&format!("; about {} left", crate::output::time::span(seconds)));
+        line.push_str(&format!("; about {} left", crate::output::time::format_duration(seconds)));
     }
     line
 }
 
-fn text(view: &View) -> String {
+fn text(view: &RebuildView) -> String {
     if view.done {
         return format!(
-            "volume {} is rebuilt: {} chunks were on it, every one is on another volume\n",
-            view.volume, view.found
+            "volume {} is rebuilt: it had {}, now all on other volumes\n",
+            view.volume,
+            format_count(view.found, "chunk")
         );
     }
-    let mut text = format!("volume {} is out; {}\n", view.volume, line(view));
+    let mut text = format!("volume {} is out; {}\n", view.volume, progress_line(view));
     if view.without_target > 0 {
         text.push_str(&format!(
-            "{} of them wait for another volume: every one that takes chunks has one of theirs \
-             already. Add a volume, and the rebuild goes on by itself.\n",
-            view.without_target
+            "No target volume for {}: each available volume already holds a chunk of the \
+             same metachunk. Add a volume, and the rebuild continues automatically.\n",
+            format_count(view.without_target, "metachunk")
         ));
     }
     if view.unreadable > 0 {
         text.push_str(&format!(
-            "{} of them cannot be made anew: too few of their chunks are left. Bring back a \
-             volume that is down (`cairn volume list`), or the objects they are of are lost.\n",
-            view.unreadable
+            "{} cannot be rebuilt: too few chunks remain. Bring back a volume that is down \
+             (`cairn volume list`), or the affected objects are lost.\n",
+            format_count(view.unreadable, "metachunk")
         ));
     }
     if let Some(trouble) = &view.trouble {
-        text.push_str(&format!("the last failure: {trouble}\n"));
+        text.push_str(&format!("last error: {trouble}\n"));
     }
     text
 }
@@ -232,14 +265,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_estimate_is_made_of_what_was_done_or_not_at_all() {
-        let view = View { searched: 1000, repaired: 30, waiting: 40, ..View::new(VolumeId(1)) };
+    fn an_estimate_needs_measured_progress() {
+        let view = RebuildView {
+            searched: 1000,
+            repaired: 30,
+            waiting: 40,
+            ..RebuildView::new(VolumeId(1))
+        };
         assert_eq!(estimate(&view, 10, Duration::from_secs(20)), Some(40));
         assert_eq!(estimate(&view, 30, Duration::from_secs(20)), None, "nothing was done");
         assert_eq!(estimate(&view, 10, Duration::from_secs(2)), None, "too early");
-        let searching = View { searched: 999, ..view.clone() };
+        let searching = RebuildView { searched: 999, ..view.clone() };
         assert_eq!(estimate(&searching, 10, Duration::from_secs(20)), None);
-        let paused = View { paused: Some("why".into()), ..view };
+        let paused = RebuildView { paused: Some("why".into()), ..view };
         assert_eq!(estimate(&paused, 10, Duration::from_secs(20)), None);
     }
 }

@@ -1,13 +1,17 @@
 //! `cairn volume`.
 
-use super::{moves, rebuild, session, wipe};
+use super::{moves, rebuild, wipe};
 use crate::{
     arguments::{VolumeAction, VolumeCommand},
+    command::common::{
+        batch::{BatchResults, merge_output_error},
+        session,
+    },
     failure::Exit,
-    output::{Output, Table, printable, size, time},
+    output::{Output, Table, printable, time, words},
 };
 use client::{Client, Survey};
-use diagnosis::{Rebuild, leaders, volume_state};
+use diagnosis::{RebuildProgress, leaders, volume_state};
 use model::{Administrative, ClusterMap, ErrorKind, Liveness, Load, Subject, Volume, VolumeId};
 use serde::Serialize;
 use std::time::Duration;
@@ -17,69 +21,83 @@ pub async fn run(command: VolumeCommand, output: Output) -> anyhow::Result<Exit>
     match command.action {
         VolumeAction::List => {
             let map = client.cluster().map().await?;
-            output.list(&shown(&client, &map, &map.volumes).await, table)?;
+            output.list(&volume_views(&client, &map, &map.volumes).await, table)?;
         }
         VolumeAction::Show { volume } => {
             let map = client.cluster().map().await?;
-            let volume = std::slice::from_ref(known(&map, VolumeId(volume))?);
-            let survey = last_count(&client).await;
-            for shown in shown(&client, &map, volume).await {
-                let load = survey.as_ref().map(|survey| survey.load(shown.volume.id));
-                let is_spare = survey.as_ref().is_some_and(|it| it.can_spare(shown.volume.id));
-                output.show(&Counted { shown, load, is_spare }, text)?;
+            let volume = std::slice::from_ref(find_volume(&map, VolumeId(volume))?);
+            let survey = latest_census(&client).await;
+            for view in volume_views(&client, &map, volume).await {
+                let load = survey.as_ref().map(|survey| survey.load(view.volume.id));
+                let is_removable =
+                    survey.as_ref().is_some_and(|survey| survey.can_spare(view.volume.id));
+                output.show(&VolumeDetails { view, load, is_removable }, text)?;
             }
         }
         VolumeAction::Lock { volumes } => {
-            for volume in checked(&client, volumes).await? {
+            for volume in existing_ids(&client, volumes).await? {
                 client.cluster().lock_volume(volume).await?;
-                let done = Changed { volume, administrative: Administrative::Locked };
-                output.show(&done, |d| format!("volume {} takes no new chunks", d.volume))?;
+                let state_view = VolumeStateView { volume, administrative: Administrative::Locked };
+                output
+                    .show(&state_view, |d| format!("volume {} accepts no new chunks", d.volume))?;
             }
         }
         VolumeAction::Unlock { volumes } => {
-            for volume in checked(&client, volumes).await? {
+            for volume in existing_ids(&client, volumes).await? {
                 client.cluster().unlock_volume(volume).await?;
-                let done = Changed { volume, administrative: Administrative::In };
-                output.show(&done, |d| format!("volume {} takes new chunks", d.volume))?;
+                let state_view = VolumeStateView { volume, administrative: Administrative::In };
+                output.show(&state_view, |d| format!("volume {} accepts new chunks", d.volume))?;
             }
         }
-        VolumeAction::Drain { volumes, moving } => {
-            let volumes = checked(&client, volumes).await?;
-            return moves::drain(&client.cluster(), &volumes, &moving, output).await;
+        VolumeAction::Drain { volumes, options } => {
+            let volumes = existing_ids(&client, volumes).await?;
+            return moves::drain(&client.cluster(), &volumes, &options, output).await;
         }
-        VolumeAction::Remove { volume } => {
-            let volume = known(&*client.cluster().map().await?, VolumeId(volume))?.id;
-            output.note("counting the chunks ...");
-            client.cluster().remove_volume(volume).await?;
-            let done = Changed { volume, administrative: Administrative::Out };
-            output.show(&done, |d| {
-                format!("volume {} is out and empty: its disk may be pulled", d.volume)
-            })?;
+        VolumeAction::Remove { volumes } => {
+            return remove(&client, &existing_ids(&client, volumes).await?, output).await;
         }
         VolumeAction::Wipe { path } => wipe::run(&client.cluster(), &path, output).await?,
-        VolumeAction::Rebuild { volume, force, no_wait } => {
-            let map = client.cluster().map().await?;
-            let volume = known(&map, VolumeId(volume))?;
-            let out = volume.administrative == Administrative::Out;
-            return rebuild::run(&client, volume.id, out, force, no_wait, output).await;
+        VolumeAction::Rebuild { volumes, options } => {
+            let volumes = existing_ids(&client, volumes).await?;
+            return rebuild::run(&client, &volumes, &options, output).await;
         }
     }
     Ok(Exit::Ok)
 }
 
-/// A volume, and how far it is rebuilt if it is lost.
+/// Removes empty volumes. A volume that cannot be removed does not block the others.
+pub async fn remove(client: &Client, volumes: &[VolumeId], output: Output) -> anyhow::Result<Exit> {
+    output.note("counting the chunks ...");
+    let mut batch = BatchResults::new(output, volumes.len());
+    for &volume in volumes {
+        let removed = client.cluster().remove_volume(volume).await.map(|()| {
+            let state_view = VolumeStateView { volume, administrative: Administrative::Out };
+            output.show(&state_view, |_| {
+                format!(
+                    "volume {volume} is out and empty: you can remove its disk. The volume stays \
+                     listed until it has been down for an hour"
+                )
+            })
+        });
+        batch.record(merge_output_error(removed))?;
+    }
+    Ok(batch.exit())
+}
+
+/// A volume, with its rebuild progress if it is lost.
 #[derive(Serialize)]
-struct Shown<'a> {
+struct VolumeView<'a> {
     #[serde(flatten)]
     volume: &'a Volume,
     #[serde(flatten)]
     kind: &'a model::VolumeKind,
-    /// Null for a volume that is not lost, and for users who may not ask.
-    rebuild: Option<Rebuild>,
+    /// Null for a volume that is not lost, and for users who are not operators.
+    rebuild: Option<RebuildProgress>,
 }
 
-/// A new count where that costs little. Only operators may ask, and only nodes of this release count.
-async fn last_count(client: &Client) -> Option<Survey> {
+/// The latest census, refreshed if that is cheap. `None` unless the user is an operator and all nodes run this release.
+/// In the client's API, a `Survey` holds the census, and `count` refreshes it.
+pub async fn latest_census(client: &Client) -> Option<Survey> {
     let mut survey = client.cluster().survey().await.ok()?;
     if survey.is_cheap() {
         survey = client.cluster().count(Duration::from_secs(2)).await.ok()?;
@@ -87,23 +105,28 @@ async fn last_count(client: &Client) -> Option<Survey> {
     (survey.uncounted() == 0).then_some(survey)
 }
 
-/// A volume, and the chunks that the metadata names on it.
+/// A volume, with the number and size of the chunks that the metadata references on it.
 #[derive(Serialize)]
-struct Counted<'a> {
+struct VolumeDetails<'a> {
     #[serde(flatten)]
-    shown: Shown<'a>,
-    /// Null without a count.
+    view: VolumeView<'a>,
+    /// The stored chunks and bytes, not I/O load. Null without a census.
     load: Option<Load>,
     #[serde(skip)]
-    is_spare: bool,
+    is_removable: bool,
 }
 
-/// Volumes with their rebuilds. Only operators may ask for these, and all may list volumes.
-async fn shown<'a>(client: &Client, map: &ClusterMap, volumes: &'a [Volume]) -> Vec<Shown<'a>> {
+/// Adds rebuild progress to volumes. Every user may list volumes, but only operators may read the progress.
+async fn volume_views<'a>(
+    client: &Client,
+    map: &ClusterMap,
+    volumes: &'a [Volume],
+) -> Vec<VolumeView<'a>> {
     let is_out = |volume: &Volume| volume.administrative == Administrative::Out;
-    let is_whole =
+    // `exists()` is false for a removed volume, which stays in the map for a while.
+    let needs_no_rebuild =
         |volume: &Volume| !volume.exists() || (volume.liveness == Liveness::Up && !is_out(volume));
-    let reports = match volumes.iter().all(is_whole) {
+    let reports = match volumes.iter().all(needs_no_rebuild) {
         true => None,
         false => client.cluster().status().await.ok(),
     };
@@ -111,36 +134,37 @@ async fn shown<'a>(client: &Client, map: &ClusterMap, volumes: &'a [Volume]) -> 
         .as_ref()
         .map(|reports| leaders(reports.iter().filter_map(|report| report.status.as_ref().ok())));
     let partitions: Vec<_> = map.partitions.iter().map(|partition| partition.id).collect();
-    let shown = |volume: &'a Volume| {
-        let rebuild = leaders.as_ref().map(|all| Rebuild::of(volume.id, &partitions, all));
-        // One that is down is lost once partitions have searched for its chunks.
-        let is_lost = |r: &Rebuild| is_out(volume) || r.searching < partitions.len();
-        Shown {
+    let view = |volume: &'a Volume| {
+        let rebuild =
+            leaders.as_ref().map(|leaders| RebuildProgress::of(volume.id, &partitions, leaders));
+        // A volume that is down counts as lost once any partition has finished searching for its chunks.
+        let is_lost = |r: &RebuildProgress| is_out(volume) || r.searching < partitions.len();
+        VolumeView {
             volume,
             kind: &volume.standing.kind,
-            rebuild: rebuild.filter(|r| !is_whole(volume) && is_lost(r)),
+            rebuild: rebuild.filter(|r| !needs_no_rebuild(volume) && is_lost(r)),
         }
     };
-    volumes.iter().map(shown).collect()
+    volumes.iter().map(view).collect()
 }
 
 /// The new administrative state of a volume.
 #[derive(Serialize)]
-struct Changed {
+struct VolumeStateView {
     volume: VolumeId,
     administrative: Administrative,
 }
 
-/// Volumes that exist, all of them, before any is changed.
-async fn checked(client: &Client, volumes: Vec<u32>) -> anyhow::Result<Vec<VolumeId>> {
+/// Checks that all volumes exist before any is changed.
+async fn existing_ids(client: &Client, volumes: Vec<u32>) -> anyhow::Result<Vec<VolumeId>> {
     let map = client.cluster().map().await?;
-    volumes.into_iter().map(|volume| Ok(known(&map, VolumeId(volume))?.id)).collect()
+    volumes.into_iter().map(|volume| Ok(find_volume(&map, VolumeId(volume))?.id)).collect()
 }
 
-pub fn known(map: &ClusterMap, id: VolumeId) -> anyhow::Result<&Volume> {
+pub fn find_volume(map: &ClusterMap, id: VolumeId) -> anyhow::Result<&Volume> {
     map.volume(id).ok_or_else(|| {
-        let why = format!("there is no volume {id}; `cairn volume list` shows those there are");
-        anyhow::Error::new(model::Error::new(ErrorKind::NotFound, Subject::Volume, why))
+        let message = format!("there is no volume {id}; see `cairn volume list`");
+        anyhow::Error::new(model::Error::new(ErrorKind::NotFound, Subject::Volume, message))
     })
 }
 
@@ -152,7 +176,7 @@ fn score(volume: &Volume) -> String {
     }
 }
 
-fn table(volumes: &[Shown<'_>]) -> String {
+fn table(volumes: &[VolumeView<'_>]) -> String {
     let mut table = Table::new(&[
         ">VOLUME",
         "STATE",
@@ -163,47 +187,55 @@ fn table(volumes: &[Shown<'_>]) -> String {
         "ADDRESS",
         "REBUILD",
     ]);
-    for Shown { volume, rebuild, .. } in volumes {
+    for VolumeView { volume, rebuild, .. } in volumes {
         table.row([
             volume.id.to_string(),
             volume_state(volume),
             score(volume),
-            size::human(volume.free),
-            size::human(volume.capacity),
+            words::format_bytes(volume.free),
+            words::format_bytes(volume.capacity),
             volume.class().map_or(volume.location.to_string(), |class| {
                 format!("{} ({class})", volume.location)
             }),
             volume.address.clone(),
-            rebuild.as_ref().map(Rebuild::progress).unwrap_or_default(),
+            rebuild.as_ref().map(RebuildProgress::progress).unwrap_or_default(),
         ]);
     }
-    let trouble = volumes
+    let errors = volumes
         .iter()
-        .map(|shown| shown.volume)
+        .map(|view| view.volume)
         .filter_map(|volume| Some(format!("volume {}: {}\n", volume.id, volume.trouble.as_ref()?)));
-    let trouble: String = trouble.collect();
-    table.render() + if trouble.is_empty() { "" } else { "\n" } + &trouble
+    let errors: String = errors.collect();
+    table.render() + if errors.is_empty() { "" } else { "\n" } + &errors
 }
 
-/// The lines that a volume has only at times.
-fn details(volume: &Volume, load: Option<Load>, is_spare: bool) -> String {
+/// The optional lines of a volume's details.
+fn details(volume: &Volume, load: Option<Load>, is_removable: bool) -> String {
     let chunks = load.map(|Load { chunks, bytes }| match (volume.administrative, chunks) {
-        (Administrative::Draining, _) if is_spare => "none left: it may be removed".to_owned(),
-        (Administrative::Draining, _) => format!("{chunks} left, {}", size::human(bytes)),
-        _ => format!("{chunks} in use, {}", size::human(bytes)),
+        (Administrative::Draining, _) if is_removable => "none left: safe to remove".to_owned(),
+        (Administrative::Draining, _) => format!("{chunks} left, {}", words::format_bytes(bytes)),
+        _ => format!("{chunks} in use, {}", words::format_bytes(bytes)),
     });
     let class = volume.class().map(ToString::to_string);
     let disk = volume.standing.drive.as_ref().map(|drive| {
         let fields = [&drive.path, &drive.model, &drive.serial].map(String::as_str);
-        fields.into_iter().filter(|it| !it.is_empty()).collect::<Vec<_>>().join(", ")
+        fields.into_iter().filter(|field| !field.is_empty()).collect::<Vec<_>>().join(", ")
     });
-    let read = volume.vitals.scrub.as_ref().and_then(|scrub| scrub.read_since);
-    let read = read.map(|since| format!("in full since {}", time::second(since / 1_000_000)));
-    let lines = [("class", class), ("disk", disk), ("chunks", chunks), ("read", read)].into_iter();
+    let read_since = volume.vitals.scrub.as_ref().and_then(|scrub| scrub.read_since);
+    let scrub_text = read_since.map(|since| {
+        let started = time::rfc3339_from_seconds(since / 1_000_000);
+        format!("the last complete pass started {started}")
+    });
+    let lines =
+        [("class", class), ("disk", disk), ("chunks", chunks), ("scrub", scrub_text)].into_iter();
     lines.filter_map(|(label, text)| Some(format!("{label:<10}{}\n", printable(&text?)))).collect()
 }
 
-fn text(Counted { shown: Shown { volume, rebuild, .. }, load, is_spare }: &Counted<'_>) -> String {
+fn text(
+    VolumeDetails { view: VolumeView { volume, rebuild, .. }, load, is_removable }: &VolumeDetails<
+        '_,
+    >,
+) -> String {
     let rebuild = rebuild.as_ref().map(|r| format!("rebuild   {}\n", r.progress()));
     format!(
         "volume    {}\nstate     {}\nscore     {}\nfree      {} ({})\ncapacity  {} ({})\n\
@@ -212,12 +244,12 @@ fn text(Counted { shown: Shown { volume, rebuild, .. }, load, is_spare }: &Count
         volume_state(volume),
         score(volume),
         volume.free,
-        size::human(volume.free),
+        words::format_bytes(volume.free),
         volume.capacity,
-        size::human(volume.capacity),
+        words::format_bytes(volume.capacity),
         volume.location,
         volume.address,
         volume.identity,
-        details(volume, *load, *is_spare) + &rebuild.unwrap_or_default(),
-    ) + &volume.trouble.as_ref().map_or(String::new(), |why| format!("trouble   {why}\n"))
+        details(volume, *load, *is_removable) + &rebuild.unwrap_or_default(),
+    ) + &volume.trouble.as_ref().map_or(String::new(), |message| format!("error     {message}\n"))
 }

@@ -1,56 +1,62 @@
 //! `cairn volume wipe`.
 
 use crate::output::Output;
-use chunk::Unserved;
+use chunk::OfflineVolume;
 use client::Cluster;
 use model::{Administrative, Error, ErrorKind, Subject};
 use serde_json::json;
 use std::path::Path;
 
 pub async fn run(cluster: &Cluster, path: &Path, output: Output) -> anyhow::Result<()> {
-    let place = path.display();
-    let refused = |why: String| {
-        Error::new(ErrorKind::Conflict, Subject::Volume, format!("{place} is not wiped: {why}"))
+    let location = path.display();
+    let rejection = |reason: String| {
+        Error::new(
+            ErrorKind::Conflict,
+            Subject::Volume,
+            format!("cannot wipe {location}: {reason}"),
+        )
     };
-    let volume = match Unserved::lock(path) {
+    let volume = match OfflineVolume::lock(path) {
         Ok(Some(volume)) => volume,
         Ok(None) => {
             return Err(Error::not_found(
                 Subject::Volume,
-                format!("there is no volume at {place}"),
+                format!("there is no volume at {location}"),
             )
             .into());
         }
-        Err(chunk::OpenError::Locked { .. }) => {
-            let why =
-                "a chunk server has it open; take it out of that server's settings, and reload it";
-            return Err(refused(why.to_owned()).into());
+        Err(chunk::VolumeOpenError::Locked { .. }) => {
+            let reason = "a chunk server has it open; remove it from that server's settings, and \
+                 reload the server";
+            return Err(rejection(reason.to_owned()).into());
         }
         Err(error) => return Err(error.into()),
     };
     let survey = cluster.count_to_the_end().await?;
-    let known = survey.map.volumes.iter().find(|it| it.identity == volume.identity.identity);
-    let Some(known) = known else {
-        let why = "it is no volume of this cluster; wipe it with the credentials of its own, or make a \
-                   new file system if that cluster is gone";
-        return Err(refused(why.to_owned()).into());
+    let map_entry =
+        survey.map.volumes.iter().find(|map_entry| map_entry.identity == volume.identity.identity);
+    let Some(map_entry) = map_entry else {
+        let reason = "it is not a volume of this cluster; wipe it with the credentials of its own \
+         cluster, or create a new file system if that cluster no longer exists";
+        return Err(rejection(reason.to_owned()).into());
     };
-    let id = known.id;
-    let is_needed = known.administrative != Administrative::Out || survey.load(id).chunks > 0;
+    let id = map_entry.id;
+    let is_needed = map_entry.administrative != Administrative::Out || survey.load(id).chunks > 0;
     if !is_needed && !survey.can_spare(id) {
-        let why = "it may have the last chunks of lost objects; let it serve, or delete those that \
-`cairn cluster health --lost` lists";
-        return Err(refused(why.to_owned()).into());
+        let reason = "it may hold the last chunks of lost objects; keep it in service, or delete the \
+         objects that `cairn cluster health --lost` lists";
+        return Err(rejection(reason.to_owned()).into());
     }
     if is_needed {
-        let why = format!(
+        let reason = format!(
             "the cluster still needs volume {id}; run `cairn volume drain {id}` or \
              `cairn volume rebuild {id}`, then `cairn volume remove {id}`"
         );
-        return Err(refused(why).into());
+        return Err(rejection(reason).into());
     }
-    output.note(&format!("erasing volume {id} at {place} ..."));
+    output.note(&format!("erasing volume {id} at {location} ..."));
     tokio::task::spawn_blocking(move || volume.wipe()).await??;
-    let done = format!("{place} becomes a new volume when its chunk server is reloaded or started");
-    Ok(output.show(&json!({ "volume": id, "path": place.to_string() }), |_| done)?)
+    let message =
+        format!("{location} becomes a new volume when its chunk server is reloaded or started");
+    Ok(output.show(&json!({ "volume": id, "path": location.to_string() }), |_| message)?)
 }

@@ -1,9 +1,9 @@
 //! `cairn worker`.
 
-use super::{session, waiting};
 use crate::{
     arguments::{WorkerAction, WorkerCommand, WorkerSettings},
-    config::Span,
+    command::common::{session, waiting},
+    config::TimeSpan,
     failure::{Exit, usage},
     output::{Output, Table, printable, time},
 };
@@ -11,32 +11,35 @@ use client::{Cluster, Survey, Worker, WorkerChange, WorkerHealth};
 
 pub async fn run(command: WorkerCommand, output: Output) -> anyhow::Result<Exit> {
     let cluster = session::open(&command.access, output).await?.cluster();
-    let (survey, only) = match command.action {
+    let (survey, selected_worker) = match command.action {
         WorkerAction::List => (cluster.survey().await?, None),
         WorkerAction::Set(settings) => (set(&cluster, &settings).await?, Some(settings.worker)),
         WorkerAction::Run { worker: Worker::Moves, .. } => {
-            return Err(usage!("a pass of the moves is a rebalance: run `cairn rebalance`"));
+            return Err(usage!("to start the moves worker, run `cairn rebalance`"));
         }
         WorkerAction::Run { worker, wait } => {
-            let survey = pass(&cluster, worker, wait, output).await?;
+            let survey = request_pass(&cluster, worker, wait, output).await?;
             if wait.is_some() && worker == Worker::Comparison {
-                check_complete(&survey)?;
+                check_no_volume_skipped(&survey)?;
             }
             (survey, Some(worker))
         }
     };
     let mut workers = survey.worker_health();
-    workers.retain(|it| only.is_none_or(|only| it.worker == only));
+    workers.retain(|health| {
+        selected_worker.is_none_or(|selected_worker| health.worker == selected_worker)
+    });
     output.list(&workers, |workers| table(workers, survey.time))?;
     Ok(Exit::Ok)
 }
 
-fn check_complete(survey: &Survey) -> anyhow::Result<()> {
+fn check_no_volume_skipped(survey: &Survey) -> anyhow::Result<()> {
     let skipped = survey.worker(Worker::Comparison).volumes;
     let numbers: Vec<_> = skipped.iter().map(ToString::to_string).collect();
     anyhow::ensure!(
         skipped.is_empty(),
-        "the comparison left out volume {}: run it again when all are up and have built their indexes",
+        "the comparison skipped volume {}: run it again when all volumes are up and have \
+         built their indexes",
         numbers.join(", ")
     );
     Ok(())
@@ -46,38 +49,45 @@ async fn set(cluster: &Cluster, settings: &WorkerSettings) -> anyhow::Result<Sur
     let pause = settings.pause.map(|time| time.0.as_secs().max(1));
     let change = WorkerChange {
         pause_seconds: pause.or(settings.resume.then_some(0)),
-        rate: settings.rate.map(|rate| rate.0.map(|it| it.0)),
-        period_seconds: settings.period.map(|period| period.0.map(|it| it.0.as_secs())),
+        rate: settings.rate.map(|rate| rate.0.map(|rate| rate.0)),
+        period_seconds: settings.period.map(|period| period.0.map(|span| span.0.as_secs())),
         run: false,
     };
     let setting = cluster.set_worker(settings.worker, change).await?;
-    // The node that answers may not have applied it yet.
+    // The responding node may not have applied the change yet.
     let mut survey = cluster.survey().await?;
     survey.settings.0.insert(settings.worker, setting);
     Ok(survey)
 }
 
-/// Asks a worker for a pass, and waits for its end if so told.
-pub async fn pass(
+/// Requests a pass from a worker, and waits for it to finish if `wait` is set.
+pub async fn request_pass(
     cluster: &Cluster,
     worker: Worker,
-    wait: Option<Span>,
+    wait: Option<TimeSpan>,
     output: Output,
 ) -> anyhow::Result<Survey> {
+    // Only the leader of the cluster partition reports that a backup was requested, so its silence could look like
+    // completion. Therefore also wait until the time of the last backup advances.
+    let previous_pass = match worker {
+        Worker::Backup => Some(cluster.survey().await?.worker(worker).proof),
+        _ => None,
+    };
     let setting =
         cluster.set_worker(worker, WorkerChange { run: true, ..Default::default() }).await?;
     let with_request = |mut survey: Survey| {
         survey.settings.0.entry(worker).or_default().requested = setting.requested;
         survey
     };
-    let missing = |survey: &Survey| {
+    let pending_reason = |survey: &Survey| {
         let health = with_request(survey.clone()).worker(worker);
-        let is_done = !health.requested;
+        let is_done = !health.requested
+            && previous_pass.is_none_or(|previous_pass| health.proof > previous_pass);
         (!is_done)
             .then(|| format!("{worker} is {} {}", health.state(survey.time), progress(&health)))
     };
     Ok(with_request(match wait {
-        Some(wait) => waiting::until_done(cluster, wait, output, missing).await?,
+        Some(wait) => waiting::until_done(cluster, wait, output, pending_reason).await?,
         None => cluster.survey().await?,
     }))
 }
@@ -85,22 +95,24 @@ pub async fn pass(
 fn table(workers: &[WorkerHealth], now: u64) -> String {
     let mut table =
         Table::new(&["WORKER", "STATE", ">PASS", ">RATE", ">LIMIT", ">PERIOD", "LAST PASS"]);
-    for it in workers {
-        let period = it.period_seconds.map(time::span).unwrap_or_default().replace(" 0h", "");
-        let (name, last) = (it.worker.to_string(), it.last_pass(now).unwrap_or_default());
+    for health in workers {
+        let period =
+            health.period_seconds.map(time::format_duration).unwrap_or_default().replace(" 0h", "");
+        let (name, last) = (health.worker.to_string(), health.last_pass(now).unwrap_or_default());
         table.row([
             name,
-            it.state(now),
-            progress(it),
-            it.speed(it.per_second),
-            it.speed(it.rate),
+            health.state(now),
+            progress(health),
+            health.speed(health.per_second),
+            health.speed(health.rate),
             period,
             last,
         ]);
     }
-    let trouble =
-        |it: &WorkerHealth| Some(format!("\n{}: {}", it.worker, printable(it.trouble.as_ref()?)));
-    table.render() + &workers.iter().filter_map(trouble).collect::<String>()
+    let error_line = |health: &WorkerHealth| {
+        Some(format!("\n{}: {}", health.worker, printable(health.trouble.as_ref()?)))
+    };
+    table.render() + &workers.iter().filter_map(error_line).collect::<String>()
 }
 
 fn progress(worker: &WorkerHealth) -> String {

@@ -1,11 +1,11 @@
 //! `cairn console`.
 
-use super::session;
 use crate::{
     arguments::ConsoleCommand,
-    config::{DEFAULT_CONSOLE, base_url},
-    credentials::{LINK_LIFE, console_link},
-    output::{Output, printable, time},
+    command::common::session,
+    config::{DEFAULT_CONSOLE, TimeSpan, base_url},
+    credentials::{LOGIN_URL_LIFETIME, console_login_url},
+    output::{Output, printable},
 };
 use serde_json::json;
 
@@ -17,12 +17,15 @@ pub async fn run(command: ConsoleCommand, output: Output) -> anyhow::Result<()> 
         Some(user) => user,
         None => session::credentials(&access)?.user().clone(),
     };
-    let life = lifetime.map_or(LINK_LIFE, |span| span.0);
-    let link = console_link(&client, &url, &user, life).await?;
-    output.show(&json!({ "link": link, "user": user, "seconds": life.as_secs() }), |_| {
+    let valid_for = lifetime.map_or(LOGIN_URL_LIFETIME, |span| span.0);
+    let link = console_login_url(&client, &url, &user, valid_for).await?;
+    output.show(&json!({ "link": link, "user": user, "seconds": valid_for.as_secs() }), |_| {
         link.clone()
     })?;
     let user = printable(&user.to_string());
-    output.note(&format!("it logs in {user}, once, within {}", time::span(life.as_secs())));
+    output.note(&format!(
+        "this URL logs in as {user}; it is valid for one login within {}",
+        TimeSpan(valid_for)
+    ));
     Ok(())
 }

@@ -1,8 +1,9 @@
 //! `cairn key`.
 
-use super::{given, session, user};
+use super::user;
 use crate::{
     arguments::{KeyAction, KeyChange, KeyCommand, NewKey},
+    command::common::{input, session},
     credentials,
     failure::usage,
     output::{Output, Table, printable, time},
@@ -15,14 +16,14 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Most bytes that are read of a policy's file. The parser's own limit is lower.
+/// Maximum bytes read from a policy file. The parser's own limit is lower.
 const MAX_FILE_BYTES: u64 = 1 << 20;
 
-/// An access key as machines see it.
+/// An access key, for `--json`.
 #[derive(Serialize)]
-struct View<'a> {
+struct AccessKeyView<'a> {
     access_key: &'a AccessKeyId,
-    /// Only at its creation, and only if it is written to no file.
+    /// Present only when the key was just created and was not written to a file.
     #[serde(skip_serializing_if = "Option::is_none")]
     secret_key: Option<&'a str>,
     user: &'a UserName,
@@ -31,7 +32,7 @@ struct View<'a> {
     policy: Option<&'a str>,
 }
 
-impl<'a> View<'a> {
+impl<'a> AccessKeyView<'a> {
     fn of(key: &'a AccessKeyInfo) -> Self {
         Self {
             access_key: &key.id,
@@ -45,56 +46,63 @@ impl<'a> View<'a> {
 }
 
 pub async fn run(command: KeyCommand, output: Output) -> anyhow::Result<()> {
-    let client = session::open_for_users(&command.store)?.client;
+    if command.connection.secret_file.is_none() {
+        session::wait_for_credentials(&command.connection.access).await;
+    }
+    let client = session::open_for_users(&command.connection)?.client;
     match command.action {
-        KeyAction::Create(new) => create(&client, new, output).await?,
+        KeyAction::Create(args) => create(&client, args, output).await?,
         KeyAction::List { user } => {
             let keys = client.access_keys().list(user.as_ref()).await?;
-            output.list(&keys.iter().map(View::of).collect::<Vec<_>>(), table)?;
+            output.list(&keys.iter().map(AccessKeyView::of).collect::<Vec<_>>(), table)?;
         }
         KeyAction::Set(KeyChange { access_key, disable, enable, policy, no_policy }) => {
             let enabled = (enable || disable).then_some(enable);
             let policy = read_policy(policy).await?;
             let policy = (no_policy || policy.is_some()).then_some(policy);
             client.access_keys().update(&access_key, enabled, policy).await?;
-            done("changed", &access_key, output)?;
+            report("changed", &access_key, output)?;
         }
         KeyAction::Delete { access_key } => {
             client.access_keys().delete(&access_key).await?;
-            done("deleted", &access_key, output)?;
+            report("deleted", &access_key, output)?;
         }
     }
     Ok(())
 }
 
-async fn create(client: &Client, new: NewKey, output: Output) -> anyhow::Result<()> {
-    let user = user::name_of(&new.who)?;
-    let (id, secret) = pair(&new).await?;
-    let policy = read_policy(new.policy).await?;
-    if let Some(file) = &new.save {
+async fn create(client: &Client, args: NewKey, output: Output) -> anyhow::Result<()> {
+    let user = user::parse_user_name(&args.selector)?;
+    let (id, secret) = key_pair(&args, output).await?;
+    let policy = read_policy(args.policy).await?;
+    if let Some(file) = &args.save {
         check_owner(file, &user)?;
     }
     let key = client.access_keys().create(&user, &id, &secret, policy).await?;
-    if let Some(file) = &new.save {
+    if let Some(file) = &args.save {
         credentials::save_s3_key(client, &id, &secret, file).await?;
     }
-    let view = View { secret_key: new.save.is_none().then(|| secret.reveal()), ..View::of(&key) };
-    let secret = match &new.save {
+    let view = AccessKeyView {
+        secret_key: args.save.is_none().then(|| secret.reveal()),
+        ..AccessKeyView::of(&key)
+    };
+    let secret = match &args.save {
         Some(file) => format!("in {}", file.display()),
-        None => format!("{}\nThe secret is shown this once.", secret.reveal()),
+        None => format!("{}\nThe secret key is shown only once.", secret.reveal()),
     };
     let user = printable(&user.to_string());
     Ok(output.show(&view, |_| {
-        format!("created a key of {user}\naccess key  {id}\nsecret key  {secret}")
+        format!("created an access key for {user}\naccess key  {id}\nsecret key  {secret}")
     })?)
 }
 
-/// The pair that was brought along, or a random one.
-async fn pair(new: &NewKey) -> anyhow::Result<(AccessKeyId, SecretKey)> {
-    match (new.access_key.clone(), &new.secret_key, new.secret_key_file.clone()) {
-        (Some(id), Some(secret), _) => Ok((id, given::text(secret, "the secret key")?.parse()?)),
+/// The access key ID and secret key that the user supplied, or random ones.
+async fn key_pair(args: &NewKey, output: Output) -> anyhow::Result<(AccessKeyId, SecretKey)> {
+    match (args.access_key.clone(), &args.secret_key, args.secret_key_file.clone()) {
+        (Some(id), Some(secret), _) => Ok((id, input::text(secret, "the secret key")?.parse()?)),
         (Some(id), _, Some(file)) => {
-            let line = tokio::task::spawn_blocking(move || user::key::read_file(&file)).await??;
+            let line =
+                tokio::task::spawn_blocking(move || user::key::read_file(&file, output)).await??;
             Ok((id, line.parse()?))
         }
         _ => Ok(credentials::random_s3_key()),
@@ -108,26 +116,31 @@ fn check_owner(file: &Path, user: &UserName) -> anyhow::Result<()> {
     }
 }
 
-/// The text of a policy, checked by the parser that gateways use.
+/// Reads the access key's S3 policy from a file, and validates it with the parser that gateways use.
 async fn read_policy(file: Option<PathBuf>) -> anyhow::Result<Option<String>> {
     let Some(file) = file else { return Ok(None) };
     let name = file.display().to_string();
-    let read = tokio::task::spawn_blocking(move || match file == Path::new("-") {
-        true => io::read_to_string(io::stdin().take(MAX_FILE_BYTES)),
-        false => io::read_to_string(File::open(file)?.take(MAX_FILE_BYTES)),
+    let read = tokio::task::spawn_blocking(move || {
+        let mut bytes = Vec::new();
+        match file == Path::new("-") {
+            true => io::stdin().take(MAX_FILE_BYTES).read_to_end(&mut bytes)?,
+            false => File::open(file)?.take(MAX_FILE_BYTES).read_to_end(&mut bytes)?,
+        };
+        model::text::decode(&bytes)
     });
     let text = read.await?.map_err(|error| usage!("cannot read the policy {name}: {error}"))?;
-    s3::access::Policy::of_key(&text)
-        .map_err(|error| usage!("the policy is refused: {}", error.message))?;
-    Ok(Some(text))
+    let policy = s3::access::Policy::parse_for_key(&text)
+        .and_then(|policy| policy.check_for_key().map(|()| policy))
+        .map_err(|error| usage!("invalid policy: {}", error.message))?;
+    Ok(Some(policy.text().to_owned()))
 }
 
-fn done(verb: &str, id: &AccessKeyId, output: Output) -> io::Result<()> {
-    let document = serde_json::json!({ "access_key": id, verb: true });
-    output.show(&document, |_| format!("{verb} access key {id}"))
+fn report(verb: &str, id: &AccessKeyId, output: Output) -> io::Result<()> {
+    let json = serde_json::json!({ "access_key": id, verb: true });
+    output.show(&json, |_| format!("{verb} access key {id}"))
 }
 
-fn table(views: &[View<'_>]) -> String {
+fn table(views: &[AccessKeyView<'_>]) -> String {
     let mut table = Table::new(&["ACCESS KEY", "USER", "STATE", "POLICY", "CREATED"]);
     for view in views {
         table.row([

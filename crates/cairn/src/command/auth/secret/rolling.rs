@@ -2,8 +2,8 @@
 
 use crate::{
     arguments::SecretFile,
-    command::session,
-    daemon::{SECRET_GAUGE, quoted},
+    command::common::session,
+    daemon::{SECRET_GAUGE, shell_quote},
     output::{Output, Table},
 };
 use anyhow::Context;
@@ -15,53 +15,54 @@ use serde::Serialize;
 use std::{collections::BTreeSet, io::Write, path::Path, sync::Arc, time::Duration};
 use transport::{Bearer, HttpPool, Secret, TcpConnector, full_body};
 
-const PATIENCE: Duration = Duration::from_secs(5);
+const METRICS_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Tokens of Swift that the old secret has signed are good for so long.
+/// How long Swift tokens signed with the old secret stay valid.
 const OVERLAP: Duration = Duration::from_secs(24 * 3600);
 
-/// No daemon has more metrics.
+/// An upper bound on the size of a daemon's metrics.
 const MAX_METRICS_BYTES: usize = 16 << 20;
 
 #[derive(Serialize)]
-struct Status {
+struct RotationStatus {
     public_key: String,
-    /// Of the file's secrets, the used one first.
+    /// The fingerprints of the file's secrets, the active one first.
     fingerprints: Vec<String>,
-    daemons: Vec<Daemon>,
+    daemons: Vec<DaemonSecrets>,
     next: String,
 }
 
 #[derive(Serialize)]
-struct Daemon {
+struct DaemonSecrets {
     address: String,
-    /// `None` if it does not say.
+    /// `None` if the daemon does not report them.
     fingerprints: Option<Vec<String>>,
 }
 
-pub async fn status(given: &SecretFile, output: Output) -> anyhow::Result<()> {
-    let secret = Secret::read(&given.file)?;
-    let client = session::open_with_secret(&given.store, &secret)?.client;
-    let (daemons, fingerprints) = (daemons(&client, &given.gateways).await?, secret.fingerprints());
+pub async fn status(args: &SecretFile, output: Output) -> anyhow::Result<()> {
+    let secret = Secret::read(&args.file)?;
+    let client = session::open_with_secret(&args.connection, &secret)?.client;
+    let (daemons, fingerprints) =
+        (fetch_daemon_secrets(&client, &args.gateways).await?, secret.fingerprints());
     let action = match fingerprints.len() {
-        1 => "begins a change",
-        _ => "takes the next step",
+        1 => "starts a rotation",
+        _ => "performs the next step",
     };
-    let file = quoted(&given.file);
-    let next = lagging(&daemons, &secret, &given.file)
+    let file = shell_quote(&args.file);
+    let next = lagging_daemons_advice(&daemons, &secret, &args.file)
         .unwrap_or_else(|| format!("`cairn secret next {file}` {action}"));
     let status =
-        Status { public_key: secret.public_key().to_string(), fingerprints, daemons, next };
+        RotationStatus { public_key: secret.public_key().to_string(), fingerprints, daemons, next };
     Ok(output.show(&status, |status| {
         let mut table = Table::new(&["DAEMON", "SECRETS"]);
         table.row(["the file".to_owned(), status.fingerprints.join(" ")]);
-        for Daemon { address, fingerprints } in &status.daemons {
+        for DaemonSecrets { address, fingerprints } in &status.daemons {
             table.row([
                 address.clone(),
-                fingerprints.as_ref().map_or("does not say".to_owned(), |it| it.join(" ")),
+                fingerprints.as_ref().map_or("not reported".to_owned(), |list| list.join(" ")),
             ]);
         }
-        let Status { public_key, next, .. } = status;
+        let RotationStatus { public_key, next, .. } = status;
         format!(
             "{}\nfor TLS in credentials files:\n# public_key = \"{public_key}\"\n\nnext: {next}",
             table.render()
@@ -69,51 +70,60 @@ pub async fn status(given: &SecretFile, output: Output) -> anyhow::Result<()> {
     })?)
 }
 
-pub async fn next(given: &SecretFile, now: bool, output: Output) -> anyhow::Result<()> {
+pub async fn next(args: &SecretFile, skip_overlap: bool, output: Output) -> anyhow::Result<()> {
     #[derive(Serialize)]
-    struct Step {
+    struct RotationStep {
         step: u8,
         fingerprints: Vec<String>,
     }
-    let secret = Secret::read(&given.file)?;
-    let client = session::open_with_secret(&given.store, &secret)?.client;
-    if let Some(why) = lagging(&daemons(&client, &given.gateways).await?, &secret, &given.file) {
-        return Err(model::Error::new(ErrorKind::Conflict, Subject::Node, why).into());
+    let secret = Secret::read(&args.file)?;
+    let client = session::open_with_secret(&args.connection, &secret)?.client;
+    if let Some(message) = lagging_daemons_advice(
+        &fetch_daemon_secrets(&client, &args.gateways).await?,
+        &secret,
+        &args.file,
+    ) {
+        return Err(model::Error::new(ErrorKind::Conflict, Subject::Node, message).into());
     }
-    let (step, done, new) = if let Some(swapped) = secret.swap() {
+    let (step, summary, new) = if let Some(swapped) = secret.swap() {
         client.access_keys().change_secret(&secret.sealing_key(), &swapped.sealing_key()).await?;
-        (2, "the new secret is used, and the old one still accepted", swapped)
+        (2, "the new secret is active, and the old one is still accepted", swapped)
     } else if let Some(retired) = secret.retire() {
-        if !now && given.file.metadata()?.modified()?.elapsed().is_ok_and(|age| age < OVERLAP) {
-            let why = "logins and uploads under the old secret would fail: wait a day after step 2, or add --now";
-            return Err(model::Error::new(ErrorKind::Conflict, Subject::Request, why).into());
+        if !skip_overlap
+            && args.file.metadata()?.modified()?.elapsed().is_ok_and(|age| age < OVERLAP)
+        {
+            let message = "logins and uploads that use the old secret would fail: wait a day after step 2, \
+             or add --now";
+            return Err(model::Error::new(ErrorKind::Conflict, Subject::Request, message).into());
         }
         client.access_keys().drop_old_secret().await?;
         (
             3,
-            "the old secret is refused; keep it as long as backups from before the change. It still yields the key \
- of TLS: after a theft remove the line `identity` too",
+            "the old secret is now rejected; keep it as long as you keep backups from before \
+             the rotation. The TLS key is still derived from it: if it was stolen, also \
+             remove the line `identity`",
             retired,
         )
     } else {
-        (1, "a new secret is accepted beside the old one", secret.announce(rand::random()))
+        (1, "a new secret is accepted in addition to the old one", secret.announce(rand::random()))
     };
-    replace(&given.file, &new).with_context(|| format!("cannot write {}", given.file.display()))?;
-    Ok(output.show(&Step { step, fingerprints: new.fingerprints() }, |_| {
-        let file = quoted(&given.file);
-        format!("step {step} of 3: {done}.\nCopy {file} to every machine, and restart the daemons one machine at a time.")
+    replace_secret_file(&args.file, &new)
+        .with_context(|| format!("cannot write {}", args.file.display()))?;
+    Ok(output.show(&RotationStep { step, fingerprints: new.fingerprints() }, |_| {
+        let file = shell_quote(&args.file);
+        format!("step {step} of 3: {summary}.\nCopy {file} to every machine, and restart the daemons one machine at a time.")
     })?)
 }
 
-fn replace(path: &Path, secret: &Secret) -> std::io::Result<()> {
-    let (path, before) = (path.canonicalize()?, path.metadata()?);
+fn replace_secret_file(path: &Path, secret: &Secret) -> std::io::Result<()> {
+    let (path, old_metadata) = (path.canonicalize()?, path.metadata()?);
     let dir = path.parent().unwrap_or(Path::new("/"));
     let mut new = tempfile::NamedTempFile::new_in(dir)?;
     new.write_all(secret.reveal().as_bytes())?;
-    // The daemons may run as another user than this command.
+    // Keep the file's owner: the daemons may run as a different user than this command.
     std::os::unix::fs::fchown(
         new.as_file(),
-        Some(std::os::unix::fs::MetadataExt::uid(&before)),
+        Some(std::os::unix::fs::MetadataExt::uid(&old_metadata)),
         None,
     )?;
     new.as_file().sync_all()?;
@@ -121,43 +131,55 @@ fn replace(path: &Path, secret: &Secret) -> std::io::Result<()> {
     std::fs::File::open(dir)?.sync_all()
 }
 
-/// Words about the daemons that do not run with the file, if there are any.
-fn lagging(daemons: &[Daemon], secret: &Secret, file: &Path) -> Option<String> {
-    let wanted = Some(secret.fingerprints());
-    let lagging: Vec<_> =
-        daemons.iter().filter(|it| it.fingerprints != wanted).map(|it| &*it.address).collect();
+/// Describes the daemons whose secrets differ from the file's, if any.
+fn lagging_daemons_advice(
+    daemons: &[DaemonSecrets],
+    secret: &Secret,
+    file: &Path,
+) -> Option<String> {
+    let expected = Some(secret.fingerprints());
+    let lagging: Vec<_> = daemons
+        .iter()
+        .filter(|daemon| daemon.fingerprints != expected)
+        .map(|daemon| &*daemon.address)
+        .collect();
     (!lagging.is_empty()).then(|| {
         format!(
             "copy {} to {}, and restart the daemons there one machine at a time",
-            quoted(file),
+            shell_quote(file),
             lagging.join(", ")
         )
     })
 }
 
-async fn daemons(client: &Client, gateways: &[String]) -> anyhow::Result<Vec<Daemon>> {
+async fn fetch_daemon_secrets(
+    client: &Client,
+    gateways: &[String],
+) -> anyhow::Result<Vec<DaemonSecrets>> {
     let map = client.cluster().map().await?;
     let volumes = map
         .volumes
         .iter()
-        .filter(|it| it.administrative != Administrative::Out)
-        .map(|it| &it.address);
+        .filter(|volume| volume.administrative != Administrative::Out)
+        .map(|volume| &volume.address);
     let addresses: BTreeSet<_> =
-        map.nodes.iter().map(|it| &it.address).chain(volumes).chain(gateways).collect();
+        map.nodes.iter().map(|node| &node.address).chain(volumes).chain(gateways).collect();
     let pool = &HttpPool::new(Arc::new(TcpConnector), Bearer::default());
-    let ask = async |address: &String| {
-        let fingerprints =
-            tokio::time::timeout(PATIENCE, fingerprints(pool, address)).await.ok().flatten();
-        Daemon { address: address.clone(), fingerprints }
+    let query = async |address: &String| {
+        let fingerprints = tokio::time::timeout(METRICS_TIMEOUT, fetch_fingerprints(pool, address))
+            .await
+            .ok()
+            .flatten();
+        DaemonSecrets { address: address.clone(), fingerprints }
     };
-    Ok(join_all(addresses.into_iter().map(ask)).await)
+    Ok(join_all(addresses.into_iter().map(query)).await)
 }
 
-async fn fingerprints(pool: &HttpPool, address: &str) -> Option<Vec<String>> {
-    let answer =
+async fn fetch_fingerprints(pool: &HttpPool, address: &str) -> Option<Vec<String>> {
+    let response =
         pool.send(address, http::Request::get("/metrics").body(full_body("")).ok()?).await.ok()?;
     let metrics =
-        Limited::new(answer.into_body(), MAX_METRICS_BYTES).collect().await.ok()?.to_bytes();
+        Limited::new(response.into_body(), MAX_METRICS_BYTES).collect().await.ok()?.to_bytes();
     let line =
         str::from_utf8(&metrics).ok()?.lines().find(|line| line.starts_with(SECRET_GAUGE))?;
     Some(line.split('"').nth(1)?.split(' ').map(str::to_owned).collect())

@@ -1,99 +1,112 @@
-//! Where a key that somebody chose comes from.
+//! Reads a user's key (password) from an argument, a file or the terminal.
 
-use crate::{arguments::GivenKey, command::given, failure::usage};
+use crate::{arguments::UserKeyArgs, command::common::input, failure::usage, output::Output};
 use anyhow::Context;
 use client::{UserKey, UserName};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 use std::{
     fs::File,
-    io::{BufRead, BufReader, Write},
+    io::{BufRead, BufReader, Read, Write},
     path::Path,
     sync::Arc,
 };
 
-/// The longest line that is read: a key, and its end.
-const MAX_LINE_BYTES: u64 = UserKey::MAX_BYTES as u64 + 2;
+/// The longest line that is read: a byte order mark, a key and the line's end, in UTF-16.
+const MAX_LINE_BYTES: u64 = 2 * (UserKey::MAX_BYTES as u64 + 3);
 
-/// The key that was given, if one was.
-pub async fn read(given: GivenKey, user: &UserName) -> anyhow::Result<Option<UserKey>> {
-    let text = match given {
-        GivenKey { key: Some(key), .. } => given::text(&key, "the key")?.to_owned(),
-        GivenKey { key_file: Some(file), .. } => {
-            tokio::task::spawn_blocking(move || read_file(&file)).await??
+/// Returns the key that the user supplied, if any.
+pub async fn read(
+    args: UserKeyArgs,
+    user: &UserName,
+    output: Output,
+) -> anyhow::Result<Option<UserKey>> {
+    let text = match args {
+        UserKeyArgs { key: Some(key), .. } => input::text(&key, "the key")?.to_owned(),
+        UserKeyArgs { key_file: Some(file), .. } => {
+            tokio::task::spawn_blocking(move || read_file(&file, output)).await??
         }
-        GivenKey { ask_key: true, .. } => ask(user).await?,
+        UserKeyArgs { ask_key: true, .. } => prompt_twice(user).await?,
         _ => return Ok(None),
     };
     Ok(Some(text.parse()?))
 }
 
 /// The first line of a file, or of standard input for `-`.
-pub fn read_file(file: &Path) -> anyhow::Result<String> {
-    if file == Path::new("-") {
-        return first_line(std::io::stdin().lock()).context("cannot read the key");
+pub fn read_file(file: &Path, output: Output) -> anyhow::Result<String> {
+    let key = if file == Path::new("-") {
+        first_line(std::io::stdin().lock()).context("cannot read the key")?
+    } else {
+        let opened = File::open(file).with_context(|| format!("cannot open {}", file.display()))?;
+        first_line(BufReader::new(opened))
+            .with_context(|| format!("cannot read the key in {}", file.display()))?
+    };
+    if key.trim() != key {
+        output.note("note: the key begins or ends with a space, which is part of the key");
     }
-    let opened = File::open(file).with_context(|| format!("cannot open {}", file.display()))?;
-    first_line(BufReader::new(opened))
-        .with_context(|| format!("cannot read the key in {}", file.display()))
+    Ok(key)
 }
 
-/// The first line, without its end.
-fn first_line(from: impl BufRead) -> std::io::Result<String> {
-    let mut line = String::new();
-    from.take(MAX_LINE_BYTES).read_line(&mut line)?;
-    let end = line.trim_end_matches(['\r', '\n']).len();
-    line.truncate(end);
-    Ok(line)
+/// The first line, without its line ending.
+fn first_line(reader: impl BufRead) -> std::io::Result<String> {
+    let (mut reader, mut bytes) = (reader.take(MAX_LINE_BYTES), Vec::new());
+    reader.read_until(b'\n', &mut bytes)?;
+    // In UTF-16 the newline byte is only half of a character, so read the rest too.
+    if let [0xff, 0xfe, ..] | [0xfe, 0xff, ..] = bytes[..] {
+        reader.read_to_end(&mut bytes)?;
+    }
+    let text = model::text::decode(&bytes)?;
+    Ok(text.split(['\r', '\n']).next().unwrap_or_default().to_owned())
 }
 
-/// Asks on the terminal, twice.
-async fn ask(user: &UserName) -> anyhow::Result<String> {
+/// Prompts for the key on the terminal, twice.
+async fn prompt_twice(user: &UserName) -> anyhow::Result<String> {
     let terminal = File::options().read(true).write(true).open("/dev/tty");
     let terminal = Arc::new(terminal.map_err(|_| {
-        usage!("there is no terminal to ask on: give the key with --key-file FILE or -")
+        usage!("cannot prompt without a terminal: pass the key with --key-file FILE or -")
     })?);
-    // Given back when this ends, be it by a signal.
-    let _quiet = Quiet::begin(terminal.clone())?;
-    let prompts = [format!("Key of {user}: "), "The same again: ".to_owned()];
-    let [key, again] = tokio::task::spawn_blocking(move || -> std::io::Result<[String; 2]> {
-        let mut lines = BufReader::new(&*terminal);
-        let mut keys = [String::new(), String::new()];
-        for (prompt, key) in prompts.iter().zip(&mut keys) {
-            (&*terminal).write_all(prompt.as_bytes())?;
-            *key = first_line(&mut lines)?;
-            (&*terminal).write_all(b"\n")?;
-        }
-        Ok(keys)
-    })
-    .await?
-    .context("cannot read the terminal")?;
-    if key != again {
+    // Echo is restored on drop, even after a signal.
+    let _echo_guard = EchoGuard::disable_echo(terminal.clone())?;
+    let prompts = [format!("Key for {user}: "), "Repeat the key: ".to_owned()];
+    let [key, repeated_key] =
+        tokio::task::spawn_blocking(move || -> std::io::Result<[String; 2]> {
+            let mut lines = BufReader::new(&*terminal);
+            let mut keys = [String::new(), String::new()];
+            for (prompt, key) in prompts.iter().zip(&mut keys) {
+                (&*terminal).write_all(prompt.as_bytes())?;
+                *key = first_line(&mut lines)?;
+                (&*terminal).write_all(b"\n")?;
+            }
+            Ok(keys)
+        })
+        .await?
+        .context("cannot read the terminal")?;
+    if key != repeated_key {
         return Err(usage!("the two keys differ; nothing was changed"));
     }
     Ok(key)
 }
 
-/// A terminal that does not show what is typed, until this is dropped.
-struct Quiet {
+/// Turns off a terminal's echo until it is dropped.
+struct EchoGuard {
     terminal: Arc<File>,
-    before: Termios,
+    original_settings: Termios,
 }
 
-impl Quiet {
-    fn begin(terminal: Arc<File>) -> anyhow::Result<Self> {
+impl EchoGuard {
+    fn disable_echo(terminal: Arc<File>) -> anyhow::Result<Self> {
         let before = tcgetattr(&*terminal).context("cannot read the terminal's settings")?;
         let mut quiet = before.clone();
         quiet.local_modes.remove(LocalModes::ECHO);
         tcsetattr(&*terminal, OptionalActions::Flush, &quiet)
-            .context("cannot stop the terminal from showing what is typed")?;
-        Ok(Self { terminal, before })
+            .context("cannot turn off the terminal's echo")?;
+        Ok(Self { terminal, original_settings: before })
     }
 }
 
-impl Drop for Quiet {
+impl Drop for EchoGuard {
     fn drop(&mut self) {
         // Nothing is left to try if this fails.
-        tcsetattr(&*self.terminal, OptionalActions::Flush, &self.before).ok();
+        tcsetattr(&*self.terminal, OptionalActions::Flush, &self.original_settings).ok();
     }
 }
 
@@ -107,6 +120,9 @@ mod tests {
             [("secret\n", "secret"), ("a b \r\nmore\n", "a b "), ("x", "x"), ("", "")]
         {
             assert_eq!(first_line(bytes.as_bytes()).unwrap(), key);
+        }
+        for bytes in [&b"\xef\xbb\xbfk\r\n"[..], b"\xff\xfek\0\r\0\n\0x\0", b"k\rx"] {
+            assert_eq!(first_line(bytes).unwrap(), "k");
         }
         assert!(first_line(&b"\xff\n"[..]).is_err());
         assert!(first_line(&[b'x'; 5000][..]).unwrap().parse::<UserKey>().is_err());

@@ -2,9 +2,9 @@
 
 pub mod key;
 
-use super::{given, session};
 use crate::{
-    arguments::{UserAction, UserCommand, Who},
+    arguments::{UserAction, UserCommand, UserSelector},
+    command::common::{input, session},
     credentials,
     failure::{chain, usage},
     output::{Output, Table, printable, time},
@@ -14,9 +14,9 @@ use client::{Client, Credentials, Role, User, UserKey, UserName};
 use serde::Serialize;
 use std::path::{Path, PathBuf};
 
-/// A user as machines see it.
+/// A user, for `--json`.
 #[derive(Serialize)]
-struct View<'a> {
+struct UserView<'a> {
     user: &'a UserName,
     account: Option<&'a str>,
     role: Role,
@@ -24,7 +24,7 @@ struct View<'a> {
     changed: u64,
 }
 
-impl<'a> View<'a> {
+impl<'a> UserView<'a> {
     fn of(user: &'a User) -> Self {
         Self {
             user: &user.name,
@@ -36,43 +36,47 @@ impl<'a> View<'a> {
     }
 }
 
-/// A user that was made or changed.
+/// A user that was created or changed, for `--json`.
 #[derive(Serialize)]
-struct Done<'a> {
+struct UserChangeView<'a> {
     user: &'a UserName,
     account: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     role: Option<Role>,
-    /// Shown once: where it was generated, and written to no file.
+    /// The user's key. Present only if it was generated and not written to a file.
     #[serde(skip_serializing_if = "Option::is_none")]
     key: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     file: Option<&'a Path>,
 }
 
-/// A user that is gone.
+/// A deleted user, for `--json`.
 #[derive(Serialize)]
-struct Deleted<'a> {
+struct DeletedUserView<'a> {
     user: &'a UserName,
     deleted: bool,
 }
 
 pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
-    let session::Opened { client, addresses, public_key } =
-        session::open_for_users(&command.store)?;
+    if command.connection.secret_file.is_none() {
+        session::wait_for_credentials(&command.connection.access).await;
+    }
+    let session::AdminSession { client, addresses, public_key } =
+        session::open_for_users(&command.connection)?;
     let users = client.users();
     match command.action {
-        UserAction::Create { who, role, key, out } => {
-            let name = name_of(&who)?;
+        UserAction::Create { selector, role, key, out } => {
+            let name = parse_user_name(&selector)?;
             name.check_role(role)?;
-            let given = key::read(key, &name).await?;
-            let key = given.clone().unwrap_or_else(|| UserKey::generate(rand::random()));
+            let supplied = key::read(key, &name, output).await?;
+            let key = supplied.clone().unwrap_or_else(|| UserKey::generate(rand::random()));
             if let Some(file) = &out {
+                let addresses = with_members(&client, addresses).await?;
                 let credentials =
                     Credentials::new(&addresses, &name, &key).with_public_key(public_key);
                 create_with_file(&client, &credentials, role, file).await?;
                 if role == Role::Operator
-                    && command.store.secret_file.is_some()
+                    && command.connection.secret_file.is_some()
                     && let Err(error) = credentials::add_s3_key(&client, &name, file).await
                 {
                     output.note(&chain(&error));
@@ -80,97 +84,117 @@ pub async fn run(command: UserCommand, output: Output) -> anyhow::Result<()> {
             } else {
                 users.create(&name, role, &key).await?;
             }
-            let shown = (given.is_none() && out.is_none()).then_some(&key);
-            done("created", &name, Some(role), shown, out, output)?;
+            let printed_key = (supplied.is_none() && out.is_none()).then_some(&key);
+            report("created", &name, Some(role), printed_key, out, output)?;
         }
         UserAction::List { account } => {
-            let account = account.as_deref().map(given::account).transpose()?;
+            let account = account.as_deref().map(input::account).transpose()?;
             let users = users.list(account.as_ref()).await?;
-            let views: Vec<_> = users.iter().map(View::of).collect();
+            let views: Vec<_> = users.iter().map(UserView::of).collect();
             output.list(&views, table)?;
         }
-        UserAction::Show { who } => {
-            let user = users.show(&name_of(&who)?).await?;
-            output.show(&View::of(&user), text)?;
+        UserAction::Show { selector } => {
+            let user = users.show(&parse_user_name(&selector)?).await?;
+            output.show(&UserView::of(&user), text)?;
         }
-        UserAction::Set { who, role, key, new_key } => {
-            let name = name_of(&who)?;
+        UserAction::Set { selector, role, key, new_key } => {
+            let name = parse_user_name(&selector)?;
             let generated = new_key.then(|| UserKey::generate(rand::random()));
-            let given = key::read(key, &name).await?;
-            let key = given.as_ref().or(generated.as_ref());
+            let supplied = key::read(key, &name, output).await?;
+            let key = supplied.as_ref().or(generated.as_ref());
             if role.is_none() && key.is_none() {
-                return Err(usage!("nothing is to be set: say --role, --new-key or --ask-key"));
+                return Err(usage!("nothing to set: pass --role, --new-key or --ask-key"));
             }
             users.change(&name, role, key).await?;
-            done("changed", &name, role, generated.as_ref(), None, output)?;
+            report("changed", &name, role, generated.as_ref(), None, output)?;
         }
-        UserAction::Delete { who } => {
-            let name = name_of(&who)?;
+        UserAction::Delete { selector } => {
+            let name = parse_user_name(&selector)?;
             users.delete(&name).await?;
-            let done = Deleted { user: &name, deleted: true };
-            output.show(&done, |d| format!("deleted user {}", printable(&d.user.to_string())))?;
+            let view = DeletedUserView { user: &name, deleted: true };
+            output.show(&view, |d| format!("deleted user {}", printable(&d.user.to_string())))?;
         }
     }
     Ok(())
 }
 
-/// The file comes first: a user whose key nobody has would be of no use.
+/// Adds the addresses of the other metadata nodes, so that the credentials file still works while the given nodes are
+/// down.
+async fn with_members(client: &Client, mut addresses: Vec<String>) -> anyhow::Result<Vec<String>> {
+    let map = client.cluster().cached_map().await?;
+    for node in map.nodes.iter().filter(|_| map.nodes.len() > 1) {
+        if !addresses.contains(&node.address) {
+            addresses.push(node.address.clone());
+        }
+    }
+    Ok(addresses)
+}
+
+/// Writes the credentials file before it creates the user, so that no user exists whose key is lost.
 async fn create_with_file(
     client: &Client,
-    new: &Credentials,
+    new_credentials: &Credentials,
     role: Role,
     file: &Path,
 ) -> anyhow::Result<()> {
-    credentials::write(new, file)?;
-    let error = match client.users().create(new.user(), role, new.key()).await {
-        Ok(()) => return Ok(()),
-        Err(error) => error,
-    };
-    let open = error.kind() == model::ErrorKind::Indeterminate;
-    if !open {
+    credentials::write(new_credentials, file)?;
+    let error =
+        match client.users().create(new_credentials.user(), role, new_credentials.key()).await {
+            Ok(()) => return Ok(()),
+            Err(error) => error,
+        };
+    let is_indeterminate = error.kind() == model::ErrorKind::Indeterminate;
+    if !is_indeterminate {
         std::fs::remove_file(file).with_context(|| format!("cannot remove {}", file.display()))?;
     }
     let error = anyhow::Error::new(error);
-    Err(if open { error.context(format!("{} is kept", file.display())) } else { error })
+    Err(if is_indeterminate {
+        error
+            .context(format!("{} was kept, because the user may have been created", file.display()))
+    } else {
+        error
+    })
 }
 
-/// The name, however it was given.
-pub fn name_of(who: &Who) -> anyhow::Result<UserName> {
-    let account = who.account.as_deref().map(given::account).transpose()?;
-    let given = who.name.as_deref().or(who.user.as_deref());
-    let given = given.ok_or_else(|| usage!("which user? write account:user, or user"))?;
-    let text = given::text(given, "the name of a user")?;
+/// Parses a user's name, given either as `ACCOUNT:USER` or as separate arguments.
+pub fn parse_user_name(selector: &UserSelector) -> anyhow::Result<UserName> {
+    let account = selector.account.as_deref().map(input::account).transpose()?;
+    let supplied = selector.name.as_deref().or(selector.user.as_deref());
+    let supplied = supplied.ok_or_else(|| usage!("no user given: write ACCOUNT:USER, or USER"))?;
+    let text = input::text(supplied, "the name of a user")?;
     match account {
         Some(account) => Ok(UserName::new(Some(account), text)?),
         None => Ok(text.parse()?),
     }
 }
 
-fn done(
-    what: &str,
+fn report(
+    verb: &str,
     name: &UserName,
     role: Option<Role>,
     key: Option<&UserKey>,
     file: Option<PathBuf>,
     output: Output,
 ) -> anyhow::Result<()> {
-    let done = Done {
+    let view = UserChangeView {
         user: name,
         account: name.account().map(|account| account.as_str()),
         role,
         key: key.map(UserKey::reveal),
         file: file.as_deref(),
     };
-    output.show(&done, |done| {
-        let mut text = format!("{what} user {}", printable(&name.to_string()));
+    output.show(&view, |view| {
+        let mut text = format!("{verb} user {}", printable(&name.to_string()));
         if let Some(role) = role {
             text.push_str(&format!(", {role}"));
         }
-        if let Some(key) = done.key {
-            text.push_str(&format!("\nkey  {key}\nIt is shown this once: keep it where only "));
-            text.push_str("the user reads it.");
+        if let Some(key) = view.key {
+            text.push_str(&format!(
+                "\nkey  {key}\nThe key is shown only once: keep it where only "
+            ));
+            text.push_str("the user can read it.");
         }
-        if let Some(file) = done.file {
+        if let Some(file) = view.file {
             text.push_str(&format!("; its credentials are in {}", file.display()));
         }
         text
@@ -178,7 +202,7 @@ fn done(
     Ok(())
 }
 
-fn table(views: &[View<'_>]) -> String {
+fn table(views: &[UserView<'_>]) -> String {
     let mut table = Table::new(&["USER", "ROLE", "CREATED", "CHANGED"]);
     for view in views {
         table.row([
@@ -191,7 +215,7 @@ fn table(views: &[View<'_>]) -> String {
     table.render()
 }
 
-fn text(view: &View<'_>) -> String {
+fn text(view: &UserView<'_>) -> String {
     format!(
         "user     {}\naccount  {}\nrole     {}\ncreated  {}\nchanged  {}\n",
         printable(&view.user.to_string()),

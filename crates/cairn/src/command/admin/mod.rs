@@ -1,0 +1,14 @@
+//! The commands that operate a cluster: status and health, members, volumes, policies and background work.
+
+pub mod cluster;
+pub mod garbage;
+mod health;
+pub mod host;
+pub mod join;
+pub mod member;
+pub mod moves;
+pub mod policy;
+mod rebuild;
+pub mod volume;
+mod wipe;
+pub mod worker;
